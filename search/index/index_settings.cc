@@ -69,7 +69,7 @@ constexpr OtherSetting kOtherSettings[] = {
     {"query.parse.allow_unmapped_fields", Mutability::kWhenClosed, "true", true},
     {"query_string.lenient", Mutability::kWhenClosed, "false"},
     {"refresh_interval", Mutability::kDynamic, "1s"},
-    {"replication.type", Mutability::kFinal, "DOCUMENT", true},
+    {"replication.type", Mutability::kFinal, "DOCUMENT"},
     {"routing.allocation.enable", Mutability::kDynamic, "all", true},
     {"routing.allocation.total_shards_per_node", Mutability::kDynamic, "-1", true},
     {"routing.rebalance.enable", Mutability::kDynamic, "all", true},
@@ -84,13 +84,18 @@ constexpr OtherSetting kOtherSettings[] = {
 
 // These tune OpenSearch's internals, or limit features that Sandstore refuses anyway. No result depends on them.
 constexpr std::string_view kHintSettings[] = {"allocation.max_retries",
+                                              "check_pending_flush.enabled",
                                               "codec",
                                               "codec.compression_level",
                                               "compound_format",
                                               "fielddata.cache",
+                                              "flush_after_merge",
+                                              "force_memory_term_dictionary",
+                                              "format",
                                               "indexing.slowlog.*",
                                               "knn.advanced.*",
                                               "knn.algo_param.*",
+                                              "knn.derived_source.enabled",
                                               "knn.disk.*",
                                               "load_fixed_bitset_filters_eagerly",
                                               "max_adjacency_matrix_filters",
@@ -99,18 +104,26 @@ constexpr std::string_view kHintSettings[] = {"allocation.max_retries",
                                               "max_script_fields",
                                               "merge.*",
                                               "merge_on_flush.*",
+                                              "optimize_doc_id_lookup.*",
+                                              "percolator.map_unmapped_fields_as_text",
                                               "priority",
                                               "queries.cache.enabled",
+                                              "query.derived_field.enabled",
                                               "requests.cache.enable",
+                                              "search.concurrent.max_slice_count",
                                               "search.concurrent_segment_search.*",
                                               "search.idle.after",
                                               "search.slowlog.*",
                                               "shard.check_on_startup",
                                               "soft_deletes.*",
+                                              "store.fs.fs_lock",
+                                              "store.hybrid.*",
                                               "store.preload",
+                                              "store.stats_refresh_interval",
                                               "store.type",
                                               "translog.*",
                                               "unassigned.node_left.delayed_timeout",
+                                              "unreferenced_file_cleanup.enabled",
                                               "use_compound_file",
                                               "warmer.enabled",
                                               "write.wait_for_active_shards"};
@@ -197,6 +210,10 @@ void read_setting(std::string_view name, const Json& value, IndexSettings* setti
         settings->gc_deletes_ms = std::max<int64_t>(0, parse_duration_ms(text_setting(name, value), name));
     } else if (key == "knn" || key == "plugins.index_state_management.rollover_skip") {
         boolean_setting(name, value);  // Only validated here. Exact k-NN search works with either value of `knn`.
+    } else if (key == "replication.type") {
+        if (value.text() != "DOCUMENT" && value.text() != "SEGMENT") {  // Both give the same results.
+            illegal_argument("[", name, "] must be [DOCUMENT] or [SEGMENT], but was [", value.text(), "]");
+        }
     } else if (key == "knn.space_type") {
         settings->vector_space = vector_space_named(text_setting(name, value));
     } else if (key == "query.default_field") {

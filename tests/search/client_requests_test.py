@@ -289,6 +289,8 @@ class Requests(SearchTest):
             path = f"/tolerant/_update/{key}?doc_as_upsert=true"
             self.assertEqual(self.search.request("POST", path, {"doc": {"n": key}, **options}).status, status, options)
         self.assertEqual(self.search.ok("GET", "/tolerant/_source/1"), {"n": 1})
+        hints = {"replication.type": "SEGMENT", "format": 7, "search.concurrent.max_slice_count": 2}
+        self.search.ok("PUT", "/hinted", {"settings": hints})
 
     def test_fields_with_offsets_are_highlighted_at_any_length(self):
         fields = {"vectors": {"type": "text", "term_vector": "with_positions_offsets"},
