@@ -204,8 +204,9 @@ class Requests(SearchTest):
         response = self.search.request("PUT", "/runs", {"settings": {"analysis": analysis, **sort},
                                                         "mappings": {"properties": fields}})
         self.assertEqual(response.status, 200, response.raw)
-        self.assertRegex(response.headers["Warning"], r'^299 Sandstore "the built-in \[greek\] analyzer .* differ')
-        exact = self.search.request("POST", "/_analyze", {"analyzer": "german", "text": "a"})
+        self.assertEqual([warning.split()[4] for warning in response.headers.get_all("Warning")],
+                         ["[greek]", "[kstem]", "[uax_url_email]"])
+        exact = self.search.request("POST", "/_analyze", {"analyzer": "russian", "text": "kstem"})
         self.assertEqual((exact.status, exact.headers["Warning"]), (200, None))
         self.search.load("runs", {number: {"closed": f"2024-01-02T03:04:05.00000000{number}Z", "text": text}
                                   for number, text in enumerate(["Cities", "city a@example.com", "example"])})
@@ -222,6 +223,17 @@ class Requests(SearchTest):
         for table in ("indices", "shards"):
             self.assertEqual(self.search.ok("GET", f"/_cat/{table}/runs?h=iito,idto").split()[:2], ["3", "0"])
         self.assertGreaterEqual(int(self.search.ok("GET", "/_cat/nodes?h=indexing.index_total")), 3)
+
+    def test_substitute_stemmers_join_word_forms_and_warn(self):
+        forms = {"arabic": "الكتاب كتاب", "french": "chevaux cheval", "german": "Häuser Haeuser Haus",
+                 "italian": "ragazzi ragazzo", "portuguese": "livros livro", "spanish": "canciones canción"}
+        steps = [("kstem", "hoping hopes"), ({"type": "stemmer", "name": "Light_French"}, "chevaux cheval"),
+                 ({"type": "stemmer", "language": "czech"}, "hrad"), ({"type": "persian_stem"}, "کتاب")]
+        for body in [*({"analyzer": language, "text": text} for language, text in forms.items()),
+                     *({"tokenizer": "standard", "filter": [step], "text": text} for step, text in steps)]:
+            response = self.search.request("POST", "/_analyze", body)
+            self.assertEqual(len({token["token"] for token in response.body["tokens"]}), 1, response.body)
+            self.assertRegex(str(response.headers["Warning"]), r'^299 Sandstore "the built-in \[.* differ', body)
 
     def test_hybrid_queries_use_stored_pipelines(self):
         pipeline = {"description": "mix", "phase_results_processors": [{"normalization-processor": {
@@ -259,6 +271,13 @@ class Requests(SearchTest):
         self.assertEqual(ids(self.find("events", like({"_id": "absent"}))), [])
         self.search.refused(400, "illegal_argument_exception", "POST", "/even*/_search", {"query": like({"_id": "0"})})
 
+    def test_more_like_this_reads_only_texts_and_keywords(self):
+        self.search.ok("PUT", "/alike", {"mappings": {"properties": {
+            "site": {"type": "constant_keyword", "value": "a"}, "path": {"type": "wildcard"}}}})
+        self.search.load("alike", {n: {"site": "a", "path": "b", "text": text} for n, text in enumerate("xxy")})
+        query = {"more_like_this": {"like": {"_id": "0"}, "min_term_freq": 1, "min_doc_freq": 1}}
+        self.assertEqual(ids(self.find("alike", query)), ["1"])
+
     def test_what_opensearch_tolerates_is_accepted(self):
         vector = {"type": "knn_vector", "dimension": 3}
         self.search.ok("PUT", "/tolerant", {"mappings": {"_data_stream_timestamp": {"enabled": True}, "properties": {
@@ -270,6 +289,8 @@ class Requests(SearchTest):
             path = f"/tolerant/_update/{key}?doc_as_upsert=true"
             self.assertEqual(self.search.request("POST", path, {"doc": {"n": key}, **options}).status, status, options)
         self.assertEqual(self.search.ok("GET", "/tolerant/_source/1"), {"n": 1})
+        hints = {"replication.type": "SEGMENT", "format": 7, "search.concurrent.max_slice_count": 2}
+        self.search.ok("PUT", "/hinted", {"settings": hints})
 
     def test_fields_with_offsets_are_highlighted_at_any_length(self):
         fields = {"vectors": {"type": "text", "term_vector": "with_positions_offsets"},
