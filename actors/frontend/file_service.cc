@@ -266,7 +266,9 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     if (!outcome.ok() && !is_leader()) return refuse(origin, not_leader(""), context);
     if (outcome.ok()) outcome = check_allocated(mutation);
     if (!outcome.ok()) return refuse(origin, status_of(outcome), context);
-    const bool from_node = !message->from_node().starts_with('~');
+    // The REST API sends its clients' mutations from a node, and marks them as guarded.
+    const bool from_node =
+        !message->from_node().starts_with('~') && message->storage_access() != pb::STORAGE_ACCESS_GUARDED;
     if (const std::string why = admission_.why_refused(mutation, from_node); !why.empty()) {
         return refuse(origin, pb::STATUS_ENOSPC, why, context);
     }
