@@ -1,10 +1,13 @@
 #include "actors/frontend/admission.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <algorithm>
 
 #include "actors/frontend/resource_monitor.h"
 #include "actors/keyspace/request_check.h"
 #include "actors/objects/object_keys.h"
+#include "actors/table/search_tables.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -90,18 +93,52 @@ bool advances_policy(const pb::ChangeRows& rows) {
            std::ranges::any_of(rows.changes(), is_record) && std::ranges::all_of(rows.changes(), replaces);
 }
 
+// Freeing space in search may take fewer replicas, the removal of a block or an alias, a new retention policy, or a task
+// that deletes documents or a snapshot (services/search/tasks/task_table.h).
+bool administers_search(const pb::ChangeRows& rows) {
+    const auto is_administration = [](const pb::ChangeRows::Change& change) {
+        const std::string& key = change.put().key();
+        return change.has_remove() || key == "head" || key == "settings" || key.starts_with("index/") ||
+               key.starts_with("task/") || key.starts_with("record/policy/") || key.starts_with("running/") ||
+               key.starts_with("result/");
+    };
+    return rows.changes_size() > 1 && std::ranges::all_of(rows.changes(), is_administration);
+}
+
 Effect effect_of(const pb::ChangeRows& rows, bool from_node) {
     const bool only_removes = std::ranges::none_of(rows.changes(), &pb::ChangeRows::Change::has_put);
     const bool serves_delete =
         from_node && (replaces_one_row(rows) || deletes_from_catalog(rows) || advances_policy(rows));
-    return only_removes || serves_delete ? Effect::kFrees : Effect::kGrows;
+    if (only_removes || serves_delete) return Effect::kFrees;
+    return from_node && administers_search(rows) ? Effect::kMayAdd : Effect::kGrows;
+}
+
+// Whether the row holds a whole batch that only deletes documents or refreshes (docs/reference/formats.md).
+bool is_batch_of_deletes(const pb::TableRow& row) {
+    constexpr int kIdBytes = 8;
+    constexpr std::string_view kWholeBatch("\0SSWB\1", 6);  // No further parts, the magic and the format.
+    constexpr uint64_t kDelete = 2;
+    google::protobuf::io::CodedInputStream in(reinterpret_cast<const uint8_t*>(row.value().data()),
+                                              static_cast<int>(row.value().size()));
+    uint64_t last = 0;
+    const auto number = [&] { return in.ReadVarint64(&last); };
+    const auto text = [&] { return number() && in.Skip(static_cast<int>(last)); };
+    std::string start;
+    if (!in.Skip(kIdBytes) || !in.ReadString(&start, kWholeBatch.size()) || start != kWholeBatch) return false;
+    // The batch's number, two ids, the time, the sequence number, the refresh flag, the definition and the count.
+    bool deletes = number() && in.Skip(2 * kIdBytes) && number() && number() && number() && text() && number();
+    for (uint64_t left = last; deletes && left > 0; --left)  // Kind, id, routing, version and source.
+        deletes = number() && last == kDelete && text() && text() && number() && text();
+    return deletes;
 }
 
 // Batches of writes are the rows that begin with "t" (actors/shard/shard_rows.h). The other rows are the bookkeeping
 // with which a shard drops its flushed batches.
 Effect effect_on_shard(const pb::ChangeRows& rows) {
     const auto adds_batch = [](const pb::ChangeRows::Change& change) { return change.put().key().starts_with('t'); };
-    return std::ranges::any_of(rows.changes(), adds_batch) ? Effect::kGrows : Effect::kFrees;
+    const auto batch = std::ranges::find_if(rows.changes(), adds_batch);
+    if (batch == rows.changes().end()) return Effect::kFrees;
+    return is_batch_of_deletes(batch->put()) ? Effect::kMayAdd : Effect::kGrows;
 }
 
 // The history that deletes add is trimmed to the leader's limit. A refused keepalive would delete the lease's keys.
@@ -146,7 +183,10 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
         case pb::Mutation::kChangeShardRows:
             return effect_on_shard(mutation.change_shard_rows());
         case pb::Mutation::kLeaseRows:  // A refused renewal would delete the lease's rows.
-            return mutation.lease_rows().lease_id() != 0 ? Effect::kFrees : Effect::kGrows;
+            if (mutation.lease_rows().lease_id() != 0) return Effect::kFrees;
+            return from_node ? Effect::kMayAdd : Effect::kGrows;  // A task that deletes has a lease too.
+        case pb::Mutation::kMakeTable:
+            return mutation.make_table().name() == kSearchTasksTable ? Effect::kKeepsSize : Effect::kGrows;
         case pb::Mutation::kLeaseFile:
             return mutation.lease_file().upload() ? Effect::kGrows : Effect::kFrees;
         case pb::Mutation::kSetAttributes:

@@ -94,6 +94,7 @@ class ShardReplica {
         Payload payload;
         uint64_t needed = 0;        // Batches that must be applied first.
         bool was_proposed = false;  // A write that may have been committed.
+        bool is_decided_alone = false;
     };
     // Something that is retried with a growing pause. Its position in `activities_` is the tag of its timer.
     struct Activity {

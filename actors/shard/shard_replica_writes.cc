@@ -48,6 +48,7 @@ void ShardReplica::decide(Context& context) {
         bytes += call.payload.size();
         if (!requests.empty() && (bytes > kDecideBytes || requests.size() == kDecideRequestsMax)) break;
         requests.push_back(call.payload);
+        if (call.is_decided_alone) break;
     }
     pb::ShardJob work = job(pb::ShardJob::DECIDE, context);
     batch_id_ = work.random();
@@ -105,7 +106,10 @@ void ShardReplica::on_append_reply(const Message& message, Context& context) {
     }
     if (status.code() == pb::STATUS_ENOSPC || status.code() == pb::STATUS_RESOURCE_EXHAUSTED) {
         is_short_of_room_ = status.code() == pb::STATUS_ENOSPC;
-        return fail_writes(count, status.code(), status.message(), context);
+        if (!is_short_of_room_ || count == 1) return fail_writes(count, status.code(), status.message(), context);
+        // A full group accepts deletes, unless they share their batch with other writes.
+        for (size_t at = 0; at < count; ++at) writes_[at].is_decided_alone = true;
+        return;
     }
     // If the batch was committed after all, the next decision finds these requests' results in it.
     for (size_t at = 0; at < count; ++at) writes_[at].was_proposed = true;

@@ -7,7 +7,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr std::string_view kBatchMagic = "SSWB";
-constexpr uint64_t kBatchFormat = 1;
+constexpr uint64_t kBatchFormat = 1;  // actors/frontend/admission.cc reads batches too.
 
 }  // namespace
 

@@ -1,4 +1,5 @@
 """Shards on damaged, lost, encrypted and full disks: fsck, scrub, forced recovery and admission control."""
+import concurrent.futures
 import glob
 import json
 import os
@@ -8,7 +9,7 @@ import shutil
 import signal
 import urllib.request
 
-from search_kit import Search, serve_search  # isort: skip
+from search_kit import Search, ndjson, serve_search  # isort: skip
 from access_kit import AccessTest
 from harness import PATIENCE_S, ClusterTest, main, wait_until
 
@@ -248,6 +249,22 @@ class Recovery(ClusterTest):
     def await_health(search, status):
         wait_until(f"the cluster is {status}", lambda: search.ok("GET", "/_cluster/health")["status"] == status)
 
+    def free_space(self, search, index):
+        """Deletes from 20 documents in every way, beside writes that are refused."""
+        def change(number):
+            client = self.client(self.nodes.nodes[0])
+            if number % 2:
+                return client.request("PUT", f"/{index}/_doc/19", {"text": "again"})
+            return client.ok("DELETE", f"/{index}/_doc/{number}")
+
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            list(pool.map(change, range(8)))
+        self.assertFalse(search.ok("POST", f"/{index}/_bulk?refresh", ndjson({"delete": {"_id": "1"}}))["errors"])
+        self.assertEqual(search.ok("POST", f"/{index}/_delete_by_query?q=line&refresh&max_docs=5")["deleted"], 5)
+        self.assertEqual(search.ok("GET", f"/{index}/_count")["count"], 10)
+        search.ok("PUT", f"/{index}/_settings", {"blocks.write": False})
+        search.ok("PUT", "/_plugins/_ism/policies/another", RETENTION)
+
     def test_a_full_disk_gives_429_until_it_clears(self):
         search = self.start(1, **{"debug-faults": "true", "max-shards": "4"})
         search.ok("PUT", "/_plugins/_ism/policies/retention", RETENTION)
@@ -270,6 +287,7 @@ class Recovery(ClusterTest):
         self.await_health(search, "yellow")
         self.assertEqual(self.write(search), 429)
         self.assertEqual(search.ok("GET", "/spare/_count")["count"], 20)
+        self.free_space(search, "spare")
         search.ok("DELETE", "/spare")
         search.ok("POST", "/_plugins/_ism/add/expiring", {"policy_id": "retention"})
         wait_until("the policy has deleted the index", lambda: search.request("HEAD", "/expiring").status == 404)
@@ -291,6 +309,9 @@ class Recovery(ClusterTest):
         self.await_health(search, "yellow")
         search.ok("POST", "/_plugins/_ism/add/expiring", {"policy_id": "retention"})
         wait_until("the policy has deleted the index", lambda: search.request("HEAD", "/expiring").status == 404)
+        self.free_space(search, "other")
+        task = search.ok("POST", "/other/_delete_by_query?q=*&wait_for_completion=false")["task"]
+        self.assertEqual(search.ok("GET", f"/_tasks/{task}?wait_for_completion=true")["response"]["deleted"], 10)
         search.ok("DELETE", "/other")
         self.command("kv", "drop", "default")
         wait_until("writes resume", lambda: self.write(search) != 429)

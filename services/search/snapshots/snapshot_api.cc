@@ -226,6 +226,7 @@ Task<> abort_snapshot(Call& call, std::string task) {
 }
 
 // The manifest is marked first and removed last, so an interrupted deletion can be repeated but not restored.
+// Without space for the mark it is removed first, and an interruption leaves objects in the bucket.
 Task<> delete_snapshot(Call& call, Repository& repository, const std::string& name) {
     Json manifest = co_await read_manifest(call, repository, name);
     if (manifest.is_null()) co_return;
@@ -233,14 +234,21 @@ Task<> delete_snapshot(Call& call, Repository& repository, const std::string& na
     if (manifest.get("state").text() == "IN_PROGRESS") co_await abort_snapshot(call, manifest.get("task").text());
     manifest["state"] = "FAILED";
     manifest["reason"] = "the snapshot is being deleted";
-    co_await repository.put(kManifestKeys + name, manifest.dump(), std::nullopt);
+    bool is_marked = false;
+    try {
+        co_await repository.put(kManifestKeys + name, manifest.dump(), std::nullopt);
+        is_marked = true;
+    } catch (const cluster::Error& error) {
+        if (error.code.http != cluster::kNoSpace.http) throw;
+    }
+    if (!is_marked) co_await repository.remove(kManifestKeys + name);
     const std::string prefix = snapshot_data_key(manifest, "");
     while (true) {
         const std::vector<std::string> keys = co_await repository.list(prefix);
         if (keys.empty()) break;
         for (const std::string& key : keys) co_await repository.remove(prefix + key);
     }
-    co_await repository.remove(kManifestKeys + name);
+    if (is_marked) co_await repository.remove(kManifestKeys + name);
 }
 
 Task<> delete_snapshots(Call& call) {
