@@ -13,21 +13,27 @@ struct Base64Alphabet {
     }
 
     std::string encode(std::string_view bytes) const {
-        std::string text;
-        text.reserve((bytes.size() + 2) / 3 * 4);
-        uint32_t pending = 0;
-        int bits = 0;
-        for (const char byte : bytes) {
-            pending = pending << 8 | static_cast<uint8_t>(byte);
-            for (bits += 8; bits >= 6; bits -= 6) text.push_back(digits[pending >> (bits - 6) & 63]);
-        }
-        if (bits > 0) text.push_back(digits[pending << (6 - bits) & 63]);
+        std::string text((bytes.size() + 2) / 3 * 4, '\0');
+        char* out = text.data();
+        const auto put_group = [&out, table = digits](const char* in) {
+            const uint32_t bits =
+                static_cast<uint8_t>(in[0]) << 16 | static_cast<uint8_t>(in[1]) << 8 | static_cast<uint8_t>(in[2]);
+            *out++ = table[bits >> 18];
+            *out++ = table[bits >> 12 & 63];
+            *out++ = table[bits >> 6 & 63];
+            *out++ = table[bits & 63];
+        };
+        size_t at = 0;
+        for (; at + 3 <= bytes.size(); at += 3) put_group(&bytes[at]);
+        std::array<char, 3> rest = {};
+        if (bytes.copy(rest.data(), rest.size(), at) != 0) put_group(rest.data());
+        text.resize((bytes.size() * 4 + 2) / 3);
         return text;
     }
 
     std::optional<std::string> decode(std::string_view text, bool allows_spare_bits) const {
-        std::string bytes;
-        bytes.reserve(text.size() / 4 * 3 + 2);
+        std::string bytes(text.size() * 3 / 4, '\0');
+        char* out = bytes.data();
         uint32_t pending = 0;
         int bits = 0;
         for (const char digit : text) {
@@ -37,7 +43,7 @@ struct Base64Alphabet {
             bits += 6;
             if (bits < 8) continue;
             bits -= 8;
-            bytes.push_back(static_cast<char>(pending >> bits));
+            *out++ = static_cast<char>(pending >> bits);
         }
         if (!allows_spare_bits && (pending & ((1U << bits) - 1)) != 0) return std::nullopt;
         return bytes;

@@ -178,6 +178,7 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
         audit_change(operation, subject, status);
     }
     if (status.code() != tolerated) demand_ok(status);
+    co_await api.rendering.await_turn(router, reply->ByteSizeLong());
     co_return reply;
 }
 

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "runtime/async/loop_share.h"
 #include "services/access/web_sessions.h"
 #include "services/s3/gateway.h"
 
@@ -47,6 +48,7 @@ class ConsoleApi {
     const Options options;
     std::map<std::string, size_t> in_flight;  // Requests by user, or by address without one.
     uint64_t requests = 0;
+    LoopShare rendering;
     Errands errands;  // Cleanup that outlives its request.
 
  private:

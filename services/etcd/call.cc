@@ -61,6 +61,7 @@ Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
     pb::KeyspaceResult result = co_await shared.keyspace.change(std::move(request), std::move(guard));
     caller_.outcome.Clear();
     has_written_ = true;
+    if (result_bytes != 0) co_await await_turn_for(result);
     co_return result;
 }
 
@@ -69,8 +70,13 @@ Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) 
     const MemoryReservation for_result = co_await reserve_for_read(result_bytes);
     KeyspaceClient::Guard guard = std::bind_front(&Call::reauthorize, this);
     pb::KeyspaceResult result = co_await shared.keyspace.read(std::move(request), allow_stale, std::move(guard));
+    co_await await_turn_for(result);
     co_await reauthorize();  // The read may have waited, and may show what was written after the key was removed.
     co_return result;
+}
+
+Task<> Call::await_turn_for(const pb::KeyspaceResult& result) {
+    return shared.rendering.await_turn(shared.clock, result.ByteSizeLong());
 }
 
 Task<> Call::reply(std::string json, int status) {

@@ -67,6 +67,8 @@ class Call {
     // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the
     // result is then counted, but not refused.
     Task<MemoryReservation> reserve_for_read(size_t bytes);
+    // Call before rendering a result (runtime/async/loop_share.h).
+    Task<> await_turn_for(const pb::KeyspaceResult& result);
 
     Shared& shared;
     HttpExchange& exchange;

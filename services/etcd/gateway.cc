@@ -106,7 +106,8 @@ Shared::Shared(event_base* loop, cluster::Router& router, GatewayOptions setting
       watches(keyspace),
       members(router.world()),
       watch_streams_gauge(
-          dispatcher.metrics().gauge("sandstore_etcd_api_watch_streams", "Open watch streams of the etcd gateway.")) {}
+          dispatcher.metrics().gauge("sandstore_etcd_api_watch_streams", "Open watch streams of the etcd gateway.")),
+      clock(router) {}
 
 Task<> Gateway::serve(HttpExchange& exchange) {
     const uint64_t since_us = shared_.dispatcher.now_us();

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "net/http_stream/http_door.h"
+#include "runtime/async/loop_share.h"
 #include "services/access/gatekeeper.h"
 #include "services/etcd/keyspace_client.h"
 #include "services/etcd/member_list.h"
@@ -39,6 +40,8 @@ struct Shared {
     MemberList members;
     Gauge& watch_streams_gauge;
     size_t watch_streams = 0;
+    const AsyncClock& clock;
+    LoopShare rendering;
 };
 
 // The HttpDoor that calls it must be destroyed first, and the router last.

@@ -23,6 +23,8 @@ using Proto = google::protobuf::Message;
 // the largest transaction needs.
 constexpr size_t kJsonValuesMax = 20'000;
 constexpr int kJsonNestingMax = 64;
+constexpr size_t kEncodedPieceBytes = 3 << 12;  // A multiple of three needs no padding.
+constexpr size_t kClosingBytes = 256;           // Room for what follows the last value of a response.
 
 // Returns the length of the JSON object at the start of `text`, and counts its values.
 size_t object_length(std::string_view text, size_t* values) {
@@ -133,7 +135,12 @@ void append_value(const Proto& message, const Field& field, int index, std::stri
         case Field::TYPE_BYTES: {
             const std::string& bytes = index < 0 ? access.GetStringReference(message, &field, &scratch)
                                                  : access.GetRepeatedStringReference(message, &field, index, &scratch);
-            return str_append(out, '"', base64_encode(bytes), '"');
+            // In pieces, because each temporary copy of a large value costs hundreds of page faults.
+            out->reserve(out->size() + bytes.size() / 3 * 4 + kClosingBytes);
+            out->push_back('"');
+            for (size_t at = 0; at < bytes.size(); at += kEncodedPieceBytes)
+                *out += base64_encode(std::string_view(bytes).substr(at, kEncodedPieceBytes));
+            return out->push_back('"');
         }
         case Field::TYPE_STRING:
             return str_append(out, json_line(access.GetString(message, &field)));

@@ -86,7 +86,9 @@ Task<> stream_range(Call& call, pb::ReadKeyspace read, pb::KeyspaceResult result
     bool has_pairs = false;
     while (true) {
         for (const Etcd::KeyValue& pair : result.page().kvs()) {
-            str_append(&text, std::exchange(has_pairs, true) ? "," : "\"kvs\":[", to_json(pair));
+            str_append(&text, std::exchange(has_pairs, true) ? ",{" : "\"kvs\":[{");
+            append_members(pair, &text);
+            text += '}';
         }
         if (result.next_key().empty()) break;
         if (request.limit() > 0) request.set_limit(request.limit() - result.page().kvs_size());

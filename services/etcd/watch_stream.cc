@@ -188,7 +188,9 @@ class WatchStream {
             const int filter =
                 event.type() == Etcd::Event::PUT ? Etcd::WatchRequest::NOPUT : Etcd::WatchRequest::NODELETE;
             if (std::ranges::count(watch.request.filters(), filter) > 0) continue;
-            str_append(events, events->empty() ? "" : ",", to_json(event));
+            str_append(events, events->empty() ? "{" : ",{");
+            append_members(event, events);
+            *events += '}';
         }
         query->set_from_revision(page->next_revision());
         query->set_from_event(page->next_event());
@@ -200,7 +202,10 @@ class WatchStream {
             const MemoryReservation for_page = co_await call_.reserve_for_read(kEventPageBytesMax);
             std::optional<pb::KeyspaceResult> page = co_await shared_.keyspace.read_events(query, kEventsTimeoutUs);
             if (watch.place.failure) throw Error(*watch.place.failure);
-            if (page) co_return std::move(*page);
+            if (page) {
+                co_await call_.await_turn_for(*page);
+                co_return std::move(*page);
+            }
             co_await shared_.keyspace.world().sleep(kEventsRetryUs);
             call_.exchange.demand_client();
         }
@@ -227,8 +232,9 @@ class WatchStream {
     Task<> send(const Etcd::WatchResponse& response, std::string_view events = "") {
         std::string text = "{\"result\":{";
         append_members(response, &text);
+        text.reserve(text.size() + events.size() + sizeof(R"(,"events":[]}})"));
         if (!events.empty()) str_append(&text, ",\"events\":[", events, "]");
-        return send_if_authorized(text + "}}\n");
+        return send_if_authorized(std::move(text) + "}}\n");
     }
 
     Task<> send_if_authorized(std::string text) {
