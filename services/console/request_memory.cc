@@ -15,7 +15,8 @@ uint64_t memory_of_request(const Call& call, std::string_view route) {
     if (route.ends_with("/row")) {
         const RequestHead& head = call.exchange.head();
         const uint64_t sent = head.chunked ? kOneRowBytes : std::min(head.content_length.value_or(0), kOneRowBytes);
-        return kCopiesOfRow * (call.only_reads() ? kOneRowBytes : sent);
+        const bool returns_row = call.only_reads() || call.query.contains("version");  // As a conflict does.
+        return kCopiesOfRow * (returns_row ? kOneRowBytes : sent);
     }
     if (route.ends_with("/rows")) return kOneRowBytes + call.page_limit() * kListedItemMemoryBytes;
     const bool lists = route.ends_with("/list") || route.ends_with("/trash") || route.ends_with("/snapshots");

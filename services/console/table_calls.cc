@@ -7,6 +7,7 @@
 #include "runtime/hex.h"
 #include "runtime/text/base64.h"
 #include "services/console/handlers.h"
+#include "services/objects/transfer.h"
 
 namespace sandstore::console {
 namespace {
@@ -197,6 +198,8 @@ Task<bool> poll_ranges(Call& call, const Groups& groups, const std::vector<uint6
         Message request;
         *request->mutable_query()->mutable_watch_rows()->mutable_range() = groups[i].range();
         request->mutable_query()->mutable_watch_rows()->set_after_version(cursor->versions[i]);
+        MemoryReservation for_changes(MemoryUse::kApiRequests);
+        if (!is_idle) co_await s3::reserve_or_slow_down(&for_changes, 2 * kRowValueBytesMax);
         const uint64_t timeout_us = is_idle ? wait_us : 0;
         const Message reply = co_await call.router.ask_group(groups[i], std::move(request), timeout_us);
         // The next poll finds out why a range did not answer.
@@ -362,6 +365,7 @@ Task<> watch_rows(Call& call) {
     }
     co_await call.authorize(need);
     if (is_lost) call.result["changes"].clear();
+    call.memory.resize(call.result["changes"].empty() ? 0 : 2 * kListedBytesMax);
     call.result["cursor"] = position;
     call.result["lost"] = is_lost;
 }
