@@ -93,6 +93,15 @@ HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
       timer_(door.net_.base, [this] { wake(false); }) {
     const int on = 1;
     setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    // The kernel would buffer megabytes for each slow reader, which cgroup v2 counts against the node's limit.
+    constexpr uint64_t kConnectionsShareWithLargeBuffers = 64;
+    const NodeMemory& memory = node_memory();
+    if (memory.prefers_small_buffers() ||
+        memory.used(MemoryUse::kConnections) >
+            memory.share(MemoryUse::kConnections) / kConnectionsShareWithLargeBuffers) {
+        const int unsent_bytes_max = kHttpConnectionBytes;
+        setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes_max, sizeof(unsent_bytes_max));
+    }
     Security* security = door.options_.security.get();
     channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
     const auto on_event = [](int, short events, void* self) {
