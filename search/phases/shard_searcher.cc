@@ -9,6 +9,7 @@
 #include "search/phases/query_phase.h"
 #include "search/phases/search_contexts.h"
 #include "search/phases/top_documents.h"
+#include "search/query/node.h"
 
 namespace sandstore::search {
 namespace {
@@ -151,6 +152,13 @@ std::string PhaseHandler::suggest(const SearchContext& context) const {
     return suggest_on_shard(search.request.suggesters, *context.reader, search.query_context(shard_.budget), render);
 }
 
+// One word becomes a clause for each field that it is searched in.
+size_t expanded_bytes_of(const Query& query) {
+    size_t bytes = sizeof(Query) + query.terms.size() * sizeof(std::string);
+    for (const auto& clause : query.clauses) bytes += sizeof(clause) + expanded_bytes_of(*clause.query);
+    return bytes;
+}
+
 // Returns a context with the reader to search and the prepared search.
 SearchContext PhaseHandler::prepare() {
     SearchContext context = new_context();
@@ -159,6 +167,7 @@ SearchContext PhaseHandler::prepare() {
     context.bytes = (message.body.size() + message.alias_filter.size()) * kParsedBytesPerByte;
     const uint64_t reserved_before = shard_.budget->reserved_bytes();
     context.search = std::make_shared<const ShardSearch>(message, shard_.definition, shard_.budget);
+    context.bytes = std::max<size_t>(context.bytes, expanded_bytes_of(*context.search->query));
     // A short query can have large compiled patterns, which a scroll keeps.
     if (request_.scope == PhaseRequest::Scope::kScroll)
         context.bytes += shard_.budget->reserved_bytes() - reserved_before;

@@ -3,6 +3,7 @@
 #include <map>
 #include <set>
 
+#include "search/base/budget.h"
 #include "search/base/values.h"
 #include "search/mapping/mapping.h"
 #include "services/search/admin/handlers.h"
@@ -13,6 +14,7 @@ namespace sandstore::search::admin {
 namespace {
 
 constexpr size_t kFieldPatternsMax = 1024;
+constexpr uint64_t kCapabilitiesBytes = 1536;  // Of one field, with its part of the response.
 
 struct MetadataField {
     std::string_view name;
@@ -98,6 +100,7 @@ class FieldCapabilities {
     TypeCapabilities& add(uint32_t index, std::string_view name, std::string_view type, bool is_searchable,
                           bool is_aggregatable) {
         TypeCapabilities& capabilities = fields_[std::string(name)][std::string(type)];
+        if (capabilities.indices.empty()) budget_.reserve(kCapabilitiesBytes, "field capabilities");
         if (!capabilities.indices.empty() && capabilities.indices.back() == index) return capabilities;
         capabilities.indices.push_back(index);
         if (!is_searchable) capabilities.not_searchable.push_back(index);
@@ -150,6 +153,7 @@ class FieldCapabilities {
 
     const Indices& indices_;
     std::map<std::string, Types> fields_;
+    Budget budget_{UINT64_MAX};  // Only the node's memory limits it.
 };
 
 Json field_mappings(const Mapping& mapping, const std::vector<std::string>& patterns) {
@@ -239,7 +243,8 @@ Task<> field_caps(Call& call) {
         Json response = Json::object();
         Json& names = response.add("indices", Json::array());
         for (const IndexPointer& index : selection.indices) names.push(index->name);
-        response.add("fields", FieldCapabilities(selection.indices, patterns).to_json(includes_unmapped));
+        response.add("fields",
+                     Json::raw(FieldCapabilities(selection.indices, patterns).to_json(includes_unmapped).dump()));
         return response;
     };
     co_await respond_built(call, build);

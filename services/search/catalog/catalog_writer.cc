@@ -2,6 +2,7 @@
 
 #include "actors/table/search_tables.h"
 #include "services/search/catalog/catalog_errors.h"
+#include "services/search/catalog/mapping_memory.h"
 
 namespace sandstore::search {
 namespace {
@@ -31,6 +32,7 @@ Task<CatalogPointer> CatalogWriter::commit(Edit edit, std::string only_index) {
         const auto plan = [base, shared_edit, request] {
             CatalogState draft = *base;
             (*shared_edit)(&draft);
+            check_mapping_memory(*base, draft);
             *request = rows_between(*base, draft);
         };
         co_await mirror_.run_job(plan);
