@@ -257,7 +257,8 @@ void ShardReplica::on_engine_reply(Message message, Context& context) {
         if (is_damaged_) return;
         apply_failure_ = str_cat("the replica cannot apply its log: ", status.message());
         activities_[kEngine].pause = context.arm_timer(kApplyRetryUs, kEngine, record_.id());
-    } else if (kind == pb::ShardJob::DECIDE && status.code() == pb::STATUS_ENOSPC) {
+    } else if (kind == pb::ShardJob::DECIDE &&
+               (status.code() == pb::STATUS_ENOSPC || status.code() == pb::STATUS_RESOURCE_EXHAUSTED)) {
         fail_writes(writes_.size(), status.code(), status.message(), context);
     } else if (kind != pb::ShardJob::FLUSH) {
         if (!is_damaged_) refuse_all(status.message(), context);

@@ -17,7 +17,9 @@
 #include "runtime/text/utf8.h"
 #include "search/base/error.h"
 #include "search/base/json.h"
+#include "search/base/json_memory.h"
 #include "search/base/json_size.h"
+#include "search/base/json_text.h"
 
 namespace sandstore::search {
 
@@ -84,6 +86,8 @@ const std::string* duplicate_key(const std::vector<Json::Member>& members) {
 // The handler's method names are RapidJSON's.
 class TreeBuilder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, TreeBuilder> {
  public:
+    explicit TreeBuilder(std::string_view text) : text_(text) {}
+
     bool Null() { return place(Json()) != nullptr; }
     bool Bool(bool value) { return place(value) != nullptr; }
     bool RawNumber(const char* text, rapidjson::SizeType size, bool) {
@@ -118,9 +122,15 @@ class TreeBuilder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, TreeB
             problem = str_cat("The JSON text has more than ", Json::kValuesMax, " values");
             return nullptr;
         }
+        if (values_ > charged_values_) charge_memory();
         if (open_.empty()) return &(root = std::move(value));
         Json& parent = *open_.back();
         return parent.is_array() ? &parent.push(std::move(value)) : &parent.add(key_, std::move(value));
+    }
+    void charge_memory() {
+        const size_t counted = count_json_values(text_);
+        charged_values_ = std::min(counted >= values_ ? counted : 2 * values_, Json::kValuesMax);
+        JsonMemory::charge(charged_values_);
     }
     bool open(Json container) {
         if (open_.size() >= Json::kDepthMax) {
@@ -134,7 +144,9 @@ class TreeBuilder : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, TreeB
 
     std::vector<Json*> open_;  // Only the innermost container grows, so the pointers stay valid.
     std::string key_;
+    std::string_view text_;
     size_t values_ = 0;
+    size_t charged_values_ = JsonMemory::kUnchargedValues;
 };
 
 // Returns 0xd800 or 0xdc00 if the escape of a high or a low surrogate starts at `at`, and another value otherwise.
@@ -212,11 +224,12 @@ void refuse_huge_numbers(const Json& json) {
 Json Json::parse(std::string_view text) {
     if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
     if (const size_t valid = valid_utf8_prefix(text); valid < text.size()) fail_at(text, valid, "Invalid UTF-8 byte");
+    if (text.size() > JsonMemory::kUnchargedTextBytes) JsonMemory::charge_text(text.size());
     std::string copy;
     text = with_lone_surrogates_replaced(text, &copy);
     rapidjson::MemoryStream stream(text.data(), text.size());
     rapidjson::GenericReader<JsonInputEncoding, rapidjson::UTF8<>> reader;
-    TreeBuilder builder;
+    TreeBuilder builder(text);
     // The builder limits the depth, and with it the reader's recursion.
     const rapidjson::ParseResult result = reader.Parse<kJsonParseFlags>(stream, builder);
     if (!builder.problem.empty()) fail_at(text, result.Offset(), builder.problem);

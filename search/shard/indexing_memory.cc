@@ -16,6 +16,7 @@ IndexingMemory::Account::~Account() {
     const std::lock_guard lock(memory_.accounts_mutex_);
     std::erase(memory_.accounts_, this);
     memory_.used_bytes_ -= bytes_;
+    set_recent_bytes(0);
 }
 
 void IndexingMemory::Account::update() {
@@ -29,8 +30,14 @@ IndexingMemory& IndexingMemory::unlimited() {
     return memory;
 }
 
+uint64_t IndexingMemory::recent_bytes_max() const {
+    constexpr uint64_t kRecentBytesMin = uint64_t{4} << 20;
+    return std::max(bytes_max_ / 2, kRecentBytesMin);
+}
+
 void IndexingMemory::make_room() {
-    if (used_bytes_ <= bytes_max_) return;
+    const uint64_t room_bytes = bytes_max_ - std::min(recent_bytes(), bytes_max_ / 2);
+    if (used_bytes_ <= room_bytes) return;
     const std::lock_guard lock(accounts_mutex_);
     std::vector<std::pair<uint64_t, Account*>> by_size;
     by_size.reserve(accounts_.size());
@@ -38,7 +45,7 @@ void IndexingMemory::make_room() {
     std::ranges::stable_sort(by_size, std::greater(), [](const auto& entry) { return entry.first; });
     std::string failure;
     for (const auto& [bytes, account] : by_size) {
-        if (bytes == 0 || used_bytes_ <= bytes_max_ - bytes_max_ / 4) break;
+        if (bytes == 0 || used_bytes_ <= room_bytes - room_bytes / 4) break;
         try {
             account->store_.spill();
         } catch (const Error& error) {

@@ -24,6 +24,7 @@ class IndexingMemory {
         ~Account();
 
         void update();  // Measures the store again.
+        void set_recent_bytes(uint64_t bytes) { memory_.recent_bytes_ += bytes - recent_bytes_.exchange(bytes); }
 
      private:
         friend class IndexingMemory;
@@ -32,6 +33,7 @@ class IndexingMemory {
         ShardStore& store_;
         std::mutex update_mutex_;
         std::atomic<uint64_t> bytes_ = 0;
+        std::atomic<uint64_t> recent_bytes_ = 0;
     };
 
     explicit IndexingMemory(uint64_t bytes_max) : bytes_max_(bytes_max) {}
@@ -39,6 +41,9 @@ class IndexingMemory {
 
     uint64_t bytes_max() const { return bytes_max_; }
     uint64_t used_bytes() const { return used_bytes_; }
+    // The shards' RecentValues. They may take half of the limit from the stores; the shards' owner enforces that.
+    uint64_t recent_bytes() const { return recent_bytes_; }
+    uint64_t recent_bytes_max() const;
 
     // Spills stores while more than the limit is in use. If that fails, it throws the disk's error as a 429.
     void make_room();
@@ -68,6 +73,7 @@ class IndexingMemory {
 
     const uint64_t bytes_max_;
     std::atomic<uint64_t> used_bytes_ = 0;
+    std::atomic<uint64_t> recent_bytes_ = 0;
     std::mutex large_document_mutex_;
     std::mutex accounts_mutex_;  // Held while stores spill, so other writers wait instead of adding more.
     std::vector<Account*> accounts_;

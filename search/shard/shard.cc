@@ -91,7 +91,20 @@ void Shard::flush() {
     ++counters_.flush_total;
 }
 
+void Shard::forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* left) {
+    const std::lock_guard lock(writer_mutex_);
+    const int64_t idle_ms = std::max<int64_t>(wall_ms - state_.wall_ms, 0);
+    state_.tombstones.forget_before(state_.wall_ms + idle_ms - ages.tombstone_ms);
+    // While the shard has no leader, it is idle and its clients are about to retry. Replies age only after that time.
+    state_.replies.forget_before(state_.clock_ms + std::max<int64_t>(idle_ms - RecentValues::kAgeMinMs, 0) -
+                                 ages.reply_ms);
+    left->tombstone_bytes += state_.tombstones.memory_bytes();
+    left->reply_bytes += state_.replies.memory_bytes();
+    indexing_account_.set_recent_bytes(state_.tombstones.memory_bytes() + state_.replies.memory_bytes());
+}
+
 void Shard::publish_progress(uint64_t durable, uint64_t unflushed_bytes) {
+    indexing_account_.set_recent_bytes(state_.tombstones.memory_bytes() + state_.replies.memory_bytes());
     const std::lock_guard lock(mutex_);
     progress_ = {state_.batches, state_.history, durable, unflushed_bytes};
     counters_.next_seq_no = state_.next_seq_no;

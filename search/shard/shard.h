@@ -58,6 +58,17 @@ class Shard {
     void flush();
     ShardProgress progress() const;
 
+    struct RecentAges {
+        int64_t tombstone_ms = 0;
+        int64_t reply_ms = 0;
+    };
+    struct RecentSizes {
+        uint64_t tombstone_bytes = 0;
+        uint64_t reply_bytes = 0;
+    };
+    // Forgets the tombstones and replies (ShardState) that are older than `ages`, and adds the others to `*left`.
+    void forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* left);
+
     // Answers an encoded ShardRequest other than a write. Throws only if the shard's files are damaged.
     std::string serve(std::string_view request, const JobInputs& inputs);
 

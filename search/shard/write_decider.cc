@@ -21,6 +21,7 @@ Json parse_source(std::string_view text) {
     try {
         return Json::parse(text);
     } catch (const Error& cause) {
+        if (cause.type == kOutOfMemory) throw;
         Error error(400, "mapper_parsing_exception", "failed to parse");
         throw Error(error.caused_by(cause));
     }

@@ -1,4 +1,5 @@
 // Index, create, update, delete and _bulk.
+#include "search/base/json_memory.h"
 #include "services/search/bulk_parser.h"
 #include "services/search/core/url.h"
 #include "services/search/document_api.h"
@@ -64,7 +65,10 @@ Task<> write_one_document(Call& call, WriteItem::Action action) {
                                 item.routing.empty() ? "" : "?routing=", percent_encode(item.routing)));
     }
     std::string json = "{";
-    const auto render = [&] { writer.append_result(0, &json); };
+    const auto render = [&] {
+        const JsonMemory memory(JsonMemory::Work::kCommitted);
+        writer.append_result(0, &json);
+    };
     co_await call.compute(writer.work_bytes(), render);
     json += '}';
     co_await call.respond_rendered(std::move(json), status);
@@ -143,6 +147,7 @@ Task<> write_bulk(Call& call) {
     const bool is_filtered = call.parameter("filter_path") != nullptr;
     Json response;
     const auto render = [&] {
+        const JsonMemory memory(JsonMemory::Work::kCommitted);
         response = render_bulk(writer, took_ms, is_filtered);
         writer.clear();
     };

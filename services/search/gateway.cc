@@ -3,6 +3,7 @@
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/metrics.h"
+#include "search/base/json_memory.h"
 #include "services/objects/object_store.h"
 #include "services/search/admin/routes.h"
 #include "services/search/routes.h"
@@ -13,6 +14,7 @@ namespace {
 
 Task<> run_catalog_job(WorkerPool* pool, std::function<void()> job) {
     const auto run = [&job] {
+        const JsonMemory memory(JsonMemory::Work::kCommitted);
         job();
         return true;
     };

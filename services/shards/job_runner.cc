@@ -3,11 +3,17 @@
 #include <utility>
 
 #include "messages/envelope.pb.h"
+#include "search/base/json_memory.h"
 #include "search/shard/replica_files.h"
 #include "search/shard/salvage.h"
 #include "search/shard/shard.h"
 
 namespace sandstore::search {
+namespace {
+
+constexpr size_t kUncheckedBatchBytes = size_t{2} << 20;
+
+}  // namespace
 
 struct JobRunner::Turn {
     void add_part(std::string bytes) {
@@ -39,7 +45,7 @@ JobRunner::JobRunner(DiskFileSystem::Execute disk, uint64_t cache_bytes, const S
 JobRunner::~JobRunner() = default;
 
 uint64_t JobRunner::indexing_bytes_used() const {
-    return indexing_memory_->used_bytes();
+    return indexing_memory_->used_bytes() + indexing_memory_->recent_bytes();
 }
 
 bool JobRunner::is_ordered(const Message& job) {
@@ -73,6 +79,8 @@ Message JobRunner::run(const Message& request, const std::function<bool()>& is_e
         rest.remove_prefix(turn.parts.back().size());
     }
     try {
+        const bool is_request = job.kind() == pb::ShardJob::DECIDE || job.kind() == pb::ShardJob::SERVE;
+        const JsonMemory memory(is_request ? JsonMemory::Work::kRefusable : JsonMemory::Work::kCommitted);
         run_on_directory(&turn);
         if (const std::shared_ptr<Shard> shard = find(job.group())) {
             run_on_shard(shard.get(), &turn);
@@ -158,6 +166,12 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
     switch (job.kind()) {
         case pb::ShardJob::DECIDE: {
             Shard::Decision decision = shard->decide(turn->parts, turn->inputs);
+            // Small updates can make large batches, of which the log and the tail then hold several copies.
+            if (decision.batch.size() > kUncheckedBatchBytes && node_memory().is_short()) {
+                *turn->done.mutable_status() = make_status(pb::STATUS_RESOURCE_EXHAUSTED,
+                                                           "the node has too little free memory for a large document");
+                break;
+            }
             for (std::string& response : decision.responses) turn->add_part(std::move(response));
             turn->add_part(std::move(decision.batch));
             turn->done.set_refreshes(decision.refreshes);
@@ -165,6 +179,10 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
         }
         case pb::ShardJob::APPLY:
             for (const std::string_view batch : turn->parts) shard->apply(batch, wall_ms);
+            limit_recent_values(wall_ms);
+            break;
+        case pb::ShardJob::OPEN:
+            limit_recent_values(wall_ms);
             break;
         case pb::ShardJob::FLUSH:
             shard->flush();
@@ -206,6 +224,24 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
     turn->done.set_has_unlisted(shard->store().has_unlisted());
     turn->done.set_has_contexts(shard->has_contexts());
     if (job.kind() != pb::ShardJob::SERVE) turn->done.set_wants_merge(shard->store().wants_merge());
+}
+
+// Forgets the oldest values of all shards, idle ones included. The larger kind gives way, so that a mass deletion does
+// not displace the replies that make retries safe.
+void JobRunner::limit_recent_values(int64_t wall_ms) {
+    const uint64_t bytes_max = indexing_memory_->recent_bytes_max();
+    if (indexing_memory_->recent_bytes() <= bytes_max) return;
+    std::unique_lock lock(mutex_);
+    const auto shards = shards_;
+    lock.unlock();
+    Shard::RecentAges ages{RecentValues::kAgeMinMs, RecentValues::kAgeMinMs};
+    while (true) {
+        Shard::RecentSizes left;
+        for (const auto& [group, shard] : shards) shard->forget_older(ages, wall_ms, &left);
+        int64_t& age_ms = left.tombstone_bytes > left.reply_bytes ? ages.tombstone_ms : ages.reply_ms;
+        if (left.tombstone_bytes + left.reply_bytes <= bytes_max - bytes_max / 8 || age_ms == 0) return;
+        age_ms = age_ms * 3 / 4;
+    }
 }
 
 std::shared_ptr<Shard> JobRunner::find(uint32_t group) {

@@ -48,6 +48,7 @@ class JobRunner {
     void run_on_shard(Shard* shard, Turn* turn);
     void salvage_replica(Turn* turn);
     void use_copy(Turn* turn);
+    void limit_recent_values(int64_t wall_ms);
     std::shared_ptr<Shard> find(uint32_t group);
     void open(uint32_t group);
     void close(uint32_t group);

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "runtime/check.h"
+#include "search/base/json_memory.h"
 
 namespace sandstore::search {
 namespace {
@@ -91,6 +92,7 @@ Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
     const auto call = [borrowed = lender.borrowed] {
         const std::lock_guard lock(borrowed->mutex);
         try {
+            const JsonMemory memory(JsonMemory::Work::kRefusable);
             if (borrowed->work != nullptr) (*borrowed->work)();
         } catch (...) {
             borrowed->failure = std::current_exception();

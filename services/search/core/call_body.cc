@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "search/base/json_size.h"
+#include "search/base/json_text.h"
 #include "services/cluster/router.h"
 #include "services/policy/request_context.h"
 #include "services/search/core/call.h"
@@ -18,12 +19,6 @@ bool is_json_media_type(std::string_view content_type) {
         "application/json application/x-ndjson application/vnd.opensearch+json application/vnd.opensearch+x-ndjson "
         "application/vnd.elasticsearch+json application/vnd.elasticsearch+x-ndjson",
         type);
-}
-
-// An upper bound, because commas and brackets inside strings count too.
-size_t json_values_in(std::string_view text) {
-    const auto count = std::ranges::count_if(text, [](char c) { return c == ',' || c == '[' || c == '{'; });
-    return std::min(static_cast<size_t>(count) + 1, Json::kValuesMax);
 }
 
 }  // namespace
@@ -90,11 +85,15 @@ Task<Json> Call::json_body() {
         refuse_huge_numbers(body);  // They could reach the catalog, which nodes of earlier releases must parse.
         return body;
     };
-    if (text.size() <= kInlineBytesMax) co_return parse();
-    const auto count = [&text] { return json_values_in(text); };
-    const size_t values = co_await shared.pool.run(count);
-    hold(values * sizeof(Json::Member));
-
+    const bool is_small = text.size() <= kInlineBytesMax;
+    const auto measure = [&text] { return std::min(count_json_values(text), Json::kValuesMax) * sizeof(Json::Member); };
+    size_t tree_bytes = is_small ? measure() : 0;
+    if (!is_small) tree_bytes = co_await shared.pool.run(measure);
+    if (tree_bytes > kInlineBytesMax) {
+        co_await await_memory(tree_bytes);
+        hold(tree_bytes);
+    }
+    if (is_small) co_return parse();
     co_return co_await shared.pool.run(parse);
 }
 

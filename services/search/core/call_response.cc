@@ -1,4 +1,5 @@
 // Call: the response.
+#include "search/base/json_memory.h"
 #include "services/search/core/call.h"
 #include "services/search/core/call_access.h"
 #include "services/search/core/filter_path.h"
@@ -47,7 +48,9 @@ Task<> Call::respond(Json body, int status) {
     const std::string* filter = is_refused_ ? nullptr : parameter("filter_path");
     const bool pretty = is_pretty();
     const bool compresses = wants_gzip(*this);
+    const bool has_written = route_ != nullptr && route_->permission == Permission::kWrite;
     const auto render = [&] {
+        const JsonMemory memory(has_written ? JsonMemory::Work::kCommitted : JsonMemory::Work::kRefusable);
         Json whole = std::move(body);  // Freeing a large tree takes time too.
         if (filter != nullptr) whole = FilterPath(*filter).apply(std::move(whole));
         std::string text = whole.dump(pretty);
