@@ -8,6 +8,7 @@ import hashlib
 import http.client
 import itertools
 import json
+import multiprocessing
 import os
 import re
 import resource
@@ -15,7 +16,6 @@ import selectors
 import socket
 import subprocess
 import sys
-import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "s3"))
@@ -75,10 +75,11 @@ class Overload:
         self.checks = []  # Pairs of a name and a function that returns whether an acknowledged write is there.
         self.numbers = itertools.count()
         self.sessions = {}
+        self.serving = None  # The running nodes, in the light clients' process, which cannot poll them.
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
     def node(self, number=0):
-        running = self.cluster.running()
+        running = self.serving or self.cluster.running()
         return running[number % len(running)]
 
     def console(self, number=0):
@@ -100,9 +101,12 @@ class Overload:
         with contextlib.closing(Gateway(self.node(number).etcd_port)) as client:
             return client.request("POST", f"/v3/kv/{path}", json.dumps(request))
 
+    def start_nodes(self):
+        start_with_s3(serve_etcd_api(serve_search(self.cluster)))
+
     def start(self, visits):
         """Starts the nodes and stores what the loads read, with so many documents for aggregations."""
-        start_with_s3(serve_etcd_api(serve_search(self.cluster)))
+        self.start_nodes()
         s3 = self.s3()
         for bucket in ("heavy", "light"):
             s3.put(bucket)
@@ -235,7 +239,8 @@ class Overload:
     # --- A write and a read of each light client. They raise if either fails.
 
     def use_files(self, text):
-        assert self.console().send("PUT /api/files/content", text, path="/light")[0] == 200
+        status, body = self.console().send("PUT /api/files/content", text, path="/light")
+        assert status == 200, body
         assert self.console().send("GET /api/files/content", path="/light") == (200, text.encode())
 
     def use_s3(self, text):
@@ -257,38 +262,54 @@ class Overload:
         assert response.status in (200, 201), response.raw
         assert self.search("GET", "/light/_doc/1").body.get("_source") == {"text": text}
 
-    def run(self, heavy, seconds=0):
-        """Runs the loads of the services `heavy` for `seconds`, and at least once, beside the others' light clients.
-        Returns the latencies in seconds of each light client, and their failures."""
-        latencies = {service: [] for service in SERVICES if service not in heavy}
+    def light_clients(self, services, done, results):
+        """Sends the result of run() to the pipe `results` once the event `done` is set."""
+        harness.die_with_parent()
+        latencies = {service: [] for service in services}
         failures = []
-        done = threading.Event()
-        for number in range(len(self.cluster.running())):
-            self.console(number)
 
         def use(service):
             while not latencies[service] or not done.wait(0.1):
                 began = time.monotonic()
                 try:
-                    getattr(self, f"use_{service}")(f"value {next(self.numbers)}")
+                    getattr(self, f"use_{service}")(f"value {began}")
                 except (AssertionError, *BROKEN) as error:
                     failures.append(f"{service}: {error!r}")
                 latencies[service].append(time.monotonic() - began)
+
+        with concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
+            list(pool.map(use, services))
+        results.send((latencies, failures))
+
+    def run(self, heavy, seconds=0):
+        """Runs the loads of the services `heavy` for `seconds`, and at least once, beside the others' light clients.
+        Returns the latencies in seconds of each light client, and their failures."""
+        for number in range(len(self.cluster.running())):
+            self.console(number)
 
         def load(service):
             getattr(self, f"load_{service}")()
             while time.monotonic() < end:
                 getattr(self, f"load_{service}")()
 
+        # In this process, the light clients would measure their wait for the interpreter's lock.
+        context = multiprocessing.get_context("fork")
+        done = context.Event()
+        results, sender = context.Pipe(duplex=False)
+        self.serving = self.cluster.running()
+        light = context.Process(target=self.light_clients, daemon=True,
+                                args=([service for service in SERVICES if service not in heavy], done, sender))
+        light.start()
+        sender.close()
+        self.serving = None
         end = time.monotonic() + seconds
-        with concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
-            light = [pool.submit(use, service) for service in latencies]
-            try:
-                for future in [pool.submit(load, service) for service in heavy]:
-                    future.result()
-                time.sleep(max(0, end - time.monotonic()))
-            finally:
-                done.set()
-            for future in light:
-                future.result()
-        return latencies, failures
+        try:
+            with concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
+                list(pool.map(load, heavy))
+            time.sleep(max(0, end - time.monotonic()))
+        finally:
+            done.set()
+        with results:
+            outcome = results.recv()
+        light.join()
+        return outcome
