@@ -3,7 +3,6 @@
 #include "net/http/browsers.h"
 #include "runtime/text/percent.h"
 #include "services/api/calls.h"
-#include "services/api/home_directory.h"
 #include "services/http/csrf.h"
 #include "services/http/route_table.h"
 
@@ -155,18 +154,13 @@ Task<HttpAnswerText> ClusterApi::serve_access(const Guest& guest, HttpExchange& 
     const std::string_view path = head.path().substr(kAccessPrefix.size());
     call.set_path(percent_decode(path, false).value_or(std::string(path)));
     call.set_json(body);
-    const std::string record = call.path();
     const Awaited<HttpAnswerText> answered;
     options.keeper->call(guest, std::move(call), next_request_id(), Gatekeeper::kPatienceUs,
                          [done = answered.callback()](const pb::Status& refusal, pb::AccessReply reply) {
                              if (refusal.code() != pb::STATUS_OK) return done(refusal_of(refusal));
                              done({static_cast<int>(reply.code()), kJsonType, std::move(*reply.mutable_json())});
                          });
-    HttpAnswerText answer = co_await answered;
-    // The web console uses POST, and lets the administrator choose.
-    if (answer.code == 201 && head.method == "PUT" && record.starts_with("users/"))
-        co_await give_home_directories(*options.keeper, store.router(), guest, record.substr(record.find('/') + 1));
-    co_return answer;
+    co_return co_await answered;
 }
 
 Task<HttpAnswerText> ClusterApi::serve_route(const Route& route, Call& call) const {

@@ -61,7 +61,7 @@ class ConsoleApi(AccessTest):
         for step in (self.routes_match_the_document, self.files, self.trash_and_snapshots, self.buckets, self.tables,
                      self.watches, self.search, self.identities, self.policy_checks, self.trials_match_real_requests,
                      self.changes_can_be_conditional, self.sessions_hold_on_every_node, self.content_cannot_run,
-                     self.disabling_ends_sessions, self.new_user_owns_their_home, self.sizes_have_units,
+                     self.disabling_ends_sessions, self.sizes_have_units,
                      self.other_origins, self.share_links, self.every_route_is_guarded, self.rate_limits,
                      self.key_rotation_ends_what_the_old_key_began, self.own_keys_are_bounded_and_can_be_denied):
             with self.subTest(step.__name__):
@@ -359,16 +359,6 @@ class ConsoleApi(AccessTest):
                 self.admin.call(f"PATCH /access/{record}", body={"disabled": is_disabled})
                 old.call("GET /api/me", 401)
             self.elsewhere(self.eve.log_in(self.eve.key, self.eve.secret)).call("GET /api/me")
-
-    def new_user_owns_their_home(self):
-        call = self.admin.call
-        owners = {"/h/bob:rw": 1001, "/h/shared:rw": 0, "/h/used/bob:rw": 0, "/h/read/bob:ro": 0, "/h/taken/bob:rw": 7}
-        for path in (*(export[:-3] for export in owners), "/h/used/bob/content"):
-            call("POST /api/files/mkdir", path=path, parents=1)
-        call("POST /api/files/attributes", path="/h/taken/bob", uid=7)
-        call("PUT /access/users/bob", 201, {"uid": 1001, "exports": ["/h/missing/bob:rw", *owners]})
-        self.assertEqual({export: call("GET /api/files/stat", path=export[:-3])["uid"] for export in owners}, owners)
-        self.await_audit(user="root", route="http PUT /access/users/bob", subject="/h/bob", result="OK")
 
     def sizes_have_units(self):
         call = self.admin.call
