@@ -112,7 +112,8 @@ void ShardReplica::on_append_reply(const Message& message, Context& context) {
         return;
     }
     // If the batch was committed after all, the next decision finds these requests' results in it.
-    for (size_t at = 0; at < count; ++at) writes_[at].was_proposed = true;
+    const bool may_be_logged = status.code() != pb::STATUS_NOT_LEADER && !message->request_failed().not_sent();
+    for (size_t at = 0; may_be_logged && at < count; ++at) writes_[at].was_proposed = true;
     retry_later(kAppend, context);
     if (has_failed_for_long(kAppend, context)) {
         fail_writes(writes_.size(), pb::STATUS_UNAVAILABLE,

@@ -172,12 +172,14 @@ class FullDisk(ClusterTest):
             self.addCleanup(client.close)
         s3.put("bucket")
         search.ok("PUT", "/logs", {"settings": {"number_of_replicas": 2}, "mappings": {"enabled": False}})
-        search.await_green("logs")
+        search.ok("PUT", "/quiet", {"settings": {"number_of_shards": 4, "number_of_replicas": 2}})
+        search.await_green("logs,quiet")
         etcd.put("first", "value")
         self.assertEqual(cluster.sandstore("kv", "put", "first", "value").returncode, 0)
         away.kill()
         # Waits for the shard's election. The outcome of a write that spans it is unknown, whatever refuses it later.
         search.ok("PUT", "/logs/_doc/first", {})
+        search.ok("GET", "/quiet/_count")
         content, value = os.urandom(FILE_BYTES), os.urandom(60_000).hex()
 
         def command(*words, **options):
@@ -211,6 +213,9 @@ class FullDisk(ClusterTest):
             with self.subTest(interface):
                 said = next(filter(None, (write(str(number)) for number in range(1000))), "no write was refused")
                 self.assertRegex(said.replace("\n", " "), expected)
+        # These shards' replicas have to find their leaders first, and a redirect leaves the outcome known.
+        for number in range(12):
+            search.refused(429, "cluster_block_exception", "PUT", f"/quiet/_doc/{number}", {})
         self.assertFalse(command("kv", "del", "first"))
         self.assertFalse(command("fs", "rm", "/0"))
 

@@ -150,6 +150,8 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             const size_t replicas = location.nodes.size();
             for (size_t attempt = 0; attempt < location.nodes.size(); ++attempt) {
                 const std::string node = location.nodes[attempt];
+                // No response from a node that is down would turn a refusal into an unknown outcome.
+                if (failures.refusal() != pb::STATUS_OK && router_.world().is_down(node)) continue;
                 call.set_kind(attempt < replicas ? kind : pb::ShardCall::LOCAL);
                 if (delivery.guard) co_await delivery.guard(is_retry);
                 const uint64_t left_us = until_us - std::min(until_us, router_.now_us());
