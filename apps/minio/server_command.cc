@@ -22,6 +22,7 @@
 #include "net/address.h"
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
+#include "runtime/path_arguments.h"
 #include "runtime/text.h"
 
 DEFINE_string(minio_address, "", "listen address for S3; empty: MINIO_ADDRESS, or :9000");
@@ -73,9 +74,11 @@ const std::string& only_directory(const std::vector<std::string>& given) {
     if (given.empty() || given[0].empty()) throw std::invalid_argument("needs a directory: sandstore server /data");
     if (given[0].find("://") != std::string::npos) {
         throw std::invalid_argument(
-            "MinIO's distributed mode is not supported; run a cluster with `sandstore node` instead (see "
-            "docs/operations/containers.md)");
+            str_cat("\"", given[0], "\" is an address, and MinIO's distributed mode is not ",
+                    "supported; run a cluster with `sandstore node` instead (see docs/operations/containers.md)"));
     }
+    if (const std::string problem = problem_with_path_flag("data_dir", given[0]); !problem.empty())
+        throw std::invalid_argument(problem);
     if (given.size() > 1 || (given[0].find('{') != std::string::npos && given[0].find("..") != std::string::npos)) {
         throw std::invalid_argument(
             "several drives are not supported: Sandstore replicates across nodes, so the data would not survive the "
