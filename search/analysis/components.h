@@ -159,6 +159,8 @@ const Analyzer* find_language_analyzer(std::string_view language);  // Without s
 std::string_view language_analyzer_difference(std::string_view language);
 
 void porter_stem(std::string* word);
+void strip_plural(std::string* word);
+void strip_inflection(std::string* word);  // Gives an English dictionary word where it can.
 // Decodes \n, \u0020 and the like. Throws 400.
 std::string unescape_rule(std::string_view text, AnalysisVersion version = AnalysisVersion::kLatest);
 

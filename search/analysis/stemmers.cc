@@ -80,6 +80,8 @@ void strip_possessive(std::string* word) {
     }
 }
 
+}  // namespace
+
 // The S-stemmer of D. Harman, "How effective is suffixing?" (1991).
 void strip_plural(std::string* word) {
     if (word->size() < 3 || !word->ends_with('s') || word->ends_with("us") || word->ends_with("ss")) return;
@@ -92,8 +94,6 @@ void strip_plural(std::string* word) {
     }
     word->pop_back();
 }
-
-}  // namespace
 
 std::shared_ptr<TokenFilter> make_snowball_stemmer(std::string_view language) {
     std::string name;

@@ -11,15 +11,21 @@ namespace {
 
 struct SubstituteStemmer {
     std::string_view name;         // As the `stemmer` filter names it.
-    std::string_view snowball;     // Empty: Snowball lacks the language, and words stay as they are.
+    std::string_view snowball;     // Empty: `rewrite` applies.
     std::string_view filter = {};  // The type of the token filter that does the same, if there is one.
+    void (*rewrite)(std::string* word) = [](std::string*) {};
 };
 
-constexpr SubstituteStemmer kSubstituteStemmers[] = {
-    {"arabic", "arabic", "arabic_stem"}, {"czech", "", "czech_stem"},        {"kstem", "english", "kstem"},
-    {"light_english", "english"},        {"light_french", "french"},         {"light_german", "german"},
-    {"light_italian", "italian"},        {"light_portuguese", "portuguese"}, {"light_spanish", "spanish"},
-    {"persian", "", "persian_stem"}};
+constexpr SubstituteStemmer kSubstituteStemmers[] = {{"arabic", "arabic", "arabic_stem"},
+                                                     {"czech", "", "czech_stem"},
+                                                     {"kstem", "", "kstem", strip_inflection},
+                                                     {"light_english", "", "", strip_inflection},
+                                                     {"light_french", "french"},
+                                                     {"light_german", "german"},
+                                                     {"light_italian", "italian"},
+                                                     {"light_portuguese", "portuguese"},
+                                                     {"light_spanish", "spanish"},
+                                                     {"persian", "", "persian_stem"}};
 
 const SubstituteStemmer* find_substitute(std::string_view name, std::string_view SubstituteStemmer::*column) {
     const auto* found = std::ranges::find(kSubstituteStemmers, name, column);
@@ -28,7 +34,7 @@ const SubstituteStemmer* find_substitute(std::string_view name, std::string_view
 
 std::shared_ptr<TokenFilter> make_substitute(const SubstituteStemmer* stemmer) {
     if (stemmer == nullptr) return nullptr;
-    std::shared_ptr<TokenFilter> filter = stemmer->snowball.empty() ? make_rewriting_filter([](std::string*) {})
+    std::shared_ptr<TokenFilter> filter = stemmer->snowball.empty() ? make_rewriting_filter(stemmer->rewrite, true)
                                                                     : make_snowball_stemmer(stemmer->snowball);
     filter->needs_level_12 = true;
     return filter;
@@ -55,6 +61,7 @@ void warn_of_name(std::string_view key, std::string_view name, std::set<std::str
     }
     if (stemmer == nullptr) return;
     name = stemmer->name;  // One warning for all spellings.
+    if (stemmer->rewrite == strip_inflection) return warn("stemmer", "removes only the endings -s, -ed and -ing");
     warn("stemmer", stemmer->snowball.empty() ? "leaves words unchanged" : "is Snowball's in place of Lucene's");
 }
 

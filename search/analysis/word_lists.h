@@ -9,6 +9,8 @@ namespace sandstore::search {
 // Separated by commas. Empty for an unknown `language`, which is a name such as "german".
 std::string_view stop_words_of(std::string_view language);
 
+std::string_view english_head_words();  // In lower case and sorted. A semicolon ends each word.
+
 std::string_view top_level_domains();  // In lower case, separated by '|'. Without those in Punycode.
 
 }  // namespace sandstore::search

@@ -235,6 +235,12 @@ class Requests(SearchTest):
             self.assertEqual(len({token["token"] for token in response.body["tokens"]}), 1, response.body)
             self.assertRegex(str(response.headers["Warning"]), r'^299 Sandstore "the built-in \[.* differ', body)
 
+    def test_kstem_gives_dictionary_words(self):
+        body = {"tokenizer": "standard", "filter": ["kstem"],
+                "text": "cities movies boxes hoping hopped carried filled news blogs Cities ed"}
+        self.assertEqual(" ".join(token["token"] for token in self.search.ok("POST", "/_analyze", body)["tokens"]),
+                         "city movies box hope hop carry fill news blog Cities ed")
+
     def test_hybrid_queries_use_stored_pipelines(self):
         pipeline = {"description": "mix", "phase_results_processors": [{"normalization-processor": {
             "combination": {"technique": "arithmetic_mean", "parameters": {"weights": [0.3, 0.7]}}}}]}
