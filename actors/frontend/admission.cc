@@ -93,8 +93,8 @@ bool advances_policy(const pb::ChangeRows& rows) {
            std::ranges::any_of(rows.changes(), is_record) && std::ranges::all_of(rows.changes(), replaces);
 }
 
-// Freeing space in search may take fewer replicas, the removal of a block or an alias, a new retention policy, or a task
-// that deletes documents or a snapshot (services/search/tasks/task_table.h).
+// Freeing space in search may take fewer replicas, the removal of a block or an alias, a new retention policy, or a
+// task that deletes documents or a snapshot (services/search/tasks/task_table.h).
 bool administers_search(const pb::ChangeRows& rows) {
     const auto is_administration = [](const pb::ChangeRows::Change& change) {
         const std::string& key = change.put().key();

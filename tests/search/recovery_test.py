@@ -309,6 +309,8 @@ class Recovery(ClusterTest):
         self.await_health(search, "yellow")
         search.ok("POST", "/_plugins/_ism/add/expiring", {"policy_id": "retention"})
         wait_until("the policy has deleted the index", lambda: search.request("HEAD", "/expiring").status == 404)
+        script = {"script": {"lang": "painless", "source": "1" + " " * 4000}}  # No flush frees these.
+        self.assertTrue(any(search.request("PUT", f"/_scripts/{key}", script).status == 429 for key in keys))
         self.free_space(search, "other")
         task = search.ok("POST", "/other/_delete_by_query?q=*&wait_for_completion=false")["task"]
         self.assertEqual(search.ok("GET", f"/_tasks/{task}?wait_for_completion=true")["response"]["deleted"], 10)
