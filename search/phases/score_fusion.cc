@@ -107,6 +107,7 @@ std::optional<ScoreFusion> ScoreFusion::of_pipeline(const Json& pipeline) {
 }
 
 std::vector<float> ScoreFusion::fuse(std::vector<float> scores, size_t width) const {
+    if (width == 0) return {};
     for (size_t part = 0; part < width; ++part) normalize_part(normalization, part, width, &scores);
     std::vector<float> fused;
     fused.reserve(scores.size() / width);

@@ -65,8 +65,7 @@ class Interpreter {
     }
 
     Flow attempt(const Node& node) {
-        const size_t frame = frame_;
-        const size_t slots = slots_.size();
+        const auto [frame, slots] = std::pair(frame_, slots_.size());
         const Node* handler = nullptr;
         Value exception;
         try {

@@ -9,6 +9,7 @@ namespace {
 // The first trend and the additive season differ from the textbook's. They are those of OpenSearch.
 double holt_winters(const MovingModel& model, std::span<const double> values, size_t ahead) {
     const size_t period = model.period;
+    if (period == 0) return NAN;
     const auto value = [&](size_t at) { return values[at] + (model.is_multiplicative ? 1e-10 : 0); };
     double level = 0;
     for (size_t at = 0; at < period; ++at) level += value(at);

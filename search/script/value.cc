@@ -1,6 +1,7 @@
 #include "search/script/value.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 #include "search/analysis/unicode.h"
@@ -25,8 +26,8 @@ std::string_view type_name(Type type) {
 }
 
 Type element_type(Type array) {
-    constexpr Type kElements[] = {Type::kInt, Type::kLong, Type::kFloat, Type::kDouble, Type::kString, Type::kDef};
-    return kElements[static_cast<size_t>(array) - static_cast<size_t>(Type::kIntArray)];
+    constexpr std::array kElements = {Type::kInt, Type::kLong, Type::kFloat, Type::kDouble, Type::kString, Type::kDef};
+    return kElements.at(static_cast<size_t>(array) - static_cast<size_t>(Type::kIntArray));
 }
 
 bool is_subtype(Type type, Type of) {

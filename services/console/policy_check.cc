@@ -84,8 +84,8 @@ Trial trial_in(const Json::Value& body) {
 }
 
 // Tells the caller of something that the real request depends on and the verdict does not include.
-void add_caveat(Call& call, std::string text) {
-    call.result["caveats"].append(std::move(text));
+void add_caveat(Call& call, const std::string& text) {
+    call.result["caveats"].append(text);
 }
 
 // Replaces the resource by the one that the real request is authorized for.
