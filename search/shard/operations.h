@@ -73,11 +73,14 @@ struct WriteItem {
 };
 
 struct WriteRequest {
+    static constexpr size_t kSenderBytes = 12;
+
     std::string encode() const;
     static WriteRequest decode(std::string_view bytes);
 
-    // Random and unique, 16 bytes. For at least a minute, any replica answers a repeated request with the first
-    // results.
+    // Unique: kSenderBytes random bytes that name the sender, and its request counter as 8 big-endian bytes. Older
+    // nodes send 16 random bytes. For a minute, any replica answers a repeated request with the first results, or
+    // refuses it if it had to forget them (ShardState::summarize_before).
     std::string request_id;
     bool refresh = false;  // Every replica makes all writes so far visible. Valid without items.
     std::vector<WriteItem> items;

@@ -1,5 +1,10 @@
 #include "search/shard/recent_values.h"
 
+#include <algorithm>
+
+#include "runtime/text.h"
+#include "search/base/values.h"
+
 namespace sandstore::search {
 namespace {
 
@@ -36,6 +41,29 @@ const std::string* RecentValues::find(std::string_view key, int64_t since_ms) co
 
 void RecentValues::forget_before(int64_t wall_ms) {
     while (!by_age_.empty() && by_age_.begin()->second->second.wall_ms < wall_ms) erase(by_age_.begin()->second);
+}
+
+void RecentValues::summarize_before(int64_t wall_ms, WatermarkOf watermark_of) {
+    const uint64_t end_order = next_order_;
+    while (!by_age_.empty() && by_age_.begin()->first < end_order) {
+        const Entries::iterator oldest = by_age_.begin()->second;
+        int64_t newest_ms = oldest->second.wall_ms;
+        if (newest_ms >= wall_ms) break;
+        std::optional<Watermark> mark = watermark_of(oldest->first, oldest->second.value);
+        const std::string key(mark ? mark->key : "");
+        erase(oldest);
+        if (!mark) continue;
+        if (const auto earlier = entries_.find(key); earlier != entries_.end()) {
+            mark->number = std::max(mark->number, parse_int64(earlier->second.value).value_or(0));
+            newest_ms = std::max(newest_ms, earlier->second.wall_ms);
+        }
+        put(key, str_cat(mark->number), newest_ms);
+    }
+}
+
+bool RecentValues::is_at_or_below(const Watermark& mark, int64_t since_ms) const {
+    const std::string* highest = find(mark.key, since_ms);
+    return highest != nullptr && mark.number <= parse_int64(*highest).value_or(0);
 }
 
 void RecentValues::write(ByteWriter* out) const {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -22,6 +23,17 @@ class RecentValues {
     // Null unless the value was put at or after `since_ms`. The pointer lasts until the next change.
     const std::string* find(std::string_view key, int64_t since_ms) const;
     void forget_before(int64_t wall_ms);
+
+    // What remains of values that are forgotten early: the highest of their numbers, in decimal under `key`.
+    struct Watermark {
+        std::string_view key;
+        int64_t number = 0;
+    };
+    using WatermarkOf = std::optional<Watermark> (*)(std::string_view key, std::string_view value);
+    // Replaces the older values with their watermarks, each as old as its newest value. `watermark_of` also gets
+    // the earlier watermarks, and must return those unchanged.
+    void summarize_before(int64_t wall_ms, WatermarkOf watermark_of);
+    bool is_at_or_below(const Watermark& mark, int64_t since_ms) const;
 
     uint64_t memory_bytes() const { return bytes_; }
     void write(ByteWriter* out) const;

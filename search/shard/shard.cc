@@ -39,7 +39,13 @@ Shard::Decision Shard::decide(std::span<const std::string_view> requests, const 
         try {
             const ShardRequest request = ShardRequest::decode(bytes);
             if (learn_definition(request) && newest_definition() != nullptr) write = WriteRequest::decode(request.body);
+            if (write && state_.may_have_forgotten_reply(write->request_id)) {
+                fail(503, "unavailable_shards_exception",
+                     "the shard had too little memory to keep the results of writes as old as this one; the outcome "
+                     "is unknown: the write may or may not be applied");
+            }
         } catch (const Error& error) {
+            write.reset();
             status = ShardResponse::Status::kFailed;
             body = error.encode();
         }
@@ -94,10 +100,7 @@ void Shard::flush() {
 void Shard::forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* left) {
     const std::lock_guard lock(writer_mutex_);
     const int64_t idle_ms = std::max<int64_t>(wall_ms - state_.wall_ms, 0);
-    state_.tombstones.forget_before(state_.wall_ms + idle_ms - ages.tombstone_ms);
-    // While the shard has no leader, it is idle and its clients are about to retry. Replies age only after that time.
-    state_.replies.forget_before(state_.clock_ms + std::max<int64_t>(idle_ms - RecentValues::kAgeMinMs, 0) -
-                                 ages.reply_ms);
+    state_.summarize_before(state_.wall_ms + idle_ms - ages.tombstone_ms, state_.clock_ms + idle_ms - ages.reply_ms);
     left->tombstone_bytes += state_.tombstones.memory_bytes();
     left->reply_bytes += state_.replies.memory_bytes();
     indexing_account_.set_recent_bytes(state_.tombstones.memory_bytes() + state_.replies.memory_bytes());

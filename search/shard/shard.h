@@ -66,7 +66,7 @@ class Shard {
         uint64_t tombstone_bytes = 0;
         uint64_t reply_bytes = 0;
     };
-    // Forgets the tombstones and replies (ShardState) that are older than `ages`, and adds the others to `*left`.
+    // Summarizes the tombstones and replies (ShardState) that are older than `ages`, and adds the others to `*left`.
     void forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* left);
 
     // Answers an encoded ShardRequest other than a write. Throws only if the shard's files are damaged.

@@ -4,6 +4,10 @@
 
 #include "search/base/error.h"
 
+#include "runtime/hex.h"
+#include "search/base/values.h"
+#include "search/shard/operations.h"
+
 namespace sandstore::search {
 namespace {
 
@@ -17,6 +21,18 @@ ByteReader open_shard_state(std::string_view bytes) {
         fail(500, "index_format_too_new_exception", "a shard's state has format ", format, "; upgrade this node");
     }
     return in;
+}
+
+// No document has an empty id.
+std::optional<RecentValues::Watermark> tombstone_watermark(std::string_view /*id*/, std::string_view version) {
+    return {{"", parse_int64(version).value_or(0)}};
+}
+
+std::optional<RecentValues::Watermark> reply_watermark(std::string_view id, std::string_view value) {
+    constexpr size_t kSenderBytes = WriteRequest::kSenderBytes;
+    if (id.size() == kSenderBytes) return {{id, parse_int64(value).value_or(0)}};
+    if (id.size() != kSenderBytes + sizeof(uint64_t)) return std::nullopt;
+    return {{id.substr(0, kSenderBytes), static_cast<int64_t>(from_big_endian(id.substr(kSenderBytes)))}};
 }
 
 }  // namespace
@@ -60,6 +76,20 @@ void ShardState::advance_clock(int64_t batch_wall_ms) {
 
 uint64_t ShardState::batches_in(std::string_view bytes) {
     return open_shard_state(bytes).varint();
+}
+
+void ShardState::summarize_before(int64_t tombstones_ms, int64_t replies_ms) {
+    tombstones.summarize_before(tombstones_ms, tombstone_watermark);
+    replies.summarize_before(replies_ms, reply_watermark);
+}
+
+bool ShardState::may_have_forgotten_delete(int64_t version_min, int64_t since_ms) const {
+    return tombstones.is_at_or_below({"", version_min}, since_ms);
+}
+
+bool ShardState::may_have_forgotten_reply(std::string_view request_id) const {
+    const auto mark = reply_watermark(request_id, "");
+    return mark && replies.is_at_or_below(*mark, INT64_MIN) && replies.find(request_id, INT64_MIN) == nullptr;
 }
 
 }  // namespace sandstore::search

@@ -24,6 +24,12 @@ struct ShardState {
     // clock that jumps makes recent replies look old.
     void advance_clock(int64_t batch_wall_ms);
 
+    // Frees memory by replacing older values with watermarks, so that a write which needs one of them is refused.
+    // The first time is a wall time, and the second one of `clock_ms`.
+    void summarize_before(int64_t tombstones_ms, int64_t replies_ms);
+    bool may_have_forgotten_delete(int64_t version_min, int64_t since_ms) const;
+    bool may_have_forgotten_reply(std::string_view request_id) const;
+
     uint64_t batches = 0;
     uint64_t history = 0;  // The id of the last batch.
     int64_t next_seq_no = 0;

@@ -251,6 +251,15 @@ void WriteDecider::check_version(const WriteItem& item, const Current& current) 
         why = "the version cannot grow any further";
     }
     if (!why.empty()) fail_item(item, 409, kVersionConflict, "version conflict, " + why);
+    if (current.is_live || item.versioning == WriteItem::Versioning::kInternal ||
+        item.action == WriteItem::Action::kDelete)
+        return;
+    const int64_t age_ms = std::min<int64_t>(definition_->settings().gc_deletes_ms, RecentValues::kAgeMinMs);
+    if (state_.may_have_forgotten_delete(item.version, batch_.wall_ms - age_ms)) {
+        fail_item(item, 429, kOutOfMemory,
+                  "the shard had too little memory to keep the versions of all recently deleted documents, and one "
+                  "of them may be higher; try again in a minute");
+    }
 }
 
 void WriteDecider::fail_item(const WriteItem& item, int status, std::string_view type, std::string_view why) const {

@@ -70,6 +70,7 @@ class SmallNode(ClusterTest):
                 self.assertEqual(search("POST", f"/{index}/_bulk?filter_path=errors", lines).body, {"errors": False})
         wait_until("the tombstones are counted", lambda: 0 < by_label(
             self.overload.node(), "sandstore_memory_share_used_bytes")["indexing"] <= 8 << 20)
+        self.assertEqual(search("PUT", f"/a/_doc/{0:0500}?version=1&version_type=external", {}).status, 429)
         self.assertEqual(search("PUT", f"/a/_doc/{0:0500}", {}).body["_version"], 1)
         self.assertEqual(search("PUT", f"/d/_doc/{7999:0500}", {}).body["_version"], 2)
 

@@ -97,6 +97,8 @@ class ShardClient {
     cluster::Router& router_;
     const MappingUpdater update_mapping_;
     const std::unique_ptr<NodeCaller> nodes_;
+    std::string sender_;  // With the counter, it makes WriteRequest::request_id.
+    uint64_t write_requests_ = 0;
 };
 
 }  // namespace sandstore::search

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "runtime/hex.h"
 #include "search/index/index_definition.h"
 #include "services/cluster/router.h"
 #include "services/search/core/errors.h"
@@ -11,7 +12,6 @@
 namespace sandstore::search {
 namespace {
 
-constexpr size_t kRequestIdBytes = 16;
 constexpr size_t kWriteItemOverheadBytes = 64;
 constexpr int kFruitlessRequestsMax = 32;  // In a row, as when other writers keep changing the mapping.
 
@@ -60,7 +60,8 @@ class ShardClient::ItemWriter {
             if (bytes > kWriteRequestBytes && end > begin) break;
         }
         WriteRequest request;
-        request.request_id = client_.router_.world().random(kRequestIdBytes);
+        if (client_.sender_.empty()) client_.sender_ = client_.router_.world().random(WriteRequest::kSenderBytes);
+        request.request_id = client_.sender_ + big_endian(++client_.write_requests_);
         request.refresh = needs_refresh_ && end == items_.size();
         request.items.assign(std::make_move_iterator(items_.begin() + begin),
                              std::make_move_iterator(items_.begin() + end));

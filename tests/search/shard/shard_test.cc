@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <fstream>
+#include "runtime/hex.h"
 
 #include "search/shard/replica_files.h"
 #include "search/shard/salvage.h"
@@ -46,7 +47,9 @@ class ShardTest : public testing::Test {
         const std::string_view view = request;
         const Shard::Decision decision = shard->decide({&view, 1}, {wall_ms, ++requests, {}});
         if (!decision.batch.empty()) shard->apply(batches.emplace_back(decision.batch), wall_ms);
-        const WriteReply reply = WriteReply::decode(ShardResponse::decode(decision.responses.at(0)).body);
+        const ShardResponse response = ShardResponse::decode(decision.responses.at(0));
+        if (response.status == ShardResponse::Status::kFailed) return str_cat(Error::decode(response.body).status);
+        const WriteReply reply = WriteReply::decode(response.body);
         constexpr const char* kOutcomes[] = {"created", "updated", "deleted", "not_found", "noop"};
         std::string text;
         for (const WriteResult& result : reply.results) {
@@ -132,6 +135,27 @@ TEST_F(ShardTest, a_repeated_request_gets_its_first_results_even_after_a_restart
     EXPECT_EQ(write(items, "first"), "created 1@0");
     EXPECT_EQ(write(items, "second"), "409");
     EXPECT_EQ(batches.size(), 1U);
+}
+
+TEST_F(ShardTest, writes_that_need_a_value_forgotten_early_are_refused_even_after_a_restart) {
+    const auto id = [](char sender, uint64_t number) {
+        return std::string(WriteRequest::kSenderBytes, sender) + big_endian(number);
+    };
+    const std::string add = R"([{"index":"b","body":{}}])";
+    write(R"([{"delete":"a","version":9}, {"delete":"c","version":2}])");
+    EXPECT_EQ(write(add, id('x', 5)), "created 1@2");
+    Shard::RecentSizes left;
+    for (int round = 0; round < 2; ++round) shard->forget_older({}, ++wall_ms, &left);
+    shard->flush();
+    open();
+    EXPECT_EQ(write(add, id('x', 5)), "503");
+    EXPECT_EQ(write(add, id('x', 6)), "updated 2@3");
+    EXPECT_EQ(write(add, id('y', 1)), "updated 3@4");
+    EXPECT_EQ(write(R"([{"delete":"a","version":1}, {"index":"a","body":{},"version":8},
+                        {"index":"d","body":{},"version":10}, {"index":"e","body":{}}])"),
+              "not_found 1@5, 429, created 10@6, created 1@7");
+    wall_ms += 61'000;
+    EXPECT_EQ(write(R"([{"index":"a","body":{},"version":8}])"), "created 8@8");
 }
 
 TEST_F(ShardTest, replies_outlive_many_batches_after_a_pause) {
