@@ -295,6 +295,20 @@ class Recovery(ClusterTest):
         wait_until("writes resume", lambda: self.write(search) != 429)
         self.await_health(search, "green")
 
+    def test_retention_runs_while_the_table_of_tasks_cannot_start(self):
+        """As when the disk fills up just before the first round."""
+        search = self.start(1)
+        states = [{"name": "new", "transitions": [{"state_name": "hot"}]}, *RETENTION["policy"]["states"]]
+        search.ok("PUT", "/_plugins/_ism/policies/retention", {"policy": {"default_state": "new", "states": states}})
+        search.load("expiring", lines(0))
+        node = self.nodes.nodes[0]
+        for log_index in range(100):  # The third group cannot write its marker file.
+            os.mkdir(f"{node.data_dir}/groups/3-{log_index}")
+        search.ok("POST", "/_plugins/_ism/add/expiring", {"policy_id": "retention"})
+        wait_until("the policy has deleted the index", lambda: search.request("HEAD", "/expiring").status == 404,
+                   2 * PATIENCE_S)
+        self.assertIn(b"the table of search tasks", node.get("/health")[1])
+
     def test_the_memory_limit_gives_429_until_it_clears(self):
         search = self.start(1, **{"state-memory": "1MiB"})
         search.ok("PUT", "/_plugins/_ism/policies/retention", RETENTION)

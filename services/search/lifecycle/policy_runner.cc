@@ -253,16 +253,15 @@ Task<> PolicyRunner::run_round() {
     const MetadataPointer metadata = co_await shared_.catalog.read_latest();
     const auto is_managed = [](const auto& record) { return record.second->find("managed") != nullptr; };
     if (!metadata->settings.applies_policies || std::ranges::none_of(metadata->records, is_managed)) co_return;
-    int64_t round = kRoundsPerRetry;
+    int64_t round = 0;
     try {
-        round = co_await claim_round();
-    } catch (const cluster::Error& error) {
-        // On a full disk the table of tasks may be unwritable, or unable to start. The round runs without a claim,
-        // because it may free space and rounds may overlap.
-        if (error.code != cluster::kNoSpace && error.code != cluster::kOverloaded &&
-            error.code != cluster::kUnavailable)
-            throw;
+        if (unclaimed_rounds_ == 0) round = co_await claim_round();
+    } catch (const std::exception&) {
+        // On a full disk the table of tasks may be unwritable, or unable to start. Rounds may overlap and may free
+        // space, so the next ones run without waiting for a claim.
+        unclaimed_rounds_ = kRoundsPerRetry;
     }
+    if (unclaimed_rounds_ > 0) round = unclaimed_rounds_--;
     if (round == 0) co_return;
     for (const auto& entry : metadata->indices()) {
         const Json& managed = managed_record(*metadata, *entry.second);

@@ -24,6 +24,7 @@ class PolicyRunner {
 
     Shared& shared_;
     const uint64_t interval_us_;
+    int64_t unclaimed_rounds_ = 0;  // Those that remain after a failed claim.
     std::optional<Task<>> loop_;
 };
 
