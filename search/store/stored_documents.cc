@@ -9,9 +9,7 @@ namespace {
 
 constexpr uint32_t kStoredHeaderBytesMax = 9;
 constexpr uint64_t kStoredCacheKeyBit = uint64_t{1} << 63;
-// A block of one or two large documents would push much else out of the cache. A small one takes less of it than its page.
-constexpr uint32_t kUncachedBlockDocsMax = 2;
-constexpr uint32_t kUncachedBlockBytesMin = 4096;
+constexpr uint32_t kUncachedBlockDocsMax = 2;  // The cache would hold such a block twice, and save little.
 
 }  // namespace
 
@@ -44,7 +42,7 @@ StoredDocument read_stored_document(const PagedFile& file, uint64_t location) {
     if (records == nullptr) {
         StoredBlock block(file, offset);
         records = std::make_shared<std::string>(block.records());
-        if (block.doc_count() > kUncachedBlockDocsMax || block.record_bytes() < kUncachedBlockBytesMin)
+        if (block.doc_count() > kUncachedBlockDocsMax)
             file.cache().insert(file.cache_owner(), kStoredCacheKeyBit | offset, records);
     }
     ByteReader reader(*records);

@@ -27,7 +27,7 @@ inline constexpr uint32_t kStoredBlockTargetBytesMax = 1 << 20;
 std::string encode_stored_record(const StoredDocument& document);
 StoredDocument decode_stored_record(std::string_view record);
 
-// Reads the record at `location`, and caches its block if that is small or has several more.
+// Reads the record at `location`, and caches its block if that has several more.
 StoredDocument read_stored_document(const PagedFile& file, uint64_t location);
 
 // One block of a file, for one thread. Throws corrupt() for damaged bytes.
