@@ -26,16 +26,16 @@ TestIndex index_for_shortcuts() {
 
 TEST(SearchPhases, counting_without_visiting_gives_the_hits_and_totals_of_a_full_scan) {
     TestIndex index = index_for_shortcuts();
-    for (
-        const char* query : {
-            R"({"prefix": {"k": "a"}})",
-            R"({"terms": {"t": ["common", "rare"]}})",
-            R"({"constant_score": {"filter": {"wildcard": {"k": "*1"}}, "boost": 3}})",
-            R"({"bool": {"filter": [{"prefix": {"k": "b"}}, {"range": {"n": {"lt": 60}}}, {"term": {"t": "common"}}]}})",
-            R"({"bool": {"must": {"exists": {"field": "n"}}, "must_not": {"term": {"k": "a1"}}}})",
-            R"({"bool": {"filter": {"prefix": {"k": "a"}}, "should": {"prefix": {"t": "ra"}}}})",
-            R"({"bool": {"filter": {"exists": {"field": "k"}}, "must": {"term": {"t": "rare"}}}})",
-        }) {
+    for (const char* query : {
+             R"({"prefix": {"k": "a"}})",
+             R"({"terms": {"t": ["common", "rare"]}})",
+             R"({"constant_score": {"filter": {"wildcard": {"k": "*1"}}, "boost": 3}})",
+             R"({"bool": {"filter": [{"prefix": {"k": "b"}}, {"range": {"n": {"lt": 60}}},
+                                    {"term": {"t": "common"}}]}})",
+             R"({"bool": {"must": {"exists": {"field": "n"}}, "must_not": {"term": {"k": "a1"}}}})",
+             R"({"bool": {"filter": {"prefix": {"k": "a"}}, "should": {"prefix": {"t": "ra"}}}})",
+             R"({"bool": {"filter": {"exists": {"field": "k"}}, "must": {"term": {"t": "rare"}}}})",
+         }) {
         const Json all = index.search(str_cat(R"({"size": 500, "_source": false, "query": )", query, "}"));
         const HitIds ids = ids_of(all);
         for (const size_t size : {0, 3, 50}) {
