@@ -8,7 +8,7 @@ LICENSES = {"Apache-2.0 WITH LLVM-exception",
             "MIT", "BSL-1.0", "Apache-2.0", "BSD-3-Clause", "curl", "Zlib", "LGPL-2.1-or-later", "LGPL-2.1-only",
             "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note",
             "BSD-3-Clause OR GPL-2.0-only", "MIT AND Unicode-DFS-2015", "Unicode-DFS-2016",
-            "Apache-2.0 AND BSD-3-Clause"}
+            "Apache-2.0 AND BSD-3-Clause", "Artistic-1.0-Perl OR GPL-1.0-or-later"}
 
 
 def faults(document):
