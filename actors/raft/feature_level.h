@@ -31,6 +31,7 @@
 //           owner asks for (actors/fs/protection.h). Fragments of stripes can have several replicas.
 //           The configuration records the expected number of nodes, and candidates for a vote.
 //           New search indices record their analysis version.
+//      13   Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
 //
 // A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).

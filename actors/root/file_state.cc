@@ -202,6 +202,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kCloseSession:
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
+        case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kLeaseRows:
@@ -277,6 +278,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 break;
             case pb::Query::kReadKeyspace:
             case pb::Query::kReadObjects:
+            case pb::Query::kReadFileObjects:
             case pb::Query::kReadRows:  // Of another group.
             case pb::Query::kWatchRows:
             case pb::Query::kDigestRows:

@@ -311,6 +311,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kTakeRows:
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
+        case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kLeaseRows:
@@ -448,6 +449,7 @@ Outcome check_query(const pb::Query& query) {
             return {};
         case pb::Query::kReadKeyspace:
         case pb::Query::kReadObjects:
+        case pb::Query::kReadFileObjects:
         case pb::Query::kReadRows:
         case pb::Query::kWatchRows:
         case pb::Query::kDigestRows:
