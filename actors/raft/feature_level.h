@@ -32,6 +32,7 @@
 //           The configuration records the expected number of nodes, and candidates for a vote.
 //           New search indices record their analysis version.
 //      13   Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
+//           The etcd keyspace has format 2: indexed history, a quota, large requests, and batched keepalives.
 //
 // A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).
