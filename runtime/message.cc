@@ -71,6 +71,7 @@ constexpr ActorNames kActorNames[] = {
     {pb::PORT_LOG_DISK, "log-disk", "LogDisk"},
     {pb::PORT_CHUNK_DISK, "chunk-disk", "ChunkDisk"},
     {pb::PORT_SEARCH, "search", "SearchEngine"},
+    {pb::PORT_STATE, "state-disk", "PageStore"},
     {pb::PORT_HTTP_CLIENT, "http", "HttpClient"},
     {pb::PORT_KERNEL, "kernel", "KernelDoor"},
     {pb::PORT_GROUPS, "groups-port", "GroupActors"},

@@ -17,6 +17,11 @@ namespace sandstore {
     X(Drain, drain)                                  \
     X(DiskRequest, disk_request)                     \
     X(DiskReply, disk_reply)                         \
+    X(PageJob, page_job)                             \
+    X(PageJobDone, page_job_done)                    \
+    X(PagesInUse, pages_in_use)                      \
+    X(CacheShare, cache_share)                       \
+    X(StateDamaged, state_damaged)                   \
     X(StartLog, start_log)                           \
     X(LogRecovered, log_recovered)                   \
     X(LogWrite, log_write)                           \

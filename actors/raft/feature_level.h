@@ -31,6 +31,7 @@
 //           owner asks for (actors/fs/protection.h). Fragments of stripes can have several replicas.
 //           The configuration records the expected number of nodes, and candidates for a vote.
 //           New search indices record their analysis version.
+//      13   Replicas may keep their state in a database, and send it to each other as a page stream.
 //      13   Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
 //           The etcd keyspace has format 2: indexed history, a quota, large requests, and batched keepalives.
 //
@@ -46,6 +47,7 @@
 namespace sandstore {
 
 inline constexpr uint32_t kHostsLevel = 6;
+inline constexpr uint32_t kPagedStateLevel = 13;
 
 // The highest that this program knows. A constant of its own file, so that a test can link a program of another one.
 extern const uint32_t kFeatureLevel;
