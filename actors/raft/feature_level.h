@@ -34,6 +34,7 @@
 //      13   Replicas may keep their state in a database, and send it to each other as a page stream.
 //      13   Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
 //           The etcd keyspace has format 2: indexed history, a quota, large requests, and batched keepalives.
+//           An upload can start with the content of another file (LeaseFile.copy_of).
 //
 // A new cluster starts at the highest level that all its founders support (StartRaft.founded_level).
 // Table groups follow the root group's level (actors/groups/group_host_levels.cc).

@@ -27,6 +27,8 @@ struct NodeOptions {
     std::string etcd_api_address;                // What it advertises: host:port, or :port for the node's own host.
     std::string search_listen;                   // The search API. Empty: off.
     std::string search_address;                  // What it advertises, as etcd_api_address.
+    std::string s3_address;                      // The same for S3. Empty: off.
+    std::string s3_region;                       // That S3 requests are signed for.
     std::string data_directory;                  // Made when missing.
     std::vector<std::string> chunk_directories;  // One for each disk. Empty: chunks stand in the data directory.
     bool keeps_copy_on_write = false;            // On btrfs.

@@ -44,6 +44,7 @@ class BlockingHttpConnection {
         bool timeout_is_total = false;
         uint64_t body_bytes_max = 0;
         std::function<bufferevent*(event_base*)> make_tls_stream = {};  // Null: plaintext.
+        std::function<bool()> is_cancelled = {};  // Polled during an exchange, which ends once it returns true.
     };
 
     BlockingHttpConnection(const HostPort& address, Options options);

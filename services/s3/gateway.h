@@ -31,6 +31,7 @@ struct GatewayOptions {
     std::function<std::string()> console_key = {};  // A secret of the cluster that no web page can learn.
     bool accepts_any_region = false;                // In signatures and for new buckets.
     pb::Bucket default_cors = {};                   // Its CORS rules apply to the buckets that have none.
+    std::function<std::string()> incarnation = {};  // Of the cluster. See protocol/cluster_header.h.
 
     const pb::Bucket& cors_of(const Bucket& bucket) const {
         return bucket.settings.cors().empty() ? default_cors : bucket.settings;

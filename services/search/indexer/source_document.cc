@@ -89,7 +89,7 @@ const char* add_content(const SourceItem& item, Json* document) {
     if (item.state == SourceItem::State::kEncrypted) return "encrypted";
     if (item.state != SourceItem::State::kRead) return kUnreadableStatus;
     const bool is_cut = item.entry.attributes.size() > kIndexedBytesMax;
-    std::optional<std::string> text = extract_text(item.content, is_cut);
+    std::optional<std::string> text = extract_text(item.content.to_string(), is_cut);
     if (!text) return "binary";
     document->add("content", std::move(*text));
     return is_cut ? "truncated" : "text";

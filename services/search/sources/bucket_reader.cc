@@ -169,10 +169,10 @@ Task<> BucketReader::read(SourceItem* item) {
         if (header.name().starts_with(kUserMetadata))
             item->metadata.push_back(str_cat(header.name().substr(kUserMetadata.size()), "=", header.value()));
     }
-    s3::BlobReader reader(store_, bucket, *object, 0, std::min(object->size(), kIndexedBytesMax));
+    s3::BlobReader reader(store_, bucket, *object, 0, std::min(object->size(), item->bytes_max));
     while (!reader.is_done()) {
         const s3::BlobReader::Piece piece = co_await reader.next();
-        item->content += piece.bytes.to_string();
+        item->content.append(piece.bytes);
     }
     item->state = SourceItem::State::kRead;
 }

@@ -267,14 +267,14 @@ Task<> DirectoryReader::read(SourceItem* item) {
     }
     Message request;
     set_place(request->mutable_client_read()->mutable_at(), item->entry.parent, name_in_key(item->entry.key));
-    request->mutable_client_read()->set_length(kIndexedBytesMax);
+    request->mutable_client_read()->set_length(item->bytes_max);
     const Message reply = co_await router_.ask_node("", pb::ACTOR_CLIENT, 0, std::move(request));
     if (!is_gone(cluster::status_of(reply))) cluster::demand(cluster::status_of(reply));
     // The permissions that were recorded for the entry must be those of the bytes.
     const pb::Attributes& now = reply->client_read_reply().attributes();
     const bool is_same = cluster::status_of(reply).code() == pb::STATUS_OK && now.inode() == file.inode() &&
                          now.mode() == file.mode() && now.uid() == file.uid() && now.gid() == file.gid();
-    item->content = reply.payload.to_string();
+    item->content = reply.payload;
     item->state = is_same ? SourceItem::State::kRead : SourceItem::State::kReplaced;
 }
 

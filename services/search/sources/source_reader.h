@@ -10,12 +10,13 @@
 #include <vector>
 
 #include "messages/fs.pb.h"
+#include "runtime/payload.h"
 #include "runtime/task.h"
 
 namespace sandstore::search {
 
 inline constexpr char kKeySeparator = '\0';
-inline constexpr uint64_t kIndexedBytesMax = uint64_t{1} << 20;  // Of one file or object.
+inline constexpr uint64_t kIndexedBytesMax = uint64_t{4} << 20;  // Of one file or object.
 
 // A regular file, a directory or the current version of an object.
 struct SourceEntry {
@@ -44,7 +45,8 @@ struct SourceItem {
 
     SourceEntry entry;
     State state = State::kUnreadable;
-    std::string content = {};                // The first kIndexedBytesMax.
+    uint64_t bytes_max = kIndexedBytesMax;   // How much of the content to read.
+    Payload content = {};                    // Its first `bytes_max` bytes.
     std::vector<std::string> tags = {};      // "name=value"
     std::vector<std::string> metadata = {};  // Likewise. This and the rest are of objects.
     std::string owner = {};
