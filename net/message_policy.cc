@@ -187,6 +187,11 @@ Travels between_nodes(Body body) {
         case Body::kReleaseLogMemory:
         case Body::kGroupLimits:
         case Body::kRemoveOlderSnapshots:
+        case Body::kPageJob:
+        case Body::kPageJobDone:
+        case Body::kPagesInUse:
+        case Body::kCacheShare:
+        case Body::kStateDamaged:
         case Body::kStartBalancer:
         case Body::kGroupShape:
         case Body::kHostShard:

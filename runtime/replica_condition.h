@@ -16,12 +16,14 @@ inline constexpr uint64_t kEntriesBehindMax = 1000;
 struct ReplicaFacts {
     bool votes = false;
     bool lost_promises = false;  // It is on other storage than its vote, is rejoining, or lost acknowledged entries.
+    bool is_damaged = false;     // A part of its state cannot be read.
     bool has_leader = false;
     uint64_t entries_behind = 0;  // Committed entries that it has not acknowledged.
 };
 
 constexpr pb::ReplicaCondition condition_of(const ReplicaFacts& facts) {
     if (facts.lost_promises) return pb::REPLICA_LOST;
+    if (facts.is_damaged) return pb::REPLICA_DAMAGED;
     if (!facts.votes) return pb::REPLICA_NO_VOTE;
     if (!facts.has_leader) return pb::REPLICA_LEADERLESS;
     return facts.entries_behind > kEntriesBehindMax ? pb::REPLICA_BEHIND : pb::REPLICA_SOUND;
@@ -38,6 +40,8 @@ constexpr std::string_view condition_text(pb::ReplicaCondition condition) {
             return "has no vote yet";
         case pb::REPLICA_LOST:
             return "lost its data and has not been rebuilt";
+        case pb::REPLICA_DAMAGED:
+            return "is damaged on disk and has not been rebuilt";
         case pb::REPLICA_LEADERLESS:
             return "has no leader";
         default:

@@ -37,10 +37,19 @@ std::string label_of(LocalAddress port) {
 
 ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std::string data_directory, int threads,
                        const FaultPoints* faults, uint64_t spin_us, std::shared_ptr<DiskCipher> cipher)
+    : ThreadDisk(
+          base, host, self, threads, [this](const Message& request) { return execute(request); }, spin_us) {
+    files_.emplace(data_directory, faults, std::move(cipher));
+    if (self.instance > 0) files_->stay_at(data_directory);  // The node itself looks after its data directory.
+    start_workers();
+}
+
+ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, int threads, Serve serve, uint64_t spin_us)
     : host_(host),
       self_(self),
       spin_us_(spin_us),
-      files_(data_directory, faults, std::move(cipher)),
+      threads_(threads),
+      serve_(std::move(serve)),
       wake_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       queue_length_(host.metrics().gauge("sandstore_disk_queue_length", "Disk requests waiting for a worker",
                                          {{"port", label_of(self)}})),
@@ -50,7 +59,6 @@ ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std:
                                       "Disk requests rejected because the queue was full",
                                       {{"port", label_of(self)}})) {
     if (!wake_.open()) throw std::runtime_error("cannot create an eventfd for disk I/O");
-    if (self.instance > 0) files_.stay_at(data_directory);  // The node itself looks after its data directory.
     const auto on_wake = [](evutil_socket_t, short, void* disk) { static_cast<ThreadDisk*>(disk)->deliver_answers(); };
     wake_event_ = event_new(base, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
     event_add(wake_event_, nullptr);
@@ -58,15 +66,17 @@ ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std:
         static_cast<ThreadDisk*>(disk)->wake_workers();
     };
     hand_over_event_ = event_new(base, -1, 0, on_hand_over, this);
+}
 
+void ThreadDisk::start_workers() {
     // Signals are the reactor's: workers start with all of them blocked.
     sigset_t all;
     sigset_t before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    for (int i = 0; i < threads; i++) {
+    for (int i = 0; i < threads_; i++) {
         workers_.emplace_back([this] { work(); });
-        pthread_setname_np(workers_.back().native_handle(), label_of(self).substr(0, 15).c_str());
+        pthread_setname_np(workers_.back().native_handle(), label_of(self_).substr(0, 15).c_str());
     }
     pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
@@ -83,13 +93,14 @@ ThreadDisk::~ThreadDisk() {
 }
 
 void ThreadDisk::handle(Message message) {
-    if (message->body_case() != pb::Envelope::kDiskRequest) {
+    if (workers_.empty()) start_workers();
+    if (files_ && message->body_case() != pb::Envelope::kDiskRequest) {
         complete({reply_to(message),
                   request_failed(pb::STATUS_INVALID_ARGUMENT, "the disk port accepts only disk requests")});
         return;
     }
     requests_.add();
-    if (workers_.size() > 1 && answer_from_memory(message)) return;
+    if (files_ && workers_.size() > 1 && answer_from_memory(message)) return;
     std::unique_lock lock(mutex_);
     const size_t bytes = message.payload.size();
     const bool full =
@@ -114,7 +125,7 @@ void ThreadDisk::handle(Message message) {
 bool ThreadDisk::answer_from_memory(const Message& request) {
     pb::DiskReply reply;
     Payload read;
-    if (!files_.execute_from_memory(request->disk_request(), &reply, &read)) return false;
+    if (!files_->execute_from_memory(request->disk_request(), &reply, &read)) return false;
     from_memory_.push_back({reply_to(request), message_of(std::move(reply), std::move(read))});
     if (from_memory_.size() > 1) return true;
     event_active(hand_over_event_, EV_TIMEOUT, 0);
@@ -157,16 +168,20 @@ void ThreadDisk::work() {
         queued_bytes_ -= request.payload.size();
         lock.unlock();
 
-        Payload read;
-        pb::DiskReply reply;
-        try {
-            reply = files_.execute(request->disk_request(), request.payload, &read);
-        } catch (const std::bad_alloc&) {
-            reply.set_error(ENOMEM);
-        }
-        complete({reply_to(request), message_of(std::move(reply), std::move(read))});
+        complete({reply_to(request), serve_(request)});
         lock.lock();
     }
+}
+
+Message ThreadDisk::execute(const Message& request) {
+    Payload read;
+    pb::DiskReply reply;
+    try {
+        reply = files_->execute(request->disk_request(), request.payload, &read);
+    } catch (const std::bad_alloc&) {
+        reply.set_error(ENOMEM);
+    }
+    return message_of(std::move(reply), std::move(read));
 }
 
 void ThreadDisk::complete(Answer answer) {

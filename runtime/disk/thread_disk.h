@@ -12,6 +12,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -35,10 +36,14 @@ class ThreadDisk final : public Port {
     static constexpr size_t kQueuedRequestsMax = 1024;
     static constexpr size_t kQueuedBytesMax = size_t{256} << 20;
 
+    using Serve = std::function<Message(const Message& request)>;
+
     // Throws std::runtime_error when the directory cannot be opened. See lock_directory(). Workers look for `spin_us`
     // for the next request before they sleep (spin.h).
     ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std::string data_directory, int threads,
                const FaultPoints* faults = nullptr, uint64_t spin_us = 0, std::shared_ptr<DiskCipher> cipher = nullptr);
+    // A port for other blocking requests, which `serve` answers on the workers. Those start with the first request.
+    ThreadDisk(event_base* base, PortHost& host, LocalAddress self, int threads, Serve serve, uint64_t spin_us = 0);
     // Finishes what was queued; the answers are dropped.
     ~ThreadDisk() override;
     ThreadDisk(const ThreadDisk&) = delete;
@@ -52,6 +57,8 @@ class ThreadDisk final : public Port {
         Message message;
     };
 
+    void start_workers();
+    Message execute(const Message& request);
     void work();
     void wait_for_request(Spin* spin, std::unique_lock<std::mutex>* lock);
     void wake_workers();
@@ -62,7 +69,9 @@ class ThreadDisk final : public Port {
     PortHost& host_;
     const LocalAddress self_;
     const uint64_t spin_us_;
-    DiskFiles files_;
+    const int threads_;
+    const Serve serve_;
+    std::optional<DiskFiles> files_;
     FileDescriptor wake_;  // An eventfd: there are answers.
     event* wake_event_ = nullptr;
     event* hand_over_event_ = nullptr;  // Not of a descriptor: made active when requests wait for a sleeping worker.

@@ -1,0 +1,64 @@
+// The pages of one replica, by id, in LevelDB. New pages have ascending ids, so their tables do not overlap and only
+// erase() makes LevelDB rewrite anything.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <shared_mutex>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "runtime/disk/page_format.h"
+#include "runtime/pages/disk_env.h"
+
+namespace leveldb {
+class DB;
+class WriteBatch;
+}  // namespace leveldb
+
+namespace sandstore {
+
+// Thrown within this folder; the PageStore makes it the job's status.
+struct PageFailure {
+    pb::StatusCode code;
+    std::string why;
+};
+
+// All functions block, open the database if necessary, and throw PageFailure. Reads are thread-safe. Changes must come
+// from one thread at a time, and are durable when they return.
+class PageDatabase {
+ public:
+    PageDatabase(const ExecuteOnDisk& disk, std::string folder);  // `disk` must outlive it.
+    ~PageDatabase();
+
+    std::string get(uint64_t id);
+    // Also verifies the page. The view points into `bytes`.
+    PageView get(const PageRef& ref, std::string* bytes);
+    uint64_t next_id();
+    // Intervals run from `first` to before `end`. Returns the first ids, up to pages of about `bytes_max` in all.
+    std::vector<uint64_t> list(uint64_t first, uint64_t end, uint64_t bytes_max);
+    uint64_t disk_bytes(uint64_t first, uint64_t end);  // An estimate.
+
+    // Stores the pages of a payload (page_format.h). Page 1 creates the database.
+    void put(uint64_t first_id, std::string_view payload);
+    // Deletes the pages, and returns the space of all deleted pages of the interval to the file system.
+    void erase(std::span<const uint64_t> ids, uint64_t first, uint64_t end);
+    void destroy();  // Deletes the folder, also of a damaged database.
+
+ private:
+    using Use = std::shared_lock<std::shared_mutex>;
+
+    Use open(bool create = false);
+    void close();  // With the mutex held exclusively.
+    void commit(leveldb::WriteBatch* batch, bool create, const std::function<void()>& compact);
+    void check(const leveldb::Status& status);
+
+    DiskEnv env_;
+    const std::string folder_;
+    std::shared_mutex mutex_;  // Held exclusively to open and close.
+    std::unique_ptr<leveldb::DB> db_;
+    uint64_t commits_ = 0;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,47 @@
+// Carries out PageJobs (messages/pages.proto) on the databases of one node. The real port calls it from worker threads,
+// and the simulated one directly.
+//
+// A database is the folder pages-NUMBER beside its group's snapshots, so whatever encrypts those or sets them aside
+// covers it too.
+#pragma once
+
+#include <list>
+#include <map>
+
+#include "runtime/pages/page_collector.h"
+#include "runtime/pages/page_stream.h"
+
+namespace sandstore {
+
+class PageStore {
+ public:
+    // An open database takes up to this much memory.
+    static constexpr uint64_t kDatabaseBytes = uint64_t{3} << 20;
+
+    // New pages leave `reserve_bytes` of the disk free, or 1/64 of a small one, for the Raft log and for compactions.
+    PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes);
+
+    // Blocks, and returns the PageJobDone. Thread-safe, but the jobs from WRITE on must come from one thread at a time.
+    Message run(const Message& request);
+
+ private:
+    std::shared_ptr<PageDatabase> database(uint32_t group, uint64_t number);
+    std::string run(const pb::PageJob& job, std::string_view payload, pb::PageJobDone* done);
+    void import(const pb::PageJob& job, std::string_view payload, pb::PageJobDone* done);
+    bool collect(const pb::PageJob& job);
+    std::vector<uint64_t> list(uint32_t group);
+    void drop(const pb::PageJob& job);
+    void check_space(uint64_t bytes);
+    pb::DiskReply execute(const DiskCall& call);
+
+    std::atomic<bool> has_sync_failed_ = false;
+    const ExecuteOnDisk disk_;
+    const size_t open_databases_max_;
+    const uint64_t reserve_bytes_;
+    std::mutex mutex_;                                                       // Guards open_.
+    std::list<std::pair<std::string, std::shared_ptr<PageDatabase>>> open_;  // By folder; most recently used first.
+    std::map<uint64_t, PageImport> imports_;                                 // By database.
+    std::map<uint64_t, PageCollector> collectors_;
+};
+
+}  // namespace sandstore
