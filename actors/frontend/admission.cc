@@ -245,7 +245,8 @@ bool has_room_to_split(const pb::GroupLimits& limits) {
 bool has_room_to_merge(const pb::GroupLimits& limits, uint64_t row_bytes) {
     const pb::MemoryStatus& memory = limits.memory();
     const bool has_memory =
-        memory.limit_bytes() == 0 || room_of(memory) > memory.limit_bytes() / 4 + row_bytes * kMemoryPerRowByte;
+        memory.limit_bytes() == 0 ||
+        room_of(memory) > memory.limit_bytes() / 4 + (memory.has_cache_bytes() ? 0 : row_bytes * kMemoryPerRowByte);
     return has_memory && !limits.disk_low();
 }
 
@@ -279,7 +280,9 @@ Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* comm
         mutation.has_change_shard_rows()) {
         command->set_history_bytes_max(limits_.history_bytes_max());
     }
-    if ((mutation.has_copy_tree() || mutation.has_snapshot_directory()) && limits_.memory().limit_bytes() != 0) {
+    const bool needs_memory = !limits_.memory().has_cache_bytes() || limits_.disk_low();
+    if ((mutation.has_copy_tree() || mutation.has_snapshot_directory()) && limits_.memory().limit_bytes() != 0 &&
+        needs_memory) {
         // Concurrent copies get a half, a sixth, a twelfth and so on of the room, after the first one's whole.
         const uint64_t share = std::max<uint64_t>(1, copies_in_flight_ * (copies_in_flight_ + 1));
         command->set_memory_room_bytes(room_of(limits_.memory()) / share);

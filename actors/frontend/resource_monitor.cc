@@ -5,6 +5,7 @@
 
 #include "actors/log/disk_reserve.h"
 #include "actors/raft/replica_resources.h"
+#include "actors/state/state_machine.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 
@@ -19,6 +20,7 @@ constexpr uint64_t kReleaseIntervalUs = 10'000;
 constexpr uint64_t kFreeSpaceTimeoutUs = 300'000'000;
 constexpr uint64_t kDiskChecksPerSegment = 16;  // While the state grows.
 constexpr uint64_t kSnapshotMarginShare = 8;    // Snapshot sizes are estimates.
+constexpr uint64_t kCacheBytesWithoutLimit = uint64_t{1} << 50;
 
 uint64_t saturating_difference(uint64_t from, uint64_t less) {
     return from - std::min(from, less);
@@ -37,6 +39,8 @@ void ResourceMonitor::receive(Message message, Context& context) {
             return on_resource_limits(message->resource_limits(), context);
         case pb::Envelope::kGroupUsage:
             return on_group_usage(message->group_usage(), context);
+        case pb::Envelope::kCacheShare:
+            return cache_shares_.set_demand(message->from_instance(), message->cache_share(), context);
         case pb::Envelope::kGroupsChanged:
             for (const pb::Group& group : message->groups_changed().groups())
                 owners_[group.id()] = owner_of_table(group.name());
@@ -75,11 +79,23 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
                usage.state().snapshot_bytes(),
                usage.saved_snapshot_bytes(),
                usage.saving()};
+        const pb::StateSize& state = usage.state();
+        if (state.evictable())
+            now.cache_bytes = saturating_difference(state.memory_bytes(), StateMachine::kCacheBytesMin);
+        now.memory_bytes -= now.cache_bytes;
+        if (state.database() != 0) {  // A checkpoint adds what has changed, and replaces nothing.
+            now.snapshot_bytes = state.dirty_bytes();
+            now.saved_snapshot_bytes = 0;
+        }
+        now.evicts = state.evictable();
     }
     const auto owner = owners_.find(usage.group());
     now.owner = is_new && owner != owners_.end() ? owner->second : before.owner;
     shares_.note_size(now.owner, before.memory_bytes, now.memory_bytes);
     total_.memory_bytes += now.memory_bytes - before.memory_bytes;
+    evicting_replicas_ += static_cast<int>(now.evicts) - static_cast<int>(before.evicts);
+    total_.cache_bytes += now.cache_bytes - before.cache_bytes;
+    services_[static_cast<size_t>(now.owner)].cache_bytes += now.cache_bytes - before.cache_bytes;
     total_.log_memory_bytes += now.log_memory_bytes - before.log_memory_bytes;
     total_.object_row_bytes += now.object_row_bytes - before.object_row_bytes;
     total_.snapshot_bytes += now.snapshot_bytes - before.snapshot_bytes;
@@ -87,6 +103,7 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
     if (usage.ended()) {
         replicas_.erase(found);
         owners_.erase(usage.group());
+        cache_shares_.remove(usage.group(), context);
     } else if (is_new) {
         context.send({pb::ACTOR_RAFT, usage.group()}, message_of(resources_for(now.owner)));
     }
@@ -113,6 +130,11 @@ void ResourceMonitor::judge_memory(Context& context) {
     memory.set_used_bytes(used);
     memory.set_limit_bytes(limit);
     memory.set_full(full);
+    memory.clear_cache_bytes();
+    if (evicting_replicas_ != 0) memory.set_cache_bytes(total_.cache_bytes);
+    const uint64_t room = limit == 0 ? kCacheBytesWithoutLimit : saturating_difference(limit, used);
+    cache_shares_.set_budget(
+        limits_.has_cache_limit_bytes() ? std::min(room, limits_.cache_limit_bytes()) : room / 3 * 2, context);
     shares_.note_memory(full, limit);
     current_.set_memory_ceiling_bytes(limits_.memory_ceiling_bytes());
     if (limits_.has_inline_limit_bytes()) {
@@ -124,15 +146,19 @@ void ResourceMonitor::judge_memory(Context& context) {
         MetricsRegistry& metrics = context.metrics();
         used_gauge_ = &metrics.gauge("sandstore_state_memory_bytes",
                                      "Estimated memory that the replicated state of all groups takes on this node.");
+        cache_gauge_ = &metrics.gauge("sandstore_state_cache_bytes",
+                                      "The part of sandstore_state_memory_bytes that can move to disk.");
         limit_gauge_ = &metrics.gauge("sandstore_state_memory_limit_bytes",
                                       "Memory limit for replicated state on this node; 0: none.");
         full_gauge_ = &metrics.gauge("sandstore_state_memory_full",
                                      "Whether writes that grow the state are refused because of this node's limit.");
     }
-    used_gauge_->set(static_cast<double>(used));
+    used_gauge_->set(static_cast<double>(used + total_.cache_bytes));
+    cache_gauge_->set(static_cast<double>(total_.cache_bytes));
     limit_gauge_->set(static_cast<double>(limit));
     full_gauge_->set(full ? 1 : 0);
     pb::MemoryStatus status = memory;
+    status.set_used_bytes(used + total_.cache_bytes);
     status.set_limit_source(limits_.memory_limit_source());
     context.send(pb::ACTOR_STATUS, message_of(std::move(status)));
     broadcast_if_news(context);
@@ -208,7 +234,7 @@ bool ResourceMonitor::update_services(Context& context) {
         }
         const bool is_stopped = shares_.is_out_of_memory(owner) || shares_.is_out_of_disk(owner);
         has_changed = std::exchange(service.is_stopped, is_stopped) != is_stopped || has_changed;
-        service.bytes_gauge->set(static_cast<double>(shares_.state_bytes(owner)));
+        service.bytes_gauge->set(static_cast<double>(shares_.state_bytes(owner) + service.cache_bytes));
         service.stopped_gauge->set(is_stopped ? 1 : 0);
     }
     return has_changed;
@@ -218,7 +244,7 @@ bool ResourceMonitor::is_news() const {
     const ReplicaResources now = ReplicaResources::of(current_);
     const ReplicaResources known = ReplicaResources::of(broadcast_);
     const bool has_other_verdict =
-        now.memory_full != known.memory_full || now.disk_low != known.disk_low ||
+        now.memory_full != known.memory_full || now.disk_low != known.disk_low || now.evicts != known.evicts ||
         current_.no_snapshot_space() != broadcast_.no_snapshot_space() ||
         now.inline_room_bytes.has_value() != known.inline_room_bytes.has_value() ||
         now.exceeds_ceiling(now.memory_used_bytes) != known.exceeds_ceiling(known.memory_used_bytes);

@@ -8,7 +8,8 @@
 // Out   NodeResources to each replicator and GroupLogs; ReleaseLogMemory to replicators; MemoryStatus to the
 //       StatusService; DiskRequest (free space) to PORT_CHUNK_DISK, which holds the snapshots
 //
-// Memory: the node is full from 95 % of its limit, and until usage has fallen below 93 %. Log caches and indexes are
+// Memory: state that can move to disk is cache, which gets two thirds of what the other state leaves (cache_shares.h).
+// By that other state alone, the node is full from 95 % of its limit, and until usage has fallen below 93 %. Log caches and indexes are
 // not part of the limit; they are released when together they exceed an eighth of it.
 // ServiceShares decides which services' groups are told that the node is full.
 //
@@ -20,6 +21,7 @@
 #include <cstdint>
 #include <map>
 
+#include "actors/frontend/cache_shares.h"
 #include "actors/frontend/service_shares.h"
 #include "messages/disk.pb.h"
 #include "messages/raft.pb.h"
@@ -48,6 +50,8 @@ class ResourceMonitor final : public Actor {
         uint64_t saved_snapshot_bytes = 0;
         bool saving = false;
         StateOwner owner = StateOwner::kFiles;
+        uint64_t cache_bytes = 0;  // Not part of memory_bytes.
+        bool evicts = false;
     };
 
     void on_resource_limits(const pb::ResourceLimits& limits, Context& context);
@@ -63,7 +67,7 @@ class ResourceMonitor final : public Actor {
 
     pb::ResourceLimits limits_;
     std::map<uint32_t, Replica> replicas_;  // By group.
-    Replica total_;                         // Of the first four fields.
+    Replica total_;                         // Of the first four fields, and cache_bytes.
     pb::NodeResources current_;
     pb::NodeResources broadcast_;  // As the replicators know it.
     uint64_t release_after_us_ = 0;
@@ -71,10 +75,13 @@ class ResourceMonitor final : public Actor {
 
     struct Service {
         bool is_stopped = false;  // As its replicators know it.
+        uint64_t cache_bytes = 0;
         Gauge* bytes_gauge = nullptr;
         Gauge* stopped_gauge = nullptr;
     };
     ServiceShares shares_;
+    CacheShares cache_shares_;
+    int evicting_replicas_ = 0;
     std::map<uint32_t, StateOwner> owners_;  // By group, but for the root group.
     std::array<Service, kStateOwnerNames.size()> services_;
 
@@ -83,6 +90,7 @@ class ResourceMonitor final : public Actor {
     uint64_t snapshot_bytes_at_check_ = 0;
 
     Gauge* used_gauge_ = nullptr;
+    Gauge* cache_gauge_ = nullptr;
     Gauge* limit_gauge_ = nullptr;
     Gauge* full_gauge_ = nullptr;
 };

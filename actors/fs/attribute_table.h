@@ -42,6 +42,7 @@ class AttributeTable {
     uint64_t hash() const { return hash_; }           // 0 when there is nothing.
     uint64_t walk_hash() const;                       // The same, computed from scratch.
 
+    void persist(auto& archive) { archive(values_, bytes_, hash_); }
     bool discard(size_t* nodes) { return values_.discard(nodes); }
 
  private:

@@ -80,6 +80,7 @@ class ExtentTable {
     // From a snapshot: new; checked.
     void restore(uint64_t content, const FileExtent& extent) { insert(&runs_, content, extent); }
     static void restore_cut_off(Runs* runs, const FileExtent& extent) { insert(runs, 0, extent); }
+    void persist(auto& archive) { archive(runs_); }
     bool discard(size_t* nodes) { return runs_.discard(nodes); }
 
     static FileExtent extent_of(const Runs::Cursor& at) {

@@ -19,6 +19,7 @@ class InlineTable {
     struct Content {
         std::shared_ptr<const std::string> bytes;  // Never changed.
         uint64_t references = 0;
+        size_t payload_bytes() const { return bytes->size(); }
     };
     using Contents = CowMap<uint64_t, Content>;
 
@@ -39,6 +40,7 @@ class InlineTable {
     uint64_t hash() const { return hash_; }                 // 0 when there is nothing.
     uint64_t walk_hash() const;                             // The same, computed from scratch.
 
+    void persist(auto& archive) { archive(contents_, bytes_, hash_); }
     bool discard(size_t* nodes) { return contents_.discard(nodes); }
 
  private:

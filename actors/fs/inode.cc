@@ -115,6 +115,13 @@ uint64_t InodeTable::find_entry(uint64_t directory, std::string_view name) const
     return found == nullptr ? 0 : *found;
 }
 
+void InodeTable::prefetch_children(uint64_t directory, std::string_view after, size_t count) const {
+    for_each_entry(directory, after, [&](const std::string&, uint64_t child) {
+        inodes_.prefetch(child);
+        return --count > 0;
+    });
+}
+
 void InodeTable::add_entry(Edit& directory, std::string_view name, uint64_t inode) {
     const bool added = restore_entry(directory.id_, name, inode);
     SANDSTORE_CHECK(added && directory->is_directory(), "inode ", directory.id_, " has an entry of this name already");

@@ -66,6 +66,14 @@ struct Inode {
     // Follows from the entries.
     uint64_t home = 0;
 
+    void persist(auto& archive) {
+        archive(links, uid, gid, extents, mode, kind, is_named, access_time_rest_ns, modify_time_rest_ns, size,
+                birth_time_us, parent, entries, home);
+        for (uint64_t* time_us : {&access_time_us, &modify_time_us, &change_time_us}) {
+            *time_us = birth_time_us + archive.number(*time_us - birth_time_us);
+        }
+    }
+
     bool is_directory() const { return kind == InodeKind::kDirectory; }
     bool is_file() const { return kind == InodeKind::kFile; }
     bool is_frozen() const { return (mode & kFrozenBit) != 0; }
@@ -160,6 +168,9 @@ class InodeTable {
         }
     }
 
+    // Requests the inodes of so many of these entries together, where each would otherwise be a cache miss of its own.
+    void prefetch_children(uint64_t directory, std::string_view after, size_t count) const;
+
     size_t size() const { return inodes_.size(); }
     uint64_t next_id() const { return next_id_; }
     // Whether there is any that feature levels below 4, or 5, do not know.
@@ -188,6 +199,7 @@ class InodeTable {
     // For a while: what nobody can know of. Gives what it was before.
     bool note(bool wanted) { return std::exchange(noting_, wanted); }
 
+    void persist(auto& archive) { archive(inodes_, entries_, wishes_, next_id_, hash_, posix_nodes_, marked_nodes_); }
     bool discard(size_t* nodes) { return inodes_.discard(nodes) && entries_.discard(nodes) && wishes_.discard(nodes); }
 
  private:

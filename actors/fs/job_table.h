@@ -29,6 +29,7 @@ class JobTable {
     bool has(pb::JobKind kind) const;
     bool empty() const { return jobs_.empty(); }
     uint64_t hash() const;  // 0 without any.
+    void persist(auto& archive) { archive(jobs_); }
     bool discard(size_t* nodes) { return jobs_.discard(nodes); }
 
  private:

@@ -84,6 +84,7 @@ class LockTable {
     void restore_ended(uint64_t session) { ended_.insert(session, {}); }
     void restore_waiting(uint64_t id, const Waiting& waiting);
 
+    void persist(auto& archive) { archive(locks_, waiting_, by_session_, ended_, next_number_, hash_); }
     bool discard(size_t* nodes) {
         return locks_.discard(nodes) && waiting_.discard(nodes) && by_session_.discard(nodes) && ended_.discard(nodes);
     }

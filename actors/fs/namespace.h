@@ -181,6 +181,11 @@ class Namespace {
     uint64_t walk_hash() const;     // The same, computed from scratch: for tests.
     void check_invariants() const;  // Walks everything: for tests and simulation.
 
+    void persist(auto& archive) {
+        archive(inodes_, chunks_, extents_, inline_, detached_, holds_, leases_, kept_, jobs_, attributes_, open_files_,
+                locks_, usage_, trash_, removed_trees_, no_lease_ends_before_us_, level_0_, index_, clock_us_,
+                chunk_commit_window_us_, next_content_, file_bytes_, extents_hash_);
+    }
     // Takes it apart: see CowMap::discard().
     bool discard(size_t* nodes) {
         return inodes_.discard(nodes) && chunks_.discard(nodes) && extents_.discard(nodes) && discard_detached(nodes) &&

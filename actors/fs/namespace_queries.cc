@@ -72,6 +72,7 @@ Outcome Namespace::list_directory(const pb::ListDirectory& query, pb::QueryResul
     if (is_removed(inode)) return {};
     const size_t wanted = query.limit() == 0 ? kDirectoryEntriesDefault : query.limit();
     const size_t limit = std::min(wanted, kDirectoryEntriesPerAnswerMax);
+    inodes_.prefetch_children(inode, query.after(), limit + 1);
     inodes_.for_each_entry(inode, query.after(), [&](const std::string& name, uint64_t child) {
         if (inodes_.at(child).is_apart()) return true;
         if (static_cast<size_t>(result->entries_size()) >= limit) {
@@ -255,12 +256,12 @@ void Namespace::chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* r
 }
 
 uint64_t Namespace::memory_bytes() const {
-    constexpr uint64_t kInlineOverheadBytes = 80;  // The shared string around the content.
+    constexpr uint64_t kInlineOverheadBytes = 56;  // The shared string around the content.
     return inodes_.inodes().memory_bytes() + inodes_.entries().memory_bytes() + inodes_.wishes().memory_bytes() +
            extents_.runs().memory_bytes() + chunks_.chunks().memory_bytes() + chunks_.unused().memory_bytes() +
            chunks_.collected().memory_bytes() + chunks_.own_copies().memory_bytes() + chunks_.stripes().memory_bytes() +
-           inline_.contents().memory_bytes() + inline_.size() * kInlineOverheadBytes + inline_.bytes() +
-           attributes_.values().memory_bytes() + attributes_.bytes() + usage_.memory_bytes() + trash_.memory_bytes() +
+           inline_.contents().memory_bytes() + inline_.size() * kInlineOverheadBytes +
+           attributes_.values().memory_bytes() + usage_.memory_bytes() + trash_.memory_bytes() +
            open_files_.removed().memory_bytes() + open_files_.uses().memory_bytes() + locks_.locks().memory_bytes();
 }
 

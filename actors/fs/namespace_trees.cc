@@ -269,12 +269,12 @@ void Namespace::copy_entry(const std::string& name, uint64_t from) {
     copy.directories_in += inode.is_directory();
     ++copy.entries;
     uint64_t id = 0;
-    if (const auto known = copy.linked.find(from); known != copy.linked.end()) {
-        id = known->second;
+    if (const uint64_t* known = copy.linked.find(from)) {
+        id = *known;
         ++inodes_.edit(id)->links;
     } else {
         id = copy_inode(from, directory);
-        if (has_names) copy.linked.emplace(from, id);
+        if (has_names) copy.linked.insert(from, id);
     }
     inodes_.restore_entry(directory, name, id);
     restore_name(directory, id);
@@ -285,6 +285,7 @@ void Namespace::copy_some_entries() {
     TreeCopy& copy = *copying_;
     const TreeCopy::Pair directory = copy.directories[copy.next];
     std::vector<std::pair<std::string, uint64_t>> found;
+    inodes_.prefetch_children(directory.from, copy.after, kNamesPerStep);
     inodes_.for_each_entry(directory.from, copy.after, [&](const std::string& name, uint64_t child) {
         found.emplace_back(name, child);
         return found.size() < kNamesPerStep;

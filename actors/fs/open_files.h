@@ -72,6 +72,9 @@ class OpenFiles {
     bool restore_removed(uint64_t inode, uint64_t index);
     bool restore_use(uint64_t session, uint64_t inode);
 
+    void persist(auto& archive) {
+        archive(clients_, unseen_, removed_, uses_, unused_, left_, no_client_ends_before_us_, hash_);
+    }
     bool discard(size_t* nodes) {
         return clients_.discard(nodes) && unseen_.discard(nodes) && removed_.discard(nodes) && uses_.discard(nodes) &&
                unused_.discard(nodes) && left_.discard(nodes);

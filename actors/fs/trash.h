@@ -39,6 +39,7 @@ class TrashTable {
     uint64_t due_us() const { return places_.empty() ? 0 : places_.begin().key().until_s * 1'000'000; }
 
     uint64_t memory_bytes() const { return places_.memory_bytes(); }
+    void persist(auto& archive) { archive(places_); }
     bool discard(size_t* nodes) { return places_.discard(nodes); }
 
  private:

@@ -4,9 +4,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <string>
 #include <vector>
+
+#include "actors/state/cow_map.h"
 
 namespace sandstore {
 
@@ -33,10 +34,10 @@ struct TreeCopy {
     uint64_t directories_in = 0;  // and how many of these are directories.
     size_t summed = 0;  // Of the directories, from the last one on: what they take is counted in the one above.
 
-    std::map<uint64_t, uint64_t> linked;  // Files with several names: the copies of those that have come.
-    Pair content;                         // Being copied,
-    uint64_t content_inode = 0;           // of this copy,
-    uint64_t offset = 0;                  // from here on. content.to is 0: none is.
+    CowMap<uint64_t, uint64_t> linked;  // Files with several names: the copies of those that have come.
+    Pair content;                       // Being copied,
+    uint64_t content_inode = 0;         // of this copy,
+    uint64_t offset = 0;                // from here on. content.to is 0: none is.
 };
 
 }  // namespace sandstore

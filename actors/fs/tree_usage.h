@@ -65,6 +65,7 @@ class TreeUsage {
     uint64_t memory_bytes() const {
         return below_.memory_bytes() + trashed_.memory_bytes() + bounds_.memory_bytes() + names_.memory_bytes();
     }
+    void persist(auto& archive) { archive(below_, trashed_, bounds_, names_); }
     bool discard(size_t* nodes) {
         return below_.discard(nodes) && trashed_.discard(nodes) && bounds_.discard(nodes) && names_.discard(nodes);
     }

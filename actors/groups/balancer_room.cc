@@ -18,7 +18,9 @@ constexpr uint64_t kTargetFreeBytesMin = uint64_t{1} << 20;
 std::string_view shortage_of(const pb::NodeStatus& node, uint64_t replica_bytes) {
     const pb::MemoryStatus& memory = node.memory();
     const uint64_t allowed_bytes = memory.limit_bytes() / 100 * kTargetMemoryPercentMax;
-    if (memory.limit_bytes() != 0 && memory.used_bytes() + replica_bytes > allowed_bytes) return "memory";
+    const uint64_t needed_bytes =
+        memory.has_cache_bytes() ? memory.used_bytes() - memory.cache_bytes() : memory.used_bytes() + replica_bytes;
+    if (memory.limit_bytes() != 0 && needed_bytes > allowed_bytes) return "memory";
     if (node.raft().disk_full() || !node.groups().replicas().disk_full().empty()) return "disk space";
     // Without separate chunk disks, the chunk store measures the disk of the logs.
     const pb::ChunkStats& disk = node.chunks();

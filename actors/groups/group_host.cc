@@ -7,11 +7,13 @@
 
 #include "actors/fs/limits.h"
 #include "actors/log/group_logs.h"
+#include "actors/log/page_upkeep.h"
 #include "actors/objects/object_keys.h"
 #include "actors/placement/group_plan.h"
 #include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
 #include "runtime/check.h"
+#include "runtime/disk/page_format.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
@@ -126,7 +128,12 @@ void GroupHost::receive(Message message, Context& context) {
         case pb::Envelope::kQueryResult:
             return on_confirmed(message->query_result(), context);
         case pb::Envelope::kStatusReply:  // The group's log is gone.
-            return list_files(group_, context);
+            if (!settings_->snapshots().has_state_port()) return list_files(group_, context);
+            request_ = ask_page_store(page_job(pb::PageJob::DROP, group_, 0), {}, context);
+            return;
+        case pb::Envelope::kPageJobDone:
+            if (status_of_job(message).code() == pb::STATUS_OK) return list_files(group_, context);
+            return try_again_later(status_of_job(message).message(), context);
         case pb::Envelope::kDiskReply:
             return on_disk_reply(message->disk_reply(), context);
         case pb::Envelope::kRequestFailed:
@@ -453,7 +460,8 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     context.send({pb::ACTOR_RAFT, id}, message_of(std::move(raft)));
     pb::StartStateMachine state_machine = settings_->state_machine();
     state_machine.set_is_shard(group.has_shard());
-    if (is_search_table(group.name())) {  // It is never split.
+    if (group.has_shard()) state_machine.clear_paged_from_bytes();  // Its rows are only the writes since a flush.
+    if (is_search_table(group.name())) {                            // It is never split.
         state_machine.clear_range_bytes_max();
         state_machine.clear_range_rows_max();
     }

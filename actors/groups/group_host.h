@@ -86,7 +86,7 @@ class GroupHost final : public Actor {
         kMark,         // A group comes.
         kForget,       // One goes: that it began here,
         kErase,        // its segments, if it may be a search shard,
-        kClose,        // its log,
+        kClose,        // its log and its pages,
         kList,         // its snapshots, until there is none,
         kRemove,
         kUnmark,  // and its mark.

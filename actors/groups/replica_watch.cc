@@ -72,6 +72,7 @@ bool ReplicaWatch::delays_readiness(const pb::Group& group, const Unsound& repli
     const pb::GroupReplica& own = *own_replica(group);
     if (own.phase() != pb::GroupReplica::STAYS || set_aside_.contains(group.id())) return false;
     if (replica.condition == pb::REPLICA_LOST) return true;
+    if (replica.condition == pb::REPLICA_DAMAGED) return false;  // The node serves everything else.
     if (settled_ || assigned_at(group, own) > assigned_index_.value_or(UINT64_MAX)) return false;
     return replica.condition != pb::REPLICA_LEADERLESS || now_us - replica.since_us < kLeaderPatienceUs;
 }
@@ -88,7 +89,8 @@ pb::ReplicasHere ReplicaWatch::report(const Groups& assigned, uint64_t known_ind
         const pb::Group& group = found->second;
         const bool is_founder = own_replica(group)->since() == group.created();
         const bool is_transient = settled_ && replica.condition != pb::REPLICA_LOST &&
-                                  (replica.was_sound || is_founder) && now_us - replica.since_us < kTransientUs;
+                                  replica.condition != pb::REPLICA_DAMAGED && (replica.was_sound || is_founder) &&
+                                  now_us - replica.since_us < kTransientUs;
         sets[{replica.condition, is_transient}].add_groups(id);
         if (delays_readiness(group, replica, now_us) && delaying++ == 0) {
             example = str_cat("the replica of ", table_label(group.name()), " ", condition_text(replica.condition));

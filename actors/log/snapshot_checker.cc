@@ -75,8 +75,8 @@ SnapshotChecker::Verdict SnapshotChecker::parse_header() {
             return fail(Verdict::kDamaged, "its header is damaged");
         case SnapshotHeaderCheck::kUnknownVersion:
             return fail(Verdict::kUnknownVersion,
-                        str_cat("it has format version ", version, ", but this binary reads version ",
-                                kSnapshotFormatVersion, ": run the version of sandstore that wrote it"));
+                        str_cat("it has format version ", version, ", but this binary reads up to version ",
+                                kCheckpointFormatVersion, ": run the version of sandstore that wrote it"));
     }
     if (cluster_id != cluster_id_) {
         return fail(Verdict::kForeign,
@@ -88,7 +88,7 @@ SnapshotChecker::Verdict SnapshotChecker::parse_header() {
 
 SnapshotChecker::Verdict SnapshotChecker::begin_section_or_trailer() {
     const uint64_t trailer_at = file_bytes_ - kSnapshotTrailerBytes;
-    if (position_ == trailer_at && section_count_ > 0) {
+    if (position_ == trailer_at && (section_count_ > 0 || meta_.has_checkpoint())) {
         expect(Phase::kTrailer, kSnapshotTrailerBytes);
     } else if (position_ + kSectionHeaderBytes > trailer_at) {
         return fail(Verdict::kDamaged, str_cat("there is no section at offset ", position_));

@@ -45,17 +45,26 @@ std::string encode_snapshot_header(std::string_view cluster_id, const pb::Snapsh
     SANDSTORE_CHECK(cluster_id.size() <= kClusterIdBytesMax, "length=", cluster_id.size());
     const std::string configuration = meta.configuration().SerializeAsString();
     std::string bytes(kHeaderMagic);
-    append_integer(&bytes, kSnapshotFormatVersion);
+    append_integer(&bytes, meta.has_checkpoint() ? kCheckpointFormatVersion : kSnapshotFormatVersion);
     append_integer(&bytes, uint64_t{0});  // Length and CRC, below.
     append_integer(&bytes, static_cast<uint64_t>(meta.index()));
     append_integer(&bytes, static_cast<uint64_t>(meta.term()));
     append_integer(&bytes, static_cast<uint64_t>(meta.configuration_index()));
     append_integer(&bytes, static_cast<uint32_t>(configuration.size()));
     append_integer(&bytes, static_cast<uint16_t>(cluster_id.size()));
-    bytes.append(cluster_id).append(configuration);
+    bytes.append(cluster_id).append(configuration).append(meta.checkpoint().SerializeAsString());
     SANDSTORE_CHECK(bytes.size() <= kSnapshotHeaderBytesMax, "size=", bytes.size());
     put_integer(bytes.data() + kSnapshotLengthAt, static_cast<uint32_t>(bytes.size()));
     put_integer(bytes.data() + kSnapshotCrcAt, snapshot_header_crc(bytes));
+    return bytes;
+}
+
+std::string encode_checkpoint_file(std::string_view cluster_id, pb::SnapshotMeta* meta) {
+    std::string bytes = encode_snapshot_header(cluster_id, *meta);
+    meta->set_file_bytes(bytes.size() + kSnapshotTrailerBytes);
+    bytes += encode_snapshot_trailer({0, meta->file_bytes()});
+    meta->set_checksum(crc32c(bytes));
+    append_integer(&bytes, static_cast<uint32_t>(meta->checksum()));
     return bytes;
 }
 
@@ -73,7 +82,8 @@ SnapshotHeaderCheck decode_snapshot_header(std::string_view bytes, std::string* 
     if (get_integer<uint32_t>(bytes.data() + kSnapshotCrcAt) != snapshot_header_crc(bytes))
         return SnapshotHeaderCheck::kDamaged;
     *version = get_integer<uint32_t>(bytes.data() + kVersionAt);
-    if (*version != kSnapshotFormatVersion) return SnapshotHeaderCheck::kUnknownVersion;
+    const bool is_checkpoint = *version == kCheckpointFormatVersion;
+    if (*version != kSnapshotFormatVersion && !is_checkpoint) return SnapshotHeaderCheck::kUnknownVersion;
     if (bytes.size() < kFixedBytes) return SnapshotHeaderCheck::kDamaged;
     const char* in = bytes.data() + kSnapshotHeaderStartBytes;
     meta->set_index(get_integer<uint64_t>(in));
@@ -81,7 +91,12 @@ SnapshotHeaderCheck decode_snapshot_header(std::string_view bytes, std::string* 
     meta->set_configuration_index(get_integer<uint64_t>(in + 16));
     const size_t configuration_bytes = get_integer<uint32_t>(in + 24);
     const size_t id_bytes = get_integer<uint16_t>(in + 28);
-    if (kFixedBytes + id_bytes + configuration_bytes != bytes.size()) return SnapshotHeaderCheck::kDamaged;
+    const size_t end = kFixedBytes + id_bytes + configuration_bytes;
+    if (is_checkpoint ? end >= bytes.size() : end != bytes.size()) return SnapshotHeaderCheck::kDamaged;
+    if (is_checkpoint && (!meta->mutable_checkpoint()->ParseFromString(std::string(bytes.substr(end))) ||
+                          meta->checkpoint().bytes() == 0)) {
+        return SnapshotHeaderCheck::kDamaged;
+    }
     *cluster_id = bytes.substr(kFixedBytes, id_bytes);
     const bool parsed = meta->mutable_configuration()->ParseFromArray(bytes.data() + kFixedBytes + id_bytes,
                                                                       static_cast<int>(configuration_bytes));

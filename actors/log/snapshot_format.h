@@ -18,6 +18,8 @@ namespace sandstore {
 
 inline constexpr std::string_view kSnapshotDirectory = "snapshots";
 inline constexpr uint32_t kSnapshotFormatVersion = 1;
+inline constexpr uint32_t kCheckpointFormatVersion =
+    2;  // The header ends with a pb::Checkpoint, and no section follows.
 inline constexpr size_t kSnapshotHeaderStartBytes = 20;  // Magic, version, length and checksum of the header.
 inline constexpr size_t kSnapshotHeaderBytesMax = size_t{1} << 20;
 inline constexpr size_t kSectionHeaderBytes = 16;
@@ -52,6 +54,9 @@ struct SnapshotTrailer {
 // All but its last four bytes, which are the checksum of all that is before them.
 std::string encode_snapshot_trailer(const SnapshotTrailer& trailer);
 std::optional<SnapshotTrailer> decode_snapshot_trailer(std::string_view bytes);
+
+// The whole file of a checkpoint. Sets its size and checksum in `meta`.
+std::string encode_checkpoint_file(std::string_view cluster_id, pb::SnapshotMeta* meta);
 
 // --- What is kept beside a file that is being received
 std::string encode_incoming_meta(const pb::SnapshotMeta& meta);

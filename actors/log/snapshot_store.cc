@@ -24,6 +24,12 @@ SnapshotStore::~SnapshotStore() = default;
 
 void SnapshotStore::receive(Message message, Context& context) {
     if (state_ == State::kStopped) return;
+    if (message->page_job_done().sync_failed()) {
+        return stop(str_cat("An fsync of the replicated state failed: ", message->page_job_done().status().message(),
+                            ". Check the disk, then restart the node"),
+                    context);
+    }
+    if (has_pages_ && on_page_message(message, context)) return;
     switch (message->body_case()) {
         case pb::Envelope::kStartSnapshots:
             return on_start_snapshots(message->start_snapshots(), context);
@@ -98,6 +104,7 @@ void SnapshotStore::finish_recovery(Context& context) {
     recovery_.reset();
     tasks_[kBoot] = {};
     state_ = State::kRunning;
+    look_after_pages(kCleanAfterStartUs, context);
     if (start_.has_first() && kept_.empty()) return save_first(context);
     tell_what_is_there(context);
 }
@@ -222,7 +229,8 @@ void SnapshotStore::on_remove_older_snapshots(const pb::RemoveOlderSnapshots& re
 }
 
 void SnapshotStore::retire_next(Context& context) {
-    if (tasks_[kRetire].busy() || retired_.empty()) return;
+    if (tasks_[kRetire].busy()) return;
+    if (retired_.empty()) return look_after_pages(0, context);
     DiskCall call;
     call.remove(retired_.front());
     ask_task(kRetire, std::move(call), context);

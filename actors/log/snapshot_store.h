@@ -12,6 +12,7 @@
 //      ReadState to STATE_MACHINE; SnapshotSaved, SnapshotReceived, SnapshotBytes, SnapshotVerified, SnapshotSection:
 //        the replies
 //      DiskRequest to PORT_CHUNK_DISK
+//      For checkpoints: PageJob to PORT_STATE, PagesInUse to STATE_MACHINE, StateDamaged to RAFT
 //
 // Persists: the two newest snapshots, and what has arrived of the one that is being received, in snapshots/;
 // snapshot_format.h and docs/reference/formats.md have the layout.
@@ -30,6 +31,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/log/page_upkeep.h"
 #include "actors/log/snapshot_recovery.h"
 #include "messages/runtime.pb.h"
 #include "runtime/actor.h"
@@ -50,6 +52,7 @@ class SnapshotStore final : public Actor {
     static constexpr uint64_t kBusyRetryUs = 10'000;
     static constexpr uint64_t kOutOfSpaceRetryUs = 1'000'000;
     static constexpr uint64_t kReadAgainUs = 100'000;
+    static constexpr uint64_t kCleanAfterStartUs = 5'000'000;
 
     SnapshotStore();
     ~SnapshotStore() override;
@@ -139,6 +142,18 @@ class SnapshotStore final : public Actor {
     void reply_verified(const Reading& reading, const pb::Status& status, Context& context);
     void fail_read(const Reading& reading, pb::StatusCode code, std::string_view why, Context& context);
 
+    // Checkpoints: snapshot_store_pages.cc.
+    bool on_page_message(const Message& message, Context& context);  // False: it is not about them.
+    PageUpkeep::Checkpoints held_checkpoints() const;
+    void look_after_pages(uint64_t delay_us, Context& context);
+    void write_checkpoint(const std::string& temporary_file, pb::SnapshotMeta* meta, DiskCall* call) const;
+    void save_checkpoint(const pb::Checkpoint& checkpoint, Context& context);
+    void copy_pages(Context& context);
+    void on_pages_copied(const Message& reply, Context& context);
+    void export_pages(std::unique_ptr<Reading> reading, uint64_t length, Context& context);
+    void import_pages(Context& context);
+    void on_pages_imported(const Message& reply, Context& context);
+
     void stop(std::string reason, Context& context);
 
     State state_ = State::kNew;
@@ -157,6 +172,9 @@ class SnapshotStore final : public Actor {
     RingQueue<Arrival> arrivals_;           // The first one is being worked on.
     std::map<RequestId, std::unique_ptr<Reading>> reads_;
     std::vector<std::unique_ptr<Reading>> to_read_again_;  // Sections that the disk could not give just now.
+    std::map<RequestId, std::unique_ptr<Reading>> page_reads_;
+    bool has_pages_ = false;  // The group has had a database since the start.
+    PageUpkeep upkeep_;
 };
 
 }  // namespace sandstore

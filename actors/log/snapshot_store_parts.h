@@ -27,16 +27,20 @@ struct SnapshotStore::Saving {
     bool last = false;                 // The newest piece is the last one.
     bool ended = false;                // The last request to the disk is on its way.
     std::optional<pb::Status> failed;  // The temporary file is being removed; then this is the answer.
+    pb::Checkpoint source;             // Of from_group, which is being copied
+    uint64_t database = 0;             // into this one.
+    uint64_t copied_bytes = 0;
 };
 
 struct SnapshotStore::Receiving {
-    enum class Step { kTaking, kReadingBack, kNaming, kGivingUp };
+    enum class Step { kTaking, kReadingBack, kNaming, kImporting, kNamingCheckpoint, kGivingUp };
     pb::SnapshotMeta meta;
     Step step = Step::kTaking;
     uint64_t next_offset = 0;
     uint64_t unsynced_bytes = 0;
     std::optional<SnapshotChecker> checker;  // While reading back.
     pb::Status failure;                      // While giving up.
+    uint64_t database = 0;                   // For a checkpoint's pages.
 };
 
 struct SnapshotStore::Arrival {
@@ -44,6 +48,7 @@ struct SnapshotStore::Arrival {
     pb::SnapshotMeta meta;
     uint64_t offset = 0;
     Payload bytes;
+    bool repairs = false;
 };
 
 struct SnapshotStore::Reading {

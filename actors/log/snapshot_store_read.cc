@@ -22,6 +22,7 @@ void SnapshotStore::on_snapshot_read(const Message& message, Context& context) {
     const KeptSnapshot* snapshot = find(read.index(), read.term());
     if (snapshot == nullptr) return fail_read(*reading, pb::STATUS_ENOENT, "the snapshot does not exist", context);
     reading->snapshot = *snapshot;
+    if (snapshot->meta.has_checkpoint()) return export_pages(std::move(reading), read.length(), context);
     const uint64_t file_bytes = snapshot->meta.file_bytes();
     const uint64_t left = file_bytes - std::min<uint64_t>(read.offset(), file_bytes);
     const uint64_t length = std::min({static_cast<uint64_t>(read.length()), left, kReadBytesMax});

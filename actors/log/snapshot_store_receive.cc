@@ -13,7 +13,7 @@ namespace {
 
 bool same_file(const pb::SnapshotMeta& a, const pb::SnapshotMeta& b) {
     return a.index() == b.index() && a.term() == b.term() && a.checksum() == b.checksum() &&
-           a.file_bytes() == b.file_bytes();
+           a.file_bytes() == b.file_bytes() && a.has_checkpoint() == b.has_checkpoint();
 }
 
 bool same_meta(const pb::SnapshotMeta& a, const pb::SnapshotMeta& b) {
@@ -25,7 +25,7 @@ bool same_meta(const pb::SnapshotMeta& a, const pb::SnapshotMeta& b) {
 
 void SnapshotStore::on_snapshot_receive(Message message, Context& context) {
     const pb::SnapshotReceive& receive = message->snapshot_receive();
-    Arrival arrival{reply_to(message), receive.meta(), receive.offset(), std::move(message.payload)};
+    Arrival arrival{reply_to(message), receive.meta(), receive.offset(), std::move(message.payload), receive.repairs()};
     if (state_ != State::kRunning) {
         const pb::Status status = make_status(pb::STATUS_UNAVAILABLE, "snapshot recovery has not finished yet");
         return reply_received(arrival, status, 0, false, context);
@@ -53,11 +53,17 @@ bool SnapshotStore::is_received(const pb::SnapshotMeta& meta) const {
 // Whatever needs no write: questions, bytes for another place, snapshots that are here or of no use.
 bool SnapshotStore::answer_without_taking(const Arrival& arrival, Context& context) {
     const pb::SnapshotMeta& meta = arrival.meta;
-    if (find(meta.index(), meta.term()) != nullptr) {
+    const bool is_here = find(meta.index(), meta.term()) != nullptr;
+    if (arrival.repairs && saving_ != nullptr) {  // That file could replace this one.
+        reply_received(arrival, make_status(pb::STATUS_EBUSY, "another snapshot is being saved"), 0, false, context);
+        return true;
+    }
+    if (is_here && !arrival.repairs) {
         reply_received(arrival, {}, meta.file_bytes(), true, context);
         return true;
     }
-    if (!kept_.empty() && meta.index() <= kept_.front().meta.index() && !planted("old-snapshot-installed")) {
+    if (!is_here && !kept_.empty() && meta.index() <= kept_.front().meta.index() &&
+        !planted("old-snapshot-installed")) {
         reply_received(arrival, make_status(pb::STATUS_ESTALE, "this node already has a newer snapshot"), 0, false,
                        context);
         return true;
@@ -87,6 +93,7 @@ void SnapshotStore::begin_receiving(const pb::SnapshotMeta& meta, DiskCall* call
 
 void SnapshotStore::take_bytes(Context& context) {
     Arrival& arrival = arrivals_.front();
+    if (arrival.meta.has_checkpoint()) return import_pages(context);
     DiskCall call;
     if (!is_received(arrival.meta)) begin_receiving(arrival.meta, &call);
     SANDSTORE_CHECK(arrival.offset == receiving_->next_offset, "offset=", arrival.offset,
@@ -106,6 +113,8 @@ void SnapshotStore::on_receive_reply(const pb::DiskReply& reply, const Payload& 
     using Step = Receiving::Step;
     if (receiving_->step == Step::kGivingUp) {
         const pb::Status failure = receiving_->failure;
+        // A failure to name the file may have come after the rename, so its database stays for now.
+        if (receiving_->meta.checkpoint().database() != receiving_->database) look_after_pages(0, context);
         receiving_.reset();
         return end_arrival(failure, false, context);
     }
@@ -159,7 +168,13 @@ void SnapshotStore::on_read_back(const Payload& payload, Context& context) {
 
 void SnapshotStore::finish_receiving(Context& context) {
     const std::unique_ptr<Receiving> done = std::move(receiving_);
-    keep({done->meta, done->checker->header_bytes()}, context);
+    keep({done->meta, done->checker ? done->checker->header_bytes() : 0}, context);
+    if (arrivals_.front().repairs) {
+        pb::RemoveOlderSnapshots damaged;
+        damaged.set_index(done->meta.index());
+        damaged.set_term(done->meta.term());
+        on_remove_older_snapshots(damaged, context);
+    }
     context.info("Snapshot received", {{"index", done->meta.index()}, {"bytes", done->meta.file_bytes()}});
     end_arrival({}, true, context);
 }

@@ -54,6 +54,7 @@ void SnapshotStore::on_state_piece(const Message& message, Context& context) {
     saving_->piece_request = 0;
     const pb::StatePiece& piece = message->state_piece();
     if (piece.status().code() != pb::STATUS_OK) return fail_save(piece.status(), context);
+    if (piece.has_checkpoint()) return save_checkpoint(piece.checkpoint(), context);
     if (piece.piece() != saving_->next_piece || message.payload.size() > kSectionDataBytesMax) {
         return fail_save(make_status(pb::STATUS_CORRUPTED,
                                      str_cat("the state machine returned piece ", piece.piece(), " of ",
@@ -68,7 +69,14 @@ void SnapshotStore::on_state_piece(const Message& message, Context& context) {
 
 // When there is one and the disk is free.
 void SnapshotStore::write_piece(Context& context) {
-    if (tasks_[kSave].busy() || !saving_->held) return;
+    if (tasks_[kSave].busy()) return;
+    if (saving_->meta.has_checkpoint()) {
+        DiskCall call;
+        write_checkpoint(saving_->temporary_file, &saving_->meta, &call);
+        saving_->ended = true;
+        return ask_task(kSave, std::move(call), context);
+    }
+    if (!saving_->held) return;
     const Payload data = *std::exchange(saving_->held, std::nullopt);
     const SectionHeader header{static_cast<uint32_t>(data.size()), crc32c(data)};
     Payload section(encode_section_header(header));
@@ -115,6 +123,7 @@ void SnapshotStore::on_save_reply(const pb::DiskReply& reply, Context& context) 
     if (saving_->failed) {
         const std::unique_ptr<Saving> failed = std::move(saving_);
         context.warn("Cannot save a snapshot", {{"index", failed->meta.index()}, {"why", failed->failed->message()}});
+        if (failed->database != 0) look_after_pages(0, context);
         return reply_saved(failed->reply_to, *failed->failed, failed->meta, context);
     }
     if (reply.error() != 0) return fail_save(status_of_failure(*tasks_[kSave].call, reply), context);

@@ -63,15 +63,19 @@ class Listing {
         return row_of(from, RowKind::kVersion, behind - 1);
     }
 
+    bool is_of_pending() const { return wanted_ == RowKind::kLoose || wanted_ == RowKind::kUpload; }
+
     void seek(std::string row) {
         sought_ = std::move(row);
-        at_ = rows_.rows().lower_bound(sought_);
+        const auto has_pending = [](const RowUsage& usage) { return usage.pending_rows != 0; };
+        at_ = is_of_pending() ? rows_.rows().first_counted(sought_, has_pending) : rows_.rows().lower_bound(sought_);
     }
 
     void step() {
         const std::string_view row = at_.key();
         const RowKind kind = kind_of(row);
         if (kind == RowKind::kCurrent) {
+            if (is_of_pending()) return seek(std::string(row));
             if (list_.kind() != List::CURRENT && list_.kind() != List::VERSIONS) return at_.next();
         } else if (kind != wanted_) {
             const bool is_earlier = static_cast<uint8_t>(kind) < static_cast<uint8_t>(wanted_);

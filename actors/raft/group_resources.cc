@@ -40,6 +40,7 @@ void TightestLimits::add(std::string_view node, const ReplicaResources& replica)
         limit_history(std::max(kHistoryBytesMin, replica.memory_limit_bytes / kHistoryShareOfMemory));
     }
     if (replica.disk_low) limit_history(kHistoryBytesOnLowDisk);
+    all_evict_ = all_evict_ && (replica.evicts || replica.memory_limit_bytes == 0);
     disk_low_ = disk_low_ || replica.disk_low;
 }
 
@@ -49,6 +50,7 @@ pb::GroupLimits TightestLimits::message() const {
     limits.mutable_memory()->set_used_bytes(memory_.memory_used_bytes);
     limits.mutable_memory()->set_limit_bytes(memory_.memory_limit_bytes);
     limits.mutable_memory()->set_full(memory_.memory_full);
+    if (all_evict_ && !node_.empty()) limits.mutable_memory()->set_cache_bytes(0);
     if (inline_room_bytes_) limits.set_inline_room_bytes(*inline_room_bytes_);
     limits.set_history_bytes_max(history_bytes_max_);
     limits.set_disk_low(disk_low_);
@@ -64,6 +66,8 @@ void GroupResources::report_usage(uint64_t log_memory_bytes, uint64_t saved_snap
                                   Context& context) {
     const bool has_changed =
         !has_reported_ || saving != reported_.saving() || saved_snapshot_bytes != reported_.saved_snapshot_bytes() ||
+        state_.evictable() != reported_.state().evictable() || state_.database() != reported_.state().database() ||
+        has_drifted(state_.dirty_bytes(), reported_.state().dirty_bytes(), kLogReportShare, kLogReportBytesMin) ||
         has_drifted(state_.memory_bytes(), reported_.state().memory_bytes(), kStateReportShare, kStateReportBytesMin) ||
         has_drifted(log_memory_bytes, reported_.log_memory_bytes(), kLogReportShare, kLogReportBytesMin);
     if (!enabled_ || !has_changed) return;

@@ -28,6 +28,7 @@ class TightestLimits {
     std::optional<uint64_t> inline_room_bytes_;
     uint64_t history_bytes_max_ = 0;
     bool disk_low_ = false;
+    bool all_evict_ = true;
 };
 
 class GroupResources {

@@ -25,7 +25,8 @@ bool RaftCore::on_install_snapshot(RaftInput input, std::string_view from, const
     const bool of_the_past = request.term() < term_;
     if (!of_the_past) hear_leader(request.term(), from);
     if (!of_the_past && is_beyond_us(request.meta().configuration())) return false;
-    const bool known = request.meta().index() <= commit_index_ && !planted("old-snapshot-installed");
+    const bool repairs = repair_index_ != 0 && request.meta().index() >= repair_index_;
+    const bool known = request.meta().index() <= commit_index_ && !repairs && !planted("old-snapshot-installed");
     if (of_the_past || known) {
         pb::InstallSnapshotReply reply;
         reply.set_term(term_);
@@ -85,7 +86,8 @@ bool RaftCore::on_install_reply(RaftInput input, std::string_view from, const pb
     if (!is_leader() || reply.term() < term_ || found == peers_.end()) return false;
     Progress& progress = found->second;
     progress.contact(input.now_us);
-    const bool is_waiting = progress.state() == Progress::State::kSnapshot;
+    const bool is_waiting = progress.state() == Progress::State::kSnapshot || progress.health.repair_index != 0;
+    if (reply.installed()) progress.health.repair_index = 0;  // Its next heartbeat reply may ask again.
     if (reply.installed() && reply.index() <= commit_index_ && progress.is_believed(reply.sequence())) {
         if (note_match(found->first, progress, reply.index())) advance_commit();
         // Committing may have ended this leadership, or the peer's membership.

@@ -112,6 +112,8 @@ class RaftCore {
     void on_disk_space(RaftInput input, bool full) { on_disk_space(input, full, full); }
     // What this node has left. A follower passes it on to its leader.
     void on_resources(RaftInput input, const pb::NodeResources& resources);
+    // The state is damaged, and needs a snapshot of at least this entry (raft_node_repair.cc). 0: it is sound again.
+    void on_state_damage(RaftInput input, uint64_t repair_index);
     // Drops durable entries up to here from memory; peers that need them get them from the log.
     void release_cache(uint64_t index) { cache_.drop_up_to(std::min(index, persisted_index_)); }
 
@@ -199,6 +201,7 @@ class RaftCore {
     // This node once acknowledged more than its log holds now, up to here, as its leader told it. 0: it owes nothing.
     uint64_t owed_index() const { return is_up_to(owed_, {terms_.last_term(), terms_.last_index()}) ? 0 : owed_.index; }
     const std::string& transferring_to() const { return transfer_target_; }
+    uint64_t repair_index() const { return repair_index_; }
     bool is_disk_full() const { return disk_full_; }
     const ReplicaResources& resources() const { return resources_; }
     // Why this leader should take no entries but those that free space or govern: a sentence about the disks that have
@@ -373,6 +376,7 @@ class RaftCore {
     uint64_t campaign_started_us_ = 0;
     uint64_t told_removed_at_ = 0;  // A newer configuration, committed at this index, is without this node.
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.
+    uint64_t repair_index_ = 0;
     bool disk_full_ = false;
     bool disk_exhausted_ = false;
     std::optional<pb::NodeResources> node_resources_;          // For the leader.

@@ -121,6 +121,9 @@ void RaftNode::receive(Message message, Context& context) {
             return on_piece_charged(message->status_reply().status(), context);
         case pb::Envelope::kApplied:
             return on_applied(message->mutable_applied(), context);
+        case pb::Envelope::kStateDamaged:
+            if (!message->from_node().empty()) return context.unexpected(message);
+            return on_state_damaged(message->state_damaged(), context);
         case pb::Envelope::kPeerUp:
             return on_peer_up(message->peer_up(), context);
         case pb::Envelope::kPeerDown:
@@ -129,6 +132,7 @@ void RaftNode::receive(Message message, Context& context) {
             if (message->timer_fired().tag() == kFactsTimer) return on_facts_timer(context);
             if (message->timer_fired().tag() == kReclaimTimer) return on_reclaim_timer(context);
             if (message->timer_fired().tag() == kPacingTimer) return on_pacing_timer(context);
+            if (message->timer_fired().tag() == kRestTimer) return on_rest_timer(context);
             return on_timer(context);
         case pb::Envelope::kClusterFacts:
             return on_cluster_facts(message, context);
@@ -194,6 +198,7 @@ void RaftNode::begin_when_ready(Context& context) {
 
 void RaftNode::on_peer_message(const Message& message, Context& context) {
     if (core_ == nullptr || message->from_node().empty()) return;
+    update_repair(context);
     core_->on_message(input(context), message->from_node(), message);
     carry_out(context);
 }
@@ -308,9 +313,12 @@ void RaftNode::on_log_answer(const Message& message, Context& context) {
 }
 
 void RaftNode::on_applied(pb::Applied* applied, Context& context) {
-    applier_.on_applied(*applied, context);
+    const bool has_entries = applied->last_index() != 0;
+    if (has_entries) applier_.on_applied(*applied, context);
     resources_.set_state_size(applied->size());
     look_after_resources(context);
+    watch_for_rest(context);
+    if (!has_entries) return consider_snapshot(context);
     proposals_.resolve(context, applied);
     metrics_->set_pending(proposals_.size());
     pump(context);
@@ -411,6 +419,7 @@ void RaftNode::send_held(Context& context) {
 }
 
 void RaftNode::pump(Context& context) {
+    if (!damage_.empty() && !core_->is_leader()) return;  // The snapshot that it asks for must not be overtaken.
     applier_.pump(context, core_->cache(), core_->commit_index(), !proposals_.empty());
 }
 

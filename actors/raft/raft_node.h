@@ -37,6 +37,7 @@
 #include "actors/raft/raft_core.h"
 #include "actors/raft/raft_metrics.h"
 #include "actors/raft/snapshot_transfer.h"
+#include "messages/pages.pb.h"
 #include "runtime/actor.h"
 #include "runtime/ring_queue.h"
 
@@ -58,7 +59,7 @@ class RaftNode final : public Actor {
     bool is_restoring() const { return applier_.paused(); }
 
  private:
-    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1, kPacingTimer = 2, kReclaimTimer = 60 };
+    enum TimerTag : uint32_t { kTickTimer = 0, kFactsTimer = 1, kPacingTimer = 2, kRestTimer = 3, kReclaimTimer = 60 };
 
     void on_start_raft(const pb::StartRaft& start, Context& context);
     void on_log_recovered(const pb::LogRecovered& recovered, Context& context);
@@ -119,6 +120,17 @@ class RaftNode final : public Actor {
     void on_reclaim_timer(Context& context);
     void on_newest_verified(const Message& message, Context& context);
     void drop_older_data(Context& context);
+    bool is_paged() const { return resources_.state_size().database() != 0; }
+    bool reclaims_disk() const { return core_->resources().disk_low || (is_reclaiming_ && is_paged()); }
+    bool is_checkpoint_due(uint64_t log_bytes) const;
+    void watch_for_rest(Context& context);
+    void on_rest_timer(Context& context);
+
+    // raft_node_repair.cc
+    void on_state_damaged(const pb::StateDamaged& damaged, Context& context);
+    uint64_t repair_index() const;
+    void update_repair(Context& context);
+    uint64_t repair_index_of(const std::string& peer) const;
 
     // raft_node_requests.cc
     void on_read_index(const Message& message, Context& context);
@@ -147,9 +159,10 @@ class RaftNode final : public Actor {
         uint64_t term;
         uint64_t sequence;
         bool is_urgent;  // The group cannot commit until this node has the snapshot.
+        bool repairs;
     };
     void on_snapshot_received(const Message& message, const Sender& sender, Context& context);
-    void install(const pb::SnapshotReceived& received, Context& context);
+    void install(const pb::SnapshotReceived& received, bool repairs, Context& context);
     void end_install(Context& context);
     void restore(const pb::SnapshotMeta& meta, Context& context);
     void on_snapshot_restored(const Message& message, Context& context);
@@ -235,6 +248,11 @@ class RaftNode final : public Actor {
     bool is_reclaiming_ = false;     // The last snapshot was taken for disk space, and older data is still there.
     RequestId reclaim_verify_ = 0;
     uint64_t verified_index_ = 0;  // Of the last snapshot that was read back for this purpose.
+    TimerId rest_timer_ = 0;
+    uint64_t sent_bytes_at_rest_timer_ = 0;
+    uint64_t sent_bytes_at_rest_ = 0;  // applier_.sent_bytes() when the group last came to rest.
+    uint64_t peak_state_bytes_ = 0;    // Since then.
+    std::string damage_;               // Why the state needs repair. Empty: it does not.
 
     // Operators' requests under way.
     struct PendingChange {

@@ -177,6 +177,7 @@ void RaftNode::announce_condition(Context& context) {
     const pb::ReplicaCondition condition = condition_of({
         .votes = members.is_voter(self) && !core_->is_removed(),
         .lost_promises = core_->has_forgotten() || members.is_rejoining(self) || core_->owed_index() != 0,
+        .is_damaged = !damage_.empty(),
         .has_leader = has_leader,
         .entries_behind = committed - std::min(committed, std::max(standing.match_index(), core_->commit_index())),
     });
@@ -212,6 +213,7 @@ void RaftNode::on_status_request(const Message& message, Context& context) {
     status.set_transferring_to(core_->transferring_to());
     status.set_election_priority(core_->options().election_priority);
     status.set_owed_index(core_->owed_index());
+    status.set_state_damage(damage_);
     status.set_forgot(core_->has_forgotten());
     status.set_ask_to_rejoin(core_->options().ask_to_rejoin);
     status.set_feature_level(core_->options().feature_level);

@@ -28,6 +28,15 @@ constexpr uint64_t kReclaimBytesMin = uint64_t{1} << 20;
 constexpr uint64_t kReclaimBytesPerUs = 20;  // Limits how much the snapshots of one group write, on average.
 constexpr uint64_t kReclaimVerifyTimeoutUs = 3'600'000'000;
 
+// A checkpoint costs only what has changed, so it comes more often than a snapshot: a restart replays the log after it.
+constexpr uint64_t kCheckpointLogBytes = uint64_t{32} << 20;
+// Pages that were written since the last checkpoint cannot be collected.
+constexpr uint64_t kCheckpointPageBytes = uint64_t{128} << 20;
+constexpr uint64_t kCheckpointPageBytesOnLowDisk = uint64_t{4} << 20;
+// A group is at rest after an interval with so little log.
+constexpr uint64_t kRestIntervalUs = 5'000'000;
+constexpr uint64_t kRestLogBytes = uint64_t{16} << 10;
+
 }  // namespace
 
 void RaftNode::on_node_resources(const pb::NodeResources& resources, Context& context) {
@@ -54,7 +63,7 @@ void RaftNode::look_after_resources(Context& context) {
         }
     }
     resources_.announce_limits(std::move(limits), context);
-    if (reclaim_timer_ == 0 && core_->resources().disk_low && (is_snapshot_worthwhile() || can_drop_older_data())) {
+    if (reclaim_timer_ == 0 && reclaims_disk() && (is_snapshot_worthwhile() || can_drop_older_data())) {
         const uint64_t delay_us = kReclaimIntervalUs / 2 + context.random() % kReclaimIntervalUs;
         reclaim_timer_ = context.arm_timer(delay_us, kReclaimTimer);
     }
@@ -99,14 +108,53 @@ bool RaftNode::outruns_a_replica(uint64_t proposal_bytes) {
 
 // A state takes at least as much memory as its snapshot file. The leader keeps offering a declined snapshot.
 bool RaftNode::has_memory_for(const pb::SnapshotMeta& meta, Context& context) {
+    if (meta.has_checkpoint()) return true;
     const ReplicaResources& node = core_->resources();
-    const uint64_t own_bytes = std::min(node.memory_used_bytes, resources_.state_size().memory_bytes());
+    const pb::StateSize& own = resources_.state_size();
+    const uint64_t own_bytes = own.evictable() ? 0 : std::min(node.memory_used_bytes, own.memory_bytes());
     if (!node.exceeds_ceiling(node.memory_used_bytes - own_bytes + meta.file_bytes())) return true;
     if (std::exchange(declined_index_, meta.index()) != meta.index()) {
         context.error("Not enough memory to install the leader's snapshot; give this node more memory",
                       {{"snapshot_bytes", meta.file_bytes()}, {"state_bytes_max", node.memory_ceiling_bytes}});
     }
     return false;
+}
+
+// --- Checkpoints
+
+bool RaftNode::is_checkpoint_due(uint64_t log_bytes) const {
+    if (!is_paged() || !transfers_.empty()) return false;
+    const pb::StateSize& state = resources_.state_size();
+    const uint64_t page_bytes = core_->resources().disk_low ? kCheckpointPageBytesOnLowDisk : kCheckpointPageBytes;
+    const bool is_converted = !snapshots_.empty() && snapshots_.front().has_checkpoint();
+    return !is_converted || state.written_bytes() >= page_bytes ||
+           log_bytes >= std::max(kCheckpointLogBytes, state.dirty_bytes());
+}
+
+void RaftNode::watch_for_rest(Context& context) {
+    if (!is_paged() || core_->options().snapshot_log_bytes == 0) return;
+    peak_state_bytes_ = std::max(peak_state_bytes_, resources_.state_size().snapshot_bytes());
+    if (rest_timer_ != 0) return;
+    sent_bytes_at_rest_timer_ = applier_.sent_bytes();
+    rest_timer_ = context.arm_timer(kRestIntervalUs, kRestTimer);
+}
+
+// Once a paged group is at rest or has shrunk, it keeps only a current checkpoint. That returns the space of deleted
+// data, and spares a restart the log of every group that was ever busy.
+void RaftNode::on_rest_timer(Context& context) {
+    rest_timer_ = 0;
+    const uint64_t state_bytes = resources_.state_size().snapshot_bytes();
+    const bool has_shrunk = peak_state_bytes_ > state_bytes + state_bytes / 2 + kReclaimBytesMin;
+    const bool has_old_format = snapshots_.size() > 1 && !snapshots_.back().has_checkpoint();
+    if (!has_shrunk && !has_old_format && applier_.sent_bytes() - sent_bytes_at_rest_ < kReclaimBytesMin) return;
+    const bool is_busy = take_request_ != 0 || save_request_ != 0 || applier_.paused() || !transfers_.empty();
+    const bool is_at_rest = applier_.sent_bytes() - sent_bytes_at_rest_timer_ < kRestLogBytes;
+    if (is_busy || !damage_.empty() || !is_paged() || !(is_at_rest || has_shrunk)) return watch_for_rest(context);
+    sent_bytes_at_rest_ = applier_.sent_bytes();
+    peak_state_bytes_ = state_bytes;
+    is_reclaiming_ = true;
+    if (applier_.applied_index() > snapshot_index()) take_snapshot(context);
+    look_after_resources(context);
 }
 
 // --- Disk space
@@ -117,6 +165,7 @@ bool RaftNode::has_memory_for(const pb::SnapshotMeta& meta, Context& context) {
 bool RaftNode::is_snapshot_worthwhile() const {
     if (core_->options().snapshot_log_bytes == 0 || applier_.applied_index() <= snapshot_index()) return false;
     if (disk_full_) return true;
+    if (is_paged()) return false;  // See on_rest_timer().
     const uint64_t needed = resources_.state_size().snapshot_bytes();
     uint64_t held = applier_.sent_bytes() - sent_bytes_at_snapshot_;
     for (const pb::SnapshotMeta& meta : snapshots_) held += meta.file_bytes();
@@ -131,7 +180,7 @@ bool RaftNode::can_drop_older_data() const {
 void RaftNode::on_reclaim_timer(Context& context) {
     reclaim_timer_ = 0;
     const bool is_busy = take_request_ != 0 || save_request_ != 0 || reclaim_verify_ != 0 || applier_.paused();
-    if (is_busy || !core_->resources().disk_low) return look_after_resources(context);
+    if (is_busy || !reclaims_disk()) return look_after_resources(context);
     if (can_drop_older_data() && verified_index_ != snapshot_index()) {
         pb::SnapshotVerify verify;
         verify.set_index(snapshots_.front().index());
@@ -171,9 +220,10 @@ void RaftNode::drop_older_data(Context& context) {
     uint64_t index =
         std::min({snapshots_.back().index(), travelling, applier_.applied_index(), core_->compactable_index()});
     for (const auto& [peer, progress] : core_->peers()) {
-        if (progress.state() == Progress::State::kReplicate) index = std::min(index, progress.match());
+        if (progress.state() == Progress::State::kReplicate || !core_->resources().disk_low)
+            index = std::min(index, progress.match());
     }
-    if (index == snapshot_index()) is_reclaiming_ = false;
+    if (index == snapshot_index() || (!core_->resources().disk_low && snapshots_.size() == 1)) is_reclaiming_ = false;
     if (index < core_->first_index()) return;
     core_->compact(index);
     pb::LogCompact compact;

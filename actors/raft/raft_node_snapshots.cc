@@ -29,6 +29,14 @@ pb::Status status_of(const Message& answer, const pb::Status& own) {
     return answer->has_request_failed() ? answer->request_failed().status() : own;
 }
 
+// A checkpoint travels as its page stream.
+pb::SnapshotMeta as_sent(pb::SnapshotMeta meta) {
+    if (!meta.has_checkpoint()) return meta;
+    meta.set_file_bytes(meta.checkpoint().bytes());
+    meta.set_checksum(meta.checkpoint().checksum());
+    return meta;
+}
+
 }  // namespace
 
 // --- Taking
@@ -58,7 +66,8 @@ void RaftNode::consider_snapshot(Context& context) {
     if (relief && applier_.applied_index() > snapshot_index()) return take_snapshot(context);
     if (is_older_one_travelling(context.now_us())) return;
     const uint64_t limit = core_->options().snapshot_log_bytes * (transfers_.empty() ? 1 : kLogGrowthDuringTransfer);
-    if (log_bytes >= limit && applier_.applied_index() > snapshot_index()) take_snapshot(context);
+    if (log_bytes >= limit && applier_.applied_index() > snapshot_index()) return take_snapshot(context);
+    if (is_checkpoint_due(log_bytes)) take_fresh_snapshot(context);
 }
 
 // A third snapshot would take the place of the one on its way, and a slow peer would begin anew with each.
@@ -196,6 +205,8 @@ void RaftNode::compact_log(Context& context) {
 void RaftNode::on_install_snapshot(const Message& message, Context& context) {
     if (core_ == nullptr || message->from_node().empty()) return;
     const pb::InstallSnapshot& request = message->install_snapshot();
+    update_repair(context);
+    const bool repairs = !damage_.empty() && request.meta().index() >= repair_index();
     const bool wanted = core_->on_install_snapshot(input(context), message->from_node(), request);
     carry_out(context);
     if (!wanted || receiving_.size() >= kPiecesBeingReceived || !has_memory_for(request.meta(), context)) return;
@@ -207,9 +218,11 @@ void RaftNode::on_install_snapshot(const Message& message, Context& context) {
     pb::SnapshotReceive receive;
     *receive.mutable_meta() = request.meta();
     receive.set_offset(request.offset());
+    receive.set_repairs(repairs);
     const Address store = neighbour(pb::ACTOR_SNAPSHOTS, context);
     receiving_[context.ask(store, message_of(std::move(receive), message.payload), kAnswerTimeoutUs)] = {
-        message->from_node(), request.term(), request.sequence(), is_needed_for_quorum(request.meta(), context)};
+        message->from_node(), request.term(), request.sequence(), is_needed_for_quorum(request.meta(), context),
+        repairs};
 }
 
 void RaftNode::on_snapshot_received(const Message& message, const Sender& sender, Context& context) {
@@ -221,7 +234,7 @@ void RaftNode::on_snapshot_received(const Message& message, const Sender& sender
         context.warn("Cannot accept the leader's snapshot", {{"why", status.message()}});
         return;  // The leader asks again.
     }
-    if (received.complete()) install(received, context);
+    if (received.complete()) install(received, sender.repairs, context);
     pb::InstallSnapshotReply reply;
     reply.set_index(received.meta().index());
     reply.set_snapshot_term(received.meta().term());
@@ -233,13 +246,17 @@ void RaftNode::on_snapshot_received(const Message& message, const Sender& sender
     acknowledge_piece({sender, std::move(reply)}, context);
 }
 
-void RaftNode::install(const pb::SnapshotReceived& received, Context& context) {
+void RaftNode::install(const pb::SnapshotReceived& received, bool repairs, Context& context) {
     snapshots_.assign(received.kept().begin(), received.kept().end());
     const RaftCore::InstallOutcome outcome = core_->install_snapshot(input(context), received.meta());
-    if (outcome == RaftCore::InstallOutcome::kRestarted) {
-        context.info("Log reset to the leader's snapshot", {{"index", received.meta().index()}});
+    const bool is_reset = outcome == RaftCore::InstallOutcome::kRestarted;
+    if (is_reset) context.info("Log reset to the leader's snapshot", {{"index", received.meta().index()}});
+    if (is_reset || (repairs && !damage_.empty() && !core_->is_leader() && received.meta().index() >= repair_index())) {
         installing_ = true;
-        restore(received.meta(), context);
+        damage_.clear();
+        // A checkpoint has another database here than on the leader.
+        const auto own = std::ranges::find(snapshots_, received.meta().index(), &pb::SnapshotMeta::index);
+        restore(own == snapshots_.end() ? received.meta() : *own, context);
     } else {
         end_install(context);
     }
@@ -267,6 +284,7 @@ void RaftNode::restore(const pb::SnapshotMeta& meta, Context& context) {
 void RaftNode::on_snapshot_restored(const Message& message, Context& context) {
     restore_request_ = 0;
     const pb::Status status = status_of(message, message->snapshot_restored().status());
+    if (message->has_request_failed() && !damage_.empty()) return restore(pb::SnapshotMeta(restoring_), context);
     if (status.code() != pb::STATUS_OK) {
         return context.fail_stop(
             str_cat("The snapshot up to entry ", restoring_.index(), " cannot be restored: ", status.message(),
@@ -285,6 +303,7 @@ void RaftNode::on_snapshot_restored(const Message& message, Context& context) {
     resources_.set_state_size(message->snapshot_restored().size());
     applier_.start(restoring_.index() - (planted("snapshot-entry-applied-again") ? 1 : 0));
     sent_bytes_at_snapshot_ = applier_.sent_bytes();
+    watch_for_rest(context);
     pump(context);
 }
 
@@ -304,6 +323,7 @@ void RaftNode::begin_transfer(const std::string& peer, Context& context) {
         take_fresh_snapshot(context);
         return transfer_failed(peer, "no intact snapshot is left; a new one is needed", context);
     }
+    if (snapshot_index() < repair_index_of(peer)) return take_fresh_snapshot(context);
     const auto known = transfers_.find(peer);
     if (known != transfers_.end() && known->second.verified() && is_kept(known->second.meta())) {
         known->second.begin_again(context.now_us());  // It was away for a moment, whatever was taken since.
@@ -311,7 +331,7 @@ void RaftNode::begin_transfer(const std::string& peer, Context& context) {
     }
     transfers_.erase(peer);
     const pb::SnapshotMeta& meta = snapshots_.front();
-    transfers_.try_emplace(peer, meta, core_->options().snapshot_piece_bytes, context.now_us());
+    transfers_.try_emplace(peer, as_sent(meta), core_->options().snapshot_piece_bytes, context.now_us());
     pb::SnapshotVerify verify;
     verify.set_index(meta.index());
     verify.set_term(meta.term());
@@ -321,7 +341,8 @@ void RaftNode::begin_transfer(const std::string& peer, Context& context) {
 
 bool RaftNode::is_kept(const pb::SnapshotMeta& meta) const {
     return std::ranges::any_of(snapshots_, [&](const pb::SnapshotMeta& kept) {
-        return kept.index() == meta.index() && kept.term() == meta.term() && kept.checksum() == meta.checksum();
+        return kept.index() == meta.index() && kept.term() == meta.term() &&
+               as_sent(kept).checksum() == meta.checksum();
     });
 }
 
@@ -445,6 +466,7 @@ void RaftNode::on_install_reply(const Message& message, Context& context) {
 // of sight is waited for. Those that failed begin anew in their time, those that hear nothing ask again.
 void RaftNode::look_after_transfers(Context& context) {
     const auto state_of = [this](const std::string& name) {
+        if (repair_index_of(name) != 0) return Progress::State::kSnapshot;
         const auto peer = core_->peers().find(name);
         return peer == core_->peers().end() ? Progress::State::kReplicate : peer->second.state();
     };
@@ -453,10 +475,11 @@ void RaftNode::look_after_transfers(Context& context) {
         const auto& [peer, transfer] = entry;
         const bool is_wanted = state_of(peer) == Progress::State::kSnapshot ||
                                (state_of(peer) == Progress::State::kProbe && transfer.is_moving(context.now_us()));
-        return !is_wanted || transfer.meta().index() + 1 < core_->first_index();
+        return !is_wanted || transfer.meta().index() + 1 < core_->first_index() ||
+               transfer.meta().index() < repair_index_of(peer);
     });
     for (const auto& [peer, progress] : core_->peers()) {
-        const bool needs_one = progress.state() == Progress::State::kSnapshot && !transfers_.contains(peer);
+        const bool needs_one = state_of(peer) == Progress::State::kSnapshot && !transfers_.contains(peer);
         if (needs_one) begin_transfers({peer}, context);
     }
     for (auto& [peer, transfer] : transfers_) {

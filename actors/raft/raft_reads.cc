@@ -75,6 +75,7 @@ void RaftCore::on_heartbeat(std::string_view from, const pb::Heartbeat& heartbea
     if (confirms) reply.set_round(heartbeat.round());
     reply.set_election_priority(options_.election_priority);
     reply.set_disk_full(disk_full_);
+    reply.set_repair_index(repair_index_);
     if (node_resources_) *reply.mutable_resources() = *node_resources_;
     reply.set_disk_slow(is_disk_slow(input_.now_us));
     // Without lease reads a node that restarts does not wait for what it may have promised.
@@ -109,8 +110,13 @@ void RaftCore::on_heartbeat_reply(std::string_view from, const pb::HeartbeatRepl
     if (const std::optional<uint64_t> took_us = progress.round_trip_us(reply.round(), input_.now_us)) {
         effects_.round_trips.push_back({found->first, *took_us});
     }
-    progress.health = {reply.election_priority(), reply.disk_full(), reply.disk_slow(), reply.waits_for_operator(),
-                       feature_level_of(reply.feature_level())};
+    progress.health = {reply.election_priority(),
+                       reply.disk_full(),
+                       reply.disk_slow(),
+                       reply.waits_for_operator(),
+                       feature_level_of(reply.feature_level()),
+                       reply.repair_index()};
+    if (reply.repair_index() != 0 && asleep_) stir();
     progress.resources = ReplicaResources::of(reply.resources());
     note_promise(progress, reply);
     confirm_reads();  // A new round may drop a peer that has left.

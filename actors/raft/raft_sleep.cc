@@ -70,7 +70,7 @@ bool RaftCore::wants_to_sleep() const {
     const uint64_t last = terms_.last_index();
     const bool has_work = commit_index_ != last || persisted_index_ != last || !has_committed_in_term() ||
                           !is_change_done() || !transfer_target_.empty() || !reads_.empty() ||
-                          !reads_before_commit_.empty() || disk_full_;
+                          !reads_before_commit_.empty() || disk_full_ || repair_index_ != 0;
     if (has_work || !configuration().message().rejoining().empty()) return false;
     const auto is_unbound = [this](const auto& heard) {
         return configuration().storage_of(heard.first) != 0 && configuration().start_of(heard.first) != heard.second;
@@ -82,7 +82,8 @@ bool RaftCore::wants_to_sleep() const {
         const auto& [peer, progress] = entry;
         if (!is_there(peer)) return true;  // It wakes the leader when it comes back.
         const bool has_all = progress.match() == last || planted("sleeps-beside-work");
-        return has_all && progress.owed_index() == 0 && progress.leaving_at() == 0 && !has_forgotten(peer);
+        return has_all && progress.health.repair_index == 0 && progress.owed_index() == 0 &&
+               progress.leaving_at() == 0 && !has_forgotten(peer);
     });
 }
 
@@ -105,7 +106,7 @@ void RaftCore::fall_asleep() {
 
 // The follower's part: only when it knows that it has everything.
 bool RaftCore::follows_to_sleep(const pb::Heartbeat& heartbeat) {
-    if (!heartbeat.sleep() || is_leader()) return false;
+    if (!heartbeat.sleep() || is_leader() || repair_index_ != 0) return false;
     const uint64_t last = terms_.last_index();
     if (heartbeat.leader_commit() != last || commit_index_ != last || persisted_index_ != last) return false;
     fall_asleep();

@@ -38,6 +38,14 @@ void RaftCore::on_resources(RaftInput input, const pb::NodeResources& resources)
     finish_event();
 }
 
+void RaftCore::on_state_damage(RaftInput input, uint64_t repair_index) {
+    start_event(input);
+    repair_index_ = repair_index;
+    if (asleep_) wake_leader();
+    stir();
+    finish_event();
+}
+
 std::string RaftCore::why_no_room() const {
     if (disk_exhausted_)
         return str_cat("the disk of the leader, ", options_.node_id, ", has no space for the Raft log");
@@ -66,7 +74,7 @@ bool RaftCore::can_lead(const std::string& node, const Progress& progress) const
     const bool heard = input_.now_us - progress.last_contact_us() < options_.election_timeout_max_us;
     return configuration().is_voter(node) && counts(node) && heard && !unreachable_.contains(node) &&
            progress.state() == Progress::State::kReplicate && progress.owed_index() == 0 &&
-           !progress.health.disk_slow && progress.health.election_priority != 0;
+           progress.health.repair_index == 0 && !progress.health.disk_slow && progress.health.election_priority != 0;
 }
 
 // The voter that is furthest; of equals the one of the highest priority. Empty: none.
@@ -172,6 +180,9 @@ void RaftCore::look_after_leadership() {
         return;
     }
     const uint64_t timeout_us = options_.election_timeout_max_us;
+    if (repair_index_ != 0 && input_.now_us - transfer_tried_us_ >= kSettledAfter * timeout_us) {
+        if (const std::string successor = best_successor(); !successor.empty()) return begin_transfer(successor);
+    }
     if (input_.now_us - leader_since_us_ < kSettledAfter * timeout_us) return;
     if (input_.now_us - transfer_tried_us_ < kHandOverEvery * timeout_us) return;
     for (const auto& [node, progress] : peers_) {

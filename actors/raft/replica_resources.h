@@ -17,6 +17,7 @@ struct ReplicaResources {
     bool memory_full = false;
     bool disk_low = false;
     std::optional<uint64_t> inline_room_bytes;
+    bool evicts = false;  // Its state moves to disk when memory is short.
 
     static ReplicaResources of(const pb::NodeResources& node) {
         return {node.memory().used_bytes(),
@@ -24,7 +25,8 @@ struct ReplicaResources {
                 node.memory_ceiling_bytes(),
                 node.memory().full(),
                 node.disk_low(),
-                node.has_inline_room_bytes() ? std::optional<uint64_t>(node.inline_room_bytes()) : std::nullopt};
+                node.has_inline_room_bytes() ? std::optional<uint64_t>(node.inline_room_bytes()) : std::nullopt,
+                node.memory().has_cache_bytes()};
     }
 
     // What is left below the limit; UINT64_MAX without one.

@@ -27,6 +27,7 @@ class TableStateWriter final : public StateWriter {
     // Without what the group holds for another one.
     explicit TableStateWriter(const TableState& state) : state_(state) { state_.given_ = nullptr; }
 
+    std::unique_ptr<StateWriter> copy() const override { return std::make_unique<TableStateWriter>(*this); }
     std::unique_ptr<ReplicatedState> take() override { return std::make_unique<TableState>(std::move(state_)); }
 
  private:
@@ -40,9 +41,9 @@ class TableStateWriter final : public StateWriter {
 
     TableState state_;
     TableRecord next_ = TableRecord::kHeader;
-    RowTable::Leases::Cursor lease_;
-    RowTable::Rows::Cursor row_;
-    RowTable::Changes::Cursor change_;
+    RowTable::Leases::Bookmark lease_;
+    RowTable::Rows::Bookmark row_;
+    RowTable::Changes::Bookmark change_;
     SessionWriter sessions_;
 };
 

@@ -123,6 +123,35 @@ void TableState::fill_size(pb::StateSize* size) const {
     size->set_row_bytes(rows_.row_bytes());
 }
 
+std::unique_ptr<ReplicatedState> TableState::copy() const {
+    return std::make_unique<TableState>(*this);
+}
+
+void TableState::persist(PageEncoder& archive) {
+    archive(applied_index_, clock_us_, sessions_, rows_);
+}
+
+void TableState::persist(PageDecoder& archive) {
+    archive(applied_index_, clock_us_, sessions_, rows_);
+}
+
+void TableState::persist(NodeLister& archive) {
+    archive(applied_index_, clock_us_, sessions_, rows_);
+}
+
+void TableState::prefetch(std::string_view command_bytes) const {
+    pb::Command command;
+    if (!command.ParseFromArray(command_bytes.data(), static_cast<int>(command_bytes.size()))) return;
+    const pb::Mutation& mutation = command.mutation();
+    const RowTable::Rows& rows = rows_.rows();
+    for (const auto& condition : mutation.change_rows().conditions()) rows.prefetch(condition.key());
+    for (const auto& change : mutation.change_rows().changes()) {
+        rows.prefetch(change.has_put() ? change.put().key() : change.remove().from());
+    }
+    if (mutation.has_change_object()) rows.prefetch(row_of(mutation.change_object().key()));
+    for (const pb::ChangeObject& step : mutation.change_object().batch().steps()) rows.prefetch(row_of(step.key()));
+}
+
 std::unique_ptr<StateWriter> TableState::freeze() const {
     return std::make_unique<TableStateWriter>(*this);
 }

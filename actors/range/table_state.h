@@ -41,6 +41,11 @@ class TableState final : public SessionedState {
     bool is_dividing() const override { return given_ != nullptr; }
     std::unique_ptr<StateWriter> freeze_given() const override;
     std::unique_ptr<ReplicatedState> take_dropped() override;
+    std::unique_ptr<ReplicatedState> copy() const override;
+    void persist(PageEncoder& archive) override;
+    void persist(PageDecoder& archive) override;
+    void persist(NodeLister& archive) override;
+    void prefetch(std::string_view command_bytes) const override;
     bool discard(size_t* nodes) override { return rows_.discard(nodes) && sessions_.discard(nodes); }
 
     const RowTable& rows() const { return rows_; }

@@ -331,6 +331,22 @@ uint64_t FileState::format_version() const {
     return groups_.epoch() == 0 ? namespace_.format_version() : kStateFormatVersionOfLevel6;
 }
 
+std::unique_ptr<ReplicatedState> FileState::copy() const {
+    return std::make_unique<FileState>(*this);
+}
+
+void FileState::persist(PageEncoder& archive) {
+    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
+}
+
+void FileState::persist(PageDecoder& archive) {
+    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
+}
+
+void FileState::persist(NodeLister& archive) {
+    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
+}
+
 std::unique_ptr<StateWriter> FileState::freeze() const {
     return std::make_unique<FileStateWriter>(*this);
 }

@@ -40,6 +40,10 @@ class FileState final : public SessionedState {
     void conceal(const pb::Query& query, pb::Changes* changes) const override;
     std::unique_ptr<StateWriter> freeze() const override;
     std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const override;
+    std::unique_ptr<ReplicatedState> copy() const override;
+    void persist(PageEncoder& archive) override;
+    void persist(PageDecoder& archive) override;
+    void persist(NodeLister& archive) override;
     bool discard(size_t* nodes) override {
         return namespace_.discard(nodes) && sessions_.discard(nodes) && groups_.discard(nodes) &&
                identities_.discard(nodes);

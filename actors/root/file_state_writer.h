@@ -16,6 +16,7 @@ class FileStateWriter final : public StateWriter {
     explicit FileStateWriter(const FileState& state) : state_(state) {}
 
     const FileState& state() const { return state_; }
+    std::unique_ptr<StateWriter> copy() const override { return std::make_unique<FileStateWriter>(*this); }
     std::unique_ptr<ReplicatedState> take() override { return std::make_unique<FileState>(std::move(state_)); }
 
  private:
@@ -84,35 +85,35 @@ class FileStateWriter final : public StateWriter {
 
     FileState state_;
     Stage stage_ = Stage::kHeader;
-    ChunkTable::ReplicaLists::Cursor list_;
-    ChunkTable::Chunks::Cursor chunk_;
-    InlineTable::Contents::Cursor inline_;
-    InodeTable::Inodes::Cursor inode_;
-    InodeTable::Entries::Cursor entry_;
-    CowMap<uint64_t, Namespace::Detached>::Cursor detached_;
-    ExtentTable::Runs::Cursor extent_;
+    ChunkTable::ReplicaLists::Bookmark list_;
+    ChunkTable::Chunks::Bookmark chunk_;
+    InlineTable::Contents::Bookmark inline_;
+    InodeTable::Inodes::Bookmark inode_;
+    InodeTable::Entries::Bookmark entry_;
+    CowMap<uint64_t, Namespace::Detached>::Bookmark detached_;
+    ExtentTable::Runs::Bookmark extent_;
     uint64_t extents_left_ = 0;
     uint64_t extent_end_ = 0;
     uint64_t extent_inode_ = 0;  // Whose extents are being written.
     SessionWriter sessions_;
-    CowMap<uint64_t, uint64_t>::Cursor hold_;
-    ChunkTable::UnusedChunks::Cursor unused_;
-    CowMap<uint64_t, Namespace::Lease>::Cursor lease_;
-    CowMap<uint64_t, Namespace::Kept>::Cursor kept_;
-    ChunkTable::CollectedChunks::Cursor collected_;
-    InodeTable::Wishes::Cursor wish_;
-    ChunkTable::Stripes::Cursor stripe_;
-    ChunkTable::OwnCopies::Cursor chunk_copies_;
-    JobTable::Jobs::Cursor job_;
+    CowMap<uint64_t, uint64_t>::Bookmark hold_;
+    ChunkTable::UnusedChunks::Bookmark unused_;
+    CowMap<uint64_t, Namespace::Lease>::Bookmark lease_;
+    CowMap<uint64_t, Namespace::Kept>::Bookmark kept_;
+    ChunkTable::CollectedChunks::Bookmark collected_;
+    InodeTable::Wishes::Bookmark wish_;
+    ChunkTable::Stripes::Bookmark stripe_;
+    ChunkTable::OwnCopies::Bookmark chunk_copies_;
+    JobTable::Jobs::Bookmark job_;
     uint64_t version_ = 0;
-    AttributeTable::Values::Cursor attribute_;
-    CowMap<uint64_t, OpenFiles::Client>::Cursor client_;
-    CowMap<uint64_t, OpenFiles::Removed>::Cursor removed_;
-    CowMap<OpenFiles::Use, OpenFiles::Nothing>::Cursor use_;
-    CowMap<LockTable::Key, LockTable::Lock>::Cursor lock_;
-    CowMap<uint64_t, LockTable::Waiting>::Cursor waiting_;
-    GroupTable::Groups::Cursor group_;
-    IdentityTable::Records::Cursor identity_;
+    AttributeTable::Values::Bookmark attribute_;
+    CowMap<uint64_t, OpenFiles::Client>::Bookmark client_;
+    CowMap<uint64_t, OpenFiles::Removed>::Bookmark removed_;
+    CowMap<OpenFiles::Use, OpenFiles::Nothing>::Bookmark use_;
+    CowMap<LockTable::Key, LockTable::Lock>::Bookmark lock_;
+    CowMap<uint64_t, LockTable::Waiting>::Bookmark waiting_;
+    GroupTable::Groups::Bookmark group_;
+    IdentityTable::Records::Bookmark identity_;
 };
 
 }  // namespace sandstore

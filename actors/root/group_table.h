@@ -61,6 +61,10 @@ class GroupTable {
         uint64_t gone_at_us = 0;
         uint32_t data_replicas = 0;  // Not 0: it is a search shard, and this and the next are its ShardPlacement.
         std::vector<std::string> tiers;
+        void persist(auto& archive) {
+            archive(kind, name, from, to, founders, replicas, created, epoch, parent, begins, feature_level,
+                    recovered_at, joins, gone_at_us, data_replicas, tiers);
+        }
         bool is_merged() const { return joins != 0 || gone_at_us != 0; }
     };
     using Groups = CowMap<uint32_t, Group>;
@@ -104,6 +108,9 @@ class GroupTable {
     void restore(uint64_t epoch, uint32_t next_id);
     bool restore_group(uint32_t id, Group group);
 
+    void persist(auto& archive) {
+        archive(groups_, next_id_, epoch_, sum_, gone_, merged_, names_, journal_, journal_since_);
+    }
     bool discard(size_t* nodes) {
         return groups_.discard(nodes) && gone_.discard(nodes) && names_.discard(nodes) && journal_.discard(nodes);
     }

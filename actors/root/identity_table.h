@@ -35,6 +35,7 @@ class IdentityTable {
     void restore_version(uint64_t version) { version_ = version; }
     bool restore(const std::string& path, const std::string& json);
 
+    void persist(auto& archive) { archive(records_, version_, bytes_, hash_); }
     bool discard(size_t* nodes) { return records_.discard(nodes); }
 
  private:

@@ -138,6 +138,10 @@ class ChunkTable {
     bool restore_collected(const ChunkKey& key, uint64_t allocated_at_us);              // False: there already.
     void restore_commit_floor(uint64_t floor_us) { commit_floor_us_ = floor_us; }
 
+    void persist(auto& archive) {
+        archive(chunks_, unused_, collected_, own_copies_, stripes_, digests_, coded_bytes_, parity_bytes_,
+                commit_floor_us_, replica_lists_, list_ids_, next_list_, hash_);
+    }
     bool discard(size_t* nodes) {
         return chunks_.discard(nodes) && replica_lists_.discard(nodes) && list_ids_.discard(nodes) &&
                unused_.discard(nodes) && collected_.discard(nodes) && own_copies_.discard(nodes) &&

@@ -9,6 +9,9 @@
 //
 // A key or value that owns memory outside the tree reports its size with a member function payload_bytes(). The nodes
 // sum these too, so a map knows its memory use at any time, also after extract().
+//
+// Once a map has been stored in a PageCache (page_cache.h), any function that reads entries may throw PageMiss. Sizes,
+// sums, copies and destruction never do.
 #pragma once
 
 #include <algorithm>
@@ -16,8 +19,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
+#include "actors/state/page_codec.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
 
@@ -45,51 +52,63 @@ struct NoTally {
 template <typename Key, typename Value, typename Less = std::less<>, typename Weight = NoWeight,
           typename Tally = NoTally>
 class CowMap {
-    // Measured (bench/state_bench.cc): larger leaves make changes slower, smaller ones take more memory.
-    static constexpr size_t kLeafBytes = 2048;
-    static constexpr size_t kLeafEntries = std::clamp<size_t>(kLeafBytes / (sizeof(Key) + sizeof(Value)), 8, 64);
-    static constexpr size_t kChildren = 32;
-    static constexpr size_t kDepthMax = 24;
-    static constexpr uint64_t kAllocationOverheadBytes = 24;
     template <typename Item>
-    static constexpr bool kHasPayload = requires(const Item& item) {
+    static constexpr bool kHasPayload = std::is_same_v<Item, std::string> || requires(const Item& item) {
         item.payload_bytes();
     };
+    static constexpr uint64_t kPayloads = uint64_t{kHasPayload<Key>} + uint64_t{kHasPayload<Value>};
+    // Measured (bench/state_bench.cc): larger leaves make changes slower, smaller ones take more memory. Stored pages
+    // must still fit, so kLeafEntries and kChildren may only grow.
+    static constexpr size_t kLeafBytes = kPayloads == 0 ? 2048 : 1024;
+    static constexpr size_t kLeafEntries = std::clamp<size_t>(kLeafBytes / (sizeof(Key) + sizeof(Value)), 8, 64);
+    static constexpr size_t kChildren = 32;
+    // A leaf is read and written whole, so it also splits at this much payload, if it has enough entries.
+    static constexpr size_t kLeafPayloadBytes = 4096;
+    static constexpr size_t kLeafEntriesToSplit = 4;
+    static constexpr size_t kReadAheadLeaves = 16;
+    static constexpr size_t kDepthMax = 24;
+    static constexpr uint64_t kAllocationOverheadBytes = 24;
 
     struct Totals {
         uint64_t entries = 0;
         uint64_t weight = 0;
         uint64_t payload_bytes = 0;
         [[no_unique_address]] typename Tally::Sum tally = {};
+        void persist(auto& archive) { archive(entries, weight, payload_bytes, tally); }
     };
-    struct Node {
-        uint32_t references = 1;
-        uint16_t count = 0;
-        bool is_leaf;
+    struct Node : MapNode {
         Totals totals;  // Of everything below.
-        explicit Node(bool leaf) : is_leaf(leaf) {}
     };
-    struct Leaf : Node {
-        Leaf() : Node(true) {}
+    struct LeafBody {
         std::array<Key, kLeafEntries> keys;
         std::array<Value, kLeafEntries> values;
     };
-    struct Inner : Node {
-        Inner() : Node(false) {}
+    struct InnerBody {
         std::array<Key, kChildren> keys;  // keys[i]: nothing below children[i] is less; keys[0] is not used.
         std::array<Node*, kChildren> children;
     };
+    struct Leaf : Node {
+        explicit Leaf(LeafBody* entries = new LeafBody) : Node{{.is_leaf = true, .body = entries}, {}} {}
+        auto& keys() const { return static_cast<LeafBody*>(this->body)->keys; }
+        auto& values() const { return static_cast<LeafBody*>(this->body)->values; }
+    };
+    struct Inner : Node {
+        explicit Inner(InnerBody* entries = new InnerBody) : Node{{.body = entries}, {}} {}
+        auto& keys() const { return static_cast<InnerBody*>(this->body)->keys; }
+        auto& children() const { return static_cast<InnerBody*>(this->body)->children; }
+    };
 
  public:
-    // A place in a map. Good until that map changes; changes to its copies do not matter.
+    // A place in a map. Good until that map changes or its cache evicts; changes to its copies do not matter.
     class Cursor {
      public:
         bool valid() const { return depth_ > 0 && leaf().second < leaf().first->count; }
-        const Key& key() const { return as_leaf(leaf().first)->keys[leaf().second]; }
-        const Value& value() const { return as_leaf(leaf().first)->values[leaf().second]; }
+        const Key& key() const { return as_leaf(leaf().first)->keys()[leaf().second]; }
+        const Value& value() const { return as_leaf(leaf().first)->values()[leaf().second]; }
         void next() {
             ++path_[depth_ - 1].second;
             to_next_leaf();
+            if (leaf().first->body == nullptr) read_ahead();
         }
         // Also from behind the last one. At the first one: invalid, and of no more use.
         void previous() {
@@ -118,7 +137,7 @@ class CowMap {
         template <typename Choose>
         void descend(Choose choose) {
             while (!leaf().first->is_leaf) {
-                const Node* child = as_inner(leaf().first)->children[leaf().second];
+                const Node* child = as_inner(leaf().first)->children()[leaf().second];
                 push(child, static_cast<size_t>(choose(child)));
             }
         }
@@ -132,9 +151,33 @@ class CowMap {
             depth_ = level;
             descend([](const Node*) { return 0; });
         }
+        void read_ahead() const {
+            if (depth_ < 2) return;
+            const auto& [parent, at] = path_[depth_ - 2];
+            for (size_t i = at; i < std::min<size_t>(parent->count, at + kReadAheadLeaves); ++i) {
+                request(as_inner(parent)->children()[i]);
+            }
+        }
 
         std::array<Step, kDepthMax> path_;
         size_t depth_ = 0;
+    };
+
+    // A cursor that stays good when the cache evicts, because it owns the nodes of its path.
+    class Bookmark : public Cursor {
+     public:
+        Bookmark& operator=(const Cursor& at) {
+            Cursor::operator=(at);
+            hold_path(*this, &held_);
+            return *this;
+        }
+        void next() {
+            Cursor::next();
+            hold_path(*this, &held_);
+        }
+
+     private:
+        std::vector<CowMap> held_;
     };
 
     CowMap() = default;
@@ -156,9 +199,9 @@ class CowMap {
     uint64_t payload_bytes() const { return root_ == nullptr ? 0 : root_->totals.payload_bytes; }
     // An estimate, which takes leaves to be two thirds full. Memory shared with copies is included.
     uint64_t memory_bytes() const {
-        constexpr uint64_t kPayloads = uint64_t{kHasPayload<Key>} + uint64_t{kHasPayload<Value>};
         constexpr uint64_t kEntryBytes = (sizeof(Key) + sizeof(Value)) * 3 / 2 + kPayloads * kAllocationOverheadBytes;
-        return size() * kEntryBytes + payload_bytes();
+        const uint64_t leaves_of_payload = std::min(payload_bytes() / kLeafPayloadBytes, size() / kLeafEntriesToSplit);
+        return size() * kEntryBytes + leaves_of_payload * kLeafBytes + payload_bytes();
     }
     typename Tally::Sum tally() const { return root_ == nullptr ? typename Tally::Sum() : root_->totals.tally; }
     // Of the entries with lower keys; without their payload_bytes.
@@ -167,11 +210,11 @@ class CowMap {
         descend([&](const Node* node) {
             const size_t at = node->is_leaf ? entry_index(as_leaf(node), key) : child_index(as_inner(node), key);
             for (size_t i = 0; i < at; ++i) {
-                sum.entries += node->is_leaf ? 1 : as_inner(node)->children[i]->totals.entries;
+                sum.entries += node->is_leaf ? 1 : as_inner(node)->children()[i]->totals.entries;
                 sum.weight +=
-                    node->is_leaf ? Weight()(as_leaf(node)->values[i]) : as_inner(node)->children[i]->totals.weight;
-                sum.tally += node->is_leaf ? Tally()(as_leaf(node)->keys[i], as_leaf(node)->values[i])
-                                           : as_inner(node)->children[i]->totals.tally;
+                    node->is_leaf ? Weight()(as_leaf(node)->values()[i]) : as_inner(node)->children()[i]->totals.weight;
+                sum.tally += node->is_leaf ? Tally()(as_leaf(node)->keys()[i], as_leaf(node)->values()[i])
+                                           : as_inner(node)->children()[i]->totals.tally;
             }
             return at;
         });
@@ -182,10 +225,10 @@ class CowMap {
     const Value* find(const Sought& key) const {
         if (root_ == nullptr) return nullptr;
         const Node* node = root_;
-        while (!node->is_leaf) node = as_inner(node)->children[child_index(as_inner(node), key)];
+        while (!node->is_leaf) node = as_inner(node)->children()[child_index(as_inner(node), key)];
         const Leaf* leaf = as_leaf(node);
         const size_t at = entry_index(leaf, key);
-        return at < leaf->count && !Less()(key, leaf->keys[at]) ? &leaf->values[at] : nullptr;
+        return at < leaf->count && !Less()(key, leaf->keys()[at]) ? &leaf->values()[at] : nullptr;
     }
     // For changing the value in place, but not its weight or payload; good until the next change or copy of the map.
     template <typename Sought>
@@ -196,11 +239,27 @@ class CowMap {
             if (!((*slot)->is_leaf && planted("apply-after-freeze-leaks"))) unshare(slot);
             if ((*slot)->is_leaf) break;
             Inner* inner = as_inner(*slot);
-            slot = &inner->children[child_index(inner, key)];
+            slot = &inner->children()[child_index(inner, key)];
         }
         Leaf* leaf = as_leaf(*slot);
         const size_t at = entry_index(leaf, key);
-        return at < leaf->count && !Less()(key, leaf->keys[at]) ? &leaf->values[at] : nullptr;
+        return at < leaf->count && !Less()(key, leaf->keys()[at]) ? &leaf->values()[at] : nullptr;
+    }
+
+    // Requests the first page on the way to the key that is not loaded. Never throws PageMiss.
+    template <typename Sought>
+    void prefetch(const Sought& key) const {
+        for (const Node* node = root_; node != nullptr;
+             node = as_inner(node)->children()[child_index(as_inner(node), key)]) {
+            request(node);
+            if (node->is_leaf || node->body == nullptr) return;
+        }
+    }
+    // The first entry from `key` on whose tally `counts`. That must hold for a sum exactly if it holds for a part.
+    template <typename Sought, typename Counts>
+    Cursor first_counted(const Sought& key, Counts counts) const {
+        const Key* found = root_ == nullptr ? nullptr : first_counted_below(root_, key, counts);
+        return found == nullptr ? Cursor() : lower_bound(*found);
     }
 
     Cursor begin() const {
@@ -215,8 +274,8 @@ class CowMap {
         return descend([&before](const Node* node) {
             if (node->is_leaf) return static_cast<size_t>(before);
             size_t at = 0;
-            for (; before >= as_inner(node)->children[at]->totals.entries; ++at) {
-                before -= as_inner(node)->children[at]->totals.entries;
+            for (; before >= as_inner(node)->children()[at]->totals.entries; ++at) {
+                before -= as_inner(node)->children()[at]->totals.entries;
             }
             return at;
         });
@@ -245,9 +304,9 @@ class CowMap {
         if (made.node == nullptr) return true;
         Inner* root = new Inner;
         root->count = 2;
-        root->children[0] = root_;
-        root->children[1] = made.node;
-        root->keys[1] = std::move(made.key);
+        root->children()[0] = root_;
+        root->children()[1] = made.node;
+        root->keys()[1] = std::move(made.key);
         recount(root);
         root_ = root;
         return true;
@@ -267,10 +326,10 @@ class CowMap {
             add(*slot, more);
             if ((*slot)->is_leaf) break;
             Inner* inner = as_inner(*slot);
-            slot = &inner->children[child_index(inner, key)];
+            slot = &inner->children()[child_index(inner, key)];
         }
         Leaf* leaf = as_leaf(*slot);
-        leaf->values[entry_index(leaf, key)] = std::move(value);
+        leaf->values()[entry_index(leaf, key)] = std::move(value);
         return true;
     }
 
@@ -290,6 +349,9 @@ class CowMap {
     CowMap extract(const Begin& begin, const End& end) {
         CowMap taken;
         if (root_ == nullptr || !Less()(begin, end)) return taken;
+        // A miss within extract_below() would leave nodes with two owners.
+        find(begin);
+        find(end);
         unshare(&root_);
         taken.root_ = extract_below(root_, begin, end);
         lower(&root_);
@@ -306,6 +368,16 @@ class CowMap {
         return root_ == nullptr;
     }
 
+    // Takes part in a page (page_codec.h).
+    void persist(auto& archive) {
+        if (archive.number(root_ != nullptr ? 1 : 0) == 0) {
+            *this = {};
+        } else {
+            if constexpr (std::is_same_v<decltype(archive), PageDecoder&>) *this = {};
+            persist_node(&root_, archive);
+        }
+    }
+
  private:
     // A node that split off, and what its keys begin with.
     struct Sibling {
@@ -314,22 +386,32 @@ class CowMap {
     };
     static constexpr size_t kMergedShare = 4;  // A node less than 1/4 full looks for a neighbour to merge with.
 
-    static Leaf* as_leaf(Node* node) { return static_cast<Leaf*>(node); }
-    static const Leaf* as_leaf(const Node* node) { return static_cast<const Leaf*>(node); }
-    static Inner* as_inner(Node* node) { return static_cast<Inner*>(node); }
-    static const Inner* as_inner(const Node* node) { return static_cast<const Inner*>(node); }
+    template <typename SomeNode>
+    static SomeNode* loaded(SomeNode* node) {
+        if (node->page != nullptr) node->page->cache->use(node->page);
+        return node;
+    }
+    static Leaf* as_leaf(Node* node) { return static_cast<Leaf*>(loaded(node)); }
+    static const Leaf* as_leaf(const Node* node) { return static_cast<const Leaf*>(loaded(node)); }
+    static Inner* as_inner(Node* node) { return static_cast<Inner*>(loaded(node)); }
+    static const Inner* as_inner(const Node* node) { return static_cast<const Inner*>(loaded(node)); }
+    static bool is_full(const Node* leaf) {
+        return leaf->count == kLeafEntries ||
+               (leaf->count >= kLeafEntriesToSplit && leaf->totals.payload_bytes >= kLeafPayloadBytes);
+    }
     static size_t capacity(const Node* node) { return node->is_leaf ? kLeafEntries : kChildren; }
 
     // The first entry not less than the key.
     template <typename Sought>
     static size_t entry_index(const Leaf* leaf, const Sought& key) {
-        const auto end = leaf->keys.begin() + leaf->count;
-        return static_cast<size_t>(std::lower_bound(leaf->keys.begin(), end, key, Less()) - leaf->keys.begin());
+        const auto end = leaf->keys().begin() + leaf->count;
+        return static_cast<size_t>(std::lower_bound(leaf->keys().begin(), end, key, Less()) - leaf->keys().begin());
     }
     template <typename Sought>
     static size_t child_index(const Inner* inner, const Sought& key) {
-        const auto end = inner->keys.begin() + inner->count;
-        return static_cast<size_t>(std::upper_bound(inner->keys.begin() + 1, end, key, Less()) - inner->keys.begin()) -
+        const auto end = inner->keys().begin() + inner->count;
+        return static_cast<size_t>(std::upper_bound(inner->keys().begin() + 1, end, key, Less()) -
+                                   inner->keys().begin()) -
                1;
     }
 
@@ -342,45 +424,127 @@ class CowMap {
         return cursor;
     }
 
-    // --- Ownership --------------------------------------------------------------------------------------------------
-    static void drop(Node* node) {
-        if (--node->references > 0) return;
+    template <typename Sought, typename Counts>
+    static const Key* first_counted_below(const Node* node, const Sought& key, Counts counts) {
+        if (!counts(node->totals.tally)) return nullptr;
         if (node->is_leaf) {
-            delete as_leaf(node);
-            return;
+            const Leaf* leaf = as_leaf(node);
+            for (size_t i = entry_index(leaf, key); i < leaf->count; ++i) {
+                if (counts(Tally()(leaf->keys()[i], leaf->values()[i]))) return &leaf->keys()[i];
+            }
+            return nullptr;
         }
-        for (size_t i = 0; i < node->count; ++i) drop(as_inner(node)->children[i]);
-        delete as_inner(node);
+        for (size_t i = child_index(as_inner(node), key); i < node->count; ++i) {
+            if (const Key* found = first_counted_below(as_inner(node)->children()[i], key, counts)) return found;
+        }
+        return nullptr;
+    }
+
+    // --- Pages ------------------------------------------------------------------------------------------------------
+    static void request(const Node* node) {
+        if (node->page != nullptr) node->page->cache->prefetch(node->page);
+    }
+    // What a parent's page says about a node.
+    template <typename Archive>
+    static void persist_node(Node** slot, Archive& archive) {
+        static constexpr NodeType kType{
+            persist_body<PageEncoder>, persist_body<PageDecoder>, persist_body<NodeLister>, unload, drop, memory_of};
+        if constexpr (Archive::kDecodes) {
+            *slot = archive.number(0) != 0 ? static_cast<Node*>(new Leaf(nullptr)) : new Inner(nullptr);
+        } else {
+            archive.number((*slot)->is_leaf ? 1 : 0);
+        }
+        (*slot)->count = static_cast<uint16_t>(archive.number((*slot)->count, capacity(*slot)));
+        archive((*slot)->totals);
+        archive.child({*slot, &kType});
+    }
+    template <typename Archive>
+    static void persist_body(MapNode* node, Archive& archive) {
+        if constexpr (Archive::kDecodes)
+            node->body = node->is_leaf ? static_cast<void*>(new LeafBody()) : new InnerBody();
+        for (size_t i = 0; i < node->count; ++i) {
+            if (node->is_leaf) {
+                archive(static_cast<Leaf*>(node)->keys()[i], static_cast<Leaf*>(node)->values()[i]);
+                continue;
+            }
+            if (i > 0) archive(static_cast<Inner*>(node)->keys()[i]);
+            persist_node(&static_cast<Inner*>(node)->children()[i], archive);
+        }
+    }
+    static uint64_t memory_of(const MapNode* node, uint64_t page_bytes) {
+        if (!node->is_leaf) {
+            constexpr uint64_t kChildBytes = sizeof(Node) + sizeof(Page) + 2 * kAllocationOverheadBytes;
+            return sizeof(InnerBody) + node->count * kChildBytes + (kHasPayload<Key> ? page_bytes : 0);
+        }
+        if constexpr (std::is_trivially_copyable_v<LeafBody>) return sizeof(LeafBody);
+        return sizeof(LeafBody) + node->count * kPayloads * kAllocationOverheadBytes +
+               (page_bytes != 0 ? page_bytes : static_cast<const Node*>(node)->totals.payload_bytes);
+    }
+
+    // --- Ownership --------------------------------------------------------------------------------------------------
+    static void unload(MapNode* node) {
+        if (node->is_leaf) {
+            delete static_cast<LeafBody*>(node->body);
+        } else if (auto* body = static_cast<InnerBody*>(node->body); body != nullptr) {
+            for (size_t i = 0; i < node->count; ++i) drop(body->children[i]);
+            delete body;
+        }
+        node->body = nullptr;
+    }
+    static void drop(MapNode* node) {
+        if (--node->references == 0) destroy(node);
+    }
+    static void destroy(MapNode* node) {
+        if (node->page != nullptr) node->page->cache->forget(node->page);
+        unload(node);
+        if (node->is_leaf) {
+            delete static_cast<Leaf*>(node);
+        } else {
+            delete static_cast<Inner*>(node);
+        }
+    }
+    static void hold_path(const Cursor& at, std::vector<CowMap>* held) {
+        held->resize(at.depth_);
+        for (size_t level = 0; level < at.depth_; ++level) {
+            Node* node = const_cast<Node*>(at.path_[level].first);
+            ++node->references;
+            if (Node* before = std::exchange((*held)[level].root_, node)) drop(before);
+        }
     }
     // Lets go of one node at or below this one; true when it was the last.
     static bool shed(Node* node) {
-        if (node->references > 1 || node->is_leaf) {
+        if (node->references > 1 || node->is_leaf || node->body == nullptr) {
             drop(node);
             return true;
         }
+        if (node->page != nullptr) node->page->cache->forget(node->page);
         Inner* inner = as_inner(node);
-        if (shed(inner->children[inner->count - 1])) --inner->count;
+        if (shed(inner->children()[inner->count - 1])) --inner->count;
         if (inner->count > 0) return false;
-        delete inner;
+        drop(inner);
         return true;
     }
     static void unshare(Node** slot) {
         Node* shared = *slot;
+        if (Page* page = loaded(shared)->page; page != nullptr) {
+            page->cache->note_change(*page);
+            if (shared->references == 1) page->cache->forget(page);
+        }
         if (shared->references == 1) return;
         if (shared->is_leaf) {
             Leaf* copy = new Leaf;
             copy->count = shared->count;
             copy->totals = shared->totals;
-            std::copy_n(as_leaf(shared)->keys.begin(), shared->count, copy->keys.begin());
-            std::copy_n(as_leaf(shared)->values.begin(), shared->count, copy->values.begin());
+            std::copy_n(as_leaf(shared)->keys().begin(), shared->count, copy->keys().begin());
+            std::copy_n(as_leaf(shared)->values().begin(), shared->count, copy->values().begin());
             *slot = copy;
         } else {
             Inner* copy = new Inner;
             copy->count = shared->count;
             copy->totals = shared->totals;
-            std::copy_n(as_inner(shared)->keys.begin() + 1, shared->count - 1, copy->keys.begin() + 1);
-            std::copy_n(as_inner(shared)->children.begin(), shared->count, copy->children.begin());
-            for (size_t i = 0; i < copy->count; ++i) ++copy->children[i]->references;
+            std::copy_n(as_inner(shared)->keys().begin() + 1, shared->count - 1, copy->keys().begin() + 1);
+            std::copy_n(as_inner(shared)->children().begin(), shared->count, copy->children().begin());
+            for (size_t i = 0; i < copy->count; ++i) ++copy->children()[i]->references;
             *slot = copy;
         }
         --shared->references;
@@ -395,7 +559,11 @@ class CowMap {
     }
     template <typename Item>
     static uint64_t payload_of([[maybe_unused]] const Item& item) {
-        if constexpr (kHasPayload<Item>) return item.payload_bytes();
+        if constexpr (std::is_same_v<Item, std::string>) {
+            return item.size();
+        } else if constexpr (kHasPayload<Item>) {
+            return item.payload_bytes();
+        }
         return 0;
     }
     static Totals totals_of(const Key& key, const Value& value) {
@@ -405,11 +573,11 @@ class CowMap {
     }
     static void recount(Leaf* leaf) {
         leaf->totals = {};
-        for (size_t i = 0; i < leaf->count; ++i) add(leaf, totals_of(leaf->keys[i], leaf->values[i]));
+        for (size_t i = 0; i < leaf->count; ++i) add(leaf, totals_of(leaf->keys()[i], leaf->values()[i]));
     }
     static void recount(Inner* inner) {
         inner->totals = {};
-        for (size_t i = 0; i < inner->count; ++i) add(inner, inner->children[i]->totals);
+        for (size_t i = 0; i < inner->count; ++i) add(inner, inner->children()[i]->totals);
     }
 
     // --- Changes: of nodes that are not shared
@@ -430,42 +598,43 @@ class CowMap {
 
     static void put(Leaf* leaf, size_t at, Key* key, Value* value) {
         add(leaf, totals_of(*key, *value));
-        open_gap(leaf->keys, at, leaf->count);
-        open_gap(leaf->values, at, leaf->count);
-        leaf->keys[at] = std::move(*key);
-        leaf->values[at] = std::move(*value);
+        open_gap(leaf->keys(), at, leaf->count);
+        open_gap(leaf->values(), at, leaf->count);
+        leaf->keys()[at] = std::move(*key);
+        leaf->values()[at] = std::move(*value);
         ++leaf->count;
     }
     static void put(Inner* inner, size_t at, Sibling* child) {
-        open_gap(inner->keys, at, inner->count);
-        open_gap(inner->children, at, inner->count);
-        inner->keys[at] = std::move(child->key);
-        inner->children[at] = child->node;
+        open_gap(inner->keys(), at, inner->count);
+        open_gap(inner->children(), at, inner->count);
+        inner->keys()[at] = std::move(child->key);
+        inner->children()[at] = child->node;
         ++inner->count;
     }
 
     // What is added behind the end of a full node begins a new one, so that rising keys leave full nodes behind.
     static bool insert_into_leaf(Leaf* leaf, Key* key, Value* value, Sibling* made) {
         const size_t at = entry_index(leaf, *key);
-        if (at < leaf->count && !Less()(*key, leaf->keys[at])) return false;
-        if (leaf->count < kLeafEntries) {
+        if (at < leaf->count && !Less()(*key, leaf->keys()[at])) return false;
+        if (!is_full(leaf)) {
             put(leaf, at, key, value);
             return true;
         }
         Leaf* right = new Leaf;
-        const size_t kept = at == kLeafEntries ? kLeafEntries : kLeafEntries / 2;
-        move_over(leaf->keys, kept, kLeafEntries, right->keys, 0);
-        move_over(leaf->values, kept, kLeafEntries, right->values, 0);
-        right->count = static_cast<uint16_t>(kLeafEntries - kept);
+        const size_t count = leaf->count;
+        const size_t kept = at == count ? count : count / 2;
+        move_over(leaf->keys(), kept, count, right->keys(), 0);
+        move_over(leaf->values(), kept, count, right->values(), 0);
+        right->count = static_cast<uint16_t>(count - kept);
         leaf->count = static_cast<uint16_t>(kept);
         recount(right);
         recount(leaf);
-        if (at > kept || kept == kLeafEntries) {
+        if (at > kept || kept == count) {
             put(right, at - kept, key, value);
         } else {
             put(leaf, at, key, value);
         }
-        *made = {right, right->keys[0]};
+        *made = {right, right->keys()[0]};
         return true;
     }
 
@@ -476,16 +645,16 @@ class CowMap {
         const size_t kept = at == kChildren ? kChildren : kChildren / 2;
         if (kept == kChildren) {
             right->count = 1;
-            right->children[0] = child->node;
+            right->children()[0] = child->node;
             recount(right);
             recount(inner);
             *made = {right, std::move(child->key)};
             return;
         }
         made->node = right;
-        made->key = inner->keys[kept];
-        move_over(inner->keys, kept, kChildren, right->keys, 0);
-        move_over(inner->children, kept, kChildren, right->children, 0);
+        made->key = inner->keys()[kept];
+        move_over(inner->keys(), kept, kChildren, right->keys(), 0);
+        move_over(inner->children(), kept, kChildren, right->children(), 0);
         right->count = static_cast<uint16_t>(kChildren - kept);
         inner->count = static_cast<uint16_t>(kept);
         if (at > kept) {
@@ -502,24 +671,24 @@ class CowMap {
         Inner* inner = as_inner(node);
         const Totals one = totals_of(*key, *value);
         const size_t at = child_index(inner, *key);
-        unshare(&inner->children[at]);
-        if (at + 1 < inner->count && goes_to_the_next(inner->children[at], inner->children[at + 1], *key)) {
-            unshare(&inner->children[at + 1]);
-            inner->keys[at + 1] = *key;
-            put(as_leaf(inner->children[at + 1]), 0, key, value);
+        unshare(&inner->children()[at]);
+        if (at + 1 < inner->count && goes_to_the_next(inner->children()[at], inner->children()[at + 1], *key)) {
+            unshare(&inner->children()[at + 1]);
+            inner->keys()[at + 1] = *key;
+            put(as_leaf(inner->children()[at + 1]), 0, key, value);
             add(inner, one);
             return true;
         }
         Sibling child;
-        if (!insert_below(inner->children[at], key, value, &child)) return false;
+        if (!insert_below(inner->children()[at], key, value, &child)) return false;
         add(inner, one);
         if (child.node != nullptr) insert_child(inner, at + 1, &child, made);
         return true;
     }
     // Behind the end of a full leaf, when the next one has room: otherwise falling keys would make leaves of one entry.
     static bool goes_to_the_next(const Node* node, const Node* next, const Key& key) {
-        return node->is_leaf && node->count == kLeafEntries && next->count < kLeafEntries &&
-               Less()(as_leaf(node)->keys[kLeafEntries - 1], key);
+        return node->is_leaf && is_full(node) && !is_full(next) && next->body != nullptr &&
+               Less()(as_leaf(node)->keys()[node->count - 1], key);
     }
 
     // Returns the totals of the erased entry.
@@ -529,15 +698,15 @@ class CowMap {
         if (node->is_leaf) {
             Leaf* leaf = as_leaf(node);
             const size_t at = entry_index(leaf, key);
-            erased = totals_of(leaf->keys[at], leaf->values[at]);
-            close_gap(leaf->keys, at, leaf->count);
-            close_gap(leaf->values, at, leaf->count);
+            erased = totals_of(leaf->keys()[at], leaf->values()[at]);
+            close_gap(leaf->keys(), at, leaf->count);
+            close_gap(leaf->values(), at, leaf->count);
             --leaf->count;
         } else {
             Inner* inner = as_inner(node);
             const size_t at = child_index(inner, key);
-            unshare(&inner->children[at]);
-            erased = erase_below(inner->children[at], key);
+            unshare(&inner->children()[at]);
+            erased = erase_below(inner->children()[at], key);
             mend(inner, at);
         }
         node->totals.entries -= erased.entries;
@@ -558,10 +727,10 @@ class CowMap {
         const size_t last = entry_index(leaf, end);
         if (first == last) return nullptr;
         Leaf* taken = new Leaf;
-        move_over(leaf->keys, first, last, taken->keys, 0);
-        move_over(leaf->values, first, last, taken->values, 0);
-        move_over(leaf->keys, last, leaf->count, leaf->keys, first);
-        move_over(leaf->values, last, leaf->count, leaf->values, first);
+        move_over(leaf->keys(), first, last, taken->keys(), 0);
+        move_over(leaf->values(), first, last, taken->values(), 0);
+        move_over(leaf->keys(), last, leaf->count, leaf->keys(), first);
+        move_over(leaf->values(), last, leaf->count, leaf->values(), first);
         taken->count = static_cast<uint16_t>(last - first);
         leaf->count = static_cast<uint16_t>(leaf->count - taken->count);
         recount(taken);
@@ -576,7 +745,7 @@ class CowMap {
         Inner* taken = new Inner;
         size_t kept = first;
         for (size_t i = first; i < inner->count; ++i) {
-            Node* rest = inner->children[i];
+            Node* rest = inner->children()[i];
             Node* part = nullptr;
             if (i == first || i == last) {
                 unshare(&rest);
@@ -586,14 +755,14 @@ class CowMap {
                 part = std::exchange(rest, nullptr);
             }
             if (part != nullptr) {
-                taken->keys[taken->count] = inner->keys[i];
-                taken->children[taken->count++] = part;
+                taken->keys()[taken->count] = inner->keys()[i];
+                taken->children()[taken->count++] = part;
             }
             if (rest == nullptr) continue;
-            if (kept < i) inner->keys[kept] = std::move(inner->keys[i]);
-            inner->children[kept++] = rest;
+            if (kept < i) inner->keys()[kept] = std::move(inner->keys()[i]);
+            inner->children()[kept++] = rest;
         }
-        std::fill(inner->keys.begin() + kept, inner->keys.begin() + inner->count, Key{});
+        std::fill(inner->keys().begin() + kept, inner->keys().begin() + inner->count, Key{});
         inner->count = static_cast<uint16_t>(kept);
         recount(inner);
         recount(taken);
@@ -603,16 +772,16 @@ class CowMap {
         if (taken->count > 1) mend(taken, taken->count - 1u);
         if (taken->count > 0) mend(taken, 0);
         if (taken->count > 0) return taken;
-        delete taken;
+        drop(taken);
         return nullptr;
     }
 
     // A child that has become small finds a neighbour to merge with, an empty one goes.
     static void mend(Inner* inner, size_t at) {
-        const Node* child = inner->children[at];
+        const Node* child = inner->children()[at];
         if (child->count >= capacity(child) / kMergedShare) return;
         if (child->count == 0) {
-            drop(inner->children[at]);
+            drop(inner->children()[at]);
             remove_child(inner, at);
         } else if (at + 1 < inner->count) {
             merge(inner, at);
@@ -624,7 +793,7 @@ class CowMap {
     static void lower(Node** root) {
         while (*root != nullptr && !(*root)->is_leaf && (*root)->count == 1) {
             Inner* old = as_inner(*root);
-            *root = old->children[0];
+            *root = old->children()[0];
             old->count = 0;  // Its only child has moved up.
             drop(old);
             unshare(root);
@@ -634,26 +803,29 @@ class CowMap {
         *root = nullptr;
     }
     static void remove_child(Inner* inner, size_t at) {
-        close_gap(inner->keys, at, inner->count);
-        close_gap(inner->children, at, inner->count);
+        close_gap(inner->keys(), at, inner->count);
+        close_gap(inner->children(), at, inner->count);
         --inner->count;
     }
     // Puts the children at `at` and at + 1 together, if what comes out is not nearly full again.
     static void merge(Inner* inner, size_t at) {
-        const Node* left = inner->children[at];
-        const Node* right = inner->children[at + 1];
+        const Node* left = inner->children()[at];
+        const Node* right = inner->children()[at + 1];
         if (left->count + right->count > capacity(left) / 4 * 3) return;
-        unshare(&inner->children[at]);
-        unshare(&inner->children[at + 1]);
-        Node* into = inner->children[at];
-        Node* from = inner->children[at + 1];
+        if (left->is_leaf && left->totals.payload_bytes + right->totals.payload_bytes > kLeafPayloadBytes / 4 * 3)
+            return;
+        if (left->body == nullptr || right->body == nullptr) return;  // No result depends on the tree's shape.
+        unshare(&inner->children()[at]);
+        unshare(&inner->children()[at + 1]);
+        Node* into = inner->children()[at];
+        Node* from = inner->children()[at + 1];
         if (into->is_leaf) {
-            move_over(as_leaf(from)->keys, 0, from->count, as_leaf(into)->keys, into->count);
-            move_over(as_leaf(from)->values, 0, from->count, as_leaf(into)->values, into->count);
+            move_over(as_leaf(from)->keys(), 0, from->count, as_leaf(into)->keys(), into->count);
+            move_over(as_leaf(from)->values(), 0, from->count, as_leaf(into)->values(), into->count);
         } else {
-            as_inner(from)->keys[0] = inner->keys[at + 1];
-            move_over(as_inner(from)->keys, 0, from->count, as_inner(into)->keys, into->count);
-            move_over(as_inner(from)->children, 0, from->count, as_inner(into)->children, into->count);
+            as_inner(from)->keys()[0] = inner->keys()[at + 1];
+            move_over(as_inner(from)->keys(), 0, from->count, as_inner(into)->keys(), into->count);
+            move_over(as_inner(from)->children(), 0, from->count, as_inner(into)->children(), into->count);
         }
         into->count = static_cast<uint16_t>(into->count + from->count);
         add(into, from->totals);

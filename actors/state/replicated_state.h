@@ -20,6 +20,9 @@
 
 namespace sandstore {
 
+class NodeLister;
+class PageDecoder;
+class PageEncoder;
 class StateRestorer;
 class StateWriter;
 
@@ -68,6 +71,14 @@ class ReplicatedState {
     virtual std::unique_ptr<StateWriter> freeze() const = 0;
     // What builds another state of this kind from a snapshot. Never null.
     virtual std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const = 0;
+
+    // --- State on disk (page_cache.h). Once it is there, whatever reads the maps may throw PageMiss.
+    virtual std::unique_ptr<ReplicatedState> copy() const = 0;  // Costs nothing.
+    // The members in the first page of a checkpoint (page_codec.h). Only the decoder changes them.
+    virtual void persist(PageEncoder& archive) = 0;
+    virtual void persist(PageDecoder& archive) = 0;
+    virtual void persist(NodeLister& archive) = 0;
+    virtual void prefetch(std::string_view /*command_bytes*/) const {}  // Requests pages that the command will need.
 
     // Takes it apart, at most so many nodes of its maps at a time; counts them down. True when nothing is left.
     virtual bool discard(size_t* nodes) = 0;

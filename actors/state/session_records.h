@@ -46,8 +46,8 @@ class SessionWriter {
 
  private:
     uint64_t rehashed_ = 0;
-    Sessions::Table::Cursor session_;
-    Sessions::Results::Cursor result_;
+    Sessions::Table::Bookmark session_;
+    Sessions::Results::Bookmark result_;
     uint64_t results_left_ = 0;  // Of the session written last.
 };
 

@@ -62,7 +62,7 @@ class Sessions {
     const Table& table() const { return sessions_; }
     const Results& results() const { return results_; }
     uint64_t memory_bytes() const {
-        return sessions_.memory_bytes() + by_activity_.memory_bytes() + results_.memory_bytes() + results_.weight();
+        return sessions_.memory_bytes() + by_activity_.memory_bytes() + results_.memory_bytes();
     }
     uint64_t hash() const { return hash_; }
     uint64_t walk_hash() const;  // The same, computed from scratch.
@@ -71,6 +71,7 @@ class Sessions {
     void restore(uint64_t session_id, uint64_t last_active_us, uint64_t forgotten_below);
     void restore_result(uint64_t session_id, uint64_t sequence, std::string result);
 
+    void persist(auto& archive) { archive(sessions_, results_, by_activity_, hash_); }
     bool discard(size_t* nodes) {
         return sessions_.discard(nodes) && results_.discard(nodes) && by_activity_.discard(nodes);
     }

@@ -2,19 +2,24 @@
 
 #include <algorithm>
 
-#include "actors/raft/feature_level.h"
 #include "actors/state/change_feed.h"
 #include "actors/state/chunk_table.h"
 #include "actors/state/outcome.h"
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/planted.h"
 
 namespace sandstore {
 
 void StateMachine::receive(Message message, Context& context) {
     // Nobody outside this node has business here: clients and peers go through the file service.
     if (!message->from_node().empty()) return context.unexpected(message);
+    dispatch(std::move(message), context);
+    end_turn(context);
+}
+
+void StateMachine::dispatch(Message message, Context& context) {
     switch (message->body_case()) {
         case pb::Envelope::kStartStateMachine:
             return on_start_state_machine(message->start_state_machine(), context);
@@ -23,11 +28,13 @@ void StateMachine::receive(Message message, Context& context) {
         case pb::Envelope::kRestoreSnapshot:
             return in_order(std::move(message), context);
         case pb::Envelope::kQuery:
-            return on_query(std::move(message), context);
         case pb::Envelope::kStateHashRequest:
-            return on_state_hash_request(std::move(message), context);
         case pb::Envelope::kReadState:
-            return on_read_state(message, context);
+        case pb::Envelope::kHandRows: {
+            ReplyTo asker = reply_to(message);
+            serve({std::move(message), std::move(asker)}, context);
+            return;
+        }
         case pb::Envelope::kDropSnapshot:
             return drop_frozen(context);
         case pb::Envelope::kSnapshotSection:
@@ -38,9 +45,15 @@ void StateMachine::receive(Message message, Context& context) {
             return on_flush(context);
         case pb::Envelope::kTimerFired:
             if (message->timer_fired().tag() == kLoadTimer) return on_load_timer(context);
+            if (message->timer_fired().tag() == kRetryTimer) return on_retry_timer(context);
+            if (message->timer_fired().tag() == kIdleTimer) return on_idle_timer(context);
             return on_timer_fired(context);
-        case pb::Envelope::kHandRows:
-            return on_hand_rows(message, context);
+        case pb::Envelope::kPageJobDone:
+            return on_page_reply(message, context);
+        case pb::Envelope::kPagesInUse:
+            return on_pages_in_use(message, context);
+        case pb::Envelope::kCacheShare:
+            return on_cache_share(message->cache_share(), context);
         default:
             return context.unexpected(message);
     }
@@ -50,6 +63,7 @@ void StateMachine::on_start_state_machine(const pb::StartStateMachine& start, Co
     SANDSTORE_CHECK(!started_, "the state machine was started twice");
     started_ = true;
     settings_ = start;
+    if (start.has_cache_bytes()) cache_bytes_ = start.cache_bytes();
     state_->configure(start);
     pb::StateMachineReady ready;
     ready.set_applied_index(state_->applied_index());
@@ -57,6 +71,15 @@ void StateMachine::on_start_state_machine(const pb::StartStateMachine& start, Co
 }
 
 void StateMachine::in_order(Message message, Context& context) {
+    // Entries that wait for a damaged page would hold up the snapshot that repairs it.
+    if (message->has_restore_snapshot() && pager_ != nullptr) {
+        batch_.reset();
+        apply_wait_ = {};
+        while (!orders_.empty()) {
+            context.reply(reply_to(orders_.take_front()),
+                          request_failed(pb::STATUS_UNAVAILABLE, "superseded by a newer snapshot"));
+        }
+    }
     const bool busy = batch_ != nullptr || !orders_.empty();
     orders_.push_back(std::move(message));
     if (!busy) work_off_orders(context);
@@ -65,6 +88,7 @@ void StateMachine::in_order(Message message, Context& context) {
 void StateMachine::work_off_orders(Context& context) {
     for (uint64_t work = 0; work < kWorkPerTurn;) {
         if (batch_ != nullptr) {
+            if (waits_for_disk()) return;
             apply_some(&work, context);
             continue;
         }
@@ -91,57 +115,90 @@ void StateMachine::begin_batch(const Message& message) {
     batch_.reset(new Batch{RecordReader(message.payload), apply.record_count(), 0, apply.want_results(), {}, {}});
 }
 
-static bool ends_level_0(const Record& record) {
-    pb::RaftConfiguration configuration;
-    return record.type == RecordType::kConfiguration && configuration.ParseFromString(record.data.to_string()) &&
-           !is_level_0(configuration);
-}
-
+// A cache miss leaves an entry half applied. The state then returns to a copy from the start of the turn, and repeats
+// the steps that had succeeded: their pages are still in memory, and their results are the same.
 void StateMachine::apply_some(uint64_t* work, Context& context) {
-    Record record;
-    while (*work < kWorkPerTurn) {
-        if (state_->is_unfinished()) {
-            go_on_with_entry(work);
-            continue;
-        }
-        if (!batch_->reader.next(&record)) return end_batch(context);
-        ++batch_->records;
-        const uint64_t before = state_->work();
-        if (record.type != RecordType::kCommand) {
-            state_->skip(record.index);
-            if (state_->is_at_level_0() && ends_level_0(record)) state_->leave_level_0();
-        } else {
-            const Payload command = record.data.flat();
-            const bool noting = state_->is_watched() || context.now_us() < feed_until_us_;
-            applied_at_us_ = context.now_us();
-            changes_.note(noting, state_->applied_index());
-            state_->note_changes(noting);
-            std::string result = state_->apply(record.index, command.flat_view(), record.term);
-            // Replicas of two versions must not go two ways; the one that does not know stops.
-            if (!state_->problem().empty()) {
-                *work = kWorkPerTurn;
-                return context.fail_stop(state_->problem());
+    std::unique_ptr<ReplicatedState> before = can_miss() ? state_->copy() : nullptr;
+    const uint64_t dirty_before = before == nullptr ? 0 : pager_->cache().dirty_bytes;
+    std::vector<std::optional<Record>> steps;
+    bool is_at_end = false;
+    const bool is_applied = attempt(&apply_wait_, true, [&] {
+        while (*work < kWorkPerTurn && state_->problem().empty()) {
+            const uint64_t work_before = state_->work();
+            if (state_->is_unfinished()) {
+                go_on_with_entry();
+            } else {
+                is_at_end = !batch_->next && !batch_->reader.next(&batch_->next.emplace());
+                if (is_at_end) return;
+                apply_entry(*batch_->next, context);
+                ++batch_->records;
             }
-            if (noting) changes_.add(record.index, state_->author(), state_->take_changes());
-            if (batch_->want_results) {
-                pb::ApplyResult* added = batch_->applied.add_results();
-                added->set_index(record.index);
-                added->set_result(std::move(result));
-            }
-            if (!state_->changed_key().empty()) load_.note(state_->changed_key());
-            for (const ChunkKey& key : state_->collected()) fill_chunk_id(key, batch_->collected.add_ids());
+            if (before != nullptr) steps.push_back(std::move(batch_->next));
+            batch_->next.reset();
+            is_stuck_ = false;
+            *work += state_->work() - work_before;
         }
-        *work += state_->work() - before;
+    });
+    // Replicas of two versions must not go two ways; the one that does not know stops.
+    if (!state_->problem().empty()) {
+        *work = kWorkPerTurn;
+        return context.fail_stop(state_->problem());
     }
+    if (!is_applied) {
+        if (!planted("miss-leaves-an-effect") || !state_->is_unfinished()) {
+            state_ = std::move(before);
+            pager_->cache().dirty_bytes = dirty_before;
+            for (const std::optional<Record>& step : steps) repeat(step);
+        }
+        prefetch_entries();
+    }
+    note_growth(context);
+    if (is_at_end) end_batch(context);
+    if (!apply_wait_.miss.is_damaged) return;
+    is_stuck_ = true;
+    note_damage(pager_->database(), pager_->damage(), context);
+    report(context);
+    answer_held(context);
 }
 
-void StateMachine::go_on_with_entry(uint64_t* work) {
-    const uint64_t before = state_->work();
+void StateMachine::apply_entry(const Record& record, Context& context) {
+    if (record.type != RecordType::kCommand) {
+        state_->skip(record.index);
+        pb::RaftConfiguration configuration;
+        if (record.type == RecordType::kConfiguration && configuration.ParseFromString(record.data.to_string())) {
+            note_configuration(configuration);
+        }
+        return;
+    }
+    const Payload command = record.data.flat();
+    const bool noting = state_->is_watched() || context.now_us() < feed_until_us_;
+    changes_.note(noting, state_->applied_index());
+    state_->note_changes(noting);
+    std::string result = state_->apply(record.index, command.flat_view(), record.term);
+    applied_at_us_ = context.now_us();
+    if (noting) changes_.add(record.index, state_->author(), state_->take_changes());
+    if (batch_->want_results) {
+        pb::ApplyResult* added = batch_->applied.add_results();
+        added->set_index(record.index);
+        added->set_result(std::move(result));
+    }
+    if (!state_->changed_key().empty()) load_.note(state_->changed_key());
+    for (const ChunkKey& key : state_->collected()) fill_chunk_id(key, batch_->collected.add_ids());
+}
+
+void StateMachine::go_on_with_entry() {
     const bool noting = state_->is_watched() || applied_at_us_ < feed_until_us_;
     state_->note_changes(noting);
     state_->go_on();
-    *work += state_->work() - before;
     if (noting) changes_.add(state_->applied_index(), state_->author(), state_->take_changes());
+}
+
+void StateMachine::repeat(const std::optional<Record>& step) {
+    state_->note_changes(false);
+    if (!step) return state_->go_on();
+    if (step->type != RecordType::kCommand) return state_->skip(step->index);
+    const Payload command = step->data.flat();
+    state_->apply(step->index, command.flat_view(), step->term);
 }
 
 void StateMachine::end_batch(Context& context) {
@@ -150,14 +207,12 @@ void StateMachine::end_batch(Context& context) {
     SANDSTORE_CHECK(!reader.damaged(), "in a committed entry after ", state_->applied_index(), ": ", reader.problem());
     SANDSTORE_CHECK(batch->records == batch->announced, "records=", batch->records, " announced=", batch->announced);
     batch->applied.set_last_index(state_->applied_index());
-    state_->fill_size(batch->applied.mutable_size());
+    fill_size(batch->applied.mutable_size());
     context.send({pb::ACTOR_RAFT, context.self().instance}, message_of(std::move(batch->applied)));
     if (!batch->collected.ids().empty()) {
         context.send({pb::ACTOR_REPAIRER, context.self().instance}, message_of(std::move(batch->collected)));
     }
-    tell_unfinished(context);
-    tell_groups(context);
-    tell_shape(context);
+    report(context);
     watch_load(context);
     answer_held(context);
 }
@@ -170,21 +225,34 @@ void StateMachine::go_on_later(Context& context) {
 
 void StateMachine::on_flush(Context& context) {
     goes_on_ = false;
+    store_some(context);
     work_off_orders(context);
+    if (report_wait_.attempt != 0) report(context);
+    resume_requests(context);
     answer_held(context);
     let_go_some(context);
 }
 
-void StateMachine::on_query(Message message, Context& context) {
-    const uint64_t minimum_index = index_needed(message->query());
-    if (!ready_for(minimum_index)) return hold(minimum_index, std::move(message), context);
-    answer(message, reply_to(message), context);
-}
-
-void StateMachine::on_state_hash_request(Message message, Context& context) {
-    const uint64_t minimum_index = std::max(message->state_hash_request().minimum_index(), state_->applied_index());
-    if (!ready_for(minimum_index)) return hold(minimum_index, std::move(message), context);
-    answer(message, reply_to(message), context);
+uint64_t StateMachine::serve(Held request, Context& context) {
+    Message& message = request.request;
+    std::optional<uint64_t> needed;
+    uint64_t work = 0;
+    const bool is_complete = attempt(&request.wait, may_load(), [&] {
+        if (message->has_query()) {
+            needed = index_needed(message->query());
+        } else if (message->has_state_hash_request()) {
+            needed = std::max(message->state_hash_request().minimum_index(), state_->applied_index());
+        }
+        if (needed && !ready_for(*needed)) return;
+        work = answer(message, request.asker, context);
+        needed.reset();
+    });
+    if (!is_complete) {
+        wait_for_pages(std::move(request), context);
+        return kWorkOfMiss;
+    }
+    if (needed) hold(*needed, std::move(request), context);
+    return work;
 }
 
 // A question about the files finds what is there before an entry that takes long; the others wait for its end. Who
@@ -195,21 +263,27 @@ uint64_t StateMachine::index_needed(const pb::Query& query) const {
     return of_whole ? std::max(query.minimum_index(), state_->applied_index()) : query.minimum_index();
 }
 
-void StateMachine::hold(uint64_t minimum_index, Message request, Context& context) {
-    const ReplyTo asker = reply_to(request);
+void StateMachine::hold(uint64_t minimum_index, Held held, Context& context) {
+    const Message& request = held.request;
+    const ReplyTo& asker = held.asker;
+    if (is_stuck_) return refuse_for_damage(held, context);
     if (!started_) return refuse(request, asker, pb::STATUS_UNAVAILABLE, "the node is still starting", context);
     if (held_.size() >= kHeldMax) drop_overdue(context);
     if (held_.size() >= kHeldMax) {
         return refuse(request, asker, pb::STATUS_RESOURCE_EXHAUSTED,
                       "too many reads are waiting for the log to be applied; try again later", context);
     }
-    held_.emplace(minimum_index, Held{std::move(request), asker});
+    held_.emplace(minimum_index, std::move(held));
 }
 
-uint64_t StateMachine::answer(const Message& request, const ReplyTo& asker, Context& context) {
+uint64_t StateMachine::answer(Message& request, const ReplyTo& asker, Context& context) {
+    if (request->has_read_state() || request->has_hand_rows()) {
+        request->has_read_state() ? on_read_state(request, context) : on_hand_rows(request, context);
+        return kStatePieceRecords;
+    }
     if (request->has_query()) {
         if (request->query().has_export_state()) {
-            answer_export(request->query().export_state(), asker, context);
+            answer_export(*request->mutable_query()->mutable_export_state(), asker, context);
             return kStatePieceRecords;
         }
         Message reply;
@@ -250,19 +324,21 @@ void StateMachine::refuse(const Message& request, const ReplyTo& asker, pb::Stat
 }
 
 void StateMachine::answer_held(Context& context) {
-    const auto answerable = [this] { return !held_.empty() && ready_for(held_.begin()->first); };
+    const auto answerable = [this] { return !held_.empty() && (is_stuck_ || ready_for(held_.begin()->first)); };
     for (uint64_t work = 0; answerable() && work < kWorkPerTurn;) {
-        auto first = held_.extract(held_.begin());
-        const Message& request = first.mapped().request;
-        const uint64_t needed = request->has_query() ? index_needed(request->query()) : first.key();
-        if (!ready_for(needed)) {
-            first.key() = needed;
-            held_.insert(std::move(first));
-            continue;
-        }
-        work += answer(first.mapped().request, first.mapped().asker, context);
+        work += serve(std::move(held_.extract(held_.begin()).mapped()), context);
     }
     if (answerable()) go_on_later(context);
+}
+
+void StateMachine::report(Context& context) {
+    if (pager_ != nullptr && (!pager_->is_ready(report_wait_) || report_wait_.miss.is_damaged)) return;
+    attempt(&report_wait_, true, [&] {
+        tell_unfinished(context);
+        tell_groups(context);
+        tell_shape(context);
+    });
+    if (report_wait_.miss.is_damaged) note_damage(pager_->database(), pager_->damage(), context);
 }
 
 // Only commands bring the state on: somebody has to see to it that there are some, and to reckon the clock.
@@ -283,15 +359,15 @@ void StateMachine::tell_unfinished(Context& context) {
 void StateMachine::tell_groups(Context& context) {
     const bool are_the_same = state_->groups_epoch() == told_groups_;
     if (are_the_same && state_->is_in_maintenance() == told_maintenance_) return;
-    told_maintenance_ = state_->is_in_maintenance();
     pb::GroupsChanged changed;
-    changed.set_maintenance(told_maintenance_);
+    changed.set_maintenance(state_->is_in_maintenance());
     if (!state_->fill_group_changes(told_groups_, changed.mutable_changes())) {
         changed.clear_changes();
         changed.set_index(state_->groups_epoch());
         state_->fill_groups(changed.mutable_groups());
     }
     told_groups_ = state_->groups_epoch();
+    told_maintenance_ = changed.maintenance();
     context.send(pb::ACTOR_BALANCER, message_of(pb::GroupsChanged(changed)));
     if (!are_the_same) context.send(pb::ACTOR_GROUPS, message_of(std::move(changed)));
 }

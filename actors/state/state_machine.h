@@ -10,7 +10,10 @@
 //      StatePiece, SnapshotRestored; ReadSection to SnapshotStore. UnfinishedWork to FileService, ChunksCollected to
 //      Repairer, GroupsChanged, GroupShape, GroupFigures and HandRows to GroupHost.
 //
-// All of the same instance. Persists nothing: log and snapshots are the truth. Never looks at a clock for what it
+// With a paged state also: PageJob to PORT_STATE, CacheShare to and from ResourceMonitor, PagesInUse from SnapshotStore,
+// and to RaftNode StateDamaged, and an Applied without an index when only the size has changed.
+//
+// All of the same instance. Log and snapshots are the truth: pages count only once a snapshot refers to them. Never looks at a clock for what it
 // keeps: times come with the commands. A gap in the entries, an entry that cannot be decoded, or one that comes while a
 // snapshot is being restored breaks an invariant and stops the node. No turn grows with the size of the state or of a
 // batch: entries are applied a few at a time, in order with snapshots taken and restored, and questions are answered
@@ -21,11 +24,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "actors/log/record.h"
 #include "actors/state/change_log.h"
+#include "actors/state/pager.h"
 #include "actors/state/range_load.h"
 #include "actors/state/replicated_state.h"
 #include "actors/state/state_restorer.h"
@@ -44,6 +49,7 @@ class StateMachine final : public Actor {
     // A turn ends with the entry, or with the held question, that brings it to this much work (ReplicatedState::work):
     // about two milliseconds.
     static constexpr uint64_t kWorkPerTurn = 2048;
+    static constexpr uint64_t kWorkOfMiss = 128;  // A guess: how far the request got is unknown.
     // Of a state's maps, freed in one turn: takes about half a millisecond.
     static constexpr size_t kNodesFreedPerTurn = 200;
     static constexpr uint64_t kSectionTimeoutUs = 60'000'000;
@@ -51,18 +57,21 @@ class StateMachine final : public Actor {
     // Namespaces that clients are reading whole, and how long one is kept when its client does not come back.
     static constexpr size_t kExportsMax = 4;
     static constexpr uint64_t kExportIdleUs = 60'000'000;
+    static constexpr uint64_t kCacheBytesMin = uint64_t{256} << 10;  // A replica may use this much without asking.
 
     explicit StateMachine(std::unique_ptr<ReplicatedState> state) : state_(std::move(state)) {}  // New.
 
     void receive(Message message, Context& context) override;
 
     const ReplicatedState& state() const { return *state_; }
+    Pager* pager() const { return pager_.get(); }  // For checkers. Null while all of the state is in memory.
 
  private:
-    enum TimerTag : uint32_t { kExportTimer = 0, kLoadTimer = 1 };
+    enum TimerTag : uint32_t { kExportTimer = 0, kLoadTimer = 1, kRetryTimer = 2, kIdleTimer = 3 };
     struct Held {
         Message request;
         ReplyTo asker;
+        PageWait wait = {};
     };
     // Entries being applied.
     struct Batch {
@@ -72,18 +81,21 @@ class StateMachine final : public Actor {
         bool want_results = false;
         pb::Applied applied;
         pb::ChunksCollected collected;
+        std::optional<Record> next = {};  // Read, but not applied yet.
     };
 
+    void dispatch(Message message, Context& context);
     void on_start_state_machine(const pb::StartStateMachine& start, Context& context);
     // What changes the state, or must find it between two batches.
     void in_order(Message message, Context& context);
     void work_off_orders(Context& context);
     void begin_batch(const Message& message);
     void apply_some(uint64_t* work, Context& context);
+    void apply_entry(const Record& record, Context& context);
+    void repeat(const std::optional<Record>& step);
     void end_batch(Context& context);
     void go_on_later(Context& context);
-    void on_query(Message message, Context& context);
-    void on_state_hash_request(Message message, Context& context);
+    uint64_t serve(Held request, Context& context);  // Answers it or makes it wait. Returns how much work it was.
 
     // --- Snapshots (state_machine_snapshots.cc)
 
@@ -94,6 +106,8 @@ class StateMachine final : public Actor {
         uint64_t next_piece = 0;
         std::unique_ptr<StateWriter> writer;  // Null after the last piece.
         Payload last_given;
+        PageBase base;            // Of its state.
+        uint64_t first_page = 0;  // Not 0: it becomes a checkpoint (Pager::Store).
     };
     // A snapshot being restored beside the state in use.
     struct Restoring {
@@ -115,7 +129,7 @@ class StateMachine final : public Actor {
 
     void drop_frozen(Context& context);
     void ask_section(uint64_t offset, Context& context);
-    void use_restored(Context& context);
+    void use_restored(std::unique_ptr<ReplicatedState> state, std::unique_ptr<Pager> pager, Context& context);
     void end_restoring(pb::StatusCode code, std::string_view why, Context& context);
     void let_go(std::unique_ptr<ReplicatedState> state, Context& context);
     void let_go_some(Context& context);
@@ -127,22 +141,25 @@ class StateMachine final : public Actor {
         Frozen frozen;
         uint64_t used_at_us = 0;
     };
-    void answer_export(const pb::ExportState& query, const ReplyTo& asker, Context& context);
+    void answer_export(pb::ExportState& query, const ReplyTo& asker, Context& context);
     void forget_export_read_to_its_end();
     void on_timer_fired(Context& context);
     void watch_exports(Context& context);
 
     bool ready_for(uint64_t minimum_index) const {
-        return started_ && !is_discarded_ && minimum_index + state_->is_unfinished() <= state_->applied_index();
+        if (!started_ || is_discarded_) return false;
+        return minimum_index + state_->is_unfinished() <= state_->applied_index() ||
+               (is_stuck_ && is_alone_ && settings_.reads_damaged());
     }
     uint64_t index_needed(const pb::Query& query) const;
-    void go_on_with_entry(uint64_t* work);
-    void hold(uint64_t minimum_index, Message request, Context& context);
-    uint64_t answer(const Message& request, const ReplyTo& asker, Context& context);  // How much work it was.
+    void go_on_with_entry();
+    void hold(uint64_t minimum_index, Held request, Context& context);
+    uint64_t answer(Message& request, const ReplyTo& asker, Context& context);  // How much work it was.
     void refuse(const Message& request, const ReplyTo& asker, pb::StatusCode code, std::string_view why,
                 Context& context);
     void answer_held(Context& context);
     void drop_overdue(Context& context);
+    void report(Context& context);  // The next three, now or when their pages are there.
     void tell_unfinished(Context& context);
     void tell_groups(Context& context);
     void tell_shape(Context& context);
@@ -151,6 +168,60 @@ class StateMachine final : public Actor {
     void watch_load(Context& context);
     void on_load_timer(Context& context);
     void on_hand_rows(const Message& message, Context& context);
+
+    // --- State on disk (state_machine_pages.cc)
+
+    // Returns false after a cache miss. The operation must then have had no effect that cannot be repeated.
+    template <typename Operation>
+    bool attempt(PageWait* wait, bool loads, Operation operation) {
+        if (pager_ != nullptr) return pager_->attempt(wait, loads, operation);
+        operation();
+        return true;
+    }
+    bool can_miss() const { return pager_ != nullptr && pager_->cache().can_miss(); }
+    void note_configuration(const pb::RaftConfiguration& configuration);
+    uint64_t dirty_bytes_max() const;
+    bool waits_for_disk() const;
+    void fill_size(pb::StateSize* size) const;
+    void tell_size(Context& context);
+    void note_growth(Context& context);
+    void note_activity(Context& context);
+    void on_idle_timer(Context& context);
+    void on_cache_share(const pb::CacheShare& share, Context& context);
+    void end_turn(Context& context);
+    void store_some(Context& context);
+    void prefetch_entries();
+    bool may_load() const;
+    void wait_for_pages(Held request, Context& context);
+    void resume_requests(Context& context);
+    void on_page_reply(const Message& message, Context& context);
+    void note_damage(uint64_t database, std::string_view why, Context& context);
+    void refuse_for_damage(const Held& request, Context& context);
+    void retry_later(Context& context);
+    void on_retry_timer(Context& context);
+    void open_checkpoint(Context& context);
+    void on_checkpoint_opened(const Message& message, Context& context);
+    void retire_pager(Context& context);
+    void on_pages_in_use(const Message& message, Context& context);
+
+    // Before all copies of the state, which are then destroyed first.
+    std::unique_ptr<Pager> pager_;
+    std::vector<std::unique_ptr<Pager>> retired_pagers_;  // Until their states have been discarded.
+    bool may_page_ = false;
+    uint64_t cache_bytes_ = UINT64_MAX;  // The limit.
+    uint64_t whole_bytes_ = 0;           // The memory that the whole state would take.
+    pb::CacheShare told_demand_;
+    bool was_active_ = false;
+    TimerId idle_timer_ = 0;
+    TimerId retry_timer_ = 0;
+    PageWait apply_wait_;
+    PageWait report_wait_;
+    std::vector<Held> loading_;  // Their pages are being read.
+    RingQueue<Held> unloaded_;   // They wait for a place among those.
+    bool is_alone_ = false;      // The group has no other voter.
+    bool is_stuck_ = false;      // Damage keeps the next entry from being applied.
+    uint64_t damaged_database_ = 0;
+    std::string damage_;
 
     bool started_ = false;
     pb::StartStateMachine settings_;

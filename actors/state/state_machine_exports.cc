@@ -6,7 +6,7 @@
 
 namespace sandstore {
 
-void StateMachine::answer_export(const pb::ExportState& query, const ReplyTo& asker, Context& context) {
+void StateMachine::answer_export(pb::ExportState& query, const ReplyTo& asker, Context& context) {
     Message reply;
     pb::QueryResult& result = *reply->mutable_query_result();
     uint64_t id = query.export_id();
@@ -22,6 +22,9 @@ void StateMachine::answer_export(const pb::ExportState& query, const ReplyTo& as
         Export& made = exports_[id];
         made.frozen.index = state_->applied_index();
         made.frozen.writer = state_->freeze();
+        if (pager_ != nullptr) made.frozen.base = pager_->base();
+        made.used_at_us = context.now_us();
+        query.set_export_id(id);  // For the next attempt after a cache miss.
         watch_exports(context);
     }
     const auto found = exports_.find(id);

@@ -17,9 +17,10 @@ void StateMachine::on_load_timer(Context& context) {
     watching_load_ = false;
     load_.end_period();
     if (load_.changes() != 0) watch_load(context);
-    tell_shape(context);
+    report(context);
     pb::GroupShape shape;
-    state_->fill_shape(&shape);
+    PageWait unused;  // The sizes are set before anything that can miss.
+    attempt(&unused, false, [&] { state_->fill_shape(&shape); });
     pb::GroupFigures figures;
     pb::GroupFigures::Figures* own = figures.add_groups();
     own->set_group(context.self().instance);

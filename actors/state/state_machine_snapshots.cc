@@ -1,5 +1,4 @@
 // The state machine's part in snapshots: freezing its state, giving it away in pieces, and taking over another one.
-#include "actors/raft/feature_level.h"
 #include "actors/state/outcome.h"
 #include "actors/state/state_machine.h"
 #include "messages/envelope.pb.h"
@@ -26,6 +25,11 @@ void StateMachine::on_take_snapshot(const Message& message, Context& context) {
     frozen_ = std::make_unique<Frozen>();
     frozen_->index = state_->applied_index() - (planted("snapshot-label-off-by-one") ? 1 : 0);
     frozen_->writer = state_->freeze();
+    if (pager_ != nullptr) {
+        frozen_->base = pager_->base();
+        frozen_->first_page = pager_->freeze(true);
+        go_on_later(context);
+    }
     taken.set_index(frozen_->index);
     context.reply(reply_to(message), message_of(std::move(taken)));
 }
@@ -38,6 +42,10 @@ void StateMachine::on_read_state(const Message& message, Context& context) {
     if (frozen == nullptr || frozen->index != read.index()) {
         fill_status({pb::STATUS_CORRUPTED, "no snapshot is held at this index"}, answer.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(answer)));
+    }
+    const bool is_checkpoint = frozen->first_page != 0 || (frozen == given_.get() && pager_ != nullptr);
+    if (is_checkpoint && frozen->next_piece == 0 && frozen->writer != nullptr) {
+        return pager_->store({std::exchange(frozen->writer, nullptr)->take(), reply_to(message), frozen->first_page});
     }
     if (!give_piece(frozen, read.piece(), context)) {
         fill_status({pb::STATUS_CORRUPTED, "snapshot pieces must be read in order"}, answer.mutable_status());
@@ -63,8 +71,16 @@ StateMachine::Frozen* StateMachine::frozen_for(const Message& message) {
 
 bool StateMachine::give_piece(Frozen* frozen, uint64_t piece, Context& context) {
     if (piece == frozen->next_piece && frozen->writer != nullptr) {
-        frozen->last_given = Payload(frozen->writer->next_piece());
+        std::unique_ptr<StateWriter> writer = can_miss() ? frozen->writer->copy() : std::move(frozen->writer);
+        frozen->last_given = Payload(writer->next_piece());
+        frozen->writer = std::move(writer);
         // A snapshot with this state could not be restored, and would replace one that can.
+        if (frozen->writer->is_corrupt() && pager_ != nullptr) {  // A restart would read the same pages.
+            note_damage(pager_->database(), "the state no longer matches its hash; test this machine's memory",
+                        context);
+            frozen->writer.reset();
+            return false;
+        }
         if (frozen->writer->is_corrupt()) {
             context.fail_stop(str_cat("the state of Raft group ", context.self().instance,
                                       " no longer matches its hash: memory is corrupt. Test this machine's memory; a "
@@ -98,6 +114,7 @@ void StateMachine::on_restore_snapshot(const Message& message, Context& context)
         return end_restoring(pb::STATUS_INVALID_ARGUMENT, "The state is newer than this snapshot", context);
     }
     context.info("Restoring a snapshot", {{"index", meta.index()}, {"term", meta.term()}});
+    if (meta.has_checkpoint()) return open_checkpoint(context);
     if (message->restore_snapshot().discard_first()) {
         is_discarded_ = true;
         let_go(std::exchange(state_, state_->restorer(settings_)->take()), context);
@@ -127,26 +144,32 @@ void StateMachine::on_snapshot_section(const Message& message, Context& context)
     const bool good =
         restorer.read(piece.flat_view()) && (!section.last() || restorer.finish(restoring_->meta.index()));
     if (!good) return end_restoring(pb::STATUS_CORRUPTED, restorer.problem(), context);
-    if (section.last()) use_restored(context);
+    if (section.last()) use_restored(restorer.take(), nullptr, context);
 }
 
 void StateMachine::on_request_failed(const Message& message, Context& context) {
-    if (restoring_ == nullptr || message->reply_to() != restoring_->section) return;
+    if (restoring_ == nullptr || message->reply_to() != restoring_->section || restoring_->meta.has_checkpoint()) {
+        return on_page_reply(message, context);
+    }
     const pb::Status& status = message->request_failed().status();
     end_restoring(status.code(), status.message(), context);
 }
 
-void StateMachine::use_restored(Context& context) {
-    std::unique_ptr<ReplicatedState> replaced = std::exchange(state_, restoring_->restorer->take());
-    is_discarded_ = false;
-    if (state_->is_at_level_0() && !is_level_0(restoring_->meta.configuration())) state_->leave_level_0();
+void StateMachine::use_restored(std::unique_ptr<ReplicatedState> state, std::unique_ptr<Pager> pager,
+                                Context& context) {
+    std::unique_ptr<ReplicatedState> replaced = std::exchange(state_, std::move(state));
+    retire_pager(context);
+    pager_ = std::move(pager);
+    is_discarded_ = is_stuck_ = false;
+    damaged_database_ = 0;
+    note_configuration(restoring_->meta.configuration());
+    whole_bytes_ = UINT64_MAX;  // None of it is growth.
+    note_growth(context);
     applied_at_us_ = context.now_us();
     changes_.jump(state_->applied_index());
     end_restoring(pb::STATUS_OK, "", context);
     let_go(std::move(replaced), context);
-    tell_unfinished(context);
-    tell_groups(context);
-    tell_shape(context);
+    report(context);
     watch_load(context);
     answer_held(context);
 }
@@ -154,7 +177,7 @@ void StateMachine::use_restored(Context& context) {
 void StateMachine::end_restoring(pb::StatusCode code, std::string_view why, Context& context) {
     pb::SnapshotRestored restored;
     restored.set_index(restoring_->meta.index());
-    state_->fill_size(restored.mutable_size());
+    fill_size(restored.mutable_size());
     if (code != pb::STATUS_OK) {
         *restored.mutable_status() =
             make_status(code, str_cat("The snapshot at index ", restoring_->meta.index(), " was not restored: ", why));
@@ -175,8 +198,14 @@ void StateMachine::let_go(std::unique_ptr<ReplicatedState> state, Context& conte
 
 void StateMachine::let_go_some(Context& context) {
     size_t nodes = kNodesFreedPerTurn;
-    while (!discarded_.empty() && discarded_.front()->discard(&nodes)) discarded_.pop_front();
-    if (!discarded_.empty()) go_on_later(context);
+    if (pager_ != nullptr) pager_->cache().begin_attempt(0, false);
+    try {
+        while (!discarded_.empty() && discarded_.front()->discard(&nodes)) discarded_.pop_front();
+    } catch (const PageMiss&) {  // No page is worth reading for this.
+        discarded_.pop_front();
+    }
+    if (!discarded_.empty()) return go_on_later(context);
+    retired_pagers_.clear();
 }
 
 }  // namespace sandstore

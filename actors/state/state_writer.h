@@ -15,7 +15,6 @@ class ReplicatedState;
 class StateWriter {
  public:
     StateWriter() = default;
-    StateWriter(const StateWriter&) = delete;  // Cursors point into its own copy of the state.
     StateWriter& operator=(const StateWriter&) = delete;
     virtual ~StateWriter() = default;
 
@@ -25,10 +24,14 @@ class StateWriter {
     // state is corrupt, and the last piece must not be used.
     bool is_corrupt() const { return is_corrupt_; }
 
+    // After a PageMiss in next_piece(), only a copy from before can continue.
+    virtual std::unique_ptr<StateWriter> copy() const = 0;
     // The frozen state, to be let go in portions (ReplicatedState::discard). The writer is of no more use.
     virtual std::unique_ptr<ReplicatedState> take() = 0;
 
  protected:
+    StateWriter(const StateWriter&) = default;
+
     StateEncoder out_;
     uint64_t rehashed_ = 0;  // The sum of the hashes of the records so far, computed from what was written.
     bool is_corrupt_ = false;

@@ -25,14 +25,22 @@ PackedRow::PackedRow(const RowView& row, uint64_t hash) : hash_(hash) {
     for (const uint64_t number : {row.version, row.version - row.created, row.lease}) {
         end = google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(number, end);
     }
-    bytes_ = SharedBytes({reinterpret_cast<char*>(numbers), static_cast<size_t>(end - numbers)}, row.value);
+    if (row.value.size() > kLargeValueBytes) large_.insert(0, SharedBytes(row.value));
+    bytes_ = SharedBytes({reinterpret_cast<char*>(numbers), static_cast<size_t>(end - numbers)},
+                         large_.empty() ? row.value : row.value.substr(0, kHeadBytes));
 }
 
 RowView PackedRow::unpack() const {
+    RowView row = head();
+    if (!large_.empty()) row.value = large_.find(0)->view();
+    return row;
+}
+
+RowView PackedRow::head() const {
     RowView row{bytes_.view()};
     for (uint64_t* number : {&row.version, &row.created, &row.lease}) {
         bool goes_on = true;
-        for (int shift = 0; goes_on; shift += 7, row.value.remove_prefix(1)) {
+        for (int shift = 0; goes_on && shift < 64 && !row.value.empty(); shift += 7, row.value.remove_prefix(1)) {
             *number |= uint64_t{row.value.front() & 0x7fu} << shift;
             goes_on = (row.value.front() & 0x80) != 0;
         }

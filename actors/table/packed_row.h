@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "actors/state/cow_map.h"
+
 namespace sandstore {
 
 // Less than 4 GiB. All copies belong to one thread, as those of a CowMap do.
@@ -33,6 +35,11 @@ class SharedBytes {
                                 : std::string_view(reinterpret_cast<char*>(head_ + 1), head_->size);
     }
     size_t payload_bytes() const { return view().size(); }
+    template <typename Archive>
+    void persist(Archive& archive) {
+        [[maybe_unused]] const std::string_view bytes = archive.text(view());
+        if constexpr (Archive::kDecodes) *this = SharedBytes(bytes);
+    }
 
  private:
     struct Head {  // The bytes follow.
@@ -51,18 +58,25 @@ struct RowView {
     uint64_t lease = 0;
 };
 
+// A large value has a page of its own, so that listing, replacing and deleting rows does not load their values.
 class PackedRow {
  public:
+    static constexpr size_t kLargeValueBytes = 8192;
+    static constexpr size_t kHeadBytes = 256;
+
     PackedRow() = default;
     PackedRow(const RowView& row, uint64_t hash);
 
     RowView unpack() const;  // Its value is good while this, or a copy of it, is.
+    RowView head() const;    // The same, but a large value is cut off after kHeadBytes. Never throws PageMiss.
     uint64_t hash() const { return hash_; }
-    size_t payload_bytes() const { return unpack().value.size(); }
+    size_t payload_bytes() const { return large_.empty() ? head().value.size() : large_.payload_bytes(); }
+    void persist(auto& archive) { archive(bytes_, hash_, large_); }
 
  private:
-    SharedBytes bytes_;  // The numbers as varints, then the value.
+    SharedBytes bytes_;  // The numbers as varints, then the value or its head.
     uint64_t hash_ = 0;
+    CowMap<uint8_t, SharedBytes> large_;  // One entry, or none.
 };
 
 }  // namespace sandstore

@@ -77,14 +77,14 @@ Outcome RowTable::check_place(const pb::ChangeRows& request) const {
 
 bool RowTable::holds(const pb::ChangeRows::Condition& condition, pb::RowsChanged* result) const {
     const PackedRow* found = rows_.find(condition.key());
-    const RowView row = found == nullptr ? RowView() : found->unpack();
     const bool is_version = condition.what_case() == pb::ChangeRows::Condition::kVersion;
+    const RowView row = found == nullptr ? RowView() : is_version ? found->head() : found->unpack();
     const bool same =
         is_version ? condition.version() == row.version : found != nullptr && row.value == condition.value();
     if (same || planted("row-condition-ignored")) return true;
     result->set_refused(true);
     result->set_version(version_);
-    if (found != nullptr) fill(condition.key(), row, false, result->mutable_found());
+    if (found != nullptr) fill(condition.key(), found->unpack(), false, result->mutable_found());
     return false;
 }
 
@@ -148,7 +148,7 @@ Outcome RowTable::change(const pb::ChangeRows& request, uint64_t version, pb::Ro
 uint64_t RowTable::store(const std::string& key, std::string_view value, uint64_t lease, uint64_t version) {
     ++rows_touched_;
     const PackedRow* found = rows_.find(key);
-    const RowView before = found == nullptr ? RowView{{}, 0, version, 0} : found->unpack();
+    const RowView before = found == nullptr ? RowView{{}, 0, version, 0} : found->head();
     const RowView row{value, version, before.created, lease};
     PackedRow packed(row, hash_of(key, row));
     if (found == nullptr) {
@@ -165,7 +165,7 @@ uint64_t RowTable::store(const std::string& key, std::string_view value, uint64_
 
 uint64_t RowTable::erase(const std::string& key) {
     ++rows_touched_;
-    const RowView row = rows_.find(key)->unpack();
+    const RowView row = rows_.find(key)->head();
     unhang(key, row.lease);
     rows_.erase(key);
     return row.created;
@@ -380,7 +380,7 @@ Outcome RowTable::read(const pb::ReadRows& query, pb::QueryResult* result) const
             return {};
         }
         pb::TableRow* row = read->add_rows();
-        fill(at.key(), at.value().unpack(), query.keys_only(), row);
+        fill(at.key(), query.keys_only() ? at.value().head() : at.value().unpack(), query.keys_only(), row);
         bytes += row->key().size() + row->value().size();
     }
     return {};

@@ -50,9 +50,7 @@ class RowTable {
     };
     struct UsageTally {
         using Sum = RowUsage;
-        Sum operator()(std::string_view key, const PackedRow& row) const {
-            return usage_of_row(key, row.unpack().value);
-        }
+        Sum operator()(std::string_view key, const PackedRow& row) const { return usage_of_row(key, row.head().value); }
     };
     struct Change {  // One row of one version.
         std::string key;
@@ -164,6 +162,10 @@ class RowTable {
     bool restore_row(const std::string& key, const RowView& row);
     bool restore_change(const ChangeKey& at, Change change);
 
+    void persist(auto& archive) {
+        archive(from_, to_, rows_, changes_, leases_, ends_, leased_, version_, known_after_, hash_, changes_hash_,
+                merging_, taken_);
+    }
     bool discard(size_t* nodes) {
         return rows_.discard(nodes) && changes_.discard(nodes) && leases_.discard(nodes) && ends_.discard(nodes) &&
                leased_.discard(nodes) && taken_.discard(nodes);

@@ -17,6 +17,7 @@ struct RowUsage {
     uint64_t held_bytes = 0;  // The same of quota holds (pb::LooseBlob.held).
     uint64_t held_objects = 0;
     uint64_t held_part_bytes = 0;
+    uint64_t pending_rows = 0;  // Of loose blobs and uploads. A listing of these skips the pages without any.
 
     RowUsage& operator+=(const RowUsage& other) {
         bytes += other.bytes;
@@ -25,6 +26,7 @@ struct RowUsage {
         held_bytes += other.held_bytes;
         held_objects += other.held_objects;
         held_part_bytes += other.held_part_bytes;
+        pending_rows += other.pending_rows;
         return *this;
     }
     RowUsage& operator-=(const RowUsage& other) {
@@ -34,6 +36,7 @@ struct RowUsage {
         held_bytes -= other.held_bytes;
         held_objects -= other.held_objects;
         held_part_bytes -= other.held_part_bytes;
+        pending_rows -= other.pending_rows;
         return *this;
     }
 };

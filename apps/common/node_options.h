@@ -81,8 +81,11 @@ struct NodeOptions {
     uint64_t scrub_bytes_per_s = 1 << 20;    // How fast all chunks are verified in the background. 0: they are not.
     bool chunks_on_disk = true;
 
-    std::optional<uint64_t> memory_limit_bytes;      // Absent: what the system grants the process.
-    std::optional<uint64_t> state_memory_bytes;      // Absent: derived from the system's limits. 0: no limit.
+    std::optional<uint64_t> memory_limit_bytes;  // Absent: what the system grants the process.
+    std::optional<uint64_t> state_memory_bytes;  // Absent: derived from the system's limits. 0: no limit.
+    std::optional<uint64_t> state_cache_bytes;   // Absent: derived from that limit.
+    bool pages_state = true;
+    bool reads_damaged_state = false;
     std::optional<uint64_t> s3_inline_memory_bytes;  // Absent: no limit on this node.
 
     uint32_t copies = 3;  // Of each chunk; of as many nodes as there are when they are fewer.

@@ -34,8 +34,7 @@ DEFINE_string(s3_cache, "64MiB",
 DEFINE_string(s3_region, "us-east-1", "region that S3 clients use in request signatures");
 DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
-DEFINE_string(s3_inline_size, "4KiB",
-              "objects up to this size are stored inline: one round trip and one fsync, and kept in memory");
+DEFINE_string(s3_inline_size, "4KiB", "objects up to this size are stored inline: one round trip and one fsync");
 DEFINE_string(s3_inline_memory, "256MiB",
               "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes");
 DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");

@@ -139,7 +139,9 @@ void encrypt_what_is_there(const fs::path& directory, DiskCipher& cipher, Logger
         if (!cipher.covers(files[i].string())) continue;  // The node rewrites those while it serves.
         const Source source(files[i], cipher, locks);
         const bool is_chunks = files[i].string().find(str_cat("/", kChunkDirectory, "/")) != std::string::npos;
-        const bool is_done = !source.header().empty() && (is_chunks || !cipher.is_outdated(source.header()));
+        const bool is_pages = files[i].extension() == ".ldb";  // Like chunks, too much to rewrite at a start.
+        const bool is_done =
+            !source.header().empty() && (is_chunks || is_pages || !cipher.is_outdated(source.header()));
         if (is_done || source.length() == 0) continue;
         replace_with_encrypted(files[i], source, cipher, locks);
         encrypted++;

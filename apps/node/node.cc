@@ -36,6 +36,7 @@
 #include "apps/node/encrypt_directory.h"
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
+#include "apps/node/state_port.h"
 #include "net/channel.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
@@ -72,6 +73,7 @@ constexpr uint64_t kChunkCommitWindowUs = 600 * kSecondUs;
 // A chunk that could still be committed is not garbage, however far the clocks are apart.
 constexpr uint64_t kOrphanGraceUs = 3 * kChunkCommitWindowUs;
 static_assert(kOrphanGraceUs > kChunkCommitWindowUs + Repairer::kClockStepMaxUs);
+constexpr uint64_t kPagedFromBytes = 32 << 20;  // A smaller state is quick to write and to read whole.
 constexpr uint32_t kFileRequestsMax = 8'192;
 constexpr uint64_t kPartBytes = 1 << 20;
 constexpr uint64_t kChunkStatsIntervalMs = 2'000;
@@ -175,6 +177,7 @@ pb::ResourceLimits resource_limits(const NodeOptions& options) {
     pb::ResourceLimits limits;
     if (options.s3_inline_memory_bytes) limits.set_inline_limit_bytes(*options.s3_inline_memory_bytes);
     if (options.chunks_on_disk) limits.set_disk_reserve_bytes(options.disk_reserve_bytes);
+    if (options.state_cache_bytes) limits.set_cache_limit_bytes(*options.state_cache_bytes);
     limits.set_segment_bytes(options.segment_bytes);
     return limits;
 }
@@ -192,7 +195,10 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     log.set_segment_bytes(options.segment_bytes);
     log.set_disk_reserve_bytes(options.disk_reserve_bytes);
     send(log);
-    send(pb::StartSnapshots());
+    pb::StartSnapshots snapshots;
+    snapshots.set_has_state_port(true);
+    snapshots.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
+    send(snapshots);
     send(raft_configuration(options));
     pb::StartStateMachine state_machine;
     state_machine.set_session_timeout_us(kSessionTimeoutUs);
@@ -200,6 +206,11 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     state_machine.set_chunk_commit_window_us(kChunkCommitWindowUs);
     state_machine.set_range_bytes_max(options.range_bytes_max);
     state_machine.set_range_rows_max(options.range_rows_max);
+    // Pages are collected and found again only through snapshots.
+    const bool keeps_snapshots = options.chunks_on_disk && !options.single_node && options.snapshot_log_bytes != 0;
+    if (options.pages_state && keeps_snapshots) state_machine.set_paged_from_bytes(kPagedFromBytes);
+    if (options.state_cache_bytes == 0) state_machine.set_cache_bytes(0);  // Also for the smallest states.
+    state_machine.set_reads_damaged(options.reads_damaged_state);
     send(state_machine);
     pb::StartFiles files;
     files.set_copies(options.copies);
@@ -384,6 +395,7 @@ std::string Node::start() {
                          std::make_unique<ThreadDisk>(runtime.base(), dispatcher, log_disk, options_.data_directory,
                                                       kLogDiskThreads, options_.faults, options_.spin_us,
                                                       parts_->disk_cipher(options_.data_directory, logger_)));
+        add_state_port(runtime, options_, parts_->disk_cipher(options_.data_directory, logger_));
         for (const Module* module : modules()) {
             if (module->add_to_node) module->add_to_node(runtime, options_);
         }

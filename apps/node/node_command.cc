@@ -65,6 +65,11 @@ DEFINE_string(memory_limit, "auto",
 DEFINE_string(memory_budget, "256MiB",
               "memory for client traffic: partly received requests, writes in flight and unread responses; by default "
               "at most 1/8 of --memory-limit");
+DEFINE_string(state_cache, "auto",
+              "the part of --state-memory that caches replicated state from disk; auto: two thirds; all: keep all "
+              "state in memory, and refuse writes at the limit");
+DEFINE_bool(read_damaged_state, false,
+            "on a single node whose damaged state stops writes, serve reads although they may be out of date");
 DEFINE_string(state_memory, "auto",
               "memory limit for replicated state (metadata, rows, inline content); auto: derive it from "
               "--memory-limit; 0: no limit");
@@ -124,6 +129,10 @@ const FlagRule kStateMemoryRule("state_memory", {"auto, 0, or a size of at least
                                                      return text == "auto" ||
                                                             (bytes && (*bytes == 0 || *bytes >= 1 << 20));
                                                  }});
+const FlagRule kStateCacheRule("state_cache", {"auto, all, or a size", [](std::string_view text) {
+                                                   return text == "auto" || text == "all" ||
+                                                          parse_size(text).has_value();
+                                               }});
 const FlagRule kCodeAfterRule("code_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
@@ -159,10 +168,11 @@ const CommandSpec& spec() {
                          {"peers", "advertise", "rejoin_removed", "zone", "rack", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
-                         {"snapshot_log_size", "disk_reserve", "chunk_size", "inline_size", "volume_size",
-                          "vacuum_garbage", "vacuum_rate", "scrub_rate", "code_after", "range_size", "range_rows",
-                          "repair_interval", "repair_delay", "repair_rate", "memory_limit", "memory_budget",
-                          "state_memory", "spin", "keep_copy_on_write"}),
+                         {"snapshot_log_size", "disk_reserve",    "chunk_size",   "inline_size",        "volume_size",
+                          "vacuum_garbage",    "vacuum_rate",     "scrub_rate",   "code_after",         "range_size",
+                          "range_rows",        "repair_interval", "repair_delay", "repair_rate",        "memory_limit",
+                          "memory_budget",     "state_memory",    "state_cache",  "read_damaged_state", "spin",
+                          "keep_copy_on_write"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
@@ -203,6 +213,9 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.scrub_bytes_per_s = parse_size(FLAGS_scrub_rate).value();
     if (FLAGS_memory_limit != "auto") options.memory_limit_bytes = parse_size(FLAGS_memory_limit);
     options.memory_budget_bytes = parse_size(FLAGS_memory_budget).value();
+    options.state_cache_bytes = parse_size(FLAGS_state_cache);
+    options.pages_state = FLAGS_state_cache != "all";
+    options.reads_damaged_state = FLAGS_read_damaged_state;
     if (FLAGS_state_memory != "auto") options.state_memory_bytes = parse_size(FLAGS_state_memory);
     options.spin_us = parse_duration_us(FLAGS_spin).value();
     options.code_after_us = parse_duration_us(FLAGS_code_after).value();

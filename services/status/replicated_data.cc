@@ -35,6 +35,9 @@ std::string out_of_sync(const LedCluster& cluster, const pb::NodeStatus& node) {
     if (std::ranges::count(cluster.members().rejoining(), node.id()) > 0) {
         return str_cat(node.id(), " is new or lost its storage, and is catching up to get a Raft vote");
     }
+    if (!node.raft().state_damage().empty()) {
+        return str_cat("the file metadata of ", node.id(), " is damaged on disk (", node.raft().state_damage(), ")");
+    }
     if (peer != nullptr && peer->owed_index() != 0) return str_cat(node.id(), " lost acknowledged log entries");
     if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT) {
         return str_cat(node.id(), " is receiving a snapshot");

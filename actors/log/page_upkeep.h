@@ -1,0 +1,48 @@
+// The background work on a group's databases (messages/pages.proto), as a part of its SnapshotStore: it deletes the
+// databases and pages that nothing uses, and scrubs the newest checkpoint. Both have at most one job in flight.
+#pragma once
+
+#include <vector>
+
+#include "messages/pages.pb.h"
+#include "runtime/actor.h"
+
+namespace sandstore {
+
+class PageUpkeep {
+ public:
+    // What the SnapshotStore keeps, newest first, and then what it is saving or receiving.
+    using Checkpoints = std::vector<pb::Checkpoint>;
+
+    static constexpr uint32_t kCleanTimer = 100;
+    static constexpr uint32_t kScrubTimer = 101;
+
+    void clean(uint64_t delay_us, Context& context);
+    void start_scrubbing(uint64_t bytes_per_s, Context& context);
+    // Returns false if the message is neither a reply nor a timer of its own.
+    bool receive(const Message& message, const Checkpoints& held, Context& context);
+
+ private:
+    void on_clean_reply(const Message& reply, const Checkpoints& held, Context& context);
+    void plan(const pb::PagesInUse& used, Checkpoints held, Context& context);
+    void scrub_some(const Checkpoints& held, Context& context);
+    void on_scrubbed(const Message& reply, const Checkpoints& held, Context& context);
+
+    TimerId clean_timer_ = 0;
+    bool is_clean_due_ = false;
+    RequestId clean_request_ = 0;
+    std::vector<uint64_t> databases_;
+    std::vector<pb::PageJob> jobs_;  // The last one is in flight.
+
+    uint64_t scrub_bytes_per_s_ = 0;  // 0: not scrubbing.
+    RequestId scrub_request_ = 0;
+    pb::Checkpoint scrubbed_;
+    uint64_t scrub_offset_ = 0;
+};
+
+RequestId ask_page_store(const pb::PageJob& job, Payload payload, Context& context);
+// Tells the RaftNode if the job found damage. Pages of a checkpoint that is no longer held may simply be gone.
+void report_page_damage(const pb::Status& status, const pb::Checkpoint& checkpoint, const PageUpkeep::Checkpoints& held,
+                        Context& context);
+
+}  // namespace sandstore
