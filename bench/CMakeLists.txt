@@ -18,8 +18,8 @@ endforeach()
 add_executable(etcd_load etcd_load.cc)
 target_link_libraries(etcd_load PRIVATE PkgConfig::LIBCURL)
 
-# Likewise of bench/background, of bench/churn, and of bench/groups.
-foreach(load chunk_load file_load row_load)
+# Likewise of bench/background, bench/churn, bench/groups and bench/scale.
+foreach(load chunk_load file_load row_load scale_load)
     add_executable(${load} ${load}.cc)
     target_link_libraries(${load} PRIVATE sandstore_client sandstore_net)
 endforeach()

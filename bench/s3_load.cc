@@ -1,8 +1,9 @@
 // The clients of bench/s3: one thread, many connections, each request signed. Prints one line of JSON.
 //
-//   s3_load HOST:PORT,... BUCKET make|fill|put|get|mixed|list OBJECT_BYTES KEYS IN_FLIGHT SECONDS
+//   s3_load HOST:PORT,... BUCKET make|fill|check|put|get|mixed|list OBJECT_BYTES KEYS IN_FLIGHT SECONDS
 //
-// fill puts each key once, however long that takes. The key is in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+// fill puts and check gets each key once, however long that takes.
+// The key is in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -51,7 +52,7 @@ class Load {
         std::ranges::sort(took_us_);
         std::puts(str_cat(R"({"per_s":)", begun_ * kSecondUs / (clock_.monotonic_us() - began_us), R"(,"p50_us":)",
                           took_us_[begun_ / 2], R"(,"p99_us":)", took_us_[begun_ * 99 / 100], R"(,"errors":)", errors_,
-                          "}")
+                          R"(,"requests":)", begun_, "}")
                       .c_str());
     }
 
@@ -82,9 +83,12 @@ class Load {
     void begin(Client& client, pollfd& socket) {
         client.since_us = clock_.monotonic_us();
         socket.events = 0;
-        if (kind_ == "fill" || kind_ == "make" ? begun_ == keys_ : client.since_us > until_us_) return;
-        const std::string key = str_format("objects/%016lx", mix64(kind_ == "fill" ? begun_ : dice_.below(keys_)));
-        const uint64_t drawn = kind_ == "mixed" ? dice_.below(100) : kind_ == "get" || kind_ == "list" ? 0 : 75;
+        const bool is_of_each_key = kind_ == "fill" || kind_ == "check" || kind_ == "make";
+        if (is_of_each_key ? begun_ == keys_ : begun_ > 0 && client.since_us > until_us_) return;
+        const std::string key = str_format("objects/%016lx", mix64(is_of_each_key ? begun_ : dice_.below(keys_)));
+        const uint64_t drawn = kind_ == "mixed"                                        ? dice_.below(100)
+                               : kind_ == "get" || kind_ == "check" || kind_ == "list" ? 0
+                                                                                       : 75;
         Request request;
         request.method = client.method = drawn < 45 ? "GET" : drawn < 75 ? "HEAD" : drawn < 90 ? "PUT" : "DELETE";
         const std::string path = str_cat("/", bucket_, kind_ == "list" || kind_ == "make" ? "" : "/" + key);

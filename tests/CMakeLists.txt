@@ -40,7 +40,7 @@ sandstore_test(status_test unit/status unit LINK sandstore_services_status)
 target_sources(status_test PRIVATE unit/net/net_kit.cc)
 sandstore_test(log_test unit/log unit LINK sandstore_actors_log sandstore_sim_disk)
 sandstore_test(raft_test unit/raft unit LINK sandstore_actors_raft)
-sandstore_test(state_test unit/state unit LINK sandstore_actors_root)
+sandstore_test(state_test unit/state unit LINK sandstore_actors_root sandstore_runtime_pages sandstore_sim_disk)
 sandstore_test(placement_test unit/placement unit LINK sandstore_actors_placement)
 sandstore_test(table_test unit/table unit LINK sandstore_actors_range sandstore_client)
 sandstore_test(fs_test unit/fs unit LINK sandstore_actors_frontend)
@@ -69,7 +69,7 @@ sandstore_unity(sandstore_sim sim ${sim_sources})
 sandstore_optimize(sandstore_sim)
 target_link_libraries(sandstore_sim PUBLIC sandstore_sim_disk sandstore_client sandstore_actors_mount
                       sandstore_actors_groups sandstore_actors_stripe sandstore_actors_etcd sandstore_actors_status
-                      sandstore_services_status)
+                      sandstore_services_status sandstore_runtime_pages)
 sandstore_test(sim_test sim/runs sim LINK sandstore_sim)
 sandstore_test(replay_test replay sim LINK sandstore_sim sandstore_services_search_core)
 
@@ -328,7 +328,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input roles tls)
+        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input paged roles
+            tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
                 operations protocol)

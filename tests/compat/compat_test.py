@@ -167,6 +167,27 @@ class StoredData(CompatTest):
                 cli("fsck")
                 cluster.await_equal_state()
 
+    def test_state_moves_to_disk_only_after_raise_features_and_survives_kills(self):
+        for release in RELEASES:
+            with self.subTest(release):
+                services = release in WITH_SERVICES
+                cluster = self.cluster_from(release, "cluster", s3=True, services=services, **{"state-cache": 0})
+                cli = Cli(SANDSTORE, start(cluster))
+                cluster.await_equal_state()
+                self.assertFalse(list(pathlib.Path(cluster.folder).glob("**/pages-*")))
+                self.raise_features(cluster)
+                for node in cluster.nodes:
+                    wait_until("the conversion has begun", lambda node=node: "state to disk" in node.log())
+                for node in cluster.nodes:
+                    node.kill()
+                start(cluster)
+                (self.assert_files if release == FILES_ONLY else self.assert_cluster_data)(cli)
+                if services:
+                    check_services(self, cli)
+                self.assert_writable(cli)
+                self.assertTrue(list(pathlib.Path(cluster.folder).glob("**/*.ldb")))
+                stop(cluster)
+
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:
             with self.subTest(release):

@@ -35,7 +35,7 @@ class MemoryLimit(S3Test):
     def test_a_small_follower_stops_growth_and_deletes_make_room(self):
         cluster = self.cluster()
         small = cluster.nodes[2]
-        small.flags.update({"state-memory": "2MiB", "election-priority": 0})
+        small.flags.update({"state-memory": "2MiB", "state-cache": "all", "election-priority": 0})
         start_with_s3(cluster)
         s3 = S3(cluster.nodes[0].s3_port)
         s3.put("bucket")
@@ -69,7 +69,7 @@ class MemoryLimit(S3Test):
 
     @unittest.skipUnless(os.access("/dev/fuse", os.R_OK | os.W_OK), "needs /dev/fuse")
     def test_a_mount_gets_enospc_for_extended_attributes_and_can_unlink(self):
-        cluster = start_with_s3(self.cluster(size=1, **{"state-memory": "1MiB"}))
+        cluster = start_with_s3(self.cluster(size=1, **{"state-memory": "1MiB", "state-cache": "all"}))
         mounted = f"{cluster.folder}/mnt"
         os.mkdir(mounted)
         cluster.put("/file", b"")
@@ -90,7 +90,7 @@ class MemoryLimit(S3Test):
         wait_until("the limit is half of what is left", lambda: 50 * MIB < gauge(node, "limit_bytes") < 150 * MIB)
 
     def test_small_content_goes_to_chunks_before_it_fills_the_state(self):
-        cluster = start_with_s3(self.cluster(size=1, **{"state-memory": "2MiB"}))
+        cluster = start_with_s3(self.cluster(size=1, **{"state-memory": "2MiB", "state-cache": "all"}))
         s3 = S3(cluster.nodes[0].s3_port)
         s3.put("bucket")
         os.mkdir(tree := f"{cluster.folder}/tree")

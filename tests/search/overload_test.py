@@ -86,7 +86,7 @@ class SmallNode(ClusterTest):
         self.assertEqual(add(40).status, 201)
 
     def test_a_full_node_refuses_a_growing_compare_and_swap_and_deletes_a_snapshot(self):
-        search = self.start(**{"state-memory": "1MiB"})
+        search = self.start(**{"state-memory": "1MiB", "state-cache": "all"})
         s3 = self.overload.s3()
         s3.put("snapshots")
         search("PUT", "/_snapshot/main", {"type": "s3", "settings": {"bucket": "snapshots"}})

@@ -122,7 +122,7 @@ class Recovery(ClusterTest):
         self.await_count(search, "single", 20)
 
     def test_damaged_replicas_repair_each_other_and_an_older_one_continues_on_request(self):
-        search = self.start(3, **{"state-memory": "4MiB"})
+        search = self.start(3, **{"state-memory": "4MiB", "state-cache": "all"})
         search.ok("PUT", "/logs", {"mappings": {"enabled": False}})
         search.await_green("logs")
 
@@ -310,7 +310,7 @@ class Recovery(ClusterTest):
         self.assertIn(b"the table of search tasks", node.get("/health")[1])
 
     def test_the_memory_limit_gives_429_until_it_clears(self):
-        search = self.start(1, **{"state-memory": "1MiB"})
+        search = self.start(1, **{"state-memory": "1MiB", "state-cache": "all"})
         search.ok("PUT", "/_plugins/_ism/policies/retention", RETENTION)
         for index in ("logs", "other", "expiring"):
             search.load(index, lines(0))

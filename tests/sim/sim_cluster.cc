@@ -29,6 +29,7 @@
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "tests/sim/sim_state_port.h"
 
 namespace sandstore {
 
@@ -38,10 +39,12 @@ struct SimCluster::Ports {
     SimEtcdPort http;
     std::vector<std::unique_ptr<SimDiskPort>> chunk_disks;  // Those for chunks alone.
     std::unique_ptr<GroupActors> groups;
+    SimStatePort state;
     Ports(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, SimEtcd& etcd)
         : log_disk(runtime, dispatcher, disk, {pb::PORT_LOG_DISK, 0}, true),
           chunk_disk(runtime, dispatcher, disk, {pb::PORT_CHUNK_DISK, 0}, false),
-          http(runtime, dispatcher, etcd) {}
+          http(runtime, dispatcher, etcd),
+          state(runtime, dispatcher, disk) {}
 };
 
 namespace {
@@ -266,6 +269,15 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     state.set_sessions_max(options_.sessions_max);
     state.set_range_rows_max(options_.range_rows_max);
     state.set_chunk_commit_window_us(options_.chunk_commit_window_us);
+    pb::StartSnapshots snapshots;
+    if (options_.pages_state) {
+        static constexpr std::array<uint64_t, 6> kCacheBytes = {0, 0, 16 << 10, 64 << 10, 512 << 10, UINT64_MAX};
+        const uint64_t luck = mix64(runtime_.seed() ^ crc32c(id) ^ runtime_.now_us());
+        state.set_cache_bytes(kCacheBytes[luck % kCacheBytes.size()]);
+        state.set_paged_from_bytes(mix64(luck) % 2 == 0 ? 0 : 16 << 10);
+        snapshots.set_has_state_port(true);
+        snapshots.set_scrub_bytes_per_s(32 << 20);
+    }
     pb::StartFiles files;
     files.set_copies(kSimCopies);
     files.set_placement(options_.placement);
@@ -315,7 +327,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     poller.set_retry_min_ms(100);
     poller.set_retry_max_ms(1000);
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(log)));
-    dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(pb::StartSnapshots()));
+    dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(snapshots));
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(raft)));
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(state)));
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(files)));
@@ -374,6 +386,16 @@ StateMachine* SimCluster::state_machine(const std::string& id) {
     Dispatcher* dispatcher = runtime_.node(id);
     return dispatcher == nullptr ? nullptr
                                  : static_cast<StateMachine*>(dispatcher->actor({pb::ACTOR_STATE_MACHINE, 0}));
+}
+
+bool SimCluster::inspect(const std::string& id, const std::function<void()>& look) {
+    Pager* pager = state_machine(id) == nullptr ? nullptr : state_machine(id)->pager();
+    if (pager == nullptr) {
+        look();
+        return true;
+    }
+    return pager->cache().peek([&](uint64_t page) { return ports_.at(id)->state.peek(0, pager->database(), page); },
+                               look);
 }
 
 std::string SimCluster::leader() const {
@@ -573,6 +595,11 @@ void SimCluster::watch(Dispatcher& dispatcher, const std::string& id) {
         // What is judged here are the files and the first group's log; tables are by what clients see of them.
         const pb::ActorKind to = message->to_actor();
         const bool is_of_tables = to == pb::ACTOR_GROUPS || to == pb::ACTOR_GROUP_LOGS || message->to_instance() != 0;
+        if (options_.pages_state && to == pb::ACTOR_STATE_MACHINE) stepped_group_ = message->to_instance();
+        if (message->has_state_damaged() && !has_doubtful_disk(id) && !invariants_.is_damaged(id) &&
+            !disks_.at(id)->powered_off()) {
+            throw InvariantBroken(str_cat("invariant pages_are_not_lost: ", id, ": ", message->state_damaged().why()));
+        }
         if (!is_node || is_of_tables) return;
         invariants_.on_deliver(id, message);
         conduct_.on_deliver(id, message, runtime_.now_us());
@@ -590,15 +617,26 @@ void SimCluster::watch(Dispatcher& dispatcher, const std::string& id) {
 void SimCluster::check_step() {
     const std::string* id = runtime_.stepped_node();
     if (id == nullptr || !disks_.contains(*id)) return;
-    invariants_.after_step(*id, raft(*id), state_machine(*id));
+    inspect(*id, [&] { invariants_.after_step(*id, raft(*id), state_machine(*id)); });
+    if (stepped_group_ != 0) check_group_state(*id, std::exchange(stepped_group_, 0));
     conduct_.after_step(*id, runtime_.now_us());
     promises_.after_step(*id, runtime_.now_us());
     snapshot_conduct_.after_step(*id);
 }
 
+void SimCluster::check_group_state(const std::string& id, uint32_t group) {
+    const Actor* actor = is_running(id) ? runtime_.node(id)->actor({pb::ACTOR_STATE_MACHINE, group}) : nullptr;
+    if (actor == nullptr) return;
+    const ReplicatedState& state = static_cast<const StateMachine*>(actor)->state();
+    if (state.applied_index() == 0) return;
+    if (group_hashes_.try_emplace({group, state.applied_index()}, state.hash()).first->second == state.hash()) return;
+    throw InvariantBroken(
+        str_cat("invariant equal_states: group ", group, " differs on ", id, " at index ", state.applied_index()));
+}
+
 // Every byte of it, in the file that will be read when it is needed.
 void SimCluster::check_received_snapshot(const std::string& id, const pb::SnapshotMeta& meta) {
-    if (invariants_.is_damaged(id)) return;
+    if (invariants_.is_damaged(id) || meta.has_checkpoint()) return;
     for (const std::string& name : disks_.at(id)->files()) {
         const std::string file = disks_.at(id)->contents(name);
         if (file.size() != meta.file_bytes() || file.size() < sizeof(uint32_t)) continue;

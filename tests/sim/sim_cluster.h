@@ -79,6 +79,7 @@ struct SimOptions {
     bool varied = false;              // Nodes have sizes of their own, up to four times these.
     bool monitors_resources = false;  // Nodes run a ResourceMonitor,
     std::map<std::string, uint64_t> memory_limits;  // with this limit, by node, and a ceiling of twice as much.
+    bool pages_state = false;  // Each start of a node draws a cache size, from nothing to all of the state.
 };
 
 class SimCluster {
@@ -112,6 +113,8 @@ class SimCluster {
     RaftNode* raft(const std::string& id) const;
     const RaftCore* core_of(const std::string& id) const;  // Null while it boots, and of clients.
     StateMachine* state_machine(const std::string& id);
+    // Runs `look`, which may read all of that state machine's state. False: it met an unreadable page.
+    bool inspect(const std::string& id, const std::function<void()>& look);
     Invariants& invariants() { return invariants_; }
     Conduct& conduct() { return conduct_; }
     // Called when a node stopped by itself, after it is gone. An invariant that broke ends the run in any case.
@@ -147,6 +150,7 @@ class SimCluster {
     struct Ports;
     class KernelPort;
     void check_step();
+    void check_group_state(const std::string& id, uint32_t group);
     void check_received_snapshot(const std::string& id, const pb::SnapshotMeta& meta);
     uint64_t own(const std::string& id, uint64_t size) const;
     uint32_t level_of(const std::string& id);
@@ -167,6 +171,8 @@ class SimCluster {
     std::map<std::string, std::unique_ptr<TraceWriter>> traces_;
     std::map<std::string, std::string> trace_paths_;
     std::map<std::string, uint64_t> traced_lives_;
+    uint32_t stepped_group_ = 0;                                      // Whose state machine has run in this step.
+    std::map<std::pair<uint32_t, uint64_t>, uint64_t> group_hashes_;  // By group and index.
     uint64_t kernel_calls_ = 0;
     std::set<std::string> updated_;  // Nodes that have been started once.
     SimRuntime runtime_;

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "messages/envelope.pb.h"
+#include "runtime/disk/disk_call.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {
@@ -47,7 +48,9 @@ void SimDiskPort::begin(Message message) {
 }
 
 void SimDiskPort::try_later(std::shared_ptr<Message> message) {
-    const std::optional<uint64_t> delay_us = disk_.delay_us((*message)->disk_request());
+    DiskCall similar;
+    if (serve) ordered_ ? similar.sync("") : similar.read("", 0, 0);
+    const std::optional<uint64_t> delay_us = disk_.delay_us(serve ? similar.request : (*message)->disk_request());
     runtime_.schedule(
         delay_us.value_or(kHungRetryUs),
         [this, message, hung = !delay_us] {
@@ -62,8 +65,10 @@ void SimDiskPort::try_later(std::shared_ptr<Message> message) {
 
 void SimDiskPort::execute(const Message& message) {
     Payload bytes;
-    pb::DiskReply reply = disk_.execute(message->disk_request(), message.payload, &bytes);
-    dispatcher_.reply(reply_to(message), self_, message_of(std::move(reply), std::move(bytes)));
+    Message reply =
+        serve ? serve(message) : message_of(disk_.execute(message->disk_request(), message.payload, &bytes));
+    reply.payload.append(std::move(bytes));
+    dispatcher_.reply(reply_to(message), self_, std::move(reply));
     busy_ = false;
     if (!ordered_ || waiting_.empty()) return;
     Message next = std::move(waiting_.front());

@@ -18,6 +18,8 @@ class SimDiskPort final : public Port {
     SimDiskPort(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, LocalAddress self, bool ordered);
     void handle(Message message) override;
     std::function<void(const pb::DiskRequest&)> on_request;  // Sees each one as it is asked.
+    std::function<Message(const Message&)>
+        serve;  // For other requests, which take as long as a sync or, unordered, a read.
 
  private:
     void begin(Message message);

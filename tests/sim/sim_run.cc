@@ -71,6 +71,7 @@ SimOptions options_of(const Schedule& schedule) {
     options.client_chunk_bytes = setting("chunk_bytes_max");
     options.volume_bytes = setting("volume_bytes");
     options.encrypts_from = setting("encrypts_from");
+    options.pages_state = setting("pages_state") != 0;
     options.chunk_disks = static_cast<uint32_t>(setting("chunk_disks"));
     options.vacuum_percent = static_cast<uint32_t>(setting("vacuum_percent"));
     if (setting("scrub") != 0) options.scrub_bytes_per_s = kScrubBytesPerS;
@@ -408,7 +409,7 @@ void Run::await_coding() {
     if (!is_told) return;
     std::string left = "not looked at";
     for (uint64_t waited_us = 0; waited_us < kCopiesLimitUs && !left.empty(); waited_us += kStatusEveryUs) {
-        left = file_to_code();
+        cluster_.inspect(cluster_.leader(), [&] { left = file_to_code(); });
         if (!left.empty()) cluster_.runtime().run_for(kStatusEveryUs);
     }
     demand(left.empty(), "files_at_rest_are_coded", str_cat(left, "\n", cluster_.describe()));
@@ -421,7 +422,7 @@ void Run::await_copies() {
     if (!is_told) return;
     std::string lacking = "not looked at";
     for (uint64_t waited_us = 0; waited_us < kCopiesLimitUs && !lacking.empty(); waited_us += kStatusEveryUs) {
-        lacking = chunk_without_its_copies();
+        cluster_.inspect(cluster_.leader(), [&] { lacking = chunk_without_its_copies(); });
         if (!lacking.empty()) cluster_.runtime().run_for(kStatusEveryUs);
     }
     demand(lacking.empty(), "chunks_get_their_copies", str_cat(lacking, "\n", cluster_.describe()));

@@ -43,7 +43,8 @@ void SnapshotConduct::to_raft(const std::string& id, Node& node, const Message& 
     if (core == nullptr) return;
     if (message->has_install_snapshot()) {
         const pb::InstallSnapshot& request = message->install_snapshot();
-        const bool is_news = request.term() >= core->term() && request.meta().index() > core->commit_index();
+        const bool is_news = request.term() >= core->term() &&
+                             (request.meta().index() > core->commit_index() || core->repair_index() != 0);
         if (is_news) node.awaited[request.meta().index()]++;
     } else if (message->has_snapshot_received() && message->snapshot_received().complete()) {
         const pb::SnapshotMeta& meta = message->snapshot_received().meta();

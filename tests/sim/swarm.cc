@@ -55,6 +55,7 @@ class Draw {
         draw_counting();
         draw_hosts();
         if (one_in(4)) set("encrypts_from", one_in(2) ? 1 : between(2, nodes_ + 4));
+        if (one_in(3)) set("pages_state", 1);
         std::stable_sort(schedule_.events.begin(), schedule_.events.end(),
                          [](const SimEvent& a, const SimEvent& b) { return a.at_us < b.at_us; });
         return std::move(schedule_);

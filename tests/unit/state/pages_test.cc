@@ -1,0 +1,223 @@
+// Paged maps over the real page store, on a simulated disk.
+#include <gtest/gtest.h>
+
+#include <map>
+
+#include "actors/state/cow_map.h"
+#include "runtime/message_of.h"
+#include "runtime/pages/page_store.h"
+#include "tests/sim/sim_disk.h"
+
+namespace sandstore {
+namespace {
+
+class Pages : public testing::Test {
+ protected:
+    using Map = CowMap<uint64_t, std::string>;
+    using Model = std::map<uint64_t, std::string>;
+
+    Pages() { restart(); }
+    void restart() {
+        store_.reset();
+        disk_.crash();
+        store_ = std::make_unique<PageStore>(std::bind_front(&SimDisk::execute, &disk_), 4, 0);
+    }
+    Message run(const pb::PageJob& job, std::string payload = "") {
+        return store_->run(message_of(job, Payload(std::move(payload))));
+    }
+    pb::StatusCode write(uint64_t first_page, const std::string& payload) {
+        pb::PageJob job = page_job(pb::PageJob::WRITE, 0, 1);
+        job.set_first_page(first_page);
+        return status_of_job(run(job, payload)).code();
+    }
+    std::string read(uint64_t page, uint64_t database = 1) {
+        ++reads_;
+        pb::PageJob job = page_job(pb::PageJob::READ, 0, database);
+        job.add_pages(page);
+        const std::string payload = run(job).payload.to_string();
+        std::string_view pages = payload;
+        return std::string(take_frame(&pages));
+    }
+    pb::Checkpoint checkpoint() {
+        const uint64_t first_page = cache_.next_id();
+        std::string payload;
+        NodeLister roots;
+        roots(map_);
+        cache_.store(roots.children, SIZE_MAX, &payload);
+        PageEncoder head;
+        head(map_);
+        const PageRef root = cache_.store(std::move(head), &payload);
+        EXPECT_EQ(write(first_page, payload), pb::STATUS_OK);
+        cache_.note_durable(cache_.next_id());
+        return checkpoint_of(1, root);
+    }
+    Model open(const pb::Checkpoint& saved) {
+        PageCache cache;
+        cache.read_with([&](uint64_t page) { return read(page, saved.database()); });
+        const std::string bytes = read(saved.page(), saved.database());
+        const PageView head = parse_page(root_of(saved), bytes).value_or(PageView());
+        PageDecoder decoder(head, &cache);
+        Map map;
+        decoder(map);
+        EXPECT_TRUE(decoder.is_complete());
+        Model found;
+        for (auto at = map.begin(); at.valid(); at.next()) found[at.key()] = at.value();
+        return found;
+    }
+    // As the state machine does it.
+    void complete(const std::function<void()>& operation, uint64_t cache_bytes) {
+        for (uint64_t first = 0;;) {
+            const uint64_t attempt = cache_.begin_attempt(first, true);
+            if (first == 0) first = attempt;
+            const Map before = map_;
+            try {
+                operation();
+                break;
+            } catch (const PageMiss& miss) {
+                ASSERT_FALSE(miss.is_damaged);
+                map_ = before;
+            }
+            for (const auto& node : cache_.take_load()) cache_.fill(node.get(), read(node->page->ref.id));
+            cache_.evict(cache_bytes, attempt);
+        }
+        while (cache_.evict(cache_bytes)) continue;
+    }
+    void fill(uint64_t rows) {
+        for (uint64_t key = 0; key < rows; ++key)
+            map_.insert(key, model_[key] = std::string(200, static_cast<char>(key)));
+    }
+    void collect(const std::vector<pb::Checkpoint>& kept) {
+        pb::PageJob job = page_job(pb::PageJob::COLLECT, 0, 1);
+        job.set_first_page(cache_.next_id());
+        for (const pb::Checkpoint& root : kept) *job.add_checkpoints() = root;
+        while (run(job)->page_job_done().more()) job.set_offset(job.offset() + 1);
+    }
+
+    SimDisk disk_{1};
+    std::unique_ptr<PageStore> store_;
+    PageCache cache_;
+    Map map_;
+    Model model_;
+    uint64_t reads_ = 0;
+};
+
+TEST_F(Pages, a_map_without_cache_agrees_with_a_model) {
+    RandomStream dice(1, 1);
+    fill(3000);
+    for (int step = 0; step < 3000; ++step) {
+        if (step % 50 == 0) collect({checkpoint()});
+        const uint64_t key = dice.below(4000);
+        if (step % 100 == 99) {
+            const uint64_t end = key + dice.below(300);
+            complete([&] { map_.extract(key, end); }, 0);
+            model_.erase(model_.lower_bound(key), model_.lower_bound(end));
+        } else if (dice.below(3) == 0) {
+            complete([&] { EXPECT_EQ(map_.erase(key), model_.contains(key)); }, 0);
+            model_.erase(key);
+        } else {
+            const std::string& value = model_[key] = std::string(dice.below(600), 'v');
+            complete([&] { map_.insert(key, value) || map_.replace(key, value); }, 0);
+        }
+        ASSERT_EQ(map_.size(), model_.size());
+    }
+    const pb::Checkpoint last = checkpoint();
+    restart();
+    EXPECT_TRUE(open(last) == model_);
+}
+
+TEST_F(Pages, a_scan_leaves_pages_that_are_in_use_in_the_cache) {
+    constexpr uint64_t kCacheBytes = 1 << 20;
+    fill(20'000);
+    checkpoint();
+    const auto read_hot_keys = [&] {
+        for (uint64_t key = 0; key < 1000; key += 5) complete([&] { map_.find(key); }, kCacheBytes);
+    };
+    read_hot_keys();
+    read_hot_keys();
+    for (uint64_t from = 0; from < 20'000; from += 1000) {
+        const auto scan = [&] {
+            for (auto at = map_.lower_bound(from); at.valid() && at.key() < from + 1000;) at.next();
+        };
+        complete(scan, kCacheBytes);
+        EXPECT_LE(cache_.clean_bytes(), kCacheBytes);
+    }
+    reads_ = 0;
+    read_hot_keys();
+    EXPECT_EQ(reads_, 0U);
+}
+
+TEST_F(Pages, collection_keeps_all_checkpoints_and_frees_the_rest) {
+    fill(10'000);
+    const pb::Checkpoint older = checkpoint();
+    const uint64_t full_bytes = disk_.used_bytes();
+    map_.extract(uint64_t{500}, UINT64_MAX);
+    const pb::Checkpoint newer = checkpoint();
+    collect({newer, older});
+    EXPECT_TRUE(open(older) == model_);
+    for (uint64_t operations = 0; operations < 40; ++operations) {
+        disk_.power_off_after(operations);
+        collect({newer});
+        restart();
+        ASSERT_EQ(open(newer).size(), 500U) << operations;
+    }
+    collect({newer});
+    EXPECT_LT(disk_.used_bytes(), full_bytes / 10);
+}
+
+TEST_F(Pages, acknowledged_pages_survive_a_power_cut_at_any_operation) {
+    const auto content = [](uint64_t page) { return std::string(3000, static_cast<char>(page)); };
+    uint64_t next = 1;
+    for (uint64_t round = 0; round < 300; ++round) {
+        disk_.power_off_after(round % 30);
+        for (std::string payload;; payload.clear(), ++next) {
+            append_frame(content(next), &payload);
+            if (write(next, payload) != pb::STATUS_OK) break;
+        }
+        restart();
+        for (uint64_t page = next - std::min<uint64_t>(next - 1, 5); page < next; ++page)
+            ASSERT_EQ(read(page), content(page));
+    }
+    EXPECT_GT(next, 300U);
+    for (uint64_t page = 1; page < next; ++page) ASSERT_EQ(read(page), content(page));
+}
+
+TEST_F(Pages, a_full_disk_stops_only_writes) {
+    fill(100);
+    const pb::Checkpoint saved = checkpoint();
+    std::string payload;
+    append_frame("page", &payload);
+    disk_.set_capacity(disk_.used_bytes() + payload.size());
+    EXPECT_EQ(write(cache_.next_id(), payload), pb::STATUS_ENOSPC);
+    restart();
+    EXPECT_TRUE(open(saved) == model_);
+    disk_.set_capacity(SimDisk::kCapacityBytes);
+    EXPECT_EQ(write(cache_.next_id(), payload), pb::STATUS_OK);
+}
+
+TEST_F(Pages, a_stream_is_accepted_only_if_it_is_unchanged) {
+    constexpr uint64_t kPieceBytes = 9999;
+    fill(1000);
+    const pb::Checkpoint source = checkpoint();
+    const auto copy = [&](uint64_t database, uint64_t changed_offset) {
+        pb::PageJobDone done;
+        for (uint64_t offset = 0; offset < source.bytes() && !done.has_status(); offset += kPieceBytes) {
+            pb::PageJob job = page_job(pb::PageJob::EXPORT, 0, 1);
+            *job.add_checkpoints() = source;
+            job.set_offset(offset);
+            job.set_length(kPieceBytes);
+            std::string piece = run(job).payload.to_string();
+            if (changed_offset - offset < piece.size()) piece[changed_offset - offset] ^= 1;
+            job.set_kind(pb::PageJob::IMPORT);
+            job.set_database(database);
+            done = run(job, piece)->page_job_done();
+        }
+        return done;
+    };
+    EXPECT_TRUE(open(copy(2, UINT64_MAX).checkpoint()) == model_);
+    for (const uint64_t offset : {0, 3, 4, 7, 8, 100'000}) {
+        EXPECT_EQ(copy(3 + offset, offset).status().code(), pb::STATUS_CORRUPTED) << offset;
+    }
+}
+
+}  // namespace
+}  // namespace sandstore
