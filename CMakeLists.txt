@@ -66,7 +66,8 @@ sandstore_library(actors/placement COLD USES actors/fs actors/table
 sandstore_library(actors/stripe USES actors/fs ALONE erasure_code)
 sandstore_library(actors/mount USES actors/objects)
 sandstore_library(actors/range USES actors/keyspace actors/objects)
-sandstore_library(actors/root USES actors/fs actors/objects)
+sandstore_library(actors/directory_bucket USES actors/fs actors/objects)
+sandstore_library(actors/root USES actors/directory_bucket)
 sandstore_library(actors/frontend USES actors/keyspace actors/placement actors/root)
 sandstore_library(actors/groups COLD USES actors/frontend actors/range
                   HOT group_actors group_host group_host_pulse group_host_shards group_pulse)

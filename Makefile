@@ -137,7 +137,7 @@ test-kubernetes: $(if $(SANDSTORE_IMAGE),,programs) ## test the Helm chart's ope
 
 test-clients: build test-search-clients ## test S3 and search with real clients; needs npm, maven and go
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
-	    pyarrow deltalake duckdb duckdb-extension-httpfs
+	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas s3fs ./workers
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
 	@cd build/clients/go && go mod init go-client && go mod tidy && go build -o ../bin/go-client
 	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio
@@ -148,6 +148,7 @@ test-clients: build test-search-clients ## test S3 and search with real clients;
 	    mvn -B -q dependency:copy -Dartifact=$$jar -DoutputDirectory=build/clients/jars || exit; done
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
+	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/directory_clients_test.py
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 

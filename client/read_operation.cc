@@ -83,6 +83,7 @@ class ReadOperation final : public Operation {
     uint64_t asked_us_ = 0;
     pb::Attributes attributes_;
     bool have_attributes_ = false;
+    bool has_changed_ = false;  // Between two pages of extents.
     uint64_t content_ = 0;
     uint64_t end_ = 0;      // Of what will be returned.
     uint64_t planned_ = 0;  // Everything before has its piece or is a hole.
@@ -189,6 +190,7 @@ bool ReadOperation::take_extents(const pb::QueryResult& result, Work& work) {
         end_ = read_.offset() + std::min(read_.length(), size > read_.offset() ? size - read_.offset() : 0);
         planned_ = read_.offset();
     }
+    has_changed_ |= result.attributes().change_time_us() != attributes_.change_time_us();
     for (const pb::Extent& extent : result.extents()) {
         if (plan(extent, work)) continue;
         fail(make_status(pb::STATUS_INTERNAL, "the server returned overlapping or invalid extents"), work);
@@ -388,6 +390,7 @@ void ReadOperation::finish(Work& work) {
     *reply.mutable_attributes() = std::move(attributes_);
     reply.set_content(content_);
     reply.set_bad_copies(bad_copies_);
+    reply.set_changed(has_changed_);
     answer(message_of(std::move(reply), std::move(bytes)), work);
 }
 

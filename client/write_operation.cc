@@ -457,6 +457,7 @@ void WriteOperation::commit(Work& work) {
     commit.set_create(write_.create() && !created_apart_);
     if (write_.has_mode() && !created_apart_) commit.set_mode(write_.mode());
     if (write_.has_then()) *commit.mutable_then() = write_.then();
+    if (write_.has_object()) *commit.mutable_object() = write_.object();
     if (write_.ranges().empty()) {
         add_extents(0, 0, bytes_.size(), &commit);
     } else {

@@ -332,7 +332,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
-                operations protocol)
+                directory directory_model operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
         if(SELECTED_SEARCH STREQUAL "on")

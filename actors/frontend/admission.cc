@@ -174,6 +174,9 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
         case pb::Mutation::kPublishFile:
         case pb::Mutation::kReplaceExtents:
             return Effect::kKeepsSize;
+        case pb::Mutation::kChangeFileObject:
+            return mutation.change_file_object().has_change() ? effect_of(mutation.change_file_object().change())
+                                                              : Effect::kFrees;
         case pb::Mutation::kChangeObject:
             return effect_of(mutation.change_object());
         case pb::Mutation::kChangeKeyspace:

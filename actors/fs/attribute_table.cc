@@ -31,10 +31,10 @@ bool AttributeTable::remove(uint64_t inode, std::string_view name) {
     return values_.erase(EntryView{inode, name});
 }
 
-void AttributeTable::remove_all(uint64_t inode) {
+void AttributeTable::remove_with_prefix(uint64_t inode, std::string_view prefix) {
     while (!values_.empty()) {
-        const auto at = values_.lower_bound(EntryView{inode, ""});
-        if (!at.valid() || at.key().directory != inode) return;
+        const auto at = values_.lower_bound(EntryView{inode, prefix});
+        if (!at.valid() || at.key().directory != inode || !at.key().name.starts_with(prefix)) return;
         remove(inode, std::string(at.key().name));
     }
 }

@@ -21,11 +21,20 @@ class AttributeTable {
     static constexpr std::string_view kDefaultAcl = "system.posix_acl_default";
     // Of a file that is open without a name, where there are identities: the directories above it, as varints.
     static constexpr std::string_view kRemovedFrom = "sandstore.removed-from";
+    static constexpr std::string_view kObjectMetadata = "user.s3.x-amz-meta-";  // A prefix.
+    // Of objects in directory buckets (actors/directory_bucket/). They are not listed, so no tool copies them to other content.
+    static constexpr std::string_view kObjectDigests = "sandstore.s3.sums";  // Every write removes it.
+    static constexpr std::string_view kObjectSettings = "sandstore.s3.settings";
+    static constexpr std::string_view kImplicitDirectory = "sandstore.s3.implicit";
+    static bool is_of_object(std::string_view name) {
+        return name == kObjectDigests || name == kObjectSettings || name == kImplicitDirectory;
+    }
 
     const std::string* find(uint64_t inode, std::string_view name) const;
     void set(uint64_t inode, std::string_view name, std::string value);  // In the place of what was there.
     bool remove(uint64_t inode, std::string_view name);                  // False: there is none.
-    void remove_all(uint64_t inode);
+    void remove_all(uint64_t inode) { remove_with_prefix(inode, ""); }
+    void remove_with_prefix(uint64_t inode, std::string_view prefix);
     // Calls visit(name, value) in byte order of the names, until it returns false.
     template <typename Visit>
     void for_each(uint64_t inode, Visit visit) const {

@@ -35,6 +35,7 @@
 
 namespace sandstore {
 
+inline constexpr uint32_t kDirectoryBucketsLevel = 13;  // actors/raft/feature_level.h
 inline constexpr std::string_view kSnapshots = ".snapshots";
 inline constexpr std::string_view kObjectData = ".objects";  // In the root: the content of S3 objects.
 inline constexpr std::string_view kHasSnapshots = "the directory contains snapshots; remove them first";
@@ -147,6 +148,8 @@ class Namespace {
     // How many copies the chunks of a file at this place shall have, there or not. 0: as many as of each chunk.
     // With `default_copies` (pb::Command), all names of an existing file count.
     uint32_t copies_at(const pb::At& at, uint32_t default_copies = 0) const;
+    // The same, but missing directories on the way count as if they had been created.
+    uint32_t copies_for_new(const pb::At& at, uint32_t default_copies) const;
     // Fills in one page of pb::Mismatches for a ReadExtents or ChunksOfNode query (namespace_protection.cc).
     Outcome find_mismatches(const pb::Query& query, pb::QueryResult* result) const;
     bool has_own_copies() const { return !inodes_.wishes().empty(); }
@@ -199,6 +202,11 @@ class Namespace {
     friend class FileStateRestorer;
     friend class Permissions;   // It finds things exactly as the operations will.
     friend class StorageGuard;  // Likewise.
+    friend class ServedTree;    // These two serve directories as buckets (actors/directory_bucket/).
+    friend class FileObjectChange;
+
+    // The session of a read lease that a write in place ends.
+    static constexpr uint64_t kObjectReader = UINT64_MAX;
 
     // Where a path leads. Its last part may be missing.
     struct Located {
@@ -373,6 +381,9 @@ class Namespace {
     void take_rights_of_place(uint64_t upload, const Located& place, const Occasion& when);
     Outcome publish_in_place(const pb::PublishFile& request, uint64_t upload, const Occasion& when,
                              pb::MutationResult* result);
+    Content give_up_content(uint64_t id);
+    void adopt_content(const Content& content, uint64_t from, uint64_t to, const Occasion& when);
+    void note_write(uint64_t id, const Inode& before, uint64_t offset, const Occasion& when);
     void rehash_moved_extents();
     const Lease* find_lease(uint64_t id, uint64_t clock_us) const;
     bool is_leased(uint64_t content) const;

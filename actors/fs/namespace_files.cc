@@ -169,6 +169,22 @@ static uint32_t set_id_bits(uint32_t mode) {
 
 // --- Changing files --------------------------------------------------------------------------------------------------
 
+// Must follow every change of an existing file's bytes, of which those before `offset` are untouched. S3 relies on it
+// to tell versions apart, also when the leader's clock stands still or steps back.
+void Namespace::note_write(uint64_t id, const Inode& before, uint64_t offset, const Occasion& when) {
+    if (when.level < kDirectoryBucketsLevel) return;
+    if (inodes_.at(id).change_time_us == before.change_time_us) ++inodes_.edit(id)->change_time_us;
+    // The metadata of an upload describes its content: rclone and s3cmd keep the MD5 and the modification time there.
+    if (attributes_.remove(id, AttributeTable::kObjectDigests))
+        attributes_.remove_with_prefix(id, AttributeTable::kObjectMetadata);
+    if (offset >= before.size || inodes_.at(id).content != before.content) return;
+    std::vector<uint64_t> broken;
+    for (auto at = leases_.begin(); at.valid(); at.next()) {
+        if (at.value().session == kObjectReader && at.value().content == before.content) broken.push_back(at.key());
+    }
+    for (const uint64_t lease : broken) end_lease(lease);
+}
+
 Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasion& when, pb::MutationResult* result) {
     uint64_t inode = 0;
     if (Outcome outcome = locate_existing(request.at(), &inode); !outcome.ok()) return outcome;
@@ -178,7 +194,7 @@ Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasi
     if (request.has_coding() && !inodes_.at(inode).is_directory()) return pb::STATUS_ENOTDIR;
     if (Outcome outcome = check_changeable(inode); !outcome.ok()) return request.was_read() ? Outcome() : outcome;
     Content content;
-    const uint64_t size_before = inodes_.at(inode).size;
+    const Inode before = inodes_.at(inode);
     if (request.has_size()) {
         if (Outcome outcome = check_size(inode, request.size(), when); !outcome.ok()) return outcome;
         content = content_of(inodes_.at(inode));
@@ -205,7 +221,8 @@ Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasi
             edit->modify_time_rest_ns = static_cast<uint16_t>(request.modify_time_rest_ns());
         }
     }
-    if (request.has_size()) count_size(inode, size_before);
+    if (request.has_size()) count_size(inode, before.size);
+    if (request.has_size() && request.size() != before.size) note_write(inode, before, request.size(), when);
     if (request.has_mode()) change_acl_mode(inode, request.mode());
     if (request.has_copies()) {
         inodes_.set_copies(inode, request.copies());
@@ -300,9 +317,11 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     const uint64_t old_size = request.truncate() ? 0 : inode.size;
     const uint64_t base = request.append() ? old_size : request.offset();
     uint64_t new_size = old_size;
+    uint64_t first_written = request.truncate() ? 0 : UINT64_MAX;
     for (const pb::Extent& extent : request.extents()) {
         if (extent.offset() + extent.length() > kFileBytesMax - base) return pb::STATUS_EFBIG;
         new_size = std::max(new_size, base + extent.offset() + extent.length());
+        first_written = std::min(first_written, base + extent.offset());
     }
     // An extent put into another one makes two more.
     const size_t old_extents = request.truncate() ? 0 : inode.extents;
@@ -328,6 +347,7 @@ Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasi
     }
     if (request.has_mode() && when.level >= kPublishInPlaceLevel) change_acl_mode(id, inodes_.at(id).mode);
     count_size(id, inode.size);
+    if (place.inode != 0 && first_written != UINT64_MAX) note_write(id, inode, first_written, when);
     result->set_raises_copies(protect_extents(id, request.extents(), when));
     result->set_offset(base);
     fill_attributes(id, result->mutable_attributes());

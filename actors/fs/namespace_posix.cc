@@ -151,7 +151,8 @@ Outcome Namespace::set_extended_attribute(const pb::SetExtendedAttribute& reques
     if (request.name().starts_with("user.") && !is_plain) {
         return {pb::STATUS_EPERM, "user extended attributes are allowed only on regular files and directories"};
     }
-    const bool is_own = request.name().starts_with(kOwnAttributes);
+    const bool is_restored = when.level >= kDirectoryBucketsLevel && AttributeTable::is_of_object(request.name());
+    const bool is_own = request.name().starts_with(kOwnAttributes) && !is_restored;
     // An older log takes any name and value, and whoever restores or repeats it must come to the same.
     if (is_own && request.has_value() && when.level >= kQuotaLevel) {
         if (Outcome outcome = check_bound(inodes_.at(id), request.name(), request.value()); !outcome.ok()) {
@@ -191,7 +192,9 @@ Outcome Namespace::list_extended_attributes(const pb::ListExtendedAttributes& qu
     uint64_t id = 0;
     if (Outcome outcome = locate_existing(query.at(), &id); !outcome.ok()) return outcome;
     attributes_.for_each(id, [&](const std::string& name, const std::string&) {
-        if (name != AttributeTable::kLinkTarget && name != AttributeTable::kRemovedFrom) result->add_names(name);
+        if (name != AttributeTable::kLinkTarget && name != AttributeTable::kRemovedFrom &&
+            !AttributeTable::is_of_object(name))
+            result->add_names(name);
         return true;
     });
     return {};
@@ -205,7 +208,7 @@ Outcome Namespace::change_range(const pb::ChangeRange& request, const Occasion& 
     if (Outcome outcome = check_changeable(id); !outcome.ok()) return outcome;
     Content content = content_of(inodes_.at(id));
     const uint64_t end = request.offset() + request.length();
-    const uint64_t size_before = content.size;
+    const Inode before = inodes_.at(id);
     const bool may_grow = !request.keep_size() && request.change() != pb::RANGE_PUNCH;
     if (Outcome room = check_size(id, may_grow ? end : 0, when); !room.ok()) return room;
     if (request.change() != pb::RANGE_RESERVE && content.extents > 0) {
@@ -222,7 +225,8 @@ Outcome Namespace::change_range(const pb::ChangeRange& request, const Occasion& 
         if (may_grow) edit->size = std::max(edit->size, end);
         edit->touch_content(when.time_us);
     }
-    count_size(id, size_before);
+    count_size(id, before.size);
+    note_write(id, before, request.change() == pb::RANGE_RESERVE ? before.size : request.offset(), when);
     fill_attributes(id, result->mutable_attributes());
     return {};
 }

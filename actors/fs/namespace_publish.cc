@@ -29,8 +29,8 @@ Outcome Namespace::publish_in_place(const pb::PublishFile& request, uint64_t upl
     if (!room.ok()) return room;
 
     if (id == 0) id = add_child(place.parent, place.name, InodeKind::kFile, kFileModeDefault, when);
-    Content replaced = content_of(inodes_.at(id));
-    const uint64_t size_before = replaced.size;
+    const Inode before = inodes_.at(id);
+    Content replaced = content_of(before);
     cut(id, 0, &replaced);
     {
         auto edit = inodes_.edit(id);
@@ -40,19 +40,29 @@ Outcome Namespace::publish_in_place(const pb::PublishFile& request, uint64_t upl
         if (request.has_mode()) edit->mode = static_cast<uint16_t>(request.mode());
     }
     if (request.has_mode()) change_acl_mode(id, request.mode());
-    count_size(id, size_before);
-    {
-        auto edit = inodes_.edit(upload);
-        store(Content(), edit);
-    }
+    count_size(id, before.size);
+    if (place.inode != 0) note_write(id, before, 0, when);
+    give_up_content(upload);
     remove_inode(upload);
     leases_.erase(request.lease_id());
     fill_attributes(id, result->mutable_attributes());
-    if (uploaded.extents == 0) return {};
-    protect_tree(id, when.default_copies);  // The settings may have changed during the upload.
-    moving_ = ContentMove{.content = uploaded.id, .from_inode = upload, .to_inode = id, .offset = 0};
-    rehash_moved_extents();
+    adopt_content(uploaded, upload, id, when);
     return {};
+}
+
+// The extents stay in use: the caller stores them in another file, and then calls adopt_content().
+Namespace::Content Namespace::give_up_content(uint64_t id) {
+    const Content content = content_of(inodes_.at(id));
+    auto edit = inodes_.edit(id);
+    store(Content(), edit);
+    return content;
+}
+
+void Namespace::adopt_content(const Content& content, uint64_t from, uint64_t to, const Occasion& when) {
+    if (content.extents == 0) return;
+    protect_tree(to, when.default_copies);  // The settings may have changed during the upload.
+    moving_ = ContentMove{.content = content.id, .from_inode = from, .to_inode = to, .offset = 0};
+    rehash_moved_extents();
 }
 
 void Namespace::rehash_moved_extents() {

@@ -157,6 +157,16 @@ uint32_t Namespace::copies_at(const pb::At& at, uint32_t default_copies) const {
     return inodes_.copies_of(id);
 }
 
+uint32_t Namespace::copies_for_new(const pb::At& at, uint32_t default_copies) const {
+    std::vector<uint64_t> searched;
+    Located place;
+    place.searched = &searched;
+    if (locate(at, &place).code != pb::STATUS_ENOENT || searched.empty()) return copies_at(at, default_copies);
+    pb::At nearest;
+    nearest.set_inode(searched.back());
+    return copies_at(nearest, default_copies);
+}
+
 uint32_t Namespace::copies_of_first_chunk(const Inode& file) const {
     uint32_t copies = 0;
     size_t looked_at = 0;

@@ -232,7 +232,8 @@ uint64_t Namespace::copy_inode(uint64_t from, uint64_t parent) {
     // A symbolic link's target is one of them. What a directory may take is a matter of its place.
     std::vector<std::pair<std::string, std::string>> values;
     attributes_.for_each(from, [&](const std::string& name, const std::string& value) {
-        if (!name.starts_with(kOwnAttributes)) values.emplace_back(name, value);
+        if (!name.starts_with(kOwnAttributes) || name == AttributeTable::kObjectDigests)
+            values.emplace_back(name, value);
         return true;
     });
     for (auto& [name, value] : values) attributes_.set(id, name, std::move(value));

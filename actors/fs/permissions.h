@@ -35,6 +35,8 @@ class Permissions {
     void keep_exported(pb::Changes* changes);
 
  private:
+    friend class ServedTree;  // It walks paths without following symbolic links.
+
     enum Right : uint32_t { kSearch = 1, kWrite = 2, kRead = 4 };
     using AtEnd = Namespace::AtEnd;
 

@@ -1,5 +1,7 @@
 #include "actors/root/file_state.h"
 
+#include "actors/directory_bucket/object_changes.h"
+#include "actors/directory_bucket/object_reads.h"
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/permissions.h"
@@ -106,6 +108,11 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
 Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
     if (mutation.fenced() && !planted("lost-lock-not-fenced")) {
         if (Outcome outcome = namespace_.check_registered(when.session); !outcome.ok()) return outcome;
+    }
+    if (changes_file_object(mutation)) {
+        // It names its own caller, which only a gateway may do.
+        if (is_checked(mutation) || mutation.storage_access() == pb::STORAGE_ACCESS_GUARDED) return pb::STATUS_EPERM;
+        return change_file_object(mutation, when, &namespace_, result);
     }
     if (!is_checked(mutation)) return perform_guarded(mutation, when, result);
     Occasion as_caller = when;
@@ -250,7 +257,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 }
                 break;
             case pb::Query::kCopiesAt:
-                result->set_copies(namespace_.copies_at(query.copies_at().at(), query.default_copies()));
+                result->set_copies(namespace_.copies_for_new(query.copies_at().at(), query.default_copies()));
                 break;
             case pb::Query::kRangesToCode:
                 namespace_.ranges_to_code(query.ranges_to_code(), query.default_copies(), result);
@@ -270,6 +277,9 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kWatchChanges:
                 namespace_.watch_changes(query.watch_changes(), applied_index_, result);
                 break;
+            case pb::Query::kReadFileObjects:
+                outcome = read_file_objects(namespace_, query.read_file_objects(), result->mutable_objects());
+                break;
             case pb::Query::kListGroups:
                 outcome = groups_.list(query.list_groups(), result);
                 break;
@@ -278,7 +288,6 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 break;
             case pb::Query::kReadKeyspace:
             case pb::Query::kReadObjects:
-            case pb::Query::kReadFileObjects:
             case pb::Query::kReadRows:  // Of another group.
             case pb::Query::kWatchRows:
             case pb::Query::kDigestRows:
@@ -292,8 +301,8 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
         namespace_.watch_changes(query.with_changes(), applied_index_, result);
     }
     fill_status(outcome, result->mutable_status());
-    return kWorkOfCommand +
-           static_cast<uint64_t>(result->entries_size() + result->extents_size() + result->chunks_size());
+    return kWorkOfCommand + static_cast<uint64_t>(result->entries_size() + result->extents_size() +
+                                                  result->chunks_size() + result->objects().entries_size());
 }
 
 void FileState::conceal(const pb::Query& query, pb::Changes* changes) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "actors/directory_bucket/object_changes.h"
 #include "actors/fs/file_coding.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
@@ -256,6 +257,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
             }
             return {};
         case pb::Mutation::kReleaseHold:
+        case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kEndLease:
             return {};
         case pb::Mutation::kLeaseFile:
@@ -311,7 +313,6 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kTakeRows:
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
-        case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kLeaseRows:
@@ -330,6 +331,8 @@ uint32_t level_needed(const pb::Mutation& mutation) {
         return kSearchLevel;
     }
     if (mutation.has_change_keyspace() || mutation.make_table().name() == keyspace::kTable) return keyspace::kLevel;
+    if (changes_file_object(mutation) || AttributeTable::is_of_object(mutation.set_extended_attribute().name()))
+        return kDirectoryBucketsLevel;
     if (mutation.fenced() || mutation.keep_files().renew()) return kFencingLevel;
     if (mutation.recover_group().has_adopt()) return GroupTable::kAdoptionLevel;
     if (mutation.has_change_object() || is_object_table(mutation.make_table().name())) return kObjectsLevel;
@@ -444,12 +447,13 @@ Outcome check_query(const pb::Query& query) {
                         "the export id must be omitted for the first piece and set for all others"};
             }
             return {};
+        case pb::Query::kReadFileObjects:
+            return check_caller(query.read_file_objects().caller());
         case pb::Query::kListGroups:
         case pb::Query::kReadIdentities:
             return {};
         case pb::Query::kReadKeyspace:
         case pb::Query::kReadObjects:
-        case pb::Query::kReadFileObjects:
         case pb::Query::kReadRows:
         case pb::Query::kWatchRows:
         case pb::Query::kDigestRows:

@@ -3,6 +3,7 @@
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
 #include "actors/table/search_tables.h"
+#include "apps/backup/bucket_directory.h"
 #include "apps/common/remote_path.h"
 #include "messages/buckets.pb.h"
 #include "runtime/one_line.h"
@@ -77,6 +78,8 @@ ClientStatus ClusterTables::read_buckets() {
                 deleted_tables_.push_back(table);
             } else {
                 buckets_[table] = row;
+                if (bucket.has_directory())
+                    buckets_[table].set_value(record_with_directory_path(bucket, sources_.snapshot.inodes()));
             }
         }
         return ClientStatus();

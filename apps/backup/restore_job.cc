@@ -9,6 +9,7 @@
 #include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/bucket_directory.h"
 #include "apps/backup/table_export.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
@@ -417,6 +418,7 @@ ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& it
     if (status.ok()) status = make_blob_directory(client_, directory);
     pb::Bucket settings = item.settings.value();
     if (status.ok()) status = rename_bucket(item.bucket, &settings);
+    if (status.ok() && !item.replaced) status = bind_restored_directory(client_, selection_.files, &settings);
     // The objects come from the backup, but the settings that the cluster still has are newer.
     if (item.replaced) settings = item.replaced->settings;
     settings.set_id(item.table.substr(item.table.rfind('.') + 1));

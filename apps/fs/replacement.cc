@@ -48,6 +48,7 @@ ClientStatus Replacement::commit(const pb::Attributes& written, uint32_t mode, c
     ExtendedAttributes all;
     std::string problem = old_.extended() ? tree->read_attributes(path_, &all) : "";
     all.erase("security.capability");  // It was granted to the old content.
+    std::erase_if(all, [](const auto& one) { return one.first.starts_with(AttributeTable::kObjectMetadata); });
     for (const auto& [name, value] : attributes) all[name] = value;
     if (problem.empty()) problem = apply_attributes(*tree, temporary_, all);
     if (!problem.empty()) return ClientStatus(pb::STATUS_EIO, problem);

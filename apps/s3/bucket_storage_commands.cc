@@ -41,7 +41,7 @@ int run_on_bucket(int argc, char** argv, const CommandSpec& spec, std::string_vi
 }
 
 // The name of the bucket's table. Empty: the bucket has no record, or is being deleted.
-Result<std::string> table_of_bucket(Client& client, const std::string& bucket) {
+Result<std::string> table_of_bucket(Client& client, const std::string& bucket, bool* is_directory = nullptr) {
     const Result<std::optional<pb::TableRow>> row = Table(client, kBucketsTable).get(bucket);
     if (row.code() == pb::STATUS_ENOENT) return std::string();
     if (!row.ok()) return row.status();
@@ -49,6 +49,7 @@ Result<std::string> table_of_bucket(Client& client, const std::string& bucket) {
     if (!record) return std::string();
     pb::Bucket settings;
     if (!settings.ParseFromString(record->value())) return ClientStatus(pb::STATUS_CORRUPTED, "invalid bucket record");
+    if (is_directory != nullptr) *is_directory = settings.has_directory();
     return settings.deleted() ? std::string() : bucket_table(bucket, settings.id());
 }
 
@@ -83,9 +84,12 @@ ClientStatus print_redundancy(Client& client, const std::string& directory) {
 
 void show_or_set_redundancy(Client& client, const std::string& bucket, FsErrors& errors) {
     const std::string url = "s3://" + bucket;
-    const Result<std::string> table = table_of_bucket(client, bucket);
+    bool is_directory = false;
+    const Result<std::string> table = table_of_bucket(client, bucket, &is_directory);
     if (!table.ok()) return errors.say(url, table.status());
     if (table->empty()) return errors.say(url, "NoSuchBucket: the bucket does not exist");
+    if (is_directory)
+        return errors.say(url, "it serves a directory; use `sandstore fs setcopies` and `setcoding` on that");
     const std::string directory = blob_directory(*table);
     if (const std::optional<FileCoding> coding = parse_coding(FLAGS_s3_coding)) {
         if (const ClientStatus status = set_coding(client, directory, *coding); !status.ok()) {

@@ -22,7 +22,9 @@ DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL,
 DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS_DEFAULT_REGION or us-east-1");
 DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
 DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
-DEFINE_bool(s3_force, false, "first delete the bucket's objects, but not noncurrent versions");
+DEFINE_bool(s3_force, false,
+            "first delete the bucket's objects, but not noncurrent versions or a served directory's files");
+DEFINE_string(s3_directory, "", "existing directory of the cluster that the bucket serves; empty: an ordinary bucket");
 DEFINE_bool(human_readable, false, "print sizes with units");
 DEFINE_bool(summarize, false, "print the total number and size of the objects");
 DEFINE_bool(s3_unset, false, "delete the setting");
@@ -55,13 +57,30 @@ Place bucket_place(const std::string& text, Endpoint& endpoint) {
     return place;
 }
 
+void make_directory_bucket(const Place& place) {
+    const std::string path = FLAGS_s3_directory.substr(FLAGS_s3_directory.starts_with(':') ? 1 : 0);
+    const std::string body = XmlWriter("CreateBucketConfiguration").add("Directory", path).finish();
+    place.call({.method = "PUT", .body = body});
+}
+
+bool serves_directory(const Place& place) {
+    try {
+        return place.call({"HEAD"}).headers["x-sandstore-bucket-type"] == "directory";
+    } catch (const Refused& refused) {
+        if (refused.code != kNoSuchBucket.http) throw;
+        return false;  // The next request reports it, with the error code that a HEAD response lacks.
+    }
+}
+
 int make(int argc, char** argv) {
-    return run_command(spec_of("s3 mb", "Create a bucket.", "sandstore s3 mb s3://BUCKET [flags]"), argc, argv,
-                       [](Endpoint& endpoint, const Arguments& given) {
-                           const Place place = bucket_place(given[0], endpoint);
-                           make_bucket(place);
-                           std::printf("make_bucket: %s\n", place.bucket.c_str());
-                       });
+    CommandSpec spec = spec_of("s3 mb", "Create a bucket.", "sandstore s3 mb s3://BUCKET [--directory=/PATH] [flags]",
+                               {"directory=s3_directory"});
+    spec.command_line_only = {"directory"};
+    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        const Place place = bucket_place(given[0], endpoint);
+        FLAGS_s3_directory.empty() ? make_bucket(place) : make_directory_bucket(place);
+        std::printf("make_bucket: %s\n", place.bucket.c_str());
+    });
 }
 
 int remove_bucket(int argc, char** argv) {
@@ -69,7 +88,7 @@ int remove_bucket(int argc, char** argv) {
         spec_of("s3 rb", "Remove an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = bucket_place(given[0], endpoint);
-        if (FLAGS_s3_force) remove_all(place);
+        if (FLAGS_s3_force && !serves_directory(place)) remove_all(place);
         try {
             place.call({"DELETE"});
         } catch (const Refused& refused) {

@@ -65,6 +65,7 @@ Need need_in_table(const pb::Envelope& request, const std::string& table) {
 }
 
 Need need_of(const pb::Mutation& mutation) {
+    if (mutation.commit_extents().has_object()) return unnamed();  // Only through S3.
     if (is_search_table(mutation.make_table().name()) || is_search_table(mutation.remove_table().name()))
         return unnamed();
     if (is_object_table(mutation.make_table().name()))

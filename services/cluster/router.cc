@@ -8,12 +8,12 @@ namespace {
 
 constexpr uint64_t kRootRetryMinMs = 2, kRootRetryMaxMs = 50;
 
+}  // namespace
+
 void note_staleness(const pb::QueryResult& result, Reading* reading) {
     if (!result.has_staleness_us()) reading->staleness_us.reset();
     if (reading->staleness_us) reading->staleness_us = std::max(*reading->staleness_us, result.staleness_us());
 }
-
-}  // namespace
 
 // --- Requests
 

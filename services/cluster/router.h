@@ -25,6 +25,9 @@ inline bool is_at(const Reading* reading, pb::Consistency level) {
     return reading != nullptr && reading->level == level;
 }
 
+// Adds the result of a stale query to `reading`.
+void note_staleness(const pb::QueryResult& result, Reading* reading);
+
 // Where the data replicas of a table with one range are.
 struct Location {
     GroupPointer group;              // Null: unknown so far.

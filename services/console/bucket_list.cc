@@ -151,7 +151,12 @@ Task<Json::Value> usable_buckets(Call& call, std::string after, size_t limit) {
     for (const s3::BucketPointer& bucket : buckets) {
         if (found.size() == limit) break;
         if (bucket->settings.deleted() || bucket->settings.name() <= after) continue;
-        if (Json::Value json = describe_bucket(call, *bucket); !json.isNull()) found.append(std::move(json));
+        Json::Value json = describe_bucket(call, *bucket);
+        if (!json.isNull() && bucket->is_directory()) {
+            const std::string path = co_await call.api.gateway.store().directories().path_of(bucket);
+            json["directory"] = displayed(path);
+        }
+        if (!json.isNull()) found.append(std::move(json));
         if (SystemClock().monotonic_us() - turn_began_us < kListingTurnUs) continue;
         co_await call.router.world().sleep(0);
         turn_began_us = SystemClock().monotonic_us();

@@ -52,11 +52,13 @@ Task<> check_shared_object(Call& call, const std::string& bucket, const std::str
     co_await call.authorize(need);
     s3::ObjectStore& store = call.api.gateway.store();
     const s3::BucketPointer found = co_await store.buckets().find(bucket);
-    const pb::ObjectsRead read = co_await store.get(*found, key, number, false);
-    co_await call.authorize(need);
+
     s3::Authorization authorization(call.api.gateway, call.guest);
     const Account* account = call.account();
     authorization.set_user(account == nullptr ? std::string(kRootUser) : account->caller.name());
+    s3::FileCaller caller = found->is_directory() ? authorization.file_caller(false) : std::nullopt;
+    const pb::ObjectsRead read = co_await store.get(*found, key, number, false, nullptr, std::move(caller));
+    co_await call.authorize(need);
     const s3::Authorization::Permission permission =
         link_permission(str_cat("arn:aws:s3:::", bucket, "/", key), version, read.object());
     if (!authorization.allows(permission, found.get())) {

@@ -163,7 +163,22 @@ Task<> BlobWriter::move_to_blob(pb::ChangeObject* step) {
     co_await store_as(object->add_parts());
 }
 
+// Content of at most one chunk needs no blob.
+Task<pb::ObjectChanged> BlobWriter::put_as_file(pb::ChangeObject step) {
+    const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
+    stored_ = piece_.size();
+    step.set_key(key_);
+    step.mutable_put()->mutable_object()->set_size(stored_);
+    Payload content(std::exchange(piece_, {}));
+    const pb::ObjectChanged changed =
+        co_await store_.directories().put(bucket_, std::move(step), std::move(content), acknowledge_);
+    grant_ = {};
+    demand(changed.refusal());
+    co_return changed;
+}
+
 Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
+    if (bucket_->is_directory() && step.has_put() && stored_ == 0) co_return co_await put_as_file(std::move(step));
     co_await attach(&step);
     pb::ObjectChanged changed = co_await store_.change(bucket_, key_, step);
     if (changed.refusal() == pb::REFUSAL_INLINE_FULL) {
@@ -183,9 +198,14 @@ BlobReader::BlobReader(ObjectStore& store, BucketPointer bucket, const pb::Objec
       transfer_(store),
       bucket_(std::move(bucket)),
       object_(object),
+      file_(store.router(), object.file()),
       offset_(offset),
       left_(length),
-      level_(level) {}
+      level_(level) {
+    if (!object.has_file()) return;
+    whole_file_.set_size(object.size());
+    whole_file_.set_blob(str_cat("file ", object.file().inode(), " ", object.file().change_time_us()));
+}
 
 Task<BlobReader::Piece> BlobReader::next() {
     if (!ahead_) {
@@ -200,17 +220,21 @@ Task<BlobReader::Piece> BlobReader::next() {
     co_return piece;
 }
 
-Task<BlobReader::Piece> BlobReader::fetch() {
-    Piece piece;
-    if (left_ == 0) co_return piece;
-    if (object_.parts().empty()) {
-        piece.bytes = Payload(object_.data().substr(offset_, std::exchange(left_, 0)));
-        co_return piece;
-    }
+const pb::ObjectPart& BlobReader::seek_part() {
     while (part_ < object_.parts_size() && offset_ >= object_.parts(part_).size())
         offset_ -= object_.parts(part_++).size();
     if (part_ == object_.parts_size()) fail(kInternalError, "The object's size exceeds the total size of its parts");
-    const pb::ObjectPart& part = object_.parts(part_);
+    return object_.parts(part_);
+}
+
+Task<BlobReader::Piece> BlobReader::fetch() {
+    Piece piece;
+    if (left_ == 0) co_return piece;
+    if (object_.parts().empty() || !object_.data().empty()) {
+        piece.bytes = Payload(object_.data().substr(offset_, std::exchange(left_, 0)));
+        co_return piece;
+    }
+    const pb::ObjectPart& part = object_.has_file() ? whole_file_ : seek_part();
     const uint64_t length = transfer_.next_piece_bytes(std::min(left_, part.size() - offset_));
     piece.blob = part.blob();
     piece.offset = offset_;
@@ -227,21 +251,28 @@ Task<BlobReader::Piece> BlobReader::fetch() {
 }
 
 Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_t length) {
-    const std::string path = blob_path(bucket_->table(), blob);
+    const bool is_file = object_.has_file();
+    const std::string path = is_file ? "" : blob_path(bucket_->table(), blob);
+    const pb::StatusCode gone = is_file ? pb::STATUS_ESTALE : pb::STATUS_ENOENT;
     while (true) {
         Message request;
         pb::ClientRead& wanted = *request->mutable_client_read();
         wanted.mutable_at()->set_path(path);
+        if (is_file) file_.address(&wanted);
         wanted.set_offset(offset);
         wanted.set_length(length);
         wanted.set_stale(level_ == pb::CONSISTENCY_ONE);
         wanted.set_every_copy(level_ == pb::CONSISTENCY_ALL);
-        Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
-        if (reply->client_read_reply().bad_copies() != 0) store_.repair_soon();
-        if (reply.payload.size() == length) co_return std::move(reply.payload);
+        Message reply = co_await store_.router().ask_root(std::move(request), gone);
+        const pb::ClientReadReply& found = reply->client_read_reply();
+        if (found.bad_copies() != 0) store_.repair_soon();
+        bool is_read = reply.payload.size() == length;
+        if (is_read && is_file) is_read = co_await file_.has_given(found.attributes(), found.changed());
+        if (is_read) co_return std::move(reply.payload);
         if (level_ != pb::CONSISTENCY_ONE) break;
         level_ = pb::CONSISTENCY_QUORUM;  // The row was newer than what that replica knows of files.
     }
+    if (is_file) fail(kObjectChanged, "The object's file was changed during the read. Try again.");
     fail(kInternalError, str_cat("The object's data file ", path,
                                  " is missing: the object was overwritten during the read, or the file was deleted"));
 }

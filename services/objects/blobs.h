@@ -3,6 +3,7 @@
 // Who may delete it when, its row says (actors/objects/object_rows.h).
 #pragma once
 
+#include "services/objects/file_version.h"
 #include "services/objects/object_store.h"
 
 namespace sandstore::s3 {
@@ -52,6 +53,7 @@ class BlobWriter {
 
  private:
     Task<> store_as(pb::ObjectPart* part);
+    Task<pb::ObjectChanged> put_as_file(pb::ChangeObject step);
     Task<> make_room();
     Task<> store_chunk();
     Task<> store_piece();
@@ -88,9 +90,10 @@ class BlobReader {
                uint64_t length, pb::Consistency level = pb::CONSISTENCY_QUORUM);
 
     bool is_done() const { return left_ == 0 && !ahead_; }
-    Task<Piece> next();
+    Task<Piece> next();  // Throws kObjectChanged if a file no longer has the bytes of this version.
 
  private:
+    const pb::ObjectPart& seek_part();
     Task<Piece> fetch();
     Task<Payload> read(const std::string& blob, uint64_t offset, uint64_t length);
 
@@ -98,6 +101,8 @@ class BlobReader {
     Transfer transfer_;
     const BucketPointer bucket_;
     const pb::ObjectVersion& object_;
+    FileVersion file_;           // In a directory bucket.
+    pb::ObjectPart whole_file_;  // Likewise. Its `blob` names the version in the cache.
     int part_ = 0;
     uint64_t offset_;  // From the beginning of that part.
     uint64_t left_;

@@ -7,14 +7,19 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "messages/access.pb.h"
 #include "runtime/task.h"
 
 namespace sandstore::s3 {
 
 struct Bucket;
+
+// The user whose file permissions apply in a directory bucket. Nothing: everything is allowed.
+using FileCaller = std::optional<pb::Caller>;
 
 class RequestGuard {
  public:
@@ -22,6 +27,8 @@ class RequestGuard {
     // Throws Error if the caller's key, or a permission that the request has used, is no longer valid. `key` is the
     // object that is about to change, or empty.
     virtual Task<> confirm(std::string key) = 0;
+    // Throws Error if a policy denies the caller reading, or writing, any files.
+    virtual FileCaller file_caller(bool writes) const = 0;
 };
 
 class BucketPointer {
@@ -46,6 +53,12 @@ class BucketPointer {
     Task<> confirm(std::string key = "") const {
         const std::shared_ptr<RequestGuard> guard = guard_.lock();
         if (guard) co_await guard->confirm(std::move(key));
+    }
+
+    // Likewise, RequestGuard::file_caller().
+    FileCaller file_caller(bool writes) const {
+        const std::shared_ptr<RequestGuard> guard = guard_.lock();
+        return guard ? guard->file_caller(writes) : std::nullopt;
     }
 
  private:

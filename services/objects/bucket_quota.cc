@@ -18,6 +18,13 @@ constexpr size_t kUsageReadsInFlightMax = 32;
 constexpr int kHoldAttempts = 9;
 constexpr uint64_t kHoldFirstPauseUs = 8'000;
 
+pb::At quota_directory(const Bucket& bucket) {
+    pb::At at;
+    at.set_inode(bucket.settings.directory().inode());
+    if (at.inode() == 0) at.set_path(blob_directory(bucket.table()));
+    return at;
+}
+
 void merge_usage(const BucketQuotas::Usage& more, BucketQuotas::Usage* sum) {
     sum->used = add_usage(sum->used, more.used);
     sum->held = add_usage(sum->held, more.held);
@@ -59,14 +66,20 @@ class BucketQuotas::Hold {
 Task<> BucketQuotas::read(std::shared_ptr<Known> known) {
     const uint64_t fresh_until_us = router_.now_us() + Buckets::kFreshUs;
     Message question;
-    question->mutable_query()->mutable_stat_file_system()->mutable_at()->set_path(known->directory);
-    const Message reply = co_await router_.ask_root(std::move(question), pb::STATUS_ENOENT);
+    *question->mutable_query()->mutable_stat_file_system()->mutable_at() = known->directory;
+    const bool is_served = known->directory.inode() != 0;
+    const pb::StatusCode gone = is_served ? pb::STATUS_ESTALE : pb::STATUS_ENOENT;
+    const Message reply = co_await router_.ask_root(std::move(question), gone);
     if (fresh_until_us < known->fresh_until_us) co_return;
     const pb::QueryResult& result = reply->query_result();
     const pb::Quota& quota = result.quotas().empty() ? pb::Quota::default_instance() : result.quotas(0);
     known->limit.set_bytes(quota.bytes_max());
     known->limit.set_part_bytes(quota.bytes_max());
     known->limit.set_objects(quota.inodes_max());
+    known->own = quota;
+    for (const pb::Quota& above : result.quotas()) {
+        if (is_served && known->limit.part_bytes() == 0) known->limit.set_part_bytes(above.bytes_max());
+    }
     known->fresh_until_us = fresh_until_us;
 }
 
@@ -92,9 +105,10 @@ void BucketQuotas::read_ahead(const std::string& name) {
 Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
     if (known_.size() >= kKnownQuotasMax) known_.clear();
     std::shared_ptr<Known>& entry = known_[bucket->settings.name()];
-    if (!entry || !entry->directory.ends_with(bucket->settings.id())) {
+    if (!entry || entry->bucket_id != bucket->settings.id()) {
         entry = std::make_shared<Known>();
-        entry->directory = blob_directory(bucket->table());
+        entry->bucket_id = bucket->settings.id();
+        entry->directory = quota_directory(*bucket);
     }
     const std::shared_ptr<Known> known = entry;
     const uint64_t began_us = router_.now_us();
@@ -111,15 +125,15 @@ Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
 
 Task<pb::ObjectUsage> BucketQuotas::current_limit(BucketPointer bucket) {
     const auto known = std::make_shared<Known>();
-    known->directory = blob_directory(bucket->table());
+    known->directory = quota_directory(*bucket);
     co_await read(known);
     co_return known->limit;
 }
 
-Task<> BucketQuotas::set_attribute(std::string directory, std::string_view name, uint64_t value) {
+Task<> BucketQuotas::set_attribute(pb::At directory, std::string_view name, uint64_t value) {
     Message request;
     pb::SetExtendedAttribute& set = *request->mutable_mutation()->mutable_set_extended_attribute();
-    set.mutable_at()->set_path(std::move(directory));
+    *set.mutable_at() = std::move(directory);
     set.set_name(std::string(name));
     if (value != 0) set.set_value(str_cat(value));
     co_await router_.ask_root(std::move(request), pb::STATUS_ENODATA);
@@ -127,7 +141,7 @@ Task<> BucketQuotas::set_attribute(std::string directory, std::string_view name,
 
 Task<> BucketQuotas::set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects) {
     co_await bucket.confirm();
-    const std::string directory = blob_directory(bucket->table());
+    const pb::At directory = quota_directory(*bucket);
     if (bytes) co_await set_attribute(directory, TreeUsage::kBytesMax, *bytes);
     if (objects) co_await set_attribute(directory, TreeUsage::kInodesMax, *objects);
     co_await router_.world().sleep(kQuotaKnownEverywhereUs);
@@ -157,6 +171,13 @@ Task<BucketQuotas::Usage> BucketQuotas::usage(BucketPointer bucket) {
     bounds.insert(bounds.begin(), "");
     bounds.emplace_back();
     Usage sum;
+    if (bucket->is_directory()) {
+        const auto known = std::make_shared<Known>();
+        known->directory = quota_directory(*bucket);
+        co_await read(known);
+        sum.used.set_bytes(known->own.bytes());
+        sum.used.set_objects(known->own.inodes());
+    }
     for (size_t next = 0; next + 1 < bounds.size();) {
         std::vector<Task<Usage>> reads;
         for (; next + 1 < bounds.size() && reads.size() < kUsageReadsInFlightMax; ++next)

@@ -2,6 +2,7 @@
 //
 // The limits are stored as the quota of the bucket's blob directory, so `sandstore quota set` and backups cover them.
 // A gateway trusts the limits that it has read for Buckets::kFreshUs and reads ahead, as it does for bucket settings.
+// A directory bucket has the quota of the directory that it serves, and its ranges only bound the parts of uploads.
 // Everything here throws Error when the cluster does not respond.
 #pragma once
 
@@ -39,8 +40,10 @@ class BucketQuotas {
 
  private:
     struct Known {
-        std::string directory;
+        std::string bucket_id;
+        pb::At directory;
         pb::ObjectUsage limit;
+        pb::Quota own;  // Of that directory.
         uint64_t fresh_until_us = 0;
         bool is_reading_ahead = false;
         std::vector<std::function<void(bool)>> waiters;  // For the end of that read.
@@ -49,7 +52,7 @@ class BucketQuotas {
 
     Task<> read(std::shared_ptr<Known> known);
     Task<> read_and_wake(std::shared_ptr<Known> known);
-    Task<> set_attribute(std::string directory, std::string_view name, uint64_t value);
+    Task<> set_attribute(pb::At directory, std::string_view name, uint64_t value);
     Task<Usage> usage_between(std::string table, std::string from, std::string to);
     Task<> release_hold(std::string table, pb::ChangeObject release);
 

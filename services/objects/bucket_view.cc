@@ -101,6 +101,8 @@ Task<BucketView::Found> BucketView::resolve(ViewPlace place) {
 Task<std::optional<BucketView::Found>> BucketView::child(Found found, std::string name) {
     if (found.name.sequence != 0) throw Errno{pb::STATUS_ENOTDIR};
     if (!is_file_name(name)) co_return std::nullopt;
+    if (found.bucket && found.bucket->is_directory() && (name == ".trash" || name == ".snapshots"))
+        co_return std::nullopt;
     if (!found.bucket) {
         found.name.bucket = name;
         found.bucket = co_await store_.buckets().find(name);

@@ -22,6 +22,7 @@ struct Bucket {
     uint64_t version = 0;  // Of its row.
     std::optional<Policy> policy;
 
+    bool is_directory() const { return settings.has_directory(); }  // See directory_store.h.
     std::string table() const;
     std::string_view document(const std::string& name) const;  // Empty: it has none.
 };

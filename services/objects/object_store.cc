@@ -43,7 +43,8 @@ pb::KeyRange rows_of(const pb::ReadObjects& question) {
 
 uint64_t ObjectStore::inline_bytes_max(const BucketPointer& bucket, const std::string& key) {
     // Only a read tells how large its range is.
-    if (puts_++ % kPutsPerMeasure == 0) errands_.add(without_result(get(*bucket, key, kCurrentVersion, false)));
+    if (!bucket->is_directory() && puts_++ % kPutsPerMeasure == 0)
+        errands_.add(without_result(get(*bucket, key, kCurrentVersion, false)));
     const bool has_room = router_.row_bytes() < options_.inline_memory_bytes;
     return has_room ? options_.inline_bytes_max : std::min(options_.inline_bytes_max, kAlwaysInlineBytes);
 }
@@ -60,13 +61,19 @@ Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::Change
 
 Task<pb::ObjectChanged> ObjectStore::send_within_quota(BucketPointer bucket, const pb::ChangeObject& step) {
     const pb::ObjectUsage limit = co_await quotas_.limit(bucket);
-    if (limit.bytes() == 0 && limit.objects() == 0) co_return co_await send(*bucket, step);
+    if (limit.part_bytes() == 0 && limit.objects() == 0) co_return co_await send(*bucket, step);
     const BucketQuotas::Sender sender = [this, &bucket](const pb::ChangeObject& one) { return send(*bucket, one); };
     co_return co_await quotas_.send_within(bucket, limit, step, sender);
 }
 
 Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string key, pb::ChangeObject step) {
     step.set_key(std::move(key));
+    if (bucket->is_directory()) {
+        if (step.has_put() || step.has_remove() || step.has_amend())
+            co_return co_await directories_.change(std::move(bucket), std::move(step));
+        const bool stages = step.has_reserve() || step.has_begin_upload() || step.has_put_part();
+        if (stages) co_await directories_.check_put(bucket, step.key(), 0);
+    }
     if (changed_buckets_.size() < kChangedBucketsMax) changed_buckets_.insert(bucket->settings.name());
     for (int attempt = 1;; ++attempt) {
         if (!step.has_release()) co_await bucket.confirm(step.key());
@@ -103,8 +110,9 @@ Task<uint64_t> ObjectStore::name_version(BucketPointer bucket, std::string key) 
 }
 
 Task<> ObjectStore::demand_room(BucketPointer bucket, std::string key, uint64_t bytes, bool is_part) {
+    if (bucket->is_directory() && !is_part) co_return co_await directories_.check_put(bucket, std::move(key), bytes);
     const pb::ObjectUsage limit = co_await quotas_.limit(bucket);
-    if (limit.bytes() == 0) co_return;
+    if (limit.part_bytes() == 0) co_return;
     pb::ObjectUsage growth;
     if (is_part) {
         growth.set_part_bytes(bytes);  // It may replace another part, so only its own size is certain.
@@ -144,6 +152,7 @@ Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
 }
 
 Task<> ObjectStore::demand_empty(BucketPointer bucket) {
+    if (bucket->is_directory()) co_return;
     List any;
     any.set_kind(List::VERSIONS);
     any.set_limit(1);
@@ -163,11 +172,13 @@ Task<pb::ObjectsRead> ObjectStore::read(std::string table, pb::ReadObjects quest
 }
 
 Task<pb::ObjectsRead> ObjectStore::get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
-                                       Reading* reading) {
+                                       Reading* reading, FileCaller caller) {
     pb::ReadObjects question;
     question.set_key(std::move(key));
     question.mutable_get()->set_version(version);
     question.mutable_get()->set_without_data(!with_data);
+    if (bucket.is_directory())
+        return directories_.read(bucket.settings.directory(), std::move(caller), std::move(question), reading);
     return read(bucket.table(), std::move(question), reading);
 }
 
@@ -190,6 +201,7 @@ Task<pb::ObjectsRead> ObjectStore::parts(const Bucket& bucket, std::string key, 
 }
 
 Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, List list, Reading* reading) {
+    const bool lists_files = bucket->is_directory() && (list.kind() == List::CURRENT || list.kind() == List::VERSIONS);
     pb::ObjectsRead all;
     all.set_next(std::max(from, row_of(list.prefix())));
     do {
@@ -201,7 +213,11 @@ Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, 
             asked.clear_behind();
             asked.clear_behind_null();
         }
-        pb::ObjectsRead part = co_await read(bucket->table(), std::move(question), reading);
+        const Task<pb::ObjectsRead> listing =
+            lists_files ? directories_.read(bucket->settings.directory(), bucket.file_caller(false),
+                                            std::move(question), reading)
+                        : read(bucket->table(), std::move(question), reading);
+        pb::ObjectsRead part = co_await listing;
         all.set_next(part.next());
         if (all.entries().empty()) all.mutable_entries()->Swap(part.mutable_entries());
         for (pb::ObjectEntry& entry : *part.mutable_entries()) *all.add_entries() = std::move(entry);

@@ -9,6 +9,7 @@
 #include "services/objects/blob_cache.h"
 #include "services/objects/bucket_quota.h"
 #include "services/objects/buckets.h"
+#include "services/objects/directory_store.h"
 #include "services/objects/transfer.h"
 #include "services/objects/write_memory.h"
 
@@ -33,6 +34,7 @@ class ObjectStore {
           router_(std::move(world)),
           buckets_(router_),
           quotas_(router_),
+          directories_(*this, router_),
           write_memory_(router_.world(), options.transfer_memory_bytes),
           cache_(options.cache_bytes, router_.world().dispatcher.metrics()) {}
 
@@ -40,6 +42,7 @@ class ObjectStore {
     Router& router() { return router_; }
     Buckets& buckets() { return buckets_; }
     BucketQuotas& quotas() { return quotas_; }
+    DirectoryStore& directories() { return directories_; }
     WriteMemory& write_memory() { return write_memory_; }
     BlobCache& cache() { return cache_; }
 
@@ -52,8 +55,9 @@ class ObjectStore {
     // Throws InsufficientStorage if an object or part of this size cannot fit the quota, before its body is stored.
     Task<> demand_room(BucketPointer bucket, std::string key, uint64_t bytes, bool is_part);
 
+    // A directory bucket checks the file permissions of `caller` here, and elsewhere those of the pointer's request.
     Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
-                              Reading* reading = nullptr);
+                              Reading* reading = nullptr, FileCaller caller = std::nullopt);
     // As they are at one moment; at least one key.
     Task<pb::ObjectsRead> get_all(const Bucket& bucket, const std::vector<std::string>& keys,
                                   Reading* reading = nullptr);
@@ -70,7 +74,7 @@ class ObjectStore {
 
     // BucketNotEmpty while it has a version; uploads in progress are deleted with it. Its ranges are sealed before they
     // are looked into, and a writer who meets a seal changes the bucket's row to get past it: so either that fails, or
-    // the deletion does.
+    // the deletion does. A directory bucket's files stay.
     Task<> delete_bucket(BucketPointer bucket);
 
     // How much of a new object may stand in its row.
@@ -89,6 +93,7 @@ class ObjectStore {
     Router router_;
     Buckets buckets_;
     BucketQuotas quotas_;
+    DirectoryStore directories_;
     WriteMemory write_memory_;
     BlobCache cache_;
     std::set<std::string> changed_buckets_;

@@ -28,6 +28,7 @@ void clip_extent(uint64_t from, uint64_t to, pb::Extent* extent) {
 }  // namespace
 
 Task<SharingRule> read_sharing_rule(Router& router, BucketPointer from, BucketPointer to) {
+    if (from->is_directory() || to->is_directory()) co_return SharingRule{.accepts_all = true};
     Message question;
     question->mutable_query()->mutable_copies_at()->mutable_at()->set_path(blob_directory(to->table()));
     const Task<Message> copies = router.ask_root(std::move(question));
@@ -53,7 +54,8 @@ SharedBlob::SharedBlob(ObjectStore& store, BucketPointer bucket, std::string key
 bool SharedBlob::add_extent(pb::Extent extent, pb::CommitExtents* commit) {
     if (extent.data().empty()) {
         const pb::ChunkPlace& chunk = extent.chunk();
-        if (chunk.has_stripe() ? !rule_.accepts_stripes : chunk.copies() != rule_.copies) return false;
+        const bool fits = chunk.has_stripe() ? rule_.accepts_stripes : chunk.copies() == rule_.copies;
+        if (!fits && !rule_.accepts_all) return false;
         extent.mutable_chunk()->clear_stripe();
     } else {
         extent.clear_chunk();
@@ -88,15 +90,29 @@ Task<bool> SharedBlob::commit_extents(pb::CommitExtents commit) {
     std::rethrow_exception(failure);
 }
 
-Task<bool> SharedBlob::append(BucketPointer from, std::string blob, uint64_t offset, uint64_t length) {
+Task<bool> SharedBlob::append(const BucketPointer& from, std::string_view blob, uint64_t offset, uint64_t length) {
+    return append_extents(blob_path(from->table(), blob), nullptr, offset, length);
+}
+
+Task<bool> SharedBlob::append(const pb::ObjectFile& file, uint64_t offset, uint64_t length) {
+    FileVersion version(store_.router(), file);
+    co_return co_await append_extents("", &version, offset, length);
+}
+
+Task<bool> SharedBlob::append_extents(std::string path, FileVersion* file, uint64_t offset, uint64_t length) {
+    const pb::StatusCode gone = file != nullptr ? pb::STATUS_ESTALE : pb::STATUS_ENOENT;
     const uint64_t end = offset + length;
     while (offset < end) {
         Message question;
         pb::ReadExtents& wanted = *question->mutable_query()->mutable_read_extents();
-        wanted.mutable_at()->set_path(blob_path(from->table(), blob));
+        wanted.mutable_at()->set_path(path);
+        if (file != nullptr) file->address(&wanted);
         wanted.set_offset(offset);
         wanted.set_length(end - offset);
-        const Message reply = co_await store_.router().ask_root(std::move(question), pb::STATUS_ENOENT);
+        const Message reply = co_await store_.router().ask_root(std::move(question), gone);
+        bool is_read = status_of(reply).code() == pb::STATUS_OK;
+        if (is_read && file != nullptr) is_read = co_await file->has_given(reply->query_result().attributes());
+        if (!is_read) co_return false;
         pb::CommitExtents commit;
         size_t inline_bytes = 0;
         for (pb::Extent extent : reply->query_result().extents()) {

@@ -10,6 +10,7 @@ namespace sandstore::s3 {
 struct SharingRule {
     uint32_t copies = 0;  // The replication factor of the destination's directory; 0: the cluster's.
     bool accepts_stripes = false;
+    bool accepts_all = false;  // The root group raises the protection of shared chunks, as it does for cloned files.
 };
 
 // Reads the rule for copies from one bucket to another. Throws Error.
@@ -24,9 +25,12 @@ class SharedBlob {
 
     // Appends a range of one part of an object in the bucket `from`. Returns false, and leaves the blob unusable, if a
     // chunk does not meet the rule or was replaced concurrently: the caller then copies the bytes. Throws Error.
-    Task<bool> append(BucketPointer from, std::string blob, uint64_t offset, uint64_t length);
+    Task<bool> append(const BucketPointer& from, std::string_view blob, uint64_t offset, uint64_t length);
+    // The same for a range of a file, which must outlive the call. Also returns false if it has holes or has changed.
+    Task<bool> append(const pb::ObjectFile& file, uint64_t offset, uint64_t length);
 
  private:
+    Task<bool> append_extents(std::string path, FileVersion* file, uint64_t offset, uint64_t length);
     bool add_extent(pb::Extent extent, pb::CommitExtents* commit);
     Task<bool> commit_extents(pb::CommitExtents commit);
 

@@ -143,7 +143,7 @@ Task<> sweep(ObjectStore& store, BucketPointer bucket, bool* has_loose_blobs) {
     if (has_loose_blobs != nullptr) *has_loose_blobs = sweep.has_loose_blobs();
     if (!bucket->settings.lifecycle().empty()) {
         co_await sweep.learn_level();
-        co_await sweep.through(List::VERSIONS);
+        if (!bucket->is_directory()) co_await sweep.through(List::VERSIONS);
         co_await sweep.through(List::UPLOADS);
     }
 }

@@ -98,6 +98,27 @@ bool Authorization::may_allow(std::string_view action, std::string_view prefix, 
     return is_granted_by_acl(action, in.settings, std::nullopt, !user_.empty());
 }
 
+FileCaller Authorization::file_caller(bool writes) const {
+    pb::Caller caller;
+    if (user_.empty()) {  // The bucket's policy or ACL takes the place of an export.
+        pb::Export& all = *caller.add_exports();
+        all.set_path("/");
+        all.set_writable(true);
+        all.set_squash(true);
+        return caller;
+    }
+    if (!gateway_.options().keeper) return std::nullopt;
+    const Account* user = account();
+    const Permission permission{writes ? "fs:Write" : "fs:Read", "*", {}, std::nullopt};
+    if (user == nullptr || !allows(*user, permission, nullptr, nullptr)) {
+        fail(kAccessDenied, str_cat("User ", user_, " is not authorized to perform ", permission.action,
+                                    ". A directory bucket also requires an export of its directory."));
+    }
+    caller = user->caller;
+    caller.clear_trusted_host();  // No kernel checks the modes for an S3 client.
+    return caller;
+}
+
 // --- The second check
 
 Authorization::Basis Authorization::basis_of(const Bucket* in) const {

@@ -43,6 +43,7 @@ class Authorization final : public RequestGuard {
     void remember(Permission permission, const Bucket* in, std::string_view key);  // For confirm().
 
     Task<> confirm(std::string key) override;
+    FileCaller file_caller(bool writes) const override;
 
  private:
     // Whatever a decision depends on besides its Permission. It is evaluated again when this changes.

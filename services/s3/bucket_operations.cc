@@ -1,5 +1,6 @@
 // Buckets, and their settings (protocol/settings.h).
 #include "services/s3/content.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/request_rules.h"
@@ -58,6 +59,7 @@ void apply_bucket_configuration(Call& call, const Element& configuration, pb::Bu
 bool has_settings_of(const Bucket& existing, const pb::Bucket& wanted) {
     if (wanted.acl() != existing.settings.acl() || (wanted.object_lock() && !existing.settings.object_lock()))
         return false;
+    if (wanted.has_directory() && wanted.directory().inode() != existing.settings.directory().inode()) return false;
     const auto& documents = wanted.documents();
     if (documents.contains("ownershipControls") && wanted.acls_disabled() != existing.settings.acls_disabled())
         return false;
@@ -116,8 +118,11 @@ Task<> create_bucket(Call& call) {
     }
     pb::Bucket bucket = describe_bucket(call);
     const std::string document = co_await call.read_document();
-    if (!document.empty())
-        apply_bucket_configuration(call, parse_request_document(document, "CreateBucketConfiguration"), &bucket);
+    if (!document.empty()) {
+        const Element configuration = parse_request_document(document, "CreateBucketConfiguration");
+        apply_bucket_configuration(call, configuration, &bucket);
+        if (configuration["Directory"]) co_await bind_directory(call, configuration["Directory"].text, &bucket);
+    }
     const BucketPointer other = co_await call.store.buckets().create(bucket);
     if (other && (other->settings.creator() != call.user() || other->settings.creator_epoch() < call.user_epoch()))
         fail({409, "BucketAlreadyExists"}, "The requested bucket name is not available.");
@@ -130,6 +135,7 @@ Task<> create_bucket(Call& call) {
 }
 
 Task<> head_bucket(Call& call) {
+    if (call.bucket->is_directory()) call.add_header("x-sandstore-bucket-type", "directory");
     call.add_header("x-amz-bucket-region", call.options.region);
     return call.answer(kOk);
 }
@@ -168,6 +174,7 @@ Task<> put_bucket_setting(Call& call) {
     const auto edit = [&](pb::Bucket* bucket) {
         check_stored_setting(call.request, *bucket);
         put_setting(name, document, bucket);
+        check_directory_settings(*bucket);
         if (name == "policy") call.bind_policy_users(bucket);
         if (name == "lifecycle") bucket->set_transition_minimum_varies(varies);
     };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "services/http/request_access.h"
+#include "services/objects/file_version.h"
 #include "services/s3/authorization.h"
 #include "services/s3/gateway.h"
 #include "services/s3/protocol/attributes.h"
@@ -40,8 +41,9 @@ class Call {
     MemoryReservation memory{MemoryUse::kS3Requests};  // For documents, in the request or in the response.
     Request request;
     std::string_view operation = "Unknown";
-    BucketPointer bucket;      // Of the request, where it names one that has to be there.
-    pb::ObjectVersion object;  // Likewise, for operations on a version.
+    BucketPointer bucket;                 // Of the request, where it names one that has to be there.
+    pb::ObjectVersion object;             // Likewise, for operations on a version.
+    std::optional<FileLease> file_lease;  // On the file that it reads from a directory bucket.
 
     uint64_t version() const;  // That the request names.
     uint64_t wall_us() const { return store.router().wall_us(); }
@@ -61,6 +63,7 @@ class Call {
     Task<pb::ObjectVersion> open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
                                  bool with_data);
     bool bypasses_governance(std::string_view key);
+    FileCaller file_caller(bool writes) const { return authorization_->file_caller(writes); }
     Task<> confirm_rights() { return authorization_->confirm(""); }  // The second check, where there is no bucket.
     uint64_t user_epoch() const;  // To be stored with user() (services/access/user_epochs.h).
     Task<> renew_users();         // Before bind_policy_users(), which root needs a current directory for too.
@@ -97,6 +100,7 @@ class Call {
     // --- The answer
     void add_header(std::string_view name, const TextPiece& value);
     void add_headers(std::string_view lines) { headers_ += lines; }
+    void clear_headers() { headers_.clear(); }
     void add_version(uint64_t version);  // Where the bucket has versions.
     Task<> answer(int code) { return answer(code, 0, Payload()); }
     Task<> answer(int code, uint64_t length, Payload first);

@@ -163,7 +163,16 @@ void Call::demand_right(std::string_view action) {
 
 Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
                                    bool with_data) {
-    pb::ObjectsRead found = co_await store.get(*in, key, version, with_data, &reading);
+    pb::ObjectsRead found;
+    try {
+        FileCaller caller = in->is_directory() ? file_caller(false) : std::nullopt;
+        found = co_await store.get(*in, key, version, with_data, &reading, std::move(caller));
+    } catch (const Error& error) {
+        // A caller whom the policy refuses learns nothing about the files.
+        const bool is_about_files = in->is_directory() && error.code.http < kInternalError.http;
+        if (is_about_files && !has_right(action_on(action, version), in.get(), key, &found.object())) deny();
+        throw;
+    }
     const bool is_there = found.has_object() && !found.object().marker();
     if (!has_right(action_on(action, version), in.get(), key, &found.object())) deny();
     if (!is_there && !has_right("s3:ListBucket", in.get(), "")) deny();

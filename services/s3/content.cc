@@ -3,6 +3,7 @@
 #include "net/http/http_words.h"
 #include "runtime/text/base64.h"
 #include "services/objects/lifecycle.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
@@ -119,6 +120,8 @@ Task<CopySource> open_copy_source(Call& call) {
     check_key(source.key);
     source.bucket = co_await call.store.buckets().find(bucket);
     source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true);
+    if (source.object.has_file() && source.object.data().size() != source.object.size())
+        source.object = co_await lease_object(call, source.bucket, source.key, source.version);
     customer_key(call, CustomerKey::kOfSource).demand_fits(source.object);
     if (!is_wanted(call.request, "x-amz-copy-source-if-", source.object)) {
         const bool has_etag = call.request.headers.contains("x-amz-copy-source-if-none-match");

@@ -26,7 +26,7 @@ class SharedCopy {
         if (!is_possible()) co_return false;
         rule_ = co_await read_sharing_rule(call_.store.router(), source_.bucket, call_.bucket);
         bool keeps_parts = step->has_put() && object_.parts_count() != 0 && object_.size() > kRehashedBytesMax &&
-                           kind_ == object_.checksum_kind();
+                           kind_ == object_.checksum_kind() && has_digests_of_parts();
         if (keeps_parts && step->put().version() == 0) {
             // A range that names versions also accepts a put with several blobs.
             const uint64_t version = co_await call_.store.name_version(call_.bucket, call_.request.key);
@@ -43,15 +43,28 @@ class SharedCopy {
  private:
     bool is_whole() const { return range_.length == object_.size(); }
 
+    // A file has none unless it was uploaded through S3.
+    bool has_digests_of_parts() const {
+        return !object_.checksum().empty() && object_.parts_count() == static_cast<uint32_t>(object_.parts_size());
+    }
+
+    // Shares a range of the part that starts at `part_offset` in the object.
+    Task<bool> share(SharedBlob& blob, const pb::ObjectPart& part, uint64_t part_offset, CopyRange within) {
+        if (object_.has_file()) return blob.append(object_.file(), part_offset + within.offset, within.length);
+        return blob.append(source_.bucket, part.blob(), within.offset, within.length);
+    }
+
     bool is_possible() const {
-        return object_.key_check().empty() && !customer_key(call_) && !object_.parts().empty() && range_.length != 0 &&
-               (is_whole() || range_.length >= kSharedRangeBytesMin) && call_.acknowledge() != pb::ACKNOWLEDGE_ALL;
+        return object_.key_check().empty() && !customer_key(call_) && !object_.parts().empty() &&
+               object_.data().empty() && range_.length != 0 && (is_whole() || range_.length >= kSharedRangeBytesMin) &&
+               call_.acknowledge() != pb::ACKNOWLEDGE_ALL;
     }
 
     SharedBlob& add_blob() { return blobs_.emplace_back(call_.store, call_.bucket, call_.request.key, rule_); }
 
     Task<bool> attach_parts(pb::ChangeObject* step) {
         google::protobuf::RepeatedPtrField<pb::ObjectPart> parts = object_.parts();
+        uint64_t offset = 0;
         for (int next = 0; next < parts.size();) {
             call_.exchange.demand_client();
             std::vector<Task<bool>> sharing;
@@ -59,7 +72,8 @@ class SharedCopy {
                 pb::ObjectPart& part = parts[next];
                 if (part.size() == 0) continue;
                 SharedBlob& blob = add_blob();
-                sharing.push_back(blob.append(source_.bucket, part.blob(), 0, part.size()));
+                sharing.push_back(share(blob, part, offset, {0, part.size()}));
+                offset += part.size();
                 part.set_blob(blob.reservation().id());
             }
             bool are_shared = true;
@@ -88,7 +102,8 @@ class SharedCopy {
             const uint64_t from = std::max(begin, range_.offset);
             const uint64_t to = std::min(begin + part.size(), end);
             if (from < to) {
-                const bool is_shared = co_await blob.append(source_.bucket, part.blob(), from - begin, to - from);
+                const CopyRange within{from - begin, to - from};
+                const bool is_shared = co_await share(blob, part, begin, within);
                 if (!is_shared) co_return false;
             }
             if (begin == range_.offset && part.size() == range_.length) use_digests(part.etag(), part.checksum());

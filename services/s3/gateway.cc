@@ -1,6 +1,7 @@
 #include "services/s3/gateway.h"
 
 #include "services/s3/content.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/error_fields.h"
@@ -48,7 +49,7 @@ Task<> Gateway::serve(HttpExchange& exchange) {
     } catch (const Error& error) {
         failure = error;
     }
-    if (failure && (failure->code == kInternalError || exchange.is_answered())) {
+    if (failure && failure->code != kObjectChanged && (failure->code == kInternalError || exchange.is_answered())) {
         dispatcher_.logger().write(LogLevel::kError, dispatcher_.wall_us(), "s3", "Request failed",
                                    {{"path", call.request.path}, {"error", failure->what()}});
     }
@@ -93,6 +94,7 @@ Task<> Gateway::dispatch(Call& call) {
     if (operation.check == Operation::kOnVersion && operation.run != get_object) is_wanted(request, "if-", call.object);
     // A form's fields replace the headers, which therefore must not ask for anything.
     check_request(&request, operation.run == post_object ? "PostObjectHeaders" : operation.name);
+    check_directory_request(call);
     if (stores_new_checksum(request)) co_await demand_api_level(call, "A SHA512 or MD5 checksum");
     co_await operation.run(call);
 }

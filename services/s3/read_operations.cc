@@ -2,6 +2,7 @@
 #include "net/http/http_words.h"
 #include "runtime/text/base64.h"
 #include "services/s3/content.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/byte_range.h"
 
@@ -10,6 +11,12 @@ namespace {
 
 constexpr int kPartialContent = 206, kNotModified = 304;
 constexpr uint64_t kAttributePartsMax = 1000;
+constexpr int kFileReadAttemptsMax = 4;
+
+void demand_part_list(const pb::ObjectVersion& object) {
+    if (object.has_file() && object.parts_count() > static_cast<uint32_t>(object.parts_size()))
+        fail(kNotImplemented, "A directory bucket does not record the sizes of so many parts. Use a Range header.");
+}
 
 std::optional<ByteRange> range_of(Call& call) {
     const Request& request = call.request;
@@ -23,6 +30,7 @@ std::optional<ByteRange> range_of(Call& call) {
     if (request.headers.contains("range"))
         fail(kInvalidRequest, "Cannot specify both Range header and partNumber query parameter");
     const auto number = static_cast<int>(number_argument("partNumber", request.parameter("partNumber"), 1, kPartsMax));
+    demand_part_list(object);
     if (number > std::max(object.parts_size(), 1))
         fail({416, "InvalidPartNumber"}, "The requested partnumber is not satisfiable");
     if (object.parts_count() == 0) return ByteRange{0, object.size()};
@@ -69,6 +77,7 @@ Payload readable(BlobReader::Piece piece, const CustomerKey& key) {
 }
 
 void add_parts(const Call& call, XmlWriter* xml) {
+    demand_part_list(call.object);
     const auto number = [&call](std::string_view header, uint64_t otherwise) {
         return call.request.headers.contains(header)
                    ? number_argument(header, call.request.header(header), 0, INT32_MAX)
@@ -84,14 +93,26 @@ void add_parts(const Call& call, XmlWriter* xml) {
     for (const pb::ObjectPart& part : call.object.parts()) {
         if (part.number() <= last || ++found > most) continue;
         xml->open("Part").add("PartNumber", last = part.number()).add("Size", part.size());
-        xml->add(names_of(call.object.checksum_kind()).element, base64_encode(part.checksum())).close();
+        if (call.object.checksum_kind() != pb::CHECKSUM_NONE)
+            xml->add(names_of(call.object.checksum_kind()).element, base64_encode(part.checksum()));
+        xml->close();
     }
     xml->add("NextPartNumberMarker", last).add("IsTruncated", found > most).close();
 }
 
-}  // namespace
+// A response of several pieces must outlast the replacement of its file.
+Task<> lease_same_file(Call& call) {
+    const pb::ObjectVersion leased = co_await lease_object(call, call.bucket, call.request.key, call.version());
+    if (leased.sequence() != call.object.sequence())
+        fail(kObjectChanged, "The object's file keeps changing. Try again.");
+    call.object.mutable_file()->set_lease_id(leased.file().lease_id());
+}
 
-Task<> get_object(Call& call) {
+bool can_lease(const Call& call) {
+    return call.object.has_file() && call.reading.level != pb::CONSISTENCY_ONE;
+}
+
+Task<> send_object(Call& call) {
     const pb::ObjectVersion& object = call.object;
     const CustomerKey key = customer_key(call);
     key.demand_fits(object);
@@ -111,7 +132,8 @@ Task<> get_object(Call& call) {
     if (code == kPartialContent) {
         call.add_header("Content-Range",
                         str_cat("bytes ", range.offset, "-", range.offset + range.length - 1, "/", object.size()));
-    } else if (!asked && call.request.header("x-amz-checksum-mode") == "ENABLED") {
+    } else if (!asked && object.checksum_kind() != pb::CHECKSUM_NONE &&
+               call.request.header("x-amz-checksum-mode") == "ENABLED") {
         call.add_header(names_of(object.checksum_kind()).header, checksum_text(object));
         call.add_header("x-amz-checksum-type", checksum_type(object));
     }
@@ -119,10 +141,26 @@ Task<> get_object(Call& call) {
     BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length,
                       call.reading.level);
     BlobReader::Piece piece = co_await reader.next();
+    if (!reader.is_done() && !call.file_lease && can_lease(call)) co_await lease_same_file(call);
     co_await call.answer(code, range.length, readable(std::move(piece), key));
     while (!reader.is_done()) {
         piece = co_await reader.next();
         co_await call.exchange.send(readable(std::move(piece), key));
+    }
+}
+
+}  // namespace
+
+// Until the response has begun, a file that has changed is simply read again.
+Task<> get_object(Call& call) {
+    for (int attempt = 1;; ++attempt) {
+        try {
+            co_return co_await send_object(call);
+        } catch (const Error& error) {
+            if (error.code != kObjectChanged || call.exchange.is_answered() || attempt == kFileReadAttemptsMax) throw;
+        }
+        call.clear_headers();
+        call.object = co_await lease_object(call, call.bucket, call.request.key, call.version());
     }
 }
 
@@ -133,7 +171,7 @@ Task<> get_attributes(Call& call) {
     if (wanted.empty()) fail(kInvalidRequest, "The x-amz-object-attributes header is missing or empty.");
     XmlWriter xml("GetObjectAttributesResponse");
     if (std::erase(wanted, "ETag") > 0) xml.add("ETag", etag_of(object));
-    if (std::erase(wanted, "Checksum") > 0) {
+    if (std::erase(wanted, "Checksum") > 0 && object.checksum_kind() != pb::CHECKSUM_NONE) {
         xml.open("Checksum").add(names_of(object.checksum_kind()).element, base64_encode(object.checksum()));
         xml.add("ChecksumType", checksum_type(object)).close();
     }

@@ -16,10 +16,12 @@ Task<bool> object_exists(Call& call, const ObjectName& name) {
     const uint64_t version = name.version.empty() ? kCurrentVersion : version_argument(name.version);
     try {
         const BucketPointer bucket = co_await call.store.buckets().find(name.bucket, &call.settings_reading);
-        const pb::ObjectsRead found = co_await call.store.get(*bucket, name.key, version, false, &call.reading);
+        FileCaller caller = bucket->is_directory() ? call.file_caller(false) : std::nullopt;
+        const pb::ObjectsRead found =
+            co_await call.store.get(*bucket, name.key, version, false, &call.reading, std::move(caller));
         co_return found.has_object() && !found.object().marker();
     } catch (const Error& error) {
-        if (error.code != kNoSuchBucket) throw;  // The operation reports it, after authorization.
+        if (error.code.http >= kInternalError.http) throw;  // The operation reports it, after authorization.
     }
     co_return false;
 }

@@ -1,6 +1,7 @@
 // What makes and removes versions. Content is durable before the one entry that makes it visible.
 #include "services/s3/content.h"
 #include "services/s3/copy_content.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/long_operation.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
@@ -205,6 +206,7 @@ Task<> post_object(Call& call) {
     check_conditions(call.request, "PutObject");
     call.demand_right("s3:PutObject");
     check_request(&call.request, "PostObject");
+    check_directory_request(call);
     if (stores_new_checksum(call.request)) co_await demand_api_level(call, "A SHA512 or MD5 checksum");
     pb::ChangeObject step = put_step(call, describe_new(call));
     Intake intake(call, call.request.headers, pb::CHECKSUM_NONE);

@@ -15,7 +15,7 @@ from harness import PATIENCE_S, ClusterTest, free_port, main, wait_until
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "s3"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "search"))
-from s3_kit import KEY, S3, SECRET, start_with_s3
+from s3_kit import KEY, S3, SECRET, etag_of, start_with_s3
 from search_kit import Search, serve_search
 
 FLAGS = {"code-after": "0s", "repair-delay": "10m"}
@@ -111,6 +111,24 @@ class Bucket:
         return nodes_of_table(cluster, "s3.photos.")
 
 
+class DirectoryBucket:
+    """The object is a file. The bucket's own table holds only the upload."""
+    content = (os.urandom(50_000), ["unfinished"])
+    short_as = Chunks.short_as
+
+    def write(self, cluster):
+        cluster.fs("mkdir", "-p", "/lake")
+        s3 = s3_of(cluster)
+        assert s3.serve("lake", "/lake").status == 200
+        s3.put("lake/a/key", self.content[0])
+        s3.begin_upload("lake/unfinished", [b"part"])
+
+    def read(self, cluster):
+        s3 = s3_of(cluster)
+        found = s3.get("lake/a/key", if_match=etag_of(cluster.cat("/lake/a/key")))
+        return found.body, s3.get("lake", "uploads").all("Upload/Key")
+
+
 class EtcdKeys:
     content = b"leader"
     short_as = Table.short_as
@@ -156,7 +174,7 @@ class Shard:
         return nodes_of_table(cluster, self.table(cluster))
 
 
-KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket(), EtcdKeys(), Shard())
+KINDS = (RootGroup(), Chunks(), Stripes(), Table(), Bucket(), DirectoryBucket(), EtcdKeys(), Shard())
 
 
 class Contract(ClusterTest):

@@ -24,6 +24,7 @@ from search_kit import Search, serve_search
 COPIES = 3
 CONTENT_BYTES = 132 << 10  # Enough for two fragments.
 LOCKED = "locked"
+SERVED = "served"
 LONG_S = 4 * PATIENCE_S
 FILE_SERVICE, QUERY, LIST_DIRECTORY, READ_EXTENTS = 5, 74, 11, 12  # From messages/*.proto.
 
@@ -76,6 +77,7 @@ class World:
         start_with_s3(serve_search(serve_etcd_api(cluster)))
         self.directories, self.files = {}, {}  # By path. A directory is in the root, and holds files and snapshots.
         self.buckets, self.objects = {}, {}  # By name, and by BUCKET/KEY.
+        self.served = None  # The directory whose files are also the objects of the bucket SERVED.
         self.tables, self.etcd_keys, self.indices = {}, {}, {}  # Each has one value.
         self.drained = set()
         self.lowered_shards = "none"  # The prefix of tables that were asked to have fewer replicas.
@@ -196,6 +198,15 @@ class World:
         self.s3.put(key, x_amz_copy_source=source)
         self.objects[key] = Entry(self.objects[source].content, self.buckets[bucket].tolerance)
 
+    def serve(self, directory):
+        if self.served:
+            self.do("s3", "rb", "--force", f"s3://{SERVED}")
+        self.do("s3", "mb", f"s3://{SERVED}", "--directory", directory)
+        self.served = directory
+
+    def key_of(self, path):
+        return SERVED + path.removeprefix(self.served)
+
     def files_in(self, directory):
         return [path for path in self.files if os.path.dirname(path) == directory]
 
@@ -226,6 +237,8 @@ class World:
                 self.share_file(command, self.put_file(directory), self.new_path(self.any(others)))
             self.put_file(directory)
             self.take_snapshot(directory)
+        if self.served not in self.directories:
+            self.serve(max(self.directories))
         while len(self.buckets) < 3:
             bucket = self.name("bucket-")
             self.s3.put(bucket)
@@ -278,6 +291,10 @@ class World:
                 f"file {path} has changed"
         for key, entry in self.objects.items():
             assert entry.is_stranded or self.s3.get(key).body == entry.content.data, f"object {key} has changed"
+        for path in self.files_in(self.served):
+            entry = self.files[path]
+            assert entry.is_stranded or self.s3.get(self.key_of(path)).body == entry.content.data, \
+                f"file {path} differs as an object"
         for table, value in self.tables.items():
             row = json.loads(self.rest(f"GET /api/tables/{table}/row", key="key"))
             assert row["value"] == value, f"table {table} has changed"

@@ -22,7 +22,7 @@ import tempfile
 
 from etcd_kit import b64
 from harness import ClusterTest, main, wait_until
-from meeting_points_kit import COPIES, LOCKED, LONG_S, Content, Setting, World
+from meeting_points_kit import COPIES, LOCKED, LONG_S, SERVED, Content, Entry, Setting, World
 from mount_test import can_mount, unmount
 
 DEFAULT_SEED = random.randrange(1 << 30) if "SANDSTORE_TEST_LONG" in os.environ else 1
@@ -330,6 +330,40 @@ def s3_redundancy_coding(world):
     for blob in set(world.listing(world.directory_of(bucket))) - before:
         await_coded(world, blob)
     world.copy_object(f"{bucket}/{key}", LOCKED)
+
+
+# --- Directory buckets
+
+@command
+def served_overwrite_and_delete_shared_files(world):
+    replaced, deleted, data = world.put_file(world.served), world.put_file(world.served), world.new_data()
+    for path in replaced, deleted:
+        world.share_file("ln", path, world.new_path())
+    world.s3.put(world.key_of(replaced), data)
+    world.add_file(replaced, Content(data))
+    world.s3.ok("DELETE", world.key_of(deleted))
+    world.forget(deleted)
+
+
+def copy_through_a_served_directory(world, copies):
+    """The bucket that served another directory is removed with --force."""
+    world.serve(fs_setcopies(world, copies))
+    path, key = world.new_path(world.served), f"{LOCKED}/{world.name('o')}"
+    world.s3.put(world.key_of(path), x_amz_copy_source=f"{LOCKED}/ledger")
+    world.add_file(path, Content(world.objects[f"{LOCKED}/ledger"].content.data))
+    source = world.put_file(world.served)
+    world.s3.put(key, x_amz_copy_source=world.key_of(source))
+    world.objects[key] = Entry(Content(world.files[source].content.data), COPIES - 1)
+
+
+COMMANDS["served_copy_with_one_replica"] = lambda world: copy_through_a_served_directory(world, 1)
+COMMANDS["served_copy_with_four_replicas"] = lambda world: copy_through_a_served_directory(world, 4)
+
+
+@command
+def served_attach_an_index(world):
+    """Search would bypass the file permissions, so it takes no directory bucket."""
+    assert b"serves a directory" in world.attempt("index", "attach", f"s3://{SERVED}").stderr
 
 
 # --- The storage of a service, through another interface. These name no data, whether they fail or not.

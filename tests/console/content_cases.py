@@ -99,6 +99,22 @@ class Content(ConsoleTest):
         page.lists("album", "large.bin", "renamed")
         self.assertEqual(store.ok("GET", content_url("renamed")), b"<script>alert(1)</script>")
 
+    def test_administrator_serves_a_directory_as_a_bucket(self):
+        page, store = self.page, self.store
+        store.ok("POST", "/api/files/mkdir?path=/served")
+        store.ok("PUT", "/api/files/content?path=/served/note.txt", "hello")
+        self.visit("grace", "buckets")
+        page.click("Create bucket")
+        page.fill({"Name": "served", "Serve a directory": "/served"})
+        page.click("Create")
+        page.lists("note.txt")
+        page.click("Settings")
+        page.sees("the files in /served")
+        page.click("Delete bucket", "Delete")
+        page.sees("Deleted the bucket")
+        self.assertEqual(store.ok("GET", "/api/files/content?path=/served/note.txt"), b"hello")
+        store.ok("DELETE", "/api/files?path=/served&recursive=1")
+
     def test_administrator_creates_configures_and_uses_a_bucket(self):
         page, store = self.page, self.store
         self.visit("grace", "buckets")

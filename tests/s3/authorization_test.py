@@ -27,7 +27,7 @@ def response_on(raw):
     return response
 
 
-class Authorization(S3Test, AccessTest):
+class WithUsers(S3Test, AccessTest):
     """All tests share one node. Each has a bucket of its own."""
     numbers = itertools.count(100)
 
@@ -62,6 +62,8 @@ class Authorization(S3Test, AccessTest):
         return ({"SANDSTORE_ACCESS_KEY": key["name"], "SANDSTORE_SECRET_KEY": key["secret"]},
                 S3(self.node.s3_port, key["name"], key["secret"]))
 
+
+class Authorization(WithUsers):
     def set_policy(self, *statements):
         self.s3.ok("PUT", self.bucket, "policy", document(*statements))
 

@@ -35,7 +35,7 @@ class Requests(S3Test):
         self.s3, self.stranger = S3(self.port), S3(self.port, key=None)
         self.bucket = "b" + sha256(self.id().encode())[:12]
         self.key = f"{self.bucket}/key"
-        self.s3.put(self.bucket, x_amz_acl="public-read")
+        self.make_bucket(x_amz_acl="public-read")
 
     def send_v4(self, method, sent, signed, body=b""):
         """Sends the target `sent` with a signature for the canonical target `signed`."""

@@ -172,6 +172,10 @@ class S3:
             if not (token := page.one("NextContinuationToken")):
                 return found
 
+    def serve(self, bucket, directory, **headers):
+        """Creates a directory bucket."""
+        return self.ask("PUT", bucket, None, xml(CreateBucketConfiguration={"Directory": directory}), **headers)
+
     def versioning(self, bucket, status="Enabled"):
         return self.ask("PUT", bucket, "versioning", xml(VersioningConfiguration={"Status": status}))
 
@@ -210,9 +214,21 @@ def blobs_of(cluster, bucket):
 
 
 class S3Test(ClusterTest):
+    def make_bucket(self, **headers):
+        self.s3.put(self.bucket, **headers)
+
     def expect(self, outcome, answer):
         self.assertEqual(answer.outcome(), outcome, answer.body[:500])
         return answer
+
+
+class InDirectory:
+    """Before an S3Test among the base classes: the test's bucket serves the directory of the same name."""
+
+    def make_bucket(self, **headers):
+        self.nodes.fs("mkdir", f"/{self.bucket}")
+        self.nodes.fs("chmod", "777", f"/{self.bucket}")
+        self.expect("200", self.s3.serve(self.bucket, f"/{self.bucket}", **headers))
 
 
 class OnOneCluster(S3Test):
@@ -231,7 +247,7 @@ class OnOneCluster(S3Test):
         self.stranger = S3(self.nodes.nodes[2].s3_port, key=None)
         self.bucket = f"bucket-{next(self.numbers)}"
         self.key = f"{self.bucket}/key"
-        self.s3.put(self.bucket)
+        self.make_bucket()
 
     def tearDown(self):
         for node in self.nodes.nodes:

@@ -159,7 +159,7 @@ constexpr std::pair<std::string_view, std::string_view> kSchemas[] = {
      "ChecksumMD5 !ChecksumXXHASH64 !ChecksumXXHASH3 !ChecksumXXHASH128)"},
     {"ConsistencyConfiguration", "Reads Writes"},
     {"CORSConfiguration", "CORSRule(ID AllowedOrigin AllowedMethod AllowedHeader ExposeHeader MaxAgeSeconds)"},
-    {"CreateBucketConfiguration", "LocationConstraint Tags(Tag(Key Value)) !Location !Bucket"},
+    {"CreateBucketConfiguration", "LocationConstraint Tags(Tag(Key Value)) Directory !Location !Bucket"},
     {"Delete", "Object(Key VersionId ETag !LastModifiedTime !Size) Quiet"},
     {"LegalHold", "Status"},
     {"LifecycleConfiguration",

@@ -68,7 +68,7 @@ pb::NamedValue named_value(std::string_view name, std::string_view value) {
 }
 
 void check_header_value(std::string_view value) {
-    if (std::ranges::any_of(value, [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; })) {
+    if (!is_header_value(value)) {
         fail(kInvalidArgument, "A header must not contain control characters.");
     }
 }
@@ -78,7 +78,7 @@ NamedValues metadata_in(const Fields& headers) {
     size_t bytes = 0;
     for (const auto& [name, value] : headers) {
         if (name.starts_with(kMeta)) {
-            if (name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~") != std::string::npos) {
+            if (!is_stored_header(name)) {
                 fail(kInvalidArgument, "A metadata name must be a valid HTTP header name.");
             }
             bytes += name.size() - kMeta.size() + value.size();

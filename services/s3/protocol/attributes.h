@@ -2,6 +2,7 @@
 // throws Error.
 #pragma once
 
+#include "actors/objects/object_headers.h"
 #include "messages/objects.pb.h"
 #include "net/http_stream/request_parser.h"
 #include "services/s3/protocol/xml.h"
@@ -12,8 +13,6 @@ using NamedValues = google::protobuf::RepeatedPtrField<pb::NamedValue>;
 pb::NamedValue named_value(std::string_view name, std::string_view value);
 
 // Those that are kept as they were sent, beside x-amz-meta-*.
-inline constexpr std::string_view kContentHeaders[] = {"cache-control",    "content-disposition", "content-encoding",
-                                                       "content-language", "content-type",        "expires"};
 NamedValues metadata_in(const Fields& headers);
 void check_header_value(std::string_view value);  // Of one that did not come as a header.
 std::string storage_class_in(const Fields& headers);

@@ -63,8 +63,15 @@ AttachedSource parse_attached_source(const Json& body) {
 
 Task<> demand_source(Call& call, AttachedSource source) {
     if (source.is_bucket()) {
-        const s3::BucketPointer bucket = co_await find_source_bucket(call.shared.objects, source.bucket);
-        if (!bucket) source_not_found(source);
+        try {
+            const s3::BucketPointer bucket = co_await call.shared.objects.buckets().find(source.bucket);
+            if (bucket->is_directory())
+                fail(400, "illegal_argument_exception", "bucket [", source.bucket,
+                     "] serves a directory; attach that directory instead");
+        } catch (const cluster::Error& error) {
+            if (error.code != s3::kNoSuchBucket) throw;
+            source_not_found(source);
+        }
         co_return;
     }
     for (size_t end = 0; end < source.directory.size();) {

@@ -117,6 +117,9 @@ Task<s3::BucketPointer> Repository::authorized_bucket(const char* action, std::s
     try {
         s3::BucketPointer bucket = co_await call_.shared.objects.buckets().find(bucket_);
         authorize_object(call_, *bucket, action, prefix_ + key);
+        if (bucket->is_directory())
+            fail(500, kRepositoryFailure, "[", name_, "] the bucket [", bucket_,
+                 "] serves a directory; use an ordinary bucket");
         co_return bucket;
     } catch (const cluster::Error& error) {
         if (error.code != s3::kNoSuchBucket) throw;

@@ -40,7 +40,8 @@ bool rows_of_prefix(const pb::Group& group, const std::string& prefix, pb::KeyRa
 
 Task<s3::BucketPointer> find_source_bucket(s3::ObjectStore& store, std::string name) {
     try {
-        co_return co_await store.buckets().find(std::move(name));
+        s3::BucketPointer bucket = co_await store.buckets().find(std::move(name));
+        if (!bucket->is_directory()) co_return bucket;  // An index of a bucket would not check file permissions.
     } catch (const cluster::Error& error) {
         if (error.code != s3::kNoSuchBucket) throw;
     }

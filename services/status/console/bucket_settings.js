@@ -18,6 +18,9 @@ export const setVersioning = (bucket, isEnabled) =>
     body: tag("VersioningConfiguration", tag("Status", isEnabled ? "Enabled" : "Suspended")),
   });
 
+/** @param {string} path */
+const directoryCard = (path) => card("Directory", [], h("p", "soft", `The objects are the files in ${path}.`));
+
 /** @param {Bucket} bucket */
 function versioningCard({ name, versioning, object_lock: isLocked, actions }) {
   const isOn = versioning === "enabled";
@@ -143,14 +146,16 @@ async function policyCard({ name, actions }, signal) {
 }
 
 /** @param {Bucket} bucket */
-function deletionCard({ name, actions }) {
+function deletionCard({ name, directory, actions }) {
   const remove = async () => {
     const typed = input();
     const isDone = await dialog({
       title: `Delete the bucket "${name}"?`,
       body: [
         h("p", "", "Its settings are deleted with it. This cannot be undone."),
-        field("Type its name to delete its content too", typed, "All objects and all their versions."),
+        directory === undefined
+          ? field("Type its name to delete its content too", typed, "All objects and all their versions.")
+          : h("p", "", `The files in ${directory} stay.`),
       ],
       submit: "Delete",
       isDangerous: true,
@@ -169,7 +174,9 @@ function deletionCard({ name, actions }) {
     card(
       "Deletion",
       button("Delete bucket", remove, { kind: "danger" }),
-      h("p", "soft", "Deletes an empty bucket, or a bucket with all its objects and versions."),
+      directory === undefined
+        ? h("p", "soft", "Deletes an empty bucket, or a bucket with all its objects and versions.")
+        : h("p", "soft", "Deletes the bucket and keeps its files."),
     )
   );
 }
@@ -190,7 +197,7 @@ export async function settingsPage({ signal }, bucket) {
   return [
     folderHeading(bucket, ""),
     bucketTabs(bucket, "", "Settings"),
-    h("div", "tiles", versioningCard(bucket), quota),
+    h("div", "tiles", bucket.directory === undefined ? versioningCard(bucket) : directoryCard(bucket.directory), quota),
     lifecycle,
     policy,
     deletionCard(bucket),

@@ -1,5 +1,5 @@
 // The list of buckets, and the choice between the pages of one bucket.
-import { call, get, may } from "./api.js";
+import { call, get, may, session } from "./api.js";
 import { setVersioning, settingsPage } from "./bucket_settings.js";
 import { h } from "./dom.js";
 import { time } from "./format.js";
@@ -8,7 +8,7 @@ import { bytesOf, withQuery } from "./names.js";
 import { folderPage, objectPage } from "./objects.js";
 import { PAGE_ROWS, pager } from "./paging.js";
 import { href, navigate } from "./router.js";
-import { bucketUrl, findBucket } from "./s3.js";
+import { bucketUrl, findBucket, tag, textTag } from "./s3.js";
 import { versionsPage } from "./versions.js";
 import { badge, blank, button, heading, named, table } from "./widgets.js";
 /** @import { Bucket } from "./s3.js" */
@@ -16,17 +16,22 @@ import { badge, blank, button, heading, named, table } from "./widgets.js";
 async function createBucket() {
   const name = input("", { required: true, pattern: "[a-z0-9][a-z0-9.\\-]{1,61}[a-z0-9]" });
   const versioning = checkbox(false);
+  const directory = input("", { pattern: "/.*" });
   let created = "";
   const isDone = await dialog({
     title: "Create bucket",
     body: [
       field("Name", name, "3 to 63 lowercase letters, digits, dots and hyphens."),
       may("s3:PutBucketVersioning") && field("Keep earlier versions of objects", versioning),
+      session.me?.administrator &&
+        field("Serve a directory", directory, "Optional: the path of an existing folder, whose files are the objects."),
     ],
     submit: "Create",
     action: async () => {
+      if (directory.value && versioning.checked) throw new Error("A bucket that serves a directory keeps no versions.");
+      const body = directory.value && tag("CreateBucketConfiguration", textTag("Directory", directory.value));
       // If only the second call fails, submitting again must not repeat the first.
-      if (created !== name.value) await call("PUT", bucketUrl(name.value), { headers: { "If-None-Match": "*" } });
+      if (created !== name.value) await call("PUT", bucketUrl(name.value), { headers: { "If-None-Match": "*" }, body });
       created = name.value;
       if (versioning.checked) await setVersioning(created, true);
     },

@@ -11,6 +11,7 @@ import { tabs } from "./widgets.js";
  * @property {number} created_at_ms
  * @property {"off" | "enabled" | "suspended"} versioning
  * @property {boolean} object_lock
+ * @property {string} [directory] The directory that it serves.
  * @property {string[]} prefixes Where the user may list objects.
  * @property {string[]} actions What the user may do somewhere in the bucket.
  * @property {string[]} prefix_actions From findBucket(): what they may do in that folder, or with that object.

@@ -1,0 +1,286 @@
+#include "actors/directory_bucket/object_changes.h"
+
+#include "actors/directory_bucket/object_attributes.h"
+#include "actors/directory_bucket/served_tree.h"
+#include "actors/objects/object_keys.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+class FileObjectChange {
+ public:
+    FileObjectChange(const pb::Mutation& mutation, const Occasion& when, Namespace* files, pb::MutationResult* result)
+        : request_(mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object()),
+          step_(request_.change()),
+          extents_(mutation.commit_extents().extents()),
+          when_(when),
+          files_(*files),
+          tree_(files_, request_.has_caller() ? &request_.caller() : nullptr),
+          result_(result) {
+        when_.has_caller = request_.has_caller();
+        when_.umask = kUmask;
+    }
+
+    Outcome apply() {
+        if (request_.has_bind()) return bind();
+        if (Outcome outcome = tree_.open(request_.directory()); !outcome.ok()) return outcome;
+        const std::string& key = request_.has_lease() ? request_.lease() : step_.key();
+        if (Outcome outcome = tree_.find(key, &place_); !outcome.ok()) return outcome;
+        exists_ = tree_.is_object(place_.inode);
+        if (exists_) describe_file(files_, place_.inode, ObjectDetail::kFull, &current_);
+        if (request_.has_lease()) return lease();
+        if (step_.has_put()) return put(step_.put().object());
+        if (step_.has_remove()) return remove();
+        if (step_.has_amend()) return amend(step_.amend());
+        return {pb::STATUS_INVALID_ARGUMENT, "invalid operation on a directory bucket"};
+    }
+
+ private:
+    using Attributes = std::map<std::string, std::string>;
+
+    static constexpr uint32_t kUmask = 022;
+    static constexpr uint32_t kNewFileMode = 0666;
+    static constexpr uint32_t kAccessBits = 0777;
+    // Objects leave a part of these limits to the clients of the file system.
+    static constexpr uint64_t kObjectAttributeBytesMax = kAttributeBytesMax / 8 * 7;
+    static constexpr size_t kObjectLeasesMax = kLeasesMax / 4 * 3;
+
+    Outcome bind() {
+        pb::At at;
+        at.set_path(request_.directory().path());
+        uint64_t id = 0;
+        if (Outcome outcome = files_.locate_existing(at, &id); !outcome.ok()) return outcome;
+        if (!files_.inodes_.at(id).is_directory()) return pb::STATUS_ENOTDIR;
+        if (!tree_.can_serve(id))
+            return {pb::STATUS_EINVAL, "the root, /.objects, snapshots and the trash cannot be served"};
+        files_.attributes_.remove(id, AttributeTable::kImplicitDirectory);  // An enclosing bucket must not prune it.
+        files_.fill_attributes(id, result_->mutable_attributes());
+        return {};
+    }
+
+    Outcome lease() {
+        if (!exists_) return pb::STATUS_ENOENT;
+        if (Outcome outcome = tree_.may_read(place_.directory, place_.inode); !outcome.ok()) return outcome;
+        if (current_.file().content() != 0 && files_.lease_count() < kObjectLeasesMax) {
+            pb::LeaseFile wanted;
+            wanted.mutable_at()->set_inode(place_.inode);
+            when_.session = Namespace::kObjectReader;
+            if (Outcome outcome = files_.lease_file(wanted, when_, result_); !outcome.ok()) return outcome;
+            current_.mutable_file()->set_lease_id(result_->lease_id());
+        }
+        *result_->mutable_object()->mutable_leased() = std::move(current_);
+        return {};
+    }
+
+    Outcome check_conditions() const {
+        if (!exists_) return step_.has_if_match() ? Outcome(pb::STATUS_ENOENT) : Outcome();
+        const bool matches = !step_.has_if_match() || step_.if_match() == "*" || step_.if_match() == etag_of(current_);
+        return matches && !step_.put().if_absent() ? Outcome() : Outcome(pb::STATUS_EEXIST);
+    }
+
+    // --- Attributes
+
+    Outcome check_fits(const Attributes& attributes) const {
+        uint64_t bytes = 0;
+        for (const auto& [name, value] : attributes) {
+            if (name.size() > kNameBytesMax || value.size() > kAttributeValueBytesMax) return pb::STATUS_E2BIG;
+            bytes += name.size() + value.size();
+        }
+        if (attributes.size() > kAttributesPerInodeMax / 2) return pb::STATUS_E2BIG;
+        if (files_.attributes_.bytes() + bytes <= kObjectAttributeBytesMax) return {};
+        return {pb::STATUS_ENOSPC,
+                "no space left for extended attributes (limit 224 MiB), which hold the metadata of objects in "
+                "directory buckets"};
+    }
+
+    void replace_attributes(uint64_t id, const Attributes& attributes) {
+        std::vector<std::string> old;
+        files_.attributes_.for_each(id, [&old](const std::string& name, const std::string&) {
+            if (name.starts_with(kHeaderAttributes) || AttributeTable::is_of_object(name)) old.push_back(name);
+            return true;
+        });
+        for (const std::string& name : old) files_.attributes_.remove(id, name);
+        for (const auto& [name, value] : attributes) files_.attributes_.set(id, name, value);
+        files_.inodes_.edit(id)->touch(when_.time_us);
+    }
+
+    // The change time stays, because an ETag may be derived from it.
+    Outcome amend(const pb::ChangeObject::Amend& wanted) {
+        if (!exists_) return pb::STATUS_ENOENT;
+        if (Outcome outcome = tree_.may_write(place_.directory, place_.inode); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
+        if (wanted.has_tags()) *current_.mutable_tags() = wanted.tags().tags();
+        if (wanted.has_acl()) current_.set_acl(wanted.acl());
+        const std::string name(AttributeTable::kObjectSettings);
+        const std::string settings = settings_attribute(current_);
+        if (!wanted.tags().tags().empty()) {
+            if (Outcome outcome = check_fits({{name, settings}}); !outcome.ok()) return outcome;
+        }
+        files_.attributes_.remove(place_.inode, name);
+        if (!settings.empty()) files_.attributes_.set(place_.inode, name, settings);
+        return {};
+    }
+
+    // --- Putting
+
+    Outcome put(const pb::ObjectVersion& object) {
+        if (Outcome outcome = tree_.may_put(place_, object.size()); !outcome.ok()) return outcome;
+        // An upload ends in a later entry of another group, so its completion can arrive twice.
+        if (object.upload() != 0 && object.upload() == current_.upload() && object.etag() == current_.etag()) {
+            files_.fill_attributes(place_.inode, result_->mutable_attributes());
+            return {};
+        }
+        const Attributes attributes = attributes_for_object(object);
+        if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_content(object.size()); !outcome.ok()) return outcome;
+
+        tree_.choose_owner(place_.directory, &when_);
+        uint64_t id = 0;
+        if (Outcome outcome = make_directories(&id); !outcome.ok()) return outcome;
+        if (!place_.wants_directory) {
+            id = make_file(id);
+            add_content(id, object.size());
+        }
+        replace_attributes(id, attributes);
+        files_.fill_attributes(id, result_->mutable_attributes());
+        return {};
+    }
+
+    Outcome check_content(uint64_t size) {
+        if (request_.blob_path().empty()) {
+            uint64_t end = 0;
+            for (const pb::Extent& extent : extents_) end = std::max(end, extent.offset() + extent.length());
+            if (end != size) return {pb::STATUS_INVALID_ARGUMENT, "the extents do not have the object's size"};
+            return files_.check_chunks(extents_, when_);
+        }
+        blob_at_.set_path(request_.blob_path());
+        if (!files_.locate(blob_at_, &blob_).ok() || blob_.inode == 0) return pb::STATUS_ETIMEDOUT;
+        const Inode& blob = files_.inodes_.at(blob_.inode);
+        const bool is_blob = blob.is_file() && blob.links == 1 && !blob.is_frozen() && !tree_.can_serve(blob_.parent);
+        return is_blob && blob.size == size && blob.stored_bytes == size ? Outcome() : Outcome(pb::STATUS_ETIMEDOUT);
+    }
+
+    // Creates the key's missing directories, and returns its innermost one.
+    Outcome make_directories(uint64_t* innermost) {
+        *innermost = place_.wants_directory ? place_.inode : place_.directory;
+        if (place_.found + (place_.wants_directory ? 0 : 1) >= place_.names.size()) return {};
+        pb::MakeDirectory make;
+        make.mutable_at()->set_inode(tree_.top());
+        make.mutable_at()->set_path(step_.key().substr(0, step_.key().rfind('/')));
+        make.set_mode(kAccessBits);
+        if (Outcome outcome = files_.make_missing_directories(make, when_, innermost); !outcome.ok()) return outcome;
+        for (uint64_t id = *innermost; id != place_.directory; id = files_.inodes_.at(id).parent)
+            files_.attributes_.set(id, AttributeTable::kImplicitDirectory, implicit_mark(id));
+        return {};
+    }
+
+    // The new file is open to the same users as the one that it replaces.
+    uint64_t make_file(uint64_t directory) {
+        const std::string_view name = place_.names.back();
+        if (!exists_) return files_.add_child(directory, name, InodeKind::kFile, kNewFileMode, when_);
+        const Inode old = files_.inodes_.at(place_.inode);
+        const uint32_t copies = files_.inodes_.copies_of(place_.inode);
+        const std::string* old_acl = files_.attributes_.find(place_.inode, AttributeTable::kAccessAcl);
+        const std::string acl = old_acl == nullptr ? "" : *old_acl;
+        files_.remove_child(directory, name, place_.inode, when_);
+        const uint64_t id = files_.add_child(directory, name, InodeKind::kFile, kNewFileMode, when_);
+        files_.attributes_.remove(id, AttributeTable::kAccessAcl);
+        if (!acl.empty()) files_.attributes_.set(id, AttributeTable::kAccessAcl, acl);
+        files_.inodes_.set_copies(id, copies);
+        auto edit = files_.inodes_.edit(id);
+        edit->uid = old.uid;
+        edit->gid = old.gid;
+        edit->mode = static_cast<uint16_t>(old.mode & kAccessBits);
+        return id;
+    }
+
+    void add_content(uint64_t id, uint64_t size) {
+        Namespace::Content content;
+        if (blob_.inode != 0) {
+            content = files_.give_up_content(blob_.inode);
+            files_.remove_child(blob_.parent, blob_.name, blob_.inode, when_);
+        } else {
+            for (const pb::Extent& extent : extents_) files_.add_extent(id, 0, extent, &content);
+        }
+        {
+            auto edit = files_.inodes_.edit(id);
+            Namespace::store(content, edit);
+            edit->size = size;
+        }
+        files_.count_size(id, 0);
+        if (blob_.inode == 0) return result_->set_raises_copies(files_.protect_extents(id, extents_, when_));
+        files_.adopt_content(content, blob_.inode, id, when_);
+        const std::optional<Protection> before = files_.protection_before_move(blob_.parent, when_);
+        const std::optional<Protection> now = files_.protection_before_move(id, when_);
+        result_->set_raises_copies(before && now && now->exceeds(*before));
+    }
+
+    // --- Removing
+
+    Outcome remove() {
+        if (!exists_ || step_.remove().version() > kNullVersion) {
+            exists_ = false;
+            return check_conditions();
+        }
+        if (Outcome outcome = tree_.may_remove(place_.directory, place_.inode); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
+        if (place_.wants_directory && files_.inodes_.at(place_.inode).entries != 0) {
+            if (files_.is_empty(place_.inode)) return {pb::STATUS_ENOTDIR, "the directory has files in its trash"};
+            if (Outcome outcome = tree_.may_write(place_.directory, place_.inode); !outcome.ok()) return outcome;
+            replace_attributes(place_.inode,
+                               {{std::string(AttributeTable::kImplicitDirectory), implicit_mark(place_.inode)}});
+            return {};
+        }
+        files_.remove_child(place_.directory, place_.names.back(), place_.inode, when_);
+        prune_parents();
+        return {};
+    }
+
+    std::string implicit_mark(uint64_t directory) const {
+        const Inode& inode = files_.inodes_.at(directory);
+        return str_cat(inode.uid, ":", inode.gid, ":", uint32_t{inode.mode});
+    }
+
+    // A put has created the directory, and nobody has given it an owner, mode, quota or redundancy since.
+    bool is_implicit(uint64_t directory) const {
+        const std::string* mark = files_.attributes_.find(directory, AttributeTable::kImplicitDirectory);
+        const TreeAmount quota = files_.usage_.bounds_of(directory);
+        return mark != nullptr && *mark == implicit_mark(directory) && quota.bytes == 0 && quota.names == 0 &&
+               files_.inodes_.wishes().find(directory) == nullptr;
+    }
+
+    // Detaches the whole chain of empty directories at once: one by one, the cost would be quadratic in its length.
+    void prune_parents() {
+        uint64_t pruned = 0;
+        uint64_t above = place_.directory;
+        size_t depth = place_.names.size() - 1;
+        for (; depth > 0; --depth) {
+            const Inode inode = files_.inodes_.at(above);
+            if (inode.entries != (pruned == 0 ? 0U : 1U) || !is_implicit(above)) break;
+            if (!tree_.may_remove(inode.parent, above).ok()) break;
+            pruned = std::exchange(above, inode.parent);
+        }
+        if (pruned != 0) files_.remove_for_good(above, place_.names[depth], pruned, when_);
+    }
+
+    const pb::ChangeFileObject& request_;
+    const pb::ChangeObject& step_;
+    const Namespace::RequestedExtents& extents_;
+    Occasion when_;
+    Namespace& files_;
+    ServedTree tree_;
+    pb::MutationResult* result_;
+    ServedTree::Place place_;
+    bool exists_ = false;
+    pb::ObjectVersion current_;
+    pb::At blob_at_;
+    Namespace::Located blob_;  // Points into `blob_at_`.
+};
+
+Outcome change_file_object(const pb::Mutation& mutation, const Occasion& when, Namespace* files,
+                           pb::MutationResult* result) {
+    return FileObjectChange(mutation, when, files, result).apply();
+}
+
+}  // namespace sandstore

@@ -1,0 +1,45 @@
+#include "actors/directory_bucket/object_reads.h"
+
+#include "actors/directory_bucket/key_listing.h"
+#include "actors/directory_bucket/object_attributes.h"
+#include "actors/objects/object_keys.h"
+
+namespace sandstore {
+namespace {
+
+void add_inline_content(const Namespace& files, pb::ObjectVersion* object) {
+    constexpr uint32_t kGatheredExtentsMax = 64;
+    if (object->size() > kInlineExtentBytesMax ||
+        files.inodes().at(object->file().inode()).extents > kGatheredExtentsMax)
+        return;
+    std::string data;
+    files.extents().for_each_in(object->file().content(), 0, object->size(), [&](const FileExtent& extent) {
+        if (!InlineTable::holds(extent.chunk)) return false;
+        data += files.inline_contents().bytes_of(extent.chunk).substr(extent.chunk_offset, extent.length);
+        return true;
+    });
+    if (data.size() == object->size()) object->set_data(std::move(data));
+}
+
+}  // namespace
+
+Outcome read_file_objects(const Namespace& files, const pb::ReadFileObjects& query, pb::ObjectsRead* result) {
+    ServedTree tree(files, query.has_caller() ? &query.caller() : nullptr);
+    if (Outcome outcome = tree.open(query.directory()); !outcome.ok()) return outcome;
+    const pb::ReadObjects& read = query.read();
+    if (read.has_list()) return list_keys(tree, read, result);
+    ServedTree::Place place;
+    if (Outcome outcome = tree.find(read.key(), &place); !outcome.ok()) return outcome;
+    if (query.has_put_bytes()) return tree.may_put(place, query.put_bytes());
+    const uint64_t version = read.get().version();
+    if (!tree.is_object(place.inode) || version > kNullVersion) {
+        result->set_refusal(version == kCurrentVersion ? pb::REFUSAL_NO_SUCH_KEY : pb::REFUSAL_NO_SUCH_VERSION);
+        return {};
+    }
+    if (Outcome outcome = tree.may_read(place.directory, place.inode); !outcome.ok()) return outcome;
+    describe_file(files, place.inode, ObjectDetail::kFull, result->mutable_object());
+    if (!read.get().without_data()) add_inline_content(files, result->mutable_object());
+    return {};
+}
+
+}  // namespace sandstore
