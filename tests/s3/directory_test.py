@@ -187,7 +187,7 @@ class Backups(S3Test):
         s3.put("lake/a/object", content, x_amz_meta_colour="green", x_amz_tagging="a=b")
         upload = s3.begin_upload("lake/upload", [content])
         first.fs("mv", "/before", "/lake")
-        first.fs("rmdir", "/removed")
+        first.fs("rm", "-r", "/removed")
         first.fs("mkdir", "/before", "/removed")
         run(first, "backup", "create", backup)
         self.assertIn(b"gone: its directory had been removed", run(second, "backup", "restore", backup))

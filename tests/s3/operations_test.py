@@ -285,6 +285,8 @@ class Objects(OnOneCluster):
 
 
 class Multipart(OnOneCluster):
+    BLOBS_OF_TWO_PARTS = 2
+
     def test_completing_checks_the_list_and_may_be_repeated(self):
         upload, parts = self.s3.begin_upload(self.key, [PART, b"left out", b"end"], content_type="a/b")
         for outcome, named in (("400 MalformedXML", []), ("400 InvalidPartOrder", parts[::-1]),
@@ -296,7 +298,8 @@ class Multipart(OnOneCluster):
         for client in (self.s3, self.other):
             self.assertEqual(client.complete(self.key, upload, parts[::2], if_none_match="*").one("ETag"), etag)
         self.expect("404 NoSuchUpload", self.s3.ask("DELETE", self.key, {"uploadId": upload}))
-        wait_until("the part that was left out is reclaimed", lambda: len(blobs_of(self.nodes, self.bucket)) == 2)
+        wait_until("the part that was left out is reclaimed",
+                   lambda: len(blobs_of(self.nodes, self.bucket)) == self.BLOBS_OF_TWO_PARTS)
         self.assertTrue(self.other.get(self.key).body == PART + b"end")
         last = self.expect("206", self.other.get(self.key, {"partNumber": 2}))
         self.assertEqual((last.body, last.headers["x-amz-mp-parts-count"], last.headers["content-type"]),
