@@ -22,7 +22,7 @@ class AttributeTable {
     // Of a file that is open without a name, where there are identities: the directories above it, as varints.
     static constexpr std::string_view kRemovedFrom = "sandstore.removed-from";
     static constexpr std::string_view kObjectMetadata = "user.s3.x-amz-meta-";  // A prefix.
-    // Of objects in directory buckets (actors/directory_bucket/). They are not listed, so no tool copies them to other content.
+    // Of objects in directory buckets (actors/directory_bucket/). They are not listed, so no tool copies them.
     static constexpr std::string_view kObjectDigests = "sandstore.s3.sums";  // Every write removes it.
     static constexpr std::string_view kObjectSettings = "sandstore.s3.settings";
     static constexpr std::string_view kImplicitDirectory = "sandstore.s3.implicit";

@@ -259,6 +259,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kReleaseHold:
         case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kEndLease:
+        case pb::Mutation::kEndJob:
             return {};
         case pb::Mutation::kLeaseFile:
             return check_at(mutation.lease_file().at());
@@ -274,8 +275,6 @@ Outcome check_operation(const pb::Mutation& mutation) {
             if (mutation.start_job().kind() == pb::JOB_NONE || !pb::JobKind_IsValid(mutation.start_job().kind())) {
                 return {pb::STATUS_INVALID_ARGUMENT, "this version does not support the job type"};
             }
-            return {};
-        case pb::Mutation::kEndJob:
             return {};
         case pb::Mutation::kMakeNode:
             return check_node(mutation.make_node());

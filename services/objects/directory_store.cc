@@ -234,7 +234,7 @@ Task<pb::ObjectChanged> DirectoryStore::join_blobs(BucketPointer bucket, const p
     co_return co_await commit(bucket, step, std::move(path));
 }
 
-// No row names the blobs of a file, so they become garbage. The object is there, whatever has become of the permissions.
+// No row names the blobs of a file, so they become garbage. The put is done, so no permission is checked again.
 Task<> DirectoryStore::release_sources(BucketPointer bucket, const pb::ChangeObject& step) {
     bucket.set_guard({});
     pb::ChangeObject release;

@@ -109,7 +109,7 @@ TEST_F(OwnCopiesTest, the_nearest_number_on_the_way_up_counts_for_files_there_or
     EXPECT_EQ(copies_at("/a/b/g"), 2u);
     EXPECT_EQ(set_copies("/", 4), pb::STATUS_OK);
     EXPECT_EQ(copies_at("/c/new"), 4u);
-    EXPECT_EQ(copies_at("/nowhere/new"), 0u) << "the write will fail anyway";
+    EXPECT_EQ(copies_at("/nowhere/new"), 4u) << "a put into a directory bucket creates the parents";
     for (const char* path : {"/", "/a", "/a/b/f"}) EXPECT_EQ(set_copies(path, 0), pb::STATUS_OK);
     EXPECT_FALSE(state_.has_own_copies());
 }
