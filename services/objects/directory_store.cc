@@ -1,5 +1,6 @@
 #include "services/objects/directory_store.h"
 
+#include "runtime/text.h"
 #include "services/objects/shared_blob.h"
 
 namespace sandstore::s3 {

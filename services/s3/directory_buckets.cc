@@ -1,5 +1,6 @@
 #include "services/s3/directory_buckets.h"
 
+#include "runtime/text.h"
 #include "services/s3/content.h"
 
 namespace sandstore::s3 {
