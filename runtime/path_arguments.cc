@@ -23,7 +23,7 @@ constexpr auto kCommandPaths = [] {
     using enum PathKind;
     return std::to_array<CommandPaths>({
         {"audit verify", kLocal, kLocal, kLocal},
-        {"backup", kLocal, kNone, kNone},
+        {"backup", kLocalOrBucket, kNone, kNone},
         {"cert", kLocal, kLocal, kLocal},
         {"fs get", kCluster, kCluster, kLocal},
         {"fs ln", kNone, kNone, kCluster},  // A symbolic link may hold any text.

@@ -16,7 +16,7 @@ namespace sandstore {
 namespace {
 
 constexpr Command kCommands[] = {
-    {"create", backup_create, "back up the cluster to a directory or a tar stream", "create DIR|-"},
+    {"create", backup_create, "back up the cluster to a directory, an S3 service or a tar stream", "create DIR|-"},
     {"list", backup_list, "list the backups in a directory", "list DIR"},
     {"verify", backup_verify, "verify the checksums of backups", "verify DIR [BACKUP...]"},
     {"restore", backup_restore, "restore a backup into a cluster", "restore DIR|-"},
@@ -34,8 +34,9 @@ ClientOptions backup_client_options() {
     return options;
 }
 
-void add_encryption_flags(CommandSpec* spec) {
+void add_storage_flags(CommandSpec* spec) {
     if (!encryption_flags().empty()) spec->groups.push_back({"Encryption", encryption_flags()});
+    spec->groups.push_back({"If DIR is s3://BUCKET/PREFIX (credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)", backup_bucket_flags()});
 }
 
 int backup_failed(std::string_view what) {
@@ -96,6 +97,7 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
     (*line)["rows"] = Json::UInt64(counts.rows);
     (*line)["indices"] = Json::UInt64(counts.indices);
     (*line)["documents"] = Json::UInt64(counts.documents);
+    (*line)["identities"] = header.identities_size();
     (*line)["chunks"] = Json::UInt64(header.chunks());
     (*line)["chunk_bytes"] = Json::UInt64(header.chunk_bytes());
     (*line)["new_chunks"] = Json::UInt64(header.new_chunks());
@@ -111,6 +113,7 @@ void tell_counts(const pb::BackupHeader& header, const std::vector<pb::BackupEnt
 int backup_command(int argc, char** argv) {
     constexpr CommandFamily kFamily = {
         "backup", "back up and restore files, tables and indices while the cluster runs.", "[flags] ...",
+        "DIR is a local directory or s3://BUCKET/PREFIX.\n"
         "Run `sandstore backup COMMAND --help` for details, or see docs/operations/backup.md."};
     return run_subcommand(kFamily, kCommands, argc, argv);
 }

@@ -27,9 +27,13 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
+#include "apps/backup/backup_identities.h"
+#include "runtime/check.h"
 
 DEFINE_bool(backup_strict, false,
             "exit with status 1 if a file, object or shard is lost and therefore not in the backup");
+DEFINE_bool(backup_identities, false,
+            "include users, groups, access keys, policies and rate limits; needs an encryption key and --cluster-key-file");
 
 namespace sandstore {
 
@@ -147,9 +151,10 @@ std::vector<size_t> missing_chunks(const BackupDirectory& directory, std::vector
     constexpr size_t kLookUpEvery = 256;
     std::vector<size_t> missing;
     for (size_t i = 0; i < chunks->size() && status->ok(); ++i) {
-        const std::string problem = directory.check_chunk(&(*chunks)[i], directory.was_unfinished());
+        directory.check_ahead(*chunks, i);
+        const std::string problem = directory.check_chunk(&(*chunks)[i], directory.may_have_torn_chunks());
         if (!problem.empty()) missing.push_back(i);
-        if (!problem.empty() && problem != BackupDirectory::kMissing && !directory.was_unfinished()) {
+        if (!problem.empty() && problem != BackupDirectory::kMissing && !directory.may_have_torn_chunks()) {
             backup_says(str_cat(directory.chunk_path((*chunks)[i]), ": ", problem, "; copying it again"));
         }
         if (i % kLookUpEvery != 0) continue;
@@ -219,13 +224,15 @@ ClientStatus save_files(BackupDirectory& directory, Client& client, HoldKeeper& 
             if (!unreadable.contains(number)) count_new_chunk((*chunks)[number], &snapshot.header);
         }
         if (unreadable.empty()) return {};
+        if (const int error = directory.sync(); error != 0)
+            return ClientStatus(pb::STATUS_EIO, str_cat(directory.path(), ": ", strerror(error)));
         if (status = omit_unreadable_files(snapshot, unreadable); !status.ok()) return status;
     }
 }
 
 bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const std::vector<pb::BackupChunk>& chunks,
                     std::string* error) {
-    ManifestWriter manifest(directory.manifest_path(snapshot.header.backup_id()), directory.cipher());
+    ManifestWriter manifest = directory.write_manifest(snapshot.header.backup_id());
     pb::BackupRecord record;
     *record.mutable_header() = snapshot.header;
     manifest.add(record);
@@ -266,17 +273,28 @@ void tell_result(const Snapshot& snapshot, const std::string& path, uint64_t too
     std::fputs(summary.c_str(), stderr);
 }
 
+bool may_have_bucket(Client& client, const std::string& bucket) {
+    const Result<std::vector<pb::Group>> groups = Table::list(client);
+    return !groups.ok() || std::ranges::any_of(*groups, [&](const pb::Group& group) { return bucket_of_table(group.table()) == bucket; });
+}
+
 int create_in_directory(const std::string& path, Client& client, const pb::ClusterStatus& cluster) {
     const SystemClock clock;
     const uint64_t began_us = clock.monotonic_us();
+    const SecretOpener open_secret = FLAGS_backup_identities ? secret_opener_from_flags() : nullptr;
+    const BackupOrigin origin{cluster, std::bind_front(may_have_bucket, std::ref(client))};
     std::string error;
     const std::unique_ptr<BackupDirectory> directory =
-        BackupDirectory::open(path, BackupDirectory::Use::kWrite, cluster.cluster_id(), &error);
+        BackupDirectory::open(path, BackupDirectory::Use::kWrite, cluster.cluster_id(), &error, &origin);
     if (directory == nullptr) return backup_failed(error);
     HoldKeeper hold(client);
     Snapshot snapshot(client, hold);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
+    if (open_secret) {
+        SANDSTORE_CHECK(directory->is_encrypted(), "secret keys would be stored in plaintext in ", path);
+        save_identities(snapshot.exported.state, open_secret, &snapshot.header);
+    }
     if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
     std::vector<pb::BackupChunk> table_chunks;
     std::vector<size_t> new_table_chunks;
@@ -457,8 +475,8 @@ int backup_create(int argc, char** argv) {
     spec.name = "backup create";
     spec.summary = "Back up a running cluster: a point-in-time copy of the files, and the tables and search indices.";
     spec.usage = "sandstore backup create DIR|-";
-    spec.groups = {{"Backup", {"strict=backup_strict"}}, cluster_flags(), {"Output", {"json"}}};
-    add_encryption_flags(&spec);
+    spec.groups = {{"Backup", {"strict=backup_strict", "identities=backup_identities"}}, cluster_flags(), {"Output", {"json"}}};
+    add_storage_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
@@ -471,6 +489,9 @@ int backup_create(int argc, char** argv) {
     if (std::string key; parsed.positionals[0] == "-" && program_backup_cipher(&key)) {
         return usage_error(
             spec, "a tar stream cannot be encrypted; omit the key and pipe the stream through an encryption tool");
+    }
+    if (std::string key; FLAGS_backup_identities && !program_backup_cipher(&key)) {
+        return usage_error(spec, "--identities stores secret keys, so it needs a backup directory with --encryption-key-file");
     }
     catch_interrupts();
     Client client(backup_client_options());

@@ -1,22 +1,16 @@
 #include "apps/backup/backup_directory.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <json/json.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <ctime>
-#include <fstream>
+#include <sstream>
 #include <stdexcept>
 #include <unordered_set>
 
-#include "apps/backup/manifest.h"
-#include "apps/common/files.h"
+#include "apps/backup/local_storage.h"
 #include "runtime/crc32c.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
@@ -28,8 +22,8 @@ namespace {
 constexpr char kChunkMagic[8] = {'S', 'A', 'N', 'D', 'B', 'K', 'C', 'H'};
 constexpr uint32_t kChunkVersion = 1;
 constexpr uint32_t kEncryptedFormat = 3;  // Of a directory: older programs must not add plain backups to it.
-constexpr mode_t kPrivateFileMode = 0600;
-constexpr mode_t kPrivateDirectoryMode = 0700;
+constexpr uint64_t kDescriptionBytesMax = 64 << 10;
+constexpr const char* kUnfinishedMark = "unfinished";
 constexpr size_t kChunkHeaderBytes = 64;
 constexpr std::string_view kManifestSuffix = ".manifest";
 
@@ -71,35 +65,8 @@ std::string judge_header(std::string_view header, pb::BackupChunk* chunk) {
     return {};
 }
 
-std::vector<std::string> names_in(const std::string& directory) {
-    std::vector<std::string> names;
-    DIR* open = ::opendir(directory.c_str());
-    if (open == nullptr) return names;
-    while (const dirent* entry = ::readdir(open)) {
-        const std::string name = entry->d_name;
-        if (name != "." && name != "..") names.push_back(name);
-    }
-    ::closedir(open);
-    std::sort(names.begin(), names.end());
-    return names;
-}
-
-// Fails silently, because some file systems have no modes and only the owner may change one.
-void make_private(const std::string& path, mode_t mode) {
-    (void)::chmod(path.c_str(), mode);
-}
-
-// Each returns 0 or an errno.
-int make_private_directory(const std::string& path) {
-    const int error = make_directories(path);
-    if (error == 0) make_private(path, kPrivateDirectoryMode);
-    return error;
-}
-
-int write_private_file(const std::string& path, std::string_view bytes) {
-    const int error = write_file_durably(path, bytes);
-    if (error == 0) make_private(path, kPrivateFileMode);
-    return error;
+std::string manifest_name(const std::string& backup_id) {
+    return str_cat("backups/", backup_id, kManifestSuffix);
 }
 
 std::string chunk_name(const pb::BackupChunk& chunk) {
@@ -109,44 +76,37 @@ std::string chunk_name(const pb::BackupChunk& chunk) {
                       static_cast<unsigned long long>(chunk.allocated_at_us()));
 }
 
+std::string chunk_file(const pb::BackupChunk& chunk) {
+    return "chunks/" + chunk_name(chunk);
+}
+
 }  // namespace
 
 // --- The directory ---------------------------------------------------------------------------------------------------
 
 std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, Use use, const std::string& cluster_id,
-                                                       std::string* error) {
+                                                       std::string* error, const BackupOrigin* origin) {
     std::unique_ptr<BackupDirectory> opened(new BackupDirectory);
     opened->path_ = path;
-    const std::string about = str_cat(path, "/sandstore-backup.json");
-    if (!exists(about) && !cluster_id.empty()) {
-        if (exists(path) && !names_in(path).empty()) {
-            *error = str_cat(path, ": not empty and not a backup directory");
+    opened->storage_ = path.starts_with("s3:") ? open_backup_bucket(path, origin) : local_backup_storage(path);
+    BackupStorage& storage = *opened->storage_;
+    const std::string about = storage.address_of(BackupStorage::kDescriptionName);
+    BackupStorage::Range description;
+    const int failed = storage.read(BackupStorage::kDescriptionName, 0, kDescriptionBytesMax, &description);
+    if (failed == ENOENT || failed == ENOTDIR) {
+        const std::string problem = cluster_id.empty() ? "not a backup directory (sandstore-backup.json is missing)"
+                                                       : opened->initialize(cluster_id, &description.bytes);
+        if (!problem.empty()) {
+            *error = str_cat(path, ": ", problem);
             return nullptr;
         }
-        std::string sealed_key;
-        opened->cipher_ = program_backup_cipher(&sealed_key);
-        int failed = make_private_directory(path);
-        if (failed == 0) failed = make_private_directory(str_cat(path, "/backups"));
-        if (failed == 0) failed = make_private_directory(str_cat(path, "/chunks"));
-        Json::Value facts;
-        facts["format"] = opened->cipher_ ? kEncryptedFormat : kBackupFormat;
-        if (opened->cipher_) facts["key"] = sealed_key;
-        facts["cluster_id"] = cluster_id;
-        if (failed == 0) failed = write_private_file(about, Json::writeString(Json::StreamWriterBuilder(), facts));
-        if (failed != 0) {
-            *error = str_cat(path, ": ", strerror(failed));
-            return nullptr;
-        }
-    }
-    std::ifstream file(about);
-    Json::Value facts;
-    std::string why;
-    if (!file) {
-        *error = errno == ENOENT || errno == ENOTDIR
-                     ? str_cat(path, ": not a backup directory (sandstore-backup.json is missing)")
-                     : str_cat(about, ": ", strerror(errno));
+    } else if (failed != 0) {
+        *error = str_cat(about, ": ", strerror(failed));
         return nullptr;
     }
+    std::istringstream file(description.bytes);
+    Json::Value facts;
+    std::string why;
     if (!Json::parseFromStream(Json::CharReaderBuilder(), file, &facts, &why) || !facts.isObject() ||
         !facts["format"].isUInt() || !facts["cluster_id"].isString()) {
         *error = str_cat(about, ": damaged");
@@ -171,13 +131,26 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
         *error = str_cat(path, ": ", problem);
         return nullptr;
     }
-    opened->lock_ = ::open(about.c_str(), O_RDONLY | O_CLOEXEC);
-    if (use == Use::kWrite && (opened->lock_ < 0 || ::flock(opened->lock_, LOCK_EX | LOCK_NB) != 0)) {
-        *error = str_cat(path, ": locked by another backup command");
+    if (const std::string problem = use == Use::kWrite ? storage.lock() : ""; !problem.empty()) {
+        *error = str_cat(path, ": ", problem);
         return nullptr;
     }
-    opened->was_unfinished_ = exists(str_cat(path, "/unfinished"));
+    BackupStorage::Range mark;
+    opened->was_unfinished_ = storage.read(kUnfinishedMark, 0, 1, &mark) != ENOENT;
     return opened;
+}
+
+std::string BackupDirectory::initialize(const std::string& cluster_id, std::string* description) {
+    if (!storage_->is_empty()) return "not empty and not a backup directory";
+    std::string sealed_key;
+    cipher_ = program_backup_cipher(&sealed_key);
+    Json::Value facts;
+    facts["format"] = cipher_ ? kEncryptedFormat : kBackupFormat;
+    if (cipher_) facts["key"] = sealed_key;
+    facts["cluster_id"] = cluster_id;
+    *description = Json::writeString(Json::StreamWriterBuilder(), facts);
+    const int failed = storage_->initialize(*description);
+    return failed == 0 ? "" : strerror(failed);
 }
 
 std::string BackupDirectory::unlock(std::string sealed_key) {
@@ -192,20 +165,29 @@ std::string BackupDirectory::unlock(std::string sealed_key) {
                         : "these backups are not encrypted, but a key was given; omit the key or use another directory";
 }
 
-BackupDirectory::~BackupDirectory() {
-    if (lock_ >= 0) ::close(lock_);
-}
-
 std::vector<std::string> BackupDirectory::backup_ids() const {
     std::vector<std::string> ids;
-    for (const std::string& name : names_in(str_cat(path_, "/backups"))) {
-        if (name.ends_with(kManifestSuffix)) ids.push_back(name.substr(0, name.size() - kManifestSuffix.size()));
-    }
+    const int error = storage_->list("backups", [&ids](const std::string& path, uint64_t) {
+        const std::string name = path.substr(path.find('/') + 1);
+        if (name.ends_with(kManifestSuffix) && name.find('/') == std::string::npos)
+            ids.push_back(name.substr(0, name.size() - kManifestSuffix.size()));
+    });
+    // With an incomplete list, garbage collection would delete chunks that are in use.
+    if (error != 0) throw std::runtime_error(str_cat(storage_->address_of("backups"), ": ", strerror(error)));
+    std::ranges::sort(ids);
     return ids;
 }
 
-std::string BackupDirectory::manifest_path(const std::string& backup_id) const {
-    return str_cat(path_, "/backups/", backup_id, kManifestSuffix);
+std::unique_ptr<ManifestReader> BackupDirectory::read_manifest(const std::string& backup_id, std::string* error) const {
+    return ManifestReader::open(*storage_, manifest_name(backup_id), error, cipher_.get());
+}
+
+ManifestWriter BackupDirectory::write_manifest(const std::string& backup_id) const {
+    return {*storage_, manifest_name(backup_id), cipher_.get()};
+}
+
+int BackupDirectory::remove_manifest(const std::string& backup_id) {
+    return storage_->remove(manifest_name(backup_id));
 }
 
 std::string BackupDirectory::new_backup_id(uint64_t wall_us) const {
@@ -218,28 +200,22 @@ std::string BackupDirectory::new_backup_id(uint64_t wall_us) const {
 }
 
 int BackupDirectory::begin() {
-    // Earlier releases created these for all users to read.
-    for (const char* folder : {"/backups", "/chunks"}) make_private(path_ + folder, kPrivateDirectoryMode);
-    return write_private_file(str_cat(path_, "/unfinished"), "");
+    return storage_->upload(kUnfinishedMark)->commit();
 }
 
 int BackupDirectory::sync() {
-    const int descriptor = ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (descriptor < 0) return errno;
-    const int error = ::syncfs(descriptor) == 0 ? 0 : errno;
-    ::close(descriptor);
-    return error;
+    return storage_->sync();
 }
 
 int BackupDirectory::finish() {
-    if (::unlink(str_cat(path_, "/unfinished").c_str()) != 0 && errno != ENOENT) return errno;
-    return sync_directory_of(str_cat(path_, "/unfinished"));
+    const int error = storage_->remove(kUnfinishedMark);
+    return error != 0 && error != ENOENT ? error : sync();
 }
 
 // --- Chunks ----------------------------------------------------------------------------------------------------------
 
 std::string BackupDirectory::chunk_path(const pb::BackupChunk& chunk) const {
-    return str_cat(path_, "/chunks/", chunk_name(chunk));
+    return storage_->address_of(chunk_file(chunk));
 }
 
 // It is sealed too: the checksum of a short file would give it away.
@@ -251,21 +227,11 @@ std::string BackupDirectory::read_header(std::string_view begin, pb::BackupChunk
 }
 
 std::string BackupDirectory::check_chunk(pb::BackupChunk* chunk, bool read_all) const {
-    const std::string path = chunk_path(*chunk);
-    const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    if (descriptor < 0) return errno == ENOENT ? kMissing : strerror(errno);
-    struct stat facts {};
-    std::string header(kChunkHeaderBytes + added_bytes(), '\0');
-    const ssize_t count = ::pread(descriptor, header.data(), header.size(), 0);
-    const bool known = fstat(descriptor, &facts) == 0;
-    ::close(descriptor);
-    if (count < 0 || !known) return "read error";
-    header.resize(static_cast<size_t>(count));
-    std::string problem = read_header(header, chunk);
-    if (problem.empty() &&
-        static_cast<uint64_t>(facts.st_size) != kChunkHeaderBytes + 2 * added_bytes() + chunk->length()) {
-        problem = "the chunk has the wrong length";
-    }
+    BackupStorage::Range header;
+    const int error = storage_->read(chunk_file(*chunk), 0, kChunkHeaderBytes + added_bytes(), &header);
+    if (error != 0) return error == ENOENT ? kMissing : strerror(error);
+    std::string problem = read_header(header.bytes, chunk);
+    if (problem.empty() && header.file_bytes != stored_bytes(*chunk)) problem = "the chunk has the wrong length";
     std::string bytes;
     if (problem.empty() && read_all) read_chunk(*chunk, &bytes, &problem);
     return problem;
@@ -273,24 +239,23 @@ std::string BackupDirectory::check_chunk(pb::BackupChunk* chunk, bool read_all) 
 
 int BackupDirectory::write_chunk(pb::BackupChunk* chunk, const Payload& bytes) {
     chunk->set_crc32c(crc32c(bytes));
-    const std::string path = chunk_path(*chunk);
-    const std::string temporary = str_cat(path, ".tmp");
-    int descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode);
-    if (descriptor < 0 && errno == ENOENT) {
-        if (const int error = make_private_directory(path.substr(0, path.rfind('/'))); error != 0) return error;
-        descriptor = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode);
-    }
-    if (descriptor < 0) return errno;
     const std::string header = chunk_header(*chunk);
-    const Payload stored = cipher_ ? Payload(cipher_->seal(chunk_name(*chunk), bytes.to_string())) : bytes;
-    int error = write_all(descriptor, cipher_ ? cipher_->seal(chunk_name(*chunk) + " header", header) : header);
-    for (const Payload::Piece& piece : stored.pieces()) {
-        if (error == 0) error = write_all(descriptor, piece.bytes);
-    }
-    if (::close(descriptor) != 0 && error == 0) error = errno;
-    if (error == 0 && ::rename(temporary.c_str(), path.c_str()) != 0) error = errno;
-    if (error != 0) ::unlink(temporary.c_str());
-    return error;
+    Payload stored(cipher_ ? cipher_->seal(chunk_name(*chunk) + " header", header) : header);
+    stored.append(cipher_ ? Payload(cipher_->seal(chunk_name(*chunk), bytes.to_string())) : bytes);
+    return storage_->write(chunk_file(*chunk), stored);
+}
+
+uint64_t BackupDirectory::stored_bytes(const pb::BackupChunk& chunk) const {
+    return kChunkHeaderBytes + 2 * added_bytes() + chunk.length();
+}
+
+void BackupDirectory::check_ahead(const std::vector<pb::BackupChunk>& chunks, size_t first) const {
+    for (size_t i = first; i < std::min(chunks.size(), first + BackupStorage::kReadsAheadMax); ++i)
+        storage_->read_ahead(chunk_file(chunks[i]), kChunkHeaderBytes + added_bytes());
+}
+
+void BackupDirectory::read_ahead(const pb::BackupChunk& chunk) const {
+    storage_->read_ahead(chunk_file(chunk), stored_bytes(chunk));
 }
 
 bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* bytes, std::string* problem) const {
@@ -298,21 +263,13 @@ bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* byte
         *problem = what;
         return false;
     };
-    const int descriptor = ::open(chunk_path(chunk).c_str(), O_RDONLY | O_CLOEXEC);
-    if (descriptor < 0) return fail(errno == ENOENT ? kMissing : strerror(errno));
-    bytes->resize(kChunkHeaderBytes + 2 * added_bytes() + chunk.length() + 1);  // One more would show.
-    size_t filled = 0;
-    ssize_t count = 1;
-    while (count > 0 && filled < bytes->size()) {
-        count = ::read(descriptor, bytes->data() + filled, bytes->size() - filled);
-        if (count > 0) filled += static_cast<size_t>(count);
-    }
-    ::close(descriptor);
-    if (count < 0) return fail("read error");
-    bytes->resize(filled);
+    BackupStorage::Range stored;
+    const int error = storage_->read(chunk_file(chunk), 0, stored_bytes(chunk), &stored);
+    if (error != 0) return fail(error == ENOENT ? kMissing : strerror(error));
+    *bytes = std::move(stored.bytes);
     pb::BackupChunk written = chunk;
     if (std::string wrong = read_header(*bytes, &written); !wrong.empty()) return fail(wrong);
-    if (filled != kChunkHeaderBytes + 2 * added_bytes() + chunk.length()) return fail("the chunk has the wrong length");
+    if (stored.file_bytes != stored_bytes(chunk)) return fail("the chunk has the wrong length");
     bytes->erase(0, kChunkHeaderBytes + added_bytes());
     if (cipher_) {
         std::optional<std::string> opened = cipher_->open(chunk_name(chunk), std::move(*bytes));
@@ -329,25 +286,22 @@ bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes
     std::unordered_set<std::string> needed;
     for (const std::string& id : backup_ids()) {
         std::vector<pb::BackupChunk> chunks;
-        const std::unique_ptr<ManifestReader> reader = ManifestReader::open(manifest_path(id), error, cipher());
+        const std::unique_ptr<ManifestReader> reader = read_manifest(id, error);
         if (reader == nullptr) return false;
         if (!reader->read_chunks(&chunks)) {
             *error = reader->problem();
             return false;
         }
-        for (const pb::BackupChunk& chunk : chunks) needed.insert(chunk_name(chunk));
+        for (const pb::BackupChunk& chunk : chunks) needed.insert(chunk_file(chunk));
     }
-    for (const std::string& folder : names_in(str_cat(path_, "/chunks"))) {
-        for (const std::string& name : names_in(str_cat(path_, "/chunks/", folder))) {
-            const std::string path = str_cat(path_, "/chunks/", folder, "/", name);
-            if (needed.contains(str_cat(folder, "/", name))) continue;
-            if (!name.ends_with(".chunk") && !name.ends_with(".chunk.tmp")) continue;  // Not ours.
-            struct stat facts {};
-            if (::stat(path.c_str(), &facts) != 0 || ::unlink(path.c_str()) != 0) continue;
-            ++*removed;
-            *removed_bytes += static_cast<uint64_t>(facts.st_size);
-        }
-    }
+    int failed = storage_->list("chunks", [&](const std::string& name, uint64_t bytes) {
+        const bool is_ours = std::ranges::count(name, '/') == 2 && (name.ends_with(".chunk") || name.ends_with(".chunk.tmp"));
+        if (!is_ours || needed.contains(name) || storage_->remove(name) != 0) return;
+        ++*removed;
+        *removed_bytes += bytes;
+    });
+    if (failed == 0) failed = sync();
+    if (failed != 0) throw std::runtime_error(str_cat(storage_->address_of("chunks"), ": ", strerror(failed)));
     return true;
 }
 

@@ -1,5 +1,5 @@
 // A directory that holds backups of one cluster (docs/reference/formats.md): the manifests, and the chunks that they
-// share.
+// share. It is local or in a bucket; see apps/common/backup_storage.h for the failures that throw.
 //
 //   sandstore-backup.json             which cluster's, and the format; locked while somebody works here
 //   unfinished                        a backup was begun and has not ended: its chunks may not be durable
@@ -15,6 +15,8 @@
 #include "apps/common/backup_cipher.h"
 #include "messages/backup.pb.h"
 #include "runtime/payload.h"
+#include "apps/backup/manifest.h"
+#include "apps/common/backup_services.h"
 
 namespace sandstore {
 
@@ -24,23 +26,26 @@ class BackupDirectory {
     // Null: not usable, and why. kWrite locks it against other writers; with `cluster_id` it is made when it is not
     // there, and must be that cluster's when it is. It is encrypted when this program has a key, and only then.
     static std::unique_ptr<BackupDirectory> open(const std::string& path, Use use, const std::string& cluster_id,
-                                                 std::string* error);
-    ~BackupDirectory();
+                                                 std::string* error, const BackupOrigin* origin = nullptr);
     BackupDirectory(const BackupDirectory&) = delete;
     BackupDirectory& operator=(const BackupDirectory&) = delete;
 
     const std::string& path() const { return path_; }
     const std::string& cluster_id() const { return cluster_id_; }
-    const BackupCipher* cipher() const { return cipher_.get(); }  // For its manifests. Null: it is not encrypted.
+    bool is_encrypted() const { return cipher_ != nullptr; }
 
     // --- Backups
     std::vector<std::string> backup_ids() const;  // Complete ones, oldest first.
-    std::string manifest_path(const std::string& backup_id) const;
+    // The directory must outlive the reader and the writer. Null: `error` says why.
+    std::unique_ptr<ManifestReader> read_manifest(const std::string& backup_id, std::string* error) const;
+    ManifestWriter write_manifest(const std::string& backup_id) const;
+    int remove_manifest(const std::string& backup_id);  // Durable after sync().
     std::string new_backup_id(uint64_t wall_us) const;
     int begin();   // Marks the directory as unfinished. 0 or an errno.
     int sync();    // Makes all chunks durable.
     int finish();  // A complete backup: the mark is taken away.
     bool was_unfinished() const { return was_unfinished_; }
+    bool may_have_torn_chunks() const { return was_unfinished_ && storage_->can_tear_writes(); }
 
     // --- Chunks
     std::string chunk_path(const pb::BackupChunk& chunk) const;
@@ -51,11 +56,16 @@ class BackupDirectory {
     int write_chunk(pb::BackupChunk* chunk, const Payload& bytes);  // Fills in the checksum.
     // The bytes, verified against the manifest's checksum too. False: `problem` says why.
     bool read_chunk(const pb::BackupChunk& chunk, std::string* bytes, std::string* problem) const;
+    // Announces that check_chunk() will be called for `chunks[first]` and those that follow it.
+    void check_ahead(const std::vector<pb::BackupChunk>& chunks, size_t first) const;
+    void read_ahead(const pb::BackupChunk& chunk) const;  // Announces a read_chunk().
     // Removes every chunk that no manifest names. False: a manifest cannot be read, and nothing was removed.
     bool collect_garbage(uint64_t* removed, uint64_t* removed_bytes, std::string* error);
 
  private:
     BackupDirectory() = default;
+    std::string initialize(const std::string& cluster_id, std::string* description);
+    uint64_t stored_bytes(const pb::BackupChunk& chunk) const;
     std::string unlock(std::string sealed_key);
     size_t added_bytes() const {
         return cipher_ ? BackupCipher::kAddedBytes : 0;
@@ -65,7 +75,7 @@ class BackupDirectory {
     std::string path_;
     std::string cluster_id_;
     std::unique_ptr<BackupCipher> cipher_;
-    int lock_ = -1;
+    std::unique_ptr<BackupStorage> storage_;
     bool was_unfinished_ = false;
 };
 

@@ -1,7 +1,6 @@
 // sandstore backup list, verify, delete, prune: what needs no cluster.
 #include <gflags/gflags.h>
 #include <json/json.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -37,7 +36,7 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
     spec.summary = summary;
     spec.usage = usage;
     if (!flags.empty()) spec.groups = {{"Options", std::move(flags)}};
-    add_encryption_flags(&spec);
+    add_storage_flags(&spec);
     spec.positionals_min = 1;
     spec.positionals_max = most;
     spec.positionals_name = "DIR";
@@ -90,7 +89,7 @@ class Verifier {
     bool verify(const std::string& id) {
         std::string error;
         const std::unique_ptr<ManifestReader> manifest =
-            ManifestReader::open(directory_.manifest_path(id), &error, directory_.cipher());
+            directory_.read_manifest(id, &error);
         if (manifest == nullptr) return tell(id, error);
         std::vector<pb::BackupChunk> chunks;
         if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
@@ -141,7 +140,11 @@ class Verifier {
         ProgressBar bar(id, total_bytes);
         std::set<uint64_t> damaged;
         uint64_t done = 0;
-        for (size_t i = 0; i < chunks.size() && !interrupted(); ++i) {
+        for (size_t i = 0, ahead = 0; i < chunks.size() && !interrupted(); ++i) {
+            for (; ahead < std::min(chunks.size(), i + BackupStorage::kReadsAheadMax); ++ahead) {
+                const pb::BackupChunk& next = chunks[ahead];
+                if (!known_.contains({directory_.chunk_path(next), next.crc32c()})) directory_.read_ahead(next);
+            }
             const std::string path = directory_.chunk_path(chunks[i]);
             auto [known, added] = known_.try_emplace({path, chunks[i].crc32c()});
             if (added) {
@@ -168,15 +171,15 @@ class Verifier {
 
 int remove_backups(BackupDirectory& directory, const std::vector<std::string>& ids) {
     for (const std::string& id : ids) {
-        if (::unlink(directory.manifest_path(id).c_str()) != 0) {
-            return backup_failed(str_cat(directory.manifest_path(id), ": ", strerror(errno)));
+        if (const int error = directory.remove_manifest(id); error != 0) {
+            return backup_failed(str_cat(directory.path(), ": cannot delete ", id, ": ", strerror(error)));
         }
-        std::printf("%s\n", id.c_str());
     }
     // Chunks go after the manifests that name them have gone for good.
-    if (const int error = sync_directory_of(directory.manifest_path("any")); error != 0) {
+    if (const int error = directory.sync(); error != 0) {
         return backup_failed(str_cat(directory.path(), ": ", strerror(error)));
     }
+    for (const std::string& id : ids) std::printf("%s\n", id.c_str());
     uint64_t removed = 0;
     uint64_t removed_bytes = 0;
     std::string error;
@@ -193,7 +196,7 @@ std::string newest_complete_backup(const BackupDirectory& directory) {
     const std::vector<std::string> ids = directory.backup_ids();
     for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
         std::string error;
-        const auto manifest = ManifestReader::open(directory.manifest_path(*id), &error, directory.cipher());
+        const auto manifest = directory.read_manifest(*id, &error);
         if (manifest != nullptr && manifest->header().omitted().empty()) return *id;
     }
     return {};
@@ -242,7 +245,7 @@ int backup_list(int argc, char** argv) {
     for (const std::string& id : directory->backup_ids()) {
         std::string error;
         const std::unique_ptr<ManifestReader> manifest =
-            ManifestReader::open(directory->manifest_path(id), &error, directory->cipher());
+            directory->read_manifest(id, &error);
         damaged |= manifest == nullptr;
         lines.append(json_of(id, manifest.get(), error));
         rows.push_back(row_of(id, manifest.get()));

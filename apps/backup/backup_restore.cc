@@ -26,24 +26,26 @@
 #include "runtime/event_runtime.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "apps/backup/backup_identities.h"
 
 DEFINE_string(backup, "", "ID of the backup to restore; empty: the newest");
 DEFINE_string(into, "/", "destination directory, which must be new or empty; / needs an empty cluster");
 DEFINE_string(
     restore_only, "",
     "files: restore only files; tables: only the missing tables, buckets and indices; indices: only the missing "
-    "indices; empty: everything, or only files with --into");
+    "indices; identities: only users, keys and policies; empty: everything, or only files with --into");
 DEFINE_string(restore_table, "", "restore only these tables, separated by commas, next to the existing data");
 DEFINE_string(restore_bucket, "", "restore only these buckets, separated by commas, next to the existing data");
 DEFINE_string(restore_index, "", "restore only these search indices, separated by commas, next to the existing data");
 DEFINE_string(restore_as, "", "new name of the one restored table, bucket or index; empty: its name in the backup");
+DEFINE_bool(restore_identities, true, "when restoring everything, also restore users, keys and policies if the backup has them");
 DEFINE_bool(restore_strict, false, "exit with status 1 if the backup lacks a file or object that could not be read");
 
 namespace sandstore {
 
 namespace {
 
-const FlagRule kOnlyRule("restore_only", one_of({"files", "tables", "indices"}));
+const FlagRule kOnlyRule("restore_only", one_of({"files", "tables", "indices", "identities"}));
 
 RestoreSelection selection_from_flags() {
     RestoreSelection selection;
@@ -71,6 +73,9 @@ std::string problem_with(const RestoreSelection& selection) {
     if (is_blank("table", selection.tables)) return "--table needs the name of a table";
     if (is_blank("bucket", selection.buckets)) return "--bucket needs the name of a bucket";
     if (is_blank("index", selection.indices)) return "--index needs the name of an index";
+    if (FLAGS_restore_only == "identities" && (names > 0 || FLAGS_into != "/" || !FLAGS_restore_identities)) {
+        return "--only=identities cannot be combined with --table, --bucket, --index, --into or --no-identities";
+    }
     if (FLAGS_restore_only == "indices" && (names > selection.indices.size() || FLAGS_into != "/")) {
         return "--only=indices cannot be combined with --table, --bucket or --into";
     }
@@ -107,8 +112,19 @@ class ChunkCache {
     ChunkCache(const BackupDirectory& directory, const std::vector<pb::BackupChunk>& chunks)
         : directory_(directory), chunks_(chunks) {}
 
+    // Announces an entry. In the same order, each is followed by skip() or by one get() for each of its extents.
+    void expect(const pb::BackupEntry& entry) {
+        for (const pb::BackupExtent& extent : entry.extents()) expected_.push_back(extent.chunk());
+    }
+    void skip(const pb::BackupEntry& entry) { expected_.erase(expected_.begin(), expected_.begin() + entry.extents_size()); }
+
     // Nothing: told why in `problem`.
     bool get(uint64_t number, Payload* bytes, std::string* problem) {
+        for (size_t i = 0; i < std::min(expected_.size(), BackupStorage::kReadsAheadMax); ++i) {
+            const auto is_next = [&](const auto& kept) { return kept.first == expected_[i]; };
+            if (std::ranges::none_of(recent_, is_next)) directory_.read_ahead(chunks_[expected_[i]]);
+        }
+        expected_.pop_front();
         for (const auto& [known, kept] : recent_) {
             if (known != number) continue;
             *bytes = kept;
@@ -131,6 +147,7 @@ class ChunkCache {
     const BackupDirectory& directory_;
     const std::vector<pb::BackupChunk>& chunks_;
     std::deque<std::pair<uint64_t, Payload>> recent_;
+    std::deque<uint64_t> expected_;
 };
 
 // Runs that go on in the next extent are written together, in pieces of 8 MiB.
@@ -212,7 +229,7 @@ struct OpenBackup {
     std::vector<pb::BackupChunk> chunks;
 
     bool open(std::string* error) {
-        manifest = ManifestReader::open(directory.manifest_path(id), error, directory.cipher());
+        manifest = directory.read_manifest(id, error);
         if (manifest == nullptr) return false;
         if (manifest->read_chunks(&chunks)) return true;
         *error = manifest->problem();
@@ -259,14 +276,19 @@ bool restore_entries(const BackupDirectory& directory, OpenBackup& backup, Resto
     RestoreTarget& target = *job.target();
     ChunkCache cache(directory, backup.chunks);
     ProgressBar bar("restoring", backup.manifest->header().file_bytes());
-    pb::BackupEntry entry;
-    uint64_t done = 0;
-    while (backup.manifest->next(&entry)) {
-        if (select_entry(job, &entry, error) && target.add(entry)) {
-            if (!write_extents(entry, cache, target.writer(), bar, &done, error)) return false;
-            target.writer().end_file();
+    std::deque<pb::BackupEntry> ahead;
+    for (uint64_t done = 0;; ahead.pop_front()) {
+        for (pb::BackupEntry next; ahead.size() < BackupStorage::kReadsAheadMax && backup.manifest->next(&next);) {
+            if (select_entry(job, &next, error)) cache.expect(ahead.emplace_back(std::move(next)));
+            if (!error->empty()) return false;
         }
-        if (!error->empty()) return false;
+        if (ahead.empty()) break;
+        if (target.add(ahead.front())) {
+            if (!write_extents(ahead.front(), cache, target.writer(), bar, &done, error)) return false;
+            target.writer().end_file();
+        } else {
+            cache.skip(ahead.front());
+        }
         if (!target.error().empty() || !target.writer().failure().ok()) break;
     }
     *error = backup.manifest->problem();
@@ -309,13 +331,28 @@ int restore_from_directory(const std::string& path, Client& client, const Restor
     OpenBackup backup{*directory, id, nullptr, {}};
     if (!backup.open(&error)) return backup_failed(error);
     const pb::BackupHeader header = backup.manifest->header();
+    if (FLAGS_restore_only == "identities") {
+        if (header.identities().empty()) return backup_failed(str_cat("backup ", id, " has no users, keys or policies; see `backup create --identities`"));
+        error = check_identities(client.options(), header);
+        if (error.empty()) error = restore_identities(client.options(), header);
+        return error.empty() ? 0 : backup_failed(error);
+    }
+    const bool with_identities = FLAGS_restore_identities && selection.files && selection.all_tables && !header.identities().empty();
+    if (with_identities) error = check_identities(client.options(), header);
+    if (!error.empty()) return backup_failed(str_cat(error, "; nothing was restored, and --no-identities restores only the data"));
     RestoreJob job(client, selection, id);
     const ClientStatus planned = job.plan(names_of(backup.manifest->tables()));
     if (!planned.ok()) return refused_restore(planned);
     if (!restore_tables(backup, job, &error) || !restore_files(*directory, backup, job, &error)) {
         return failed_or_interrupted(error);
     }
-    return finish_restore(job, selection, header, root, began_us);
+    const int status = finish_restore(job, selection, header, root, began_us);
+    if (!with_identities) return status;
+    // These come last, so that the old clients cannot write to a cluster that is still being restored.
+    error = status == 0 ? restore_identities(client.options(), header) : "users, keys and policies are not restored yet";
+    if (error.empty()) return 0;
+    backup_says(str_cat(error, "; --only=identities restores them"));
+    return std::max(status, 1);
 }
 
 // --- From a tar stream -----------------------------------------------------------------------------------------------
@@ -498,10 +535,10 @@ int backup_restore(int argc, char** argv) {
         "[--only=KIND]";
     spec.groups = {{"Restore",
                     {"backup", "table=restore_table", "bucket=restore_bucket", "index=restore_index", "as=restore_as",
-                     "into", "only=restore_only", "strict=restore_strict"}},
+                     "into", "only=restore_only", "identities=restore_identities", "strict=restore_strict"}},
                    cluster_flags()};
     spec.command_line_only = {"table", "bucket", "index", "as"};
-    add_encryption_flags(&spec);
+    add_storage_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
     spec.notes =
@@ -514,6 +551,7 @@ int backup_restore(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     const RestoreSelection selection = selection_from_flags();
     if (const std::string problem = problem_with(selection); !problem.empty()) return usage_error(spec, problem);
+    if (parsed.positionals[0] == "-" && FLAGS_restore_only == "identities") return usage_error(spec, "a tar stream has no users, keys or policies");
     catch_interrupts();
     Client client(backup_client_options());
     if (parsed.positionals[0] == "-") return restore_from_stream(client, selection);

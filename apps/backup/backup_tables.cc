@@ -32,7 +32,7 @@ class TableSaver {
 
     ClientStatus add(const std::string& piece, uint64_t rows) {
         pb::BackupChunk chunk = chunk_of(piece);
-        if (!directory_.check_chunk(&chunk, directory_.was_unfinished()).empty()) {
+        if (!directory_.check_chunk(&chunk, directory_.may_have_torn_chunks()).empty()) {
             if (const int error = directory_.write_chunk(&chunk, Payload::copy_of(piece)); error != 0) {
                 return ClientStatus(pb::STATUS_EIO, str_cat(directory_.path(), ": ", strerror(error)));
             }

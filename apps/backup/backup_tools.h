@@ -17,7 +17,7 @@ namespace sandstore {
 
 // Operations of a long transfer outlast an election, whatever --timeout says.
 ClientOptions backup_client_options();
-void add_encryption_flags(CommandSpec* spec);
+void add_storage_flags(CommandSpec* spec);
 // `sandstore: WHAT` on stderr; gives 1.
 int backup_failed(std::string_view what);
 void backup_says(std::string_view what);                         // The same, for what is no failure.

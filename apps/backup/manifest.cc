@@ -1,15 +1,11 @@
 #include "apps/backup/manifest.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
+#include <algorithm>
 #include <cstring>
 #include <limits>
 #include <utility>
 
 #include "actors/fs/file_coding.h"
-#include "apps/common/files.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
@@ -19,6 +15,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kWriteBytes = size_t{1} << 20;
+constexpr size_t kManifestBlockBytes = size_t{1} << 20;
 
 std::string place_of(std::string_view path, uint64_t record) {
     return str_cat(path.substr(path.rfind('/') + 1), " ", record);
@@ -28,17 +25,8 @@ std::string place_of(std::string_view path, uint64_t record) {
 
 // --- Writing ---------------------------------------------------------------------------------------------------------
 
-ManifestWriter::ManifestWriter(std::string path, const BackupCipher* cipher) : path_(std::move(path)), cipher_(cipher) {
-    file_ = ::open(str_cat(path_, ".tmp").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (file_ < 0) error_ = errno;
-    buffer_.assign(kManifestMagic, sizeof(kManifestMagic));
-}
-
-ManifestWriter::~ManifestWriter() {
-    if (file_ < 0) return;
-    ::close(file_);
-    ::unlink(str_cat(path_, ".tmp").c_str());
-}
+ManifestWriter::ManifestWriter(BackupStorage& storage, const std::string& name, const BackupCipher* cipher)
+    : path_(storage.address_of(name)), cipher_(cipher), file_(storage.upload(name)), buffer_(kManifestMagic, sizeof(kManifestMagic)) {}
 
 void ManifestWriter::add(const pb::BackupRecord& record) {
     std::string body = record.SerializeAsString();
@@ -56,7 +44,7 @@ void ManifestWriter::add(const pb::BackupRecord& record) {
 }
 
 void ManifestWriter::write_out() {
-    if (error_ == 0) error_ = write_all(file_, buffer_);
+    if (error_ == 0) error_ = file_->append(buffer_);
     buffer_.clear();
 }
 
@@ -65,16 +53,9 @@ bool ManifestWriter::finish(std::string* error) {
     trailer.mutable_trailer()->set_records(records_);
     add(trailer);
     write_out();
-    if (error_ == 0 && fsync(file_) != 0) error_ = errno;
-    if (error_ == 0 && ::rename(str_cat(path_, ".tmp").c_str(), path_.c_str()) != 0) error_ = errno;
-    if (error_ == 0) error_ = sync_directory_of(path_);
-    if (error_ != 0) {
-        *error = str_cat(path_, ": ", strerror(error_));
-        return false;
-    }
-    ::close(file_);
-    file_ = -1;
-    return true;
+    if (error_ == 0) error_ = file_->commit();
+    if (error_ != 0) *error = str_cat(path_, ": ", strerror(error_));
+    return error_ == 0;
 }
 
 // --- Checking --------------------------------------------------------------------------------------------------------
@@ -153,21 +134,20 @@ std::string EntryChecker::finish(const pb::BackupHeader& header) const {
 
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
-std::unique_ptr<ManifestReader> ManifestReader::open(const std::string& path, std::string* error,
+std::unique_ptr<ManifestReader> ManifestReader::open(BackupStorage& storage, const std::string& name, std::string* error,
                                                      const BackupCipher* cipher) {
     std::unique_ptr<ManifestReader> reader(new ManifestReader);
-    reader->path_ = path;
+    const std::string& path = reader->path_ = storage.address_of(name);
     reader->cipher_ = cipher;
-    reader->file_.open(path, std::ios::binary | std::ios::ate);
-    if (!reader->file_) {
-        *error = str_cat(path, ": ", strerror(errno));
+    reader->storage_ = &storage;
+    reader->name_ = name;
+    if (const int failed = reader->read_block(); failed != 0) {
+        *error = str_cat(path, ": ", strerror(failed));
         return nullptr;
     }
-    reader->bytes_left_ = static_cast<uint64_t>(reader->file_.tellg());
-    reader->file_.seekg(0);
+    reader->bytes_left_ = reader->block_.file_bytes;
     char magic[sizeof(kManifestMagic)] = {};
-    reader->file_.read(magic, sizeof(magic));
-    if (!reader->file_ || std::memcmp(magic, kManifestMagic, sizeof(magic)) != 0) {
+    if (!reader->read_bytes(magic, sizeof(magic)) || std::memcmp(magic, kManifestMagic, sizeof(magic)) != 0) {
         *error = str_cat(path, ": not a backup manifest");
         return nullptr;
     }
@@ -189,6 +169,23 @@ std::unique_ptr<ManifestReader> ManifestReader::open(const std::string& path, st
         return nullptr;
     }
     return reader;
+}
+
+int ManifestReader::read_block() {
+    const int error = storage_->read(name_, block_end_, kManifestBlockBytes, &block_);
+    block_used_ = 0;
+    block_end_ += block_.bytes.size();
+    return error;
+}
+
+bool ManifestReader::read_bytes(char* out, size_t count) {
+    for (size_t done = 0; done < count;) {
+        if (block_used_ == block_.bytes.size() && (read_block() != 0 || block_.bytes.empty())) return false;
+        const size_t copied = block_.bytes.copy(out + done, count - done, block_used_);
+        block_used_ += copied;
+        done += copied;
+    }
+    return true;
 }
 
 bool ManifestReader::read_tables() {
@@ -226,16 +223,14 @@ bool ManifestReader::fail(std::string_view what) {
 bool ManifestReader::read_record(pb::BackupRecord* record) {
     char head[8];
     if (bytes_left_ < sizeof(head)) return fail("unexpected end of file");
-    file_.read(head, sizeof(head));
-    if (!file_) return fail("read error");
+    if (!read_bytes(head, sizeof(head))) return fail("read error");
     uint32_t length = 0;
     uint32_t crc = 0;
     std::memcpy(&length, head, 4);
     std::memcpy(&crc, head + 4, 4);
     if (length > kManifestRecordBytesMax || length > bytes_left_ - sizeof(head)) return fail("a record is truncated");
     std::string body(length, '\0');
-    file_.read(body.data(), static_cast<std::streamsize>(length));
-    if (!file_) return fail("read error");
+    if (!read_bytes(body.data(), length)) return fail("read error");
     if (crc32c(body, crc32c(std::string_view(head, 4))) != crc) return fail("a checksum does not match");
     if (cipher_ != nullptr) {
         std::optional<std::string> opened = cipher_->open(place_of(path_, records_), std::move(body));

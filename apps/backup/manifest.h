@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <fstream>
 #include <memory>
 #include <set>
 #include <string>
@@ -13,6 +12,7 @@
 
 #include "apps/common/backup_cipher.h"
 #include "messages/backup.pb.h"
+#include "apps/common/backup_storage.h"
 
 namespace sandstore {
 
@@ -27,11 +27,8 @@ inline constexpr uint64_t kManifestRecordBytesMax = 64ull << 20;
 
 class ManifestWriter {
  public:
-    // Into `path`.tmp, until finish() gives it its name, durably. A cipher, here and in the reader, must outlive it.
-    explicit ManifestWriter(std::string path, const BackupCipher* cipher = nullptr);
-    ~ManifestWriter();  // An unfinished one is removed.
-    ManifestWriter(const ManifestWriter&) = delete;
-    ManifestWriter& operator=(const ManifestWriter&) = delete;
+    // The file appears with finish(), durably. The storage and the cipher, here and in the reader, must outlive it.
+    ManifestWriter(BackupStorage& storage, const std::string& name, const BackupCipher* cipher = nullptr);
 
     void add(const pb::BackupRecord& record);
     bool finish(std::string* error);  // False: nothing was written under the name.
@@ -41,7 +38,7 @@ class ManifestWriter {
 
     std::string path_;
     const BackupCipher* cipher_ = nullptr;
-    int file_ = -1;
+    std::unique_ptr<BackupStorage::Upload> file_;
     std::string buffer_;
     uint64_t records_ = 0;
     int error_ = 0;
@@ -73,7 +70,7 @@ class EntryChecker {
 class ManifestReader {
  public:
     // Reads the header. Null: not usable, and why.
-    static std::unique_ptr<ManifestReader> open(const std::string& path, std::string* error,
+    static std::unique_ptr<ManifestReader> open(BackupStorage& storage, const std::string& name, std::string* error,
                                                 const BackupCipher* cipher = nullptr);
 
     const pb::BackupHeader& header() const { return header_; }
@@ -89,6 +86,8 @@ class ManifestReader {
  private:
     ManifestReader() = default;
 
+    int read_block();
+    bool read_bytes(char* out, size_t count);
     bool read_record(pb::BackupRecord* record);
     bool fail(std::string_view what);
     bool read_tables();
@@ -96,7 +95,11 @@ class ManifestReader {
 
     std::string path_;
     const BackupCipher* cipher_ = nullptr;
-    std::ifstream file_;
+    BackupStorage* storage_ = nullptr;
+    std::string name_;
+    BackupStorage::Range block_;  // The last one that was read,
+    size_t block_used_ = 0;       // how much of it has been consumed,
+    uint64_t block_end_ = 0;      // and where it ends in the file.
     pb::BackupHeader header_;
     std::vector<pb::BackupEntry> tables_;
     pb::BackupRecord ahead_;  // Read, and not given away yet.

@@ -28,7 +28,7 @@ DEFINE_string(s3_listen, "",
               "listen address for the S3 API; needs --cluster-key-file or --root-access-key; empty: no S3");
 DEFINE_string(
     s3_advertise, "",
-    "S3 address for browsers, as host:port or :port; empty: the web console's host with the --s3-listen port");
+    "S3 address for browsers and commands, as host:port or :port; empty: the node's host with the --s3-listen port");
 DEFINE_string(s3_cache, "64MiB",
               "size of the cache for recently read objects of up to 1 MiB; by default at most 1/16 of --memory-limit");
 DEFINE_string(s3_region, "us-east-1", "region that S3 clients use in request signatures");
@@ -120,7 +120,8 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             .console_port = FLAGS_s3_advertise.empty() ? node.http.port() : uint16_t{0},
             .console_key = console_key_of(node),
             .accepts_any_region = minio_mode().accepts_any_region,
-            .default_cors = default_cors()};
+            .default_cors = default_cors(),
+ .incarnation = [&transport = node.transport] { return std::string(transport.founding()); }};
 }
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
@@ -187,8 +188,10 @@ std::vector<std::string_view> s3_flags() {
             "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day"};
 }
 
-// A node without S3 does not impose the default on gateways that were given a higher limit.
 void read_s3_flags(NodeOptions* options) {
+    options->s3_address = FLAGS_s3_listen.empty() || FLAGS_s3_advertise.empty() ? FLAGS_s3_listen : FLAGS_s3_advertise;
+    options->s3_region = FLAGS_s3_region;
+    // A node without S3 does not impose the default on gateways that were given a higher limit.
     if (FLAGS_s3_listen.empty() && flag_source("s3_inline_memory") == "default") return;
     options->s3_inline_memory_bytes = parse_size(FLAGS_s3_inline_memory);
 }

@@ -36,6 +36,10 @@ std::string why_of(const Reply& reply) {
 
 }  // namespace
 
+bool is_from_sandstore(const Fields& response_headers) {
+    return value_in(response_headers, "server") == "Sandstore";
+}
+
 struct Endpoint::Connection {
     Connection(const Endpoint& to, const HostPort& address) : http(address, options_for(to)) {}
 

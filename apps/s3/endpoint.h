@@ -38,6 +38,8 @@ struct Reply {
     Element xml(std::string_view root) const { return Element::parse(body, root); }
 };
 
+bool is_from_sandstore(const Fields& response_headers);
+
 class Endpoint {
  public:
     struct Options {

@@ -12,7 +12,7 @@ function(sandstore_module name kind)
 endfunction()
 
 # The linker takes these defaults only for a program that has no TLS flags of its own.
-sandstore_module(no_tls_flags STATIC no_security_flags no_encryption_flags USES messages)
+sandstore_module(no_tls_flags STATIC no_security_flags no_encryption_flags no_backup_services USES messages)
 target_link_libraries(sandstore_apps_common PUBLIC sandstore_no_tls_flags)
 if(needs_openssl)
     sandstore_module(client_tls_flags OBJECT security_flags key_flags USES apps/common services/crypto)
@@ -27,7 +27,7 @@ set(trace_on_uses apps/trace)
 set(tools_all_uses apps/backup apps/bench apps/cluster apps/demo apps/doctor apps/fs apps/fsck)
 set(mount_fuse_uses apps/mount)
 set(tls_on_uses apps/access apps/gateways apps/minio apps/s3)
-set(tls_on_files encryption_flags)
+set(tls_on_files backup_services encryption_flags)
 set(search_on_uses apps/search apps/search_command apps/search_tools)
 set(search_on_files index_tools)
 

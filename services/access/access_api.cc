@@ -277,6 +277,65 @@ AccessPlan plan_own_keys(const pb::AccessCall& call, const Account& caller, cons
     return put(as_administrator, target, directory, key, 0);
 }
 
+// --- Import
+
+constexpr std::string_view kImport = "import";
+
+// Adds the record to `plan` unless the cluster has it already. Returns an empty string, or why it cannot be added.
+// Unlike put(), this leaves the records of user_epochs.h as they were in the backup.
+std::string import_record(const std::string& path, Json::Value fields, const Directory& directory, const ClusterKey& key, bool is_dry_run, AccessPlan* plan) {
+    if (!fields.isObject()) return "expected a JSON object";
+    const bool is_of_sessions = path.starts_with("retired-sessions/");
+    if (is_of_sessions || path == "retired" || path.starts_with("retired/")) {
+        const auto found = directory.retired().find(path);
+        if (found == directory.retired().end()) {
+            add_record(path, json_line(fields), plan);
+        } else if (!is_of_sessions && found->second.retired["epoch"] != fields["epoch"]) {
+            return "this cluster has removed another user of that name; restore into a new cluster";
+        }
+        return "";
+    }
+    const Target target = target_of(path);
+    if (target.kind == nullptr) return "unknown kind of record";
+    const std::string secret = json_string(fields, "secret").value_or("");
+    if (target.is_key() && secret.empty()) return "an access key requires the field secret";
+    if (target.is_key()) fields.removeMember("secret");
+    std::string problem = problem_with_name(*target.kind, target.name);
+    if (problem.empty()) problem = problem_with_record(*target.kind, fields);
+    if (problem.empty() && !is_dry_run) problem = problem_with_references(target, fields, directory);
+    if (!problem.empty()) return problem;
+    const std::string user = json_string(fields, "user").value_or("");
+    if (const Directory::Record* present = directory.find(target.kind->collection, target.name)) {
+        const bool is_same = is_same_json(present->fields, fields) && (!target.is_key() || key.open_secret(target.name, user, present->sealed) == secret);
+        return is_same ? "" : "already exists with other settings; remove it first";
+    }
+    if (target.is_key()) fields["sealed"] = key.seal_secret({target.name, secret}, user);
+    add_record(path, json_line(fields), plan);
+    if (target.kind->collection == "users") note_user_added(directory, target.name, &plan->change);
+    return "";
+}
+
+AccessPlan plan_import(const pb::AccessCall& call, const Account& caller, const Directory& directory, const ClusterKey& key) {
+    constexpr uint32_t kOnlyForRoot = 403;
+    if (call.method() != "POST") return refusal(kMethodNotAllowed, "method not allowed; use POST");
+    if (!caller.is_root()) return refusal(kOnlyForRoot, "permission denied: only root may import; use --cluster-key-file");
+    std::string problem;
+    const std::optional<Json::Value> body = body_of(call, &problem);
+    if (!body) return refusal(kBadRequest, problem);
+    const Json::Value& records = (*body)["records"];
+    const Json::Value& dry_run = (*body)["dry_run"];
+    if (!records.isObject() || !dry_run.isBool()) return refusal(kBadRequest, "expected the object records and the boolean dry_run");
+    AccessPlan plan = answer(kOk, Json::objectValue);
+    for (const std::string& path : records.getMemberNames()) {
+        problem = import_record(path, records[path], directory, key, dry_run.asBool(), &plan);
+        if (!problem.empty()) return refusal(kConflict, str_cat(path, ": ", problem));
+    }
+    if (dry_run.asBool()) plan.change.Clear();
+    plan.subject = kImport;
+    for (const pb::IdentityRecord& record : plan.change.records()) str_append(&plan.subject, " ", record.path());
+    return plan;
+}
+
 }  // namespace
 
 pb::AccessReply access_error(uint32_t code, std::string_view why) {
@@ -291,6 +350,7 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
     const char* verb = reads ? "Get" : call.method() == "DELETE" ? "Delete" : "Put";
     if (is_own_keys(call) && caller != nullptr)
         return {{}, !reads, false, "iam", {{str_cat("iam:", verb, "AccessKey"), caller->principal}}};
+    if (call.path() == kImport) return {{{"iam:PutUser", "*"}}, true};
     if (target.kind == nullptr) return {};
     std::string resource = target.name.empty() ? "*" : arn_of(target.kind->noun, target.name);
     if (const Directory::Record* key = directory.find("keys", target.name); target.is_key() && key != nullptr) {
@@ -306,6 +366,7 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
                             const ClusterKey& key, uint64_t wall_us) {
     AccessPlan made = is_own_keys(call)                                   ? plan_own_keys(call, caller, directory, key)
+                      : call.path() == kImport ? plan_import(call, caller, directory, key)
                       : call.path() == "whoami" && call.method() == "GET" ? who_is(caller)
                                                                           : plan(call, directory, key, wall_us);
     made.change.set_version(directory.version());

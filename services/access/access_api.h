@@ -9,6 +9,8 @@
 //   PUT     users/NAME                makes or replaces it
 //   PATCH   users/NAME                changes the fields given; null takes one away
 //   DELETE  users/NAME                a user's keys and limit go along; 409 for a group or policy that somebody has
+//   POST    import                    for `backup restore`, as root: {"records": {PATH: RECORD}, "dry_run": false} adds
+//                                     the missing records, keys with their "secret"; 409 if one differs or is invalid
 //
 // A change whose body has "expected": RECORD, as GET returned it, gets 412 if the record is different by now.
 #pragma once

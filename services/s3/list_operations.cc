@@ -4,6 +4,7 @@
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/cluster_header.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -127,6 +128,8 @@ class Page {
 
 Task<> list_objects(Call& call) {
     const Request& request = call.request;
+    if (request.headers.contains(kClusterHeader) && call.options.incarnation)
+        call.add_header(kClusterHeader, cluster_header_value(call.options.incarnation()));
     if (const std::string_view type = request.parameter("list-type"); !type.empty())
         number_argument("list-type", type, 1, 2);
     const bool is_first_version = request.parameter("list-type") != "2";

@@ -7,6 +7,7 @@
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/seals.h"
+#include "apps/backup/local_storage.h"
 
 namespace sandstore {
 namespace {
@@ -24,7 +25,8 @@ void check_entry(const pb::BackupEntry& entry, const std::vector<pb::BackupChunk
 void try_manifest(std::string_view bytes) {
     const MemoryFile file(bytes);
     std::string error;
-    const std::unique_ptr<ManifestReader> reader = ManifestReader::open(file.path(), &error);
+    const std::unique_ptr<BackupStorage> files = local_backup_storage("");
+    const std::unique_ptr<ManifestReader> reader = ManifestReader::open(*files, file.path(), &error);
     SANDSTORE_CHECK(reader != nullptr || !error.empty(), "a refusal without a reason");
     if (reader == nullptr) return;
     std::vector<pb::BackupChunk> chunks;

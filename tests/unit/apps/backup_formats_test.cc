@@ -15,6 +15,7 @@
 #include "apps/backup/tar_stream.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
+#include "apps/backup/local_storage.h"
 
 namespace sandstore {
 namespace {
@@ -79,7 +80,7 @@ class BackupFormatsTest : public testing::Test {
     }
     std::string manifest() const { return str_cat(folder_, "/one.manifest"); }
     void write(const std::vector<pb::BackupRecord>& all) {
-        ManifestWriter writer(manifest());
+        ManifestWriter writer(*files_, manifest());
         for (const pb::BackupRecord& record : all) writer.add(record);
         std::string error;
         ASSERT_TRUE(writer.finish(&error)) << error;
@@ -87,7 +88,7 @@ class BackupFormatsTest : public testing::Test {
     // "" or what is wrong.
     std::string read() {
         std::string error;
-        const auto reader = ManifestReader::open(manifest(), &error);
+        const auto reader = ManifestReader::open(*files_, manifest(), &error);
         if (reader == nullptr) return error;
         std::vector<pb::BackupChunk> chunks;
         if (!reader->read_chunks(&chunks)) return reader->problem();
@@ -103,6 +104,7 @@ class BackupFormatsTest : public testing::Test {
         return read();
     }
 
+    const std::unique_ptr<BackupStorage> files_ = local_backup_storage("");
     std::string folder_;
     int entries_ = 0;
 };
@@ -115,7 +117,7 @@ TEST_F(BackupFormatsTest, a_manifest_is_read_as_it_was_written) {
 
 TEST_F(BackupFormatsTest, an_unfinished_manifest_leaves_nothing_under_its_name) {
     {
-        ManifestWriter writer(manifest());
+        ManifestWriter writer(*files_, manifest());
         for (const pb::BackupRecord& record : records()) writer.add(record);
     }
     EXPECT_TRUE(std::filesystem::is_empty(folder_));
@@ -241,7 +243,7 @@ std::vector<pb::BackupRecord> with_tables(std::vector<pb::BackupRecord> all) {
 TEST_F(BackupFormatsTest, tables_are_known_before_all_else_is_read) {
     write(with_tables(records()));
     std::string error;
-    const std::unique_ptr<ManifestReader> reader = ManifestReader::open(manifest(), &error);
+    const std::unique_ptr<ManifestReader> reader = ManifestReader::open(*files_, manifest(), &error);
     ASSERT_NE(reader, nullptr) << error;
     ASSERT_EQ(reader->tables().size(), 2u);
     EXPECT_EQ(reader->tables()[1].name(), "jobs");
@@ -261,7 +263,7 @@ TEST_F(BackupFormatsTest, a_table_that_names_other_chunks_than_there_are_is_refu
         all[2].mutable_entry()->mutable_extents(0)->set_chunk(chunk);
         write(all);
         std::string error;
-        const std::unique_ptr<ManifestReader> reader = ManifestReader::open(manifest(), &error);
+        const std::unique_ptr<ManifestReader> reader = ManifestReader::open(*files_, manifest(), &error);
         ASSERT_NE(reader, nullptr) << error;
         std::vector<pb::BackupChunk> chunks;
         EXPECT_FALSE(reader->read_chunks(&chunks));
