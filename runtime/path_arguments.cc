@@ -10,7 +10,7 @@ namespace sandstore {
 
 namespace {
 
-enum class PathKind : uint8_t { kNone, kLocal, kCluster, kLocalOrBucket, kLocalOrMarkedCluster };
+enum class PathKind : uint8_t { kNone, kLocal, kCluster, kLocalOrBucket, kLocalOrMarkedCluster, kAny };
 
 struct CommandPaths {
     std::string_view command;  // Or a family of commands. The first matching row counts.
@@ -25,6 +25,7 @@ constexpr auto kCommandPaths = [] {
         {"audit verify", kLocal, kLocal, kLocal},
         {"backup", kLocalOrBucket, kNone, kNone},
         {"cert", kLocal, kLocal, kLocal},
+        {"cp", kAny, kAny, kAny},
         {"fs get", kCluster, kCluster, kLocal},
         {"fs ln", kNone, kNone, kCluster},  // A symbolic link may hold any text.
         {"fs put", kLocal, kLocal, kCluster},
@@ -32,17 +33,20 @@ constexpr auto kCommandPaths = [] {
         {"fs", kCluster, kCluster, kCluster},
         {"key cluster", kLocal, kNone, kNone},
         {"lock", kCluster, kNone, kNone},
+        {"ls", kAny, kAny, kAny},
         {"policy add", kNone, kNone, kLocal},
         {"policy check", kLocal, kNone, kNone},
         {"policy set", kNone, kNone, kLocal},
         {"quota", kCluster, kCluster, kCluster},
+        {"rm", kAny, kAny, kAny},
         {"s3 cors", kNone, kNone, kLocal},
-        {"s3 cp", kLocalOrBucket, kNone, kLocalOrBucket},
+        {"s3 cp", kAny, kNone, kAny},
         {"s3 lifecycle", kNone, kNone, kLocal},
         {"s3 mv", kLocalOrBucket, kNone, kLocalOrBucket},
         {"s3 policy", kNone, kNone, kLocal},
-        {"s3 sync", kLocalOrBucket, kNone, kLocalOrBucket},
+        {"s3 sync", kAny, kNone, kAny},
         {"scrub", kLocal, kLocal, kLocal},
+        {"sync", kAny, kAny, kAny},
         {"trace", kLocal, kLocal, kLocal},
         {"umount", kLocal, kNone, kNone},
     });
@@ -71,7 +75,7 @@ std::string problem_with_local_path(std::string_view text) {
 std::string problem_with_cluster_path(std::string_view text) {
     if (!is_path_address(text)) return "";
     if (text.starts_with(':')) {
-        return str_cat("\"", text, "\": only `fs sync` marks a path in the cluster with a colon; write ",
+        return str_cat("\"", text, "\": this command takes a path in the cluster without a colon; write ",
                        text.starts_with(":/") ? "" : "/", text.substr(1));
     }
     return str_cat("\"", text, "\" is an address, but a path in the cluster is needed here; for a file of that name, ",
@@ -86,6 +90,9 @@ std::string problem_with_path(PathKind kind, std::string_view text) {
             return problem_with_local_path(text);
         case PathKind::kCluster:
             return problem_with_cluster_path(text);
+        case PathKind::kAny:
+            if (text.starts_with(":/") || text.starts_with("s3://") || problem_with_local_path(text).empty()) break;
+            return str_cat("\"", text, "\" is an address, but not :/PATH or s3://BUCKET/KEY; for a local file of that name, write ./", text);
         case PathKind::kLocalOrBucket:
             return text.starts_with("s3://") ? "" : problem_with_local_path(text);
         case PathKind::kLocalOrMarkedCluster:

@@ -281,8 +281,9 @@ Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* comm
         command->set_history_bytes_max(limits_.history_bytes_max());
     }
     const bool needs_memory = !limits_.memory().has_cache_bytes() || limits_.disk_low();
-    if ((mutation.has_copy_tree() || mutation.has_snapshot_directory()) && limits_.memory().limit_bytes() != 0 &&
-        needs_memory) {
+    const bool copies =
+        mutation.has_copy_tree() || mutation.has_snapshot_directory() || mutation.lease_file().has_copy_of();
+    if (copies && limits_.memory().limit_bytes() != 0 && needs_memory) {
         // Concurrent copies get a half, a sixth, a twelfth and so on of the room, after the first one's whole.
         const uint64_t share = std::max<uint64_t>(1, copies_in_flight_ * (copies_in_flight_ + 1));
         command->set_memory_room_bytes(room_of(limits_.memory()) / share);

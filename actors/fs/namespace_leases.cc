@@ -6,6 +6,7 @@
 #include "actors/fs/namespace.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
+#include "actors/fs/shared_upload.h"
 
 namespace sandstore {
 
@@ -30,8 +31,26 @@ Outcome Namespace::lease_file(const pb::LeaseFile& request, const Occasion& when
     if (holds_something && leases_.size() >= kLeasesMax) {
         return {pb::STATUS_EBUSY, "too many concurrent uploads and reads of large files (limit 1024); try again later"};
     }
+    uint64_t original = 0;
+    if (is_shared_upload(request, when.level)) {
+        if (Outcome outcome = locate_file(request.copy_of(), &original); !outcome.ok()) return outcome;
+        if (Outcome room = check_room_to_copy(original, 0, when); !room.ok()) return room;
+    }
     if (request.upload()) {
         if (Outcome outcome = make_upload(request.at(), when, &lease.inode); !outcome.ok()) return outcome;
+    }
+    if (original != 0) {
+        Content content = content_of(inodes_.at(original));
+        if (content.extents != 0) {
+            TreeCopy& copy = copying_.emplace();
+            copy.content = {content.id, next_content_++};
+            copy.content_inode = lease.inode;
+            content.id = copy.content.to;
+            file_bytes_ += content.stored_bytes;
+        }
+        auto edit = inodes_.edit(lease.inode);
+        store(content, edit);
+        edit->size = content.size;
     }
     if (holds_something) {
         const bool added = leases_.insert(when.index, lease);

@@ -327,7 +327,7 @@ void Namespace::go_on_copying() {
         inodes_.note(noted);
         Occasion when;
         when.time_us = copy.time_us;
-        add_name(copy.parent, copy.name, copy.top, when);
+        if (copy.parent != 0) add_name(copy.parent, copy.name, copy.top, when);  // An upload has no name yet.
         copying_.reset();
         return;
     }

@@ -4,6 +4,7 @@
 #include "actors/fs/limits.h"
 #include "actors/fs/path.h"
 #include "actors/fs/permissions.h"
+#include "actors/fs/shared_upload.h"
 
 namespace sandstore {
 
@@ -27,6 +28,9 @@ Outcome Permissions::check(const pb::Mutation& mutation, Occasion* when) {
     if (caller_.root_squash() && uid_ == 0) uid_ = kNobody;
     if (caller_.root_squash() && gid_ == 0) gid_ = kNobody;
     publishes_in_place_ = when->level >= kPublishInPlaceLevel;
+    if (is_shared_upload(mutation.lease_file(), when->level)) {
+        if (Outcome read = may_look(mutation.lease_file().copy_of(), AtEnd::kFollow, kRead); !read.ok()) return read;
+    }
     const Outcome outcome = check_operation(mutation);
     when->uid = uid_;
     when->gid = gid_;

@@ -67,6 +67,8 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     line.set_http_address(config_.http_address());
     line.set_etcd_api_url(config_.etcd_api_url());
     line.set_search_url(config_.search_url());
+    line.set_s3_url(config_.s3_url());
+    line.set_s3_region(config_.s3_region());
     if (config_.has_node_profile()) set_profile(config_.node_profile(), &line);
     line.set_instance_id(config_.instance_id());
     line.set_version(config_.version());

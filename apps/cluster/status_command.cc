@@ -28,6 +28,8 @@
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
+#include "apps/operator/node_endpoints.h"
+#include "runtime/flag_environment.h"
 
 DEFINE_bool(memory_shares, false, "also show the memory limit of each node and the use of its shares");
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
@@ -67,13 +69,13 @@ const CommandSpec& health_spec() {
         .summary = "Check whether one node is ready: in contact with the leader, and able to write to its disk.",
         .usage = "sandstore health [flags]",
         .groups = {with_security(
-            {"Node", {"config", "http", "maintenance", "delay=health_delay", "wait=health_wait"}})},
+            {"Node", {"config", "http", "servers", "maintenance", "delay=health_delay", "wait=health_wait"}})},
         .notes =
             "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
-            "Inside a node's container no flags are needed.",
+            "Inside a node's container no flags are needed. Elsewhere, every node of --servers must be ready.",
         .command_line_only = {"delay", "wait"},
         .read_config = read_config_file,
-        .not_in_config = {"http", "maintenance", "delay", "wait"},
+        .not_in_config = {"http", "servers", "maintenance", "delay", "wait"},
     };
     return kSpec;
 }
@@ -231,23 +233,57 @@ std::string local_http_address(std::string address) {
     return address;
 }
 
-HttpAnswer check_health(const std::string& address) {
+HttpAnswer ask_for_health(const std::string& address) {
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
     const char* scheme = program_security() ? "https://" : "http://";
-    const uint64_t timeout_ms = FLAGS_maintenance ? kMaintenanceTimeoutMs : kHealthTimeoutMs;
+    return http_call(str_cat(scheme, address, question), "", FLAGS_maintenance ? kMaintenanceTimeoutMs : kHealthTimeoutMs);
+}
+
+// Every node must be ready: otherwise a healthy one would hide the failure of the one that the caller means.
+// With `are_guesses`, those that do not respond are left out, and the code is 0 if none does.
+HttpAnswer check_servers(bool are_guesses) {
+    const std::vector<std::string> servers = servers_from_flags();
+    HttpAnswer all;
+    for (const std::string& server : servers) {
+        HttpAnswer one;
+        const std::optional<pb::NodeStatus> node = endpoints_of(server, kHealthTimeoutMs * 1000, &one.error);
+        if (!node && are_guesses && !is_denied(one.error)) continue;
+        if (node) {
+            const std::string address = reachable_address(node->http_address(), server);
+            one.error = "its HTTP address is unknown; use --http";
+            if (!node->http_address().empty()) one = ask_for_health(address);
+            one.error = str_cat(address, ": ", one.error);
+        }
+        if (servers.size() > 1) str_append(&all.body, server, ":\n");
+        all.body += one.code == 0 ? str_cat("sandstore health: ", one.error, "\n") : one.body;
+        all.code = one.code == 200 && all.code != 503 ? 200 : 503;
+    }
+    return all;
+}
+
+// Whether the command is about this machine's node, whatever SANDSTORE_SERVERS says, as in a node's container.
+bool means_local_node() {
+    const Environment environment = process_environment();
+    for (const char* name : {"NODE_ID", "SANDSTORE_NODE_ID", "DATA_DIR", "SANDSTORE_DATA_DIR"}) {
+        if (!plain_variable(environment, name).empty()) return true;
+    }
+    return FLAGS_maintenance || flag_source("http") != "default" || !flag_value("config").empty() || !http_address_alias(environment).empty();
+}
+
+HttpAnswer check_health(const std::string& address) {
+    const std::string servers = flag_source("servers");
+    if (servers == "command line" || (servers != "default" && !means_local_node())) return check_servers(false);
     HttpAnswer answer;
-    if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) {
-        answer = http_call(str_cat(scheme, alias, question), "", timeout_ms);
-    }
+    if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) answer = ask_for_health(alias);
     // The node may have ignored the alias.
-    if (answer.code != 200 && answer.code != 503) {
-        answer = http_call(str_cat(scheme, address, question), "", timeout_ms);
-    }
+    if (answer.code != 200 && answer.code != 503) answer = ask_for_health(address);
     if (answer.code == 0 && flag_source("http") == "default") {
         const std::string server = ask_demo_socket(kServerSocket)[kServerHttpVariable];
-        if (!server.empty()) answer = http_call(str_cat(scheme, local_http_address(server), question), "", timeout_ms);
+        if (!server.empty()) answer = ask_for_health(local_http_address(server));
     }
-    return answer;
+    if (answer.code != 0 || means_local_node()) return answer;
+    const HttpAnswer guessed = check_servers(true);
+    return guessed.code == 0 ? answer : guessed;
 }
 
 }  // namespace
@@ -276,6 +312,10 @@ int status_command(int argc, char** argv) {
 int health_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, health_spec());
     if (parsed.exit_code) return finish(parsed);
+    if (flag_source("servers") == "command line") {
+        if (flag_source("http") == "command line") return usage_error(health_spec(), "give either --http or --servers");
+        if (FLAGS_maintenance && servers_from_flags().size() != 1) return usage_error(health_spec(), "--maintenance needs exactly one node in --servers");
+    }
     const std::string address = local_http_address(FLAGS_http);
     std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_health_delay).value_or(0)));
     const auto deadline =

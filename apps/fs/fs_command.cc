@@ -8,6 +8,7 @@
 #include "apps/fs/fs_tools.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "apps/fs/selection_flags.h"
 
 #include <unistd.h>
 
@@ -66,7 +67,7 @@ CommandSpec command_spec(const FsSpec& fs) {
 }
 
 int run_fs(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    const ParsedCommandLine parsed = parse_selecting_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     Client client(fs_client_options());
     FsErrors errors;
@@ -113,6 +114,10 @@ bool is_directory(const pb::Attributes& attributes) {
 
 std::string shown(std::string_view name) {
     return isatty(STDOUT_FILENO) == 1 ? one_line(name) : std::string(name);
+}
+
+void print_action(std::string_view what, std::string_view path) {
+    if (!FLAGS_quiet) std::puts(str_cat(FLAGS_sync_dry_run ? "(dryrun) " : "", what, " ", shown(path)).c_str());
 }
 
 int fs_command(int argc, char** argv) {

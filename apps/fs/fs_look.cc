@@ -115,7 +115,7 @@ int fs_ls(int argc, char** argv) {
                                            .summary = "List directory entries, sorted by name.",
                                            .usage = "sandstore fs ls [-laR] [PATH...]",
                                            .flags = {"long", "all", "recursive"},
-                                           .letters = {{'l', "long"}, {'a', "all"}, {'R', "recursive"}},
+                                           .letters = {{'l', "long"}, {'a', "all"}, {'r', "recursive"}, {'R', "recursive"}},
                                            .positionals_max = kAnyNumber,
                                            .positionals_name = "PATH"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& given, FsErrors& errors) {

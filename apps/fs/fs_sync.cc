@@ -19,6 +19,8 @@
 #include "client/calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "apps/fs/cluster_copy.h"
+#include "apps/fs/selection_flags.h"
 
 DEFINE_bool(sync_delete, false, "delete files that exist only in the destination");
 DEFINE_bool(sync_checksum, false, "compare files of equal size by content instead of modification time");
@@ -31,18 +33,19 @@ namespace {
 
 class Hands final : public SyncHands {
  public:
-    Hands(Client& client, bool into_cluster, FsErrors& errors)
-        : client_(client), into_cluster_(into_cluster), errors_(errors) {}
+    Hands(Client& client, bool from_cluster, bool into_cluster, FsErrors& errors)
+        : client_(client), from_cluster_(from_cluster), into_cluster_(into_cluster), errors_(errors) {}
 
     bool copy(const std::string& from, const std::string& to) override {
         const size_t before = errors_.count();
-        into_cluster_ ? put_file(client_, from, to, errors_, true) : get_file(client_, from, to, errors_, true);
+        const auto transfer = !from_cluster_ ? put_file : into_cluster_ ? copy_file : get_file;
+        transfer(client_, from, to, errors_, true);
         return errors_.count() == before;
     }
 
     bool begin_copy(const std::string& from, const std::string& to, const TreeEntry& source, const TreeEntry* target,
                     std::function<void(bool)> done) override {
-        if (!into_cluster_ || source.size > kSmallBytes || source.has_holes || source.has_attributes) return false;
+        if (from_cluster_ || source.size > kSmallBytes || source.has_holes || source.has_attributes) return false;
         if (target != nullptr && (target->has_attributes || target->copies != 0)) return false;
         std::string bytes;
         if (!read_whole(from, source.size, &bytes)) return false;
@@ -81,6 +84,7 @@ class Hands final : public SyncHands {
 
     // What cannot be read here is not the same; copying it says why.
     bool is_same(const std::string& from, const std::string& to) override {
+        if (from_cluster_ && into_cluster_) return files_are_equal(client_, from, to);
         const std::string& local = into_cluster_ ? from : to;
         const int descriptor = ::open(local.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
         if (descriptor < 0) return false;
@@ -94,7 +98,7 @@ class Hands final : public SyncHands {
     }
 
     void tell(const std::string& path, std::string_view what) override {
-        if (FLAGS_sync_verbose || FLAGS_sync_dry_run) {
+        if (!FLAGS_quiet && (FLAGS_sync_verbose || FLAGS_sync_dry_run)) {
             std::printf("%s %s\n", std::string(what).c_str(), shown(path).c_str());
         }
     }
@@ -201,6 +205,7 @@ class Hands final : public SyncHands {
     static constexpr size_t kCopiesInParallel = 32;
 
     Client& client_;
+    const bool from_cluster_;
     const bool into_cluster_;
     FsErrors& errors_;
     std::string buffer_;
@@ -225,39 +230,44 @@ std::string why_not_directory(Client& client, const std::string& path, bool is_r
     return S_ISDIR(facts.st_mode) ? "" : strerror(ENOTDIR);
 }
 
-void sync(Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
+}  // namespace
+
+void sync_directories(Client& client, const std::vector<std::string>& paths, bool copies_all, FsErrors& errors) {
+    const bool from_cluster = paths[0].starts_with(':');
     const bool into_cluster = paths[1].starts_with(':');
-    const std::string from = paths[0].substr(into_cluster ? 0 : 1);
+    const std::string from = paths[0].substr(from_cluster ? 1 : 0);
     const std::string to = paths[1].substr(into_cluster ? 1 : 0);
     bool exists = false;
-    std::string problem = why_not_directory(client, from, !into_cluster, &exists);
+    std::string problem = why_not_directory(client, from, from_cluster, &exists);
     if (!problem.empty()) return errors.say(paths[0], problem);
     problem = why_not_directory(client, to, into_cluster, &exists);
     if (!problem.empty() && exists) return errors.say(paths[1], problem);
+    if (from_cluster && into_cluster && (is_within(client, to, from) || is_within(client, from, to)))
+        return errors.say(paths[1], "the source and the destination overlap");
     const std::unique_ptr<Tree> local = local_tree();
     const std::unique_ptr<Tree> remote = remote_tree(client);
-    Hands hands(client, into_cluster, errors);
-    TreeSync sync(into_cluster ? *local : *remote, into_cluster ? *remote : *local,
+    Hands hands(client, from_cluster, into_cluster, errors);
+    TreeSync sync(from_cluster ? *remote : *local, into_cluster ? *remote : *local,
                   {.removes = FLAGS_sync_delete,
-                   .by_content = FLAGS_sync_checksum,
+                   .copies_all = copies_all,
+.by_content = FLAGS_sync_checksum,
                    .dry_run = FLAGS_sync_dry_run,
-                   .replaces = true},
+                   .replaces = true,
+.filter = filter_from_flags()},
                   hands);
     const SyncCounts counts = sync.run(from, to, exists);
     std::string sum = str_cat(counts.copied, " copied (", format_bytes(counts.bytes), "), ", counts.same,
                               " unchanged, ", counts.removed, " removed");
     if (counts.left_out != 0) str_append(&sum, ", ", counts.left_out, " skipped (devices, pipes, sockets)");
-    std::printf("%s%s\n", FLAGS_sync_dry_run ? "dry run: " : "", sum.c_str());
+    if (!FLAGS_quiet) std::printf("%s%s\n", FLAGS_sync_dry_run ? "dry run: " : "", sum.c_str());
 }
 
-}  // namespace
-
 int fs_sync(int argc, char** argv) {
-    const CommandSpec spec = command_spec(
+    CommandSpec spec = command_spec(
         {.name = "fs sync",
          .summary = "Synchronize a directory into or out of the cluster. A leading colon marks a cluster path.",
          .usage = "sandstore fs sync [-cnv] [--delete] LOCAL :REMOTE, or :REMOTE LOCAL",
-         .flags = {"delete=sync_delete", "checksum=sync_checksum", "dry-run=sync_dry_run", "verbose=sync_verbose",
+         .flags = {"delete=sync_delete", "checksum=sync_checksum", "dry_run=sync_dry_run", "verbose=sync_verbose",
                    "acknowledge"},
          .letters = {{'c', "checksum"}, {'n', "dry-run"}, {'v', "verbose"}},
          .positionals_min = 2,
@@ -271,6 +281,7 @@ int fs_sync(int argc, char** argv) {
              "extended attributes are preserved; owners and devices are not. Each file is replaced atomically with a "
              "new\n"
              "inode, as by rsync: its other hard links and programs that have it open keep the old content.\n"});
+    add_selection_flags(&spec);
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         if (paths[0].starts_with(':') == paths[1].starts_with(':')) {
             return errors.say(paths[1],
@@ -279,7 +290,7 @@ int fs_sync(int argc, char** argv) {
         // ":$DIR" of a script where DIR is not set: with --delete that would be everything.
         if (paths[0] == ":" || paths[1] == ":")
             return errors.say(":", "the path is empty; use :/ for the cluster's root directory");
-        sync(client, paths, errors);
+        sync_directories(client, paths, false, errors);
     });
 }
 

@@ -15,6 +15,8 @@
 
 namespace sandstore {
 
+class Tree;
+
 struct FsSpec {
     std::string_view name{};     // "fs put"
     std::string_view summary{};  // One sentence.
@@ -57,6 +59,14 @@ std::optional<bool> is_into(Client& client, const std::string& to, bool must, Fs
 // True for a directory; a path that ends with '/' counts as one for messages only.
 bool is_directory(const pb::Attributes& attributes);
 std::string shown(std::string_view name);  // one_line() on a terminal, the bytes themselves elsewhere.
+
+void print_action(std::string_view what, std::string_view path);  // "copied /a", marked if this is a dry run.
+
+// `fs rm` of one path, and `fs sync`, where a colon marks a path in the cluster. Both read their flags.
+void remove_path(Client& client, const std::string& path, FsErrors& errors);
+void sync_directories(Client& client, const std::vector<std::string>& paths, bool copies_all, FsErrors& errors);
+// Removes what --exclude does not skip, or with --dry-run prints it.
+void remove_selected(Tree& tree, const std::string& path, bool is_directory, FsErrors& errors);
 
 // The commands, each in the file of its group: argv[0] is the command's own name.
 int fs_ls(int argc, char** argv);         // fs_look.cc

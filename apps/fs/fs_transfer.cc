@@ -14,6 +14,7 @@
 #include <cstdio>
 #include <cstring>
 #include <optional>
+#include <atomic>
 
 #include "actors/fs/attribute_table.h"
 #include "apps/common/local_target.h"
@@ -26,6 +27,7 @@
 #include "runtime/awake_clock.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "apps/fs/selection_flags.h"
 
 DEFINE_string(acknowledge, "quorum",
               "replicas that must have the data on disk before the write completes: one, quorum or all");
@@ -45,18 +47,7 @@ constexpr int kPutsMax = 5;  // Of one file.
 
 // The first Ctrl-C, or the end of the terminal, lets the transfer end cleanly, with what was begun given up; the second
 // one ends the process. The signal's number.
-volatile sig_atomic_t interrupted = 0;
-
-void catch_interrupts() {
-    struct sigaction action {};
-    action.sa_handler = [](int signal) { interrupted = signal; };
-    action.sa_flags = static_cast<int>(SA_RESETHAND);
-    sigaction(SIGINT, &action, nullptr);
-    sigaction(SIGTERM, &action, nullptr);
-    struct sigaction present {};
-    const bool is_ignored = sigaction(SIGHUP, nullptr, &present) == 0 && present.sa_handler == SIG_IGN;  // nohup
-    if (!is_ignored) sigaction(SIGHUP, &action, nullptr);
-}
+std::atomic<int> interrupted = 0;
 
 class OpenFile {
  public:
@@ -244,9 +235,20 @@ void get_file(Client& client, const std::string& remote, const std::string& loca
     if (!problem.empty()) errors.say(local, problem);
 }
 
-static void copy_to_stdout(Client& client, const std::string& remote, FsErrors& errors) {
+void copy_to_stdout(Client& client, const std::string& remote, FsErrors& errors) {
     const Result<pb::Attributes> read = client.read_file(remote, sink_of(STDOUT_FILENO));
     if (!read.ok()) errors.say(remote, read.status());
+}
+
+void stop_transfers_on_signals() {
+    struct sigaction action {};
+    action.sa_handler = [](int signal) { interrupted = signal; };
+    action.sa_flags = static_cast<int>(SA_RESETHAND);
+    sigaction(SIGINT, &action, nullptr);
+    sigaction(SIGTERM, &action, nullptr);
+    struct sigaction present {};
+    const bool is_ignored = sigaction(SIGHUP, nullptr, &present) == 0 && present.sa_handler == SIG_IGN;  // nohup
+    if (!is_ignored) sigaction(SIGHUP, &action, nullptr);
 }
 
 bool is_interrupted() {
@@ -254,9 +256,9 @@ bool is_interrupted() {
 }
 
 int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    const ParsedCommandLine parsed = parse_selecting_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    catch_interrupts();
+    stop_transfers_on_signals();
     Client client(fs_client_options());
     FsErrors errors;
     work(client, parsed.positionals, errors);

@@ -119,6 +119,8 @@ class LocalTree final : public Tree {
         return why(error.value());
     }
 
+    std::string remove_empty_directory(const std::string& path) override { return ::rmdir(path.c_str()) == 0 ? "" : why(errno); }
+
     std::string set_facts(const std::string& path, std::optional<uint32_t> mode,
                           std::optional<FileTime> modified) override {
         if (mode && ::chmod(path.c_str(), *mode) != 0) return why(errno);

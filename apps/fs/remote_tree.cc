@@ -30,7 +30,7 @@ TreeEntry remote_entry(const pb::Attributes& of) {
 
 class RemoteTree final : public Tree {
  public:
-    explicit RemoteTree(Client& client) : client_(client) {}
+    RemoteTree(Client& client, uint64_t trash_us) : client_(client), trash_us_(trash_us) {}
 
     std::string list(const std::string& path, std::vector<TreeEntry>* entries) override {
         const Result<std::vector<pb::DirectoryEntry>> found = client_.list(path);
@@ -61,9 +61,14 @@ class RemoteTree final : public Tree {
     }
 
     std::string remove(const std::string& path, bool is_directory) override {
-        if (!is_directory) return why(client_.remove_file(path));
-        const std::vector<RemovalFailure> failures = remove_tree(client_, path);
+        if (!is_directory) return why(client_.remove_file(path, trash_us_));
+        const std::vector<RemovalFailure> failures = remove_tree(client_, path, trash_us_);
         return failures.empty() ? "" : str_cat(failures.front().path, ": ", failures.front().status.text());
+    }
+
+    std::string remove_empty_directory(const std::string& path) override {
+        // The directory's own trash would be lost with it.
+        return trash_us_ != 0 ? remove(path, true) : why(client_.remove_directory(path));
     }
 
     std::string set_facts(const std::string& path, std::optional<uint32_t> mode,
@@ -108,6 +113,7 @@ class RemoteTree final : public Tree {
 
  private:
     Client& client_;
+    const uint64_t trash_us_;
 };
 
 }  // namespace
@@ -123,8 +129,8 @@ pb::SetAttributes facts_for(const std::string& path, std::optional<uint32_t> mod
     return set;
 }
 
-std::unique_ptr<Tree> remote_tree(Client& client) {
-    return std::make_unique<RemoteTree>(client);
+std::unique_ptr<Tree> remote_tree(Client& client, uint64_t trash_us) {
+    return std::make_unique<RemoteTree>(client, trash_us);
 }
 
 }  // namespace sandstore

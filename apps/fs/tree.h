@@ -42,6 +42,7 @@ class Tree {
     // Makes a symbolic link, atomically replacing one that is there.
     virtual std::string make_link(const std::string& target, const std::string& path) = 0;
     virtual std::string remove(const std::string& path, bool is_directory) = 0;  // A directory with all below it.
+    virtual std::string remove_empty_directory(const std::string& path) = 0;
     // Sets the mode and the modification time, as far as they are given.
     virtual std::string set_facts(const std::string& path, std::optional<uint32_t> mode,
                                   std::optional<FileTime> modified) = 0;
@@ -59,6 +60,6 @@ pb::SetAttributes facts_for(const std::string& path, std::optional<uint32_t> mod
 std::string temporary_beside(const std::string& path);
 
 std::unique_ptr<Tree> local_tree();
-std::unique_ptr<Tree> remote_tree(Client& client);
+std::unique_ptr<Tree> remote_tree(Client& client, uint64_t trash_us = 0);  // Removals stay in the trash for so long.
 
 }  // namespace sandstore

@@ -4,6 +4,7 @@
 
 #include "apps/fs/copied_metadata.h"
 #include "runtime/text.h"
+#include "apps/fs/tree_removal.h"
 
 namespace sandstore {
 
@@ -22,6 +23,7 @@ bool is_directory(const TreeEntry& entry) {
 }  // namespace
 
 SyncCounts TreeSync::run(const std::string& from, const std::string& to, bool target_exists) {
+    target_prefix_bytes_ = below(to, "").size();
     directory(from, to, target_exists, 0);
     hands_.end_copies();  // After an interrupt, some may still have their temporary names.
     TreeEntry top;
@@ -40,6 +42,8 @@ void TreeSync::directory(const std::string& from, const std::string& to, bool ta
     } else if (!options_.dry_run) {
         if (const std::string problem = to_.make_directory(to); !problem.empty()) return hands_.fail(to, problem);
     }
+    const std::string relative = below(to, "").substr(target_prefix_bytes_);
+    const auto is_pruned = [&](const TreeEntry& one) { return options_.filter.prunes(filtered_path(relative, one)); };
     std::map<std::string_view, const TreeEntry*> others;
     for (const TreeEntry& target : targets) others.emplace(target.name, &target);
     for (const TreeEntry& source : sources) {
@@ -47,13 +51,18 @@ void TreeSync::directory(const std::string& from, const std::string& to, bool ta
         const auto other = others.find(source.name);
         const TreeEntry* target = other == others.end() ? nullptr : other->second;
         if (target != nullptr) others.erase(other);
+        if (is_pruned(source)) continue;
+        if (target != nullptr && is_pruned(*target)) {
+            hands_.fail(below(to, source.name), "is excluded, and the source has another type of file in its place");
+            continue;
+        }
         entry(below(from, source.name), below(to, source.name), source, target, depth);
     }
     hands_.end_copies();
     if (!options_.removes) return;
     for (const auto& [name, target] : others) {
         if (hands_.is_interrupted()) return;
-        remove(below(to, target->name), is_directory(*target));
+        if (!is_pruned(*target)) remove(below(to, target->name), is_directory(*target));
     }
 }
 
@@ -69,7 +78,10 @@ void TreeSync::entry(const std::string& from, const std::string& to, const TreeE
         if (is_directory(*target) && !options_.removes) {
             return hands_.fail(to, "the destination is a directory (--delete removes it and its contents)");
         }
-        if (!remove(to, is_directory(*target))) return;
+        if (!remove(to, is_directory(*target))) {
+            if (!options_.filter.is_empty()) hands_.fail(to, "cannot be replaced; it may contain excluded files");
+            return;
+        }
         target = nullptr;
     }
     if (source.type == pb::FILE_TYPE_REGULAR) return file_or_hard_link(from, to, source, target);
@@ -195,6 +207,11 @@ void TreeSync::link(const std::string& from, const std::string& to, const TreeEn
 }
 
 bool TreeSync::remove(const std::string& path, bool is_directory) {
+    if (is_directory && !options_.filter.is_empty()) {
+        const auto report = [this](const std::string& one, const std::string& problem) { counts_.removed += did(one, "removed", problem); };
+        const TreeRemoval removal{to_, options_.filter, options_.dry_run, report, [this] { return hands_.is_interrupted(); }};
+        return removal.run(path, path.substr(target_prefix_bytes_) + "/");
+    }
     if (!did(path, "removed", options_.dry_run ? "" : to_.remove(path, is_directory))) return false;
     ++counts_.removed;
     return true;

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "apps/fs/tree.h"
+#include "apps/fs/path_filter.h"
 
 namespace sandstore {
 
@@ -38,6 +39,7 @@ struct SyncOptions {
     bool dry_run = false;     // Only tells.
     bool keeps_acls = false;  // The mode is not set where that could alter an ACL of the target.
     bool replaces = false;    // SyncHands::copy() gives an existing file a new inode.
+    PathFilter filter = {};  // What it skips is neither copied nor removed.
 };
 
 struct SyncCounts {
@@ -51,7 +53,7 @@ struct SyncCounts {
 class TreeSync {
  public:
     TreeSync(Tree& from, Tree& to, SyncOptions options, SyncHands& hands)
-        : from_(from), to_(to), options_(options), hands_(hands) {}
+        : from_(from), to_(to), options_(std::move(options)), hands_(hands) {}
 
     // What `from` holds is what `to` holds afterwards; `to` is made when it is not there.
     SyncCounts run(const std::string& from, const std::string& to, bool target_exists);
@@ -77,6 +79,7 @@ class TreeSync {
     Tree& to_;
     const SyncOptions options_;
     SyncHands& hands_;
+    size_t target_prefix_bytes_ = 0;  // What precedes the relative path in a path of the target.
     SyncCounts counts_;
     // Both hold only files with several names.
     std::map<FileIdentity, std::string> first_copies_;  // By source.

@@ -260,6 +260,8 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     const char* scheme = needs_tls ? "https://" : "http://";
     if (!options.etcd_api_address.empty()) status.set_etcd_api_url(str_cat(scheme, options.etcd_api_address));
     if (!options.search_address.empty()) status.set_search_url(str_cat(scheme, options.search_address));
+    if (!options.s3_address.empty()) status.set_s3_url(str_cat(scheme, options.s3_address));
+    status.set_s3_region(options.s3_region);
     *status.mutable_node_profile() = profile_of_node(options);
     status.set_version(version_number());
     status.set_commit(version_commit());

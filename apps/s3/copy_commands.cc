@@ -1,6 +1,6 @@
 // cp, mv, sync, rm and migrate: which entries are concerned, and then each of them. One that fails stops no other.
-#include <fnmatch.h>
 #include <gflags/gflags.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -14,15 +14,15 @@
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
+#include "apps/common/remote_path.h"
+#include "apps/fs/address_commands.h"
+#include "apps/fs/selection_flags.h"
+#include "runtime/flag_environment.h"
+#include "apps/fs/fs_transfer.h"
 
-DEFINE_bool(s3_recursive, false, "operate on everything below the prefix or directory");
-DEFINE_bool(dryrun, false, "only show what would be done");
-DEFINE_bool(quiet, false, "print only errors");
-DEFINE_bool(s3_delete, false, "after copying, delete what exists only in the destination");
+DEFINE_bool(dryrun, false, "the same as --dry-run");
 DEFINE_bool(trust_times, false,
             "skip a file of the same size whose time shows no change, without comparing its content; can miss changes");
-DEFINE_string(exclude, "", "skip paths that match these patterns, comma separated: '*.tmp,logs/*'");
-DEFINE_string(include, "", "do not skip paths that match these patterns, comma separated");
 DEFINE_string(content_type, "", "Content-Type of new objects; empty: guess from the file extension");
 DEFINE_uint32(parallel, 8, "number of concurrent requests");
 DEFINE_string(migrate_from, "", "source: s3://BUCKET[/PREFIX]");
@@ -40,6 +40,15 @@ namespace sandstore::s3 {
 namespace {
 
 const FlagRule kParallelRule("parallel", number_between(1, 64));
+
+bool is_dry_run() {
+    return FLAGS_dryrun || FLAGS_sync_dry_run;
+}
+
+// The commands that have the AWS CLI's spelling of this flag also have its filters, and its silence about empty sources.
+bool follows_aws_cli() {
+    return command_takes_flag("dryrun");
+}
 
 // Of one entry. It gives the line to print, if any.
 using Step = std::function<std::string(const std::string& name, const TransferOptions& options)>;
@@ -69,14 +78,14 @@ void for_each(const Entries& entries, const Step& step) {
     const auto run = [&](const std::string& name) {
         try {
             const std::string line = step(name, options);
-            if (!line.empty() && !FLAGS_quiet) say(stdout, FLAGS_dryrun ? "(dryrun) " + line : line);
+            if (!line.empty() && !FLAGS_quiet) say(stdout, is_dry_run() ? "(dryrun) " + line : line);
         } catch (const std::runtime_error& why) {
             const auto* refused = dynamic_cast<const Refused*>(&why);
             if (refused != nullptr && refused->code == 0) throw;  // All others would fail too, and slowly.
             say(stderr, str_cat("failed: ", name, ": ", why.what()));
         }
     };
-    stop_on_signals();
+    stop_transfers_on_signals();
     in_parallel(small.size(), FLAGS_parallel, [&](size_t i) { run(*small[i]); });
     options.threads = FLAGS_parallel;
     in_parallel(large.size(), 1, [&](size_t i) { run(*large[i]); });
@@ -86,22 +95,16 @@ void for_each(const Entries& entries, const Step& step) {
 // `markers`: also the empty objects that stand for directories.
 Entries chosen_in(const Place& directory, bool markers) {
     Entries entries = directory.walk();
+    const PathFilter filter = filter_from_flags(!follows_aws_cli());
     std::erase_if(entries, [&](const auto& entry) {
-        const auto matches = [&entry](std::string_view patterns) {
-            std::vector<std::string_view> all = list_in(patterns, ",");
-            if (all.size() > 1) all.push_back(patterns);  // The comma may be part of a name.
-            return std::ranges::any_of(all, [&](std::string_view one) {
-                return fnmatch(std::string(one).c_str(), entry.first.c_str(), 0) == 0;
-            });
-        };
         const bool is_marker = entry.second.size == 0 && (entry.first.empty() || entry.first.ends_with('/'));
-        return (is_marker && !markers) || (matches(FLAGS_exclude) && !matches(FLAGS_include));
+        return (is_marker && !markers) || filter.skips(entry.first);
     });
     return entries;
 }
 
 void demand_no_filter() {
-    if (!FLAGS_exclude.empty()) throw std::invalid_argument("--exclude needs --recursive");
+    if (!filter_from_flags().is_empty()) throw std::invalid_argument("--exclude needs --recursive");
 }
 
 // Returns true if the destination has what the source has now.
@@ -118,7 +121,7 @@ std::string copy_one(const Place& from, const Place& to, bool moves, TransferOpt
         if (exists(found) && !is_regular_file(found))
             throw std::runtime_error("mv supports only regular files as source or destination");
     }
-    if (!FLAGS_dryrun) {
+    if (!is_dry_run()) {
         const Transferred done = transfer(from, to, options);
         if (moves && !is_verified(from, to, done, options.threads))
             throw std::runtime_error("the copy differs from its source, so the source was not deleted");
@@ -134,7 +137,7 @@ std::string copy_one(const Place& from, const Place& to, bool moves, TransferOpt
 }
 
 std::string remove_one(const Place& place) {
-    if (!FLAGS_dryrun) place.remove();
+    if (!is_dry_run()) place.remove();
     return "delete: " + place.text();
 }
 
@@ -165,14 +168,21 @@ struct Ends {
     Place to;
 };
 
+// As with cp(1) and rm(1), -r also accepts a single file or object, and fails if there is nothing.
+bool means_tree(const Place& place) {
+    if (!FLAGS_recursive && follows_aws_cli()) demand_no_filter();
+    return FLAGS_recursive && (follows_aws_cli() || place.path.ends_with('/') || place.is_directory());
+}
+
 void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
-    Ends ends(endpoint, given, FLAGS_s3_recursive);
-    if (FLAGS_s3_recursive) return ends.copy(chosen_in(ends.from, false), moves);
-    demand_no_filter();
+    const bool is_tree = means_tree(Place::parse(given[0], &endpoint));
+    Ends ends(endpoint, given, is_tree);
+    if (is_tree) return ends.copy(chosen_in(ends.from, false), moves);
+    if (filter_from_flags().skips(base_name(ends.from.path))) return;
     const Place& from = ends.from;
     Place& to = ends.to;
     const bool is_into =
-        to.path.empty() || to.path.ends_with('/') || (to.endpoint == nullptr && std::filesystem::is_directory(to.path));
+        to.path.empty() || to.path.ends_with('/') || (to.endpoint == nullptr && to.is_directory());
     if (from.path.empty() || from.path.ends_with('/')) throw std::invalid_argument("a directory needs --recursive");
     if (is_into && from.is_stream()) throw std::invalid_argument("copying from standard input needs a destination key");
     if (is_into) to = to.below(from.path.substr(from.path.rfind('/') + 1));
@@ -227,14 +237,50 @@ void sync(Endpoint& endpoint, const Arguments& given) {
     const Ends ends(endpoint, given, true);
     Entries wanted = chosen_in(ends.from, false);
     Entries there =
-        ends.to.endpoint != nullptr || std::filesystem::exists(ends.to.path) ? chosen_in(ends.to, false) : Entries();
-    if (FLAGS_s3_delete && wanted.empty() && !there.empty())
+        ends.to.endpoint != nullptr || ends.to.is_directory() ? chosen_in(ends.to, false) : Entries();
+    if (FLAGS_sync_delete && wanted.empty() && !there.empty())
         throw std::runtime_error(
             "the source is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
     subtract_current(ends, &wanted, &there);
     ends.copy(wanted, false);
     std::erase_if(there, [](const auto& entry) { return entry.second.is_prefix; });
-    if (FLAGS_s3_delete) remove_each(ends.to, std::move(there));
+    if (FLAGS_sync_delete) remove_each(ends.to, std::move(there));
+}
+
+void remove_objects(Endpoint& endpoint, const Arguments& given) {
+    if (const Place top = remote_place(given[0], endpoint); means_tree(top)) return remove_all(top.as_directory());
+    const Place place = object_place(given[0], endpoint);
+    if (filter_from_flags().skips(base_name(place.path))) return;
+    if (!follows_aws_cli() && !place.find()) {
+        if (place.is_directory()) throw std::runtime_error(place.text() + " is a directory; use -r");
+        if (flag_value("force") == "true") return;
+        throw std::runtime_error(place.text() + ": no such object");
+    }
+    remove_each({&endpoint, place.bucket, ""}, {{place.path, {}}});
+}
+
+void list_address(Endpoint& endpoint, const std::string& address) {
+    if (address == "s3://") {
+        const Element all = endpoint.call("", "", {}).xml("ListAllMyBucketsResult");
+        for (const Element* bucket : all["Buckets"].all("Bucket")) {
+            const std::string name = (*bucket)["Name"].text + "/";
+            if (!filter_from_flags().skips(name)) print_listed(name, 0, 0);
+        }
+        return;
+    }
+    const Place place = remote_place(address, endpoint);
+    if (!place.is_directory()) {
+        const std::optional<Entry> object = place.find();
+        if (!object) throw std::runtime_error(address + ": no such object or prefix");
+        return print_listed(address, object->size, object->modified_us);
+    }
+    const Place directory = place.as_directory();
+    const PathFilter filter = filter_from_flags();
+    directory.list(FLAGS_recursive, [&](const std::string& key, const Entry& entry) {
+        if (is_interrupted()) throw std::runtime_error("interrupted");
+        const std::string name = key.substr(directory.path.size());
+        if (!name.empty() && !filter.skips(name)) print_listed(name, entry.size, entry.modified_us);
+    });
 }
 
 // --- migrate
@@ -259,7 +305,7 @@ Entries prepare_target(const Place& to) {
     } catch (const Refused& refused) {
         if (refused.code != 404) throw;
     }
-    if (!FLAGS_dryrun) make_bucket(to);
+    if (!is_dry_run()) make_bucket(to);
     return {};
 }
 
@@ -288,7 +334,7 @@ void migrate(Endpoint& target, const Arguments&) {
             throw std::runtime_error(
                 "the destination has a different object that is not older; use --overwrite to replace it");
         }
-        if (!FLAGS_dryrun) {
+        if (!is_dry_run()) {
             const Transferred done = transfer(from, to, options);
             if (!are_same(done.source.etag, done.etag)) throw std::runtime_error("the copy differs from its source");
         }
@@ -297,23 +343,16 @@ void migrate(Endpoint& target, const Arguments&) {
         return str_cat("copy: ", from.text(), " to ", to.text());
     });
     std::puts(str_cat(copied.load(), " objects (", format_bytes(bytes),
-                      FLAGS_dryrun ? ") would be copied, " : ") copied and verified, ", wanted.size() - copied,
+                      is_dry_run() ? ") would be copied, " : ") copied and verified, ", wanted.size() - copied,
                       " already present")
                   .c_str());
 }
 
-// With `aws s3` these add up; here the last one would win, and --delete take what the others were to spare.
 int run_filtered(CommandSpec spec, int argc, char** argv,
                  const std::function<void(Endpoint&, const Arguments&)>& work) {
-    std::vector<std::string_view> filters;
-    for (const std::string_view given : std::span(argv, static_cast<size_t>(argc))) {
-        const std::string_view name = given.substr(0, given.find('='));
-        if (name == "--exclude" || name == "--include") filters.push_back(name);
-    }
-    if (std::ranges::adjacent_find(filters, std::greater_equal()) != filters.end()) {
-        return usage_error(spec, "give --exclude once and then --include once, with commas between their patterns");
-    }
-    spec.groups.push_back({"Filters and options", {"exclude", "include", "dryrun", "quiet", "parallel"}});
+    if (const std::string problem = problem_with_filters(argc, argv); !problem.empty()) return usage_error(spec, problem);
+    spec.groups.push_back({"Filters and options", {"exclude", "include", "dry_run=sync_dry_run", "dryrun", "quiet", "parallel"}});
+    if (spec.positionals_max != 0) add_selection_flags(&spec);
     return run_command(std::move(spec), argc, argv, work);
 }
 
@@ -332,21 +371,21 @@ CommandSpec copy_spec_of(std::string_view name, std::string_view summary, std::s
 
 int copy_command(int argc, char** argv) {
     return run_filtered(
-        copy_spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, or - for a pipe.",
-                     "sandstore s3 cp FROM TO [flags]", "recursive=s3_recursive"),
+        copy_spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, :/PATH, or - for a pipe.",
+                     "sandstore s3 cp FROM TO [flags]", "recursive"),
         argc, argv, std::bind_front(copy, false));
 }
 
 int move_command(int argc, char** argv) {
     return run_filtered(
         copy_spec_of("s3 mv", "Move files and objects: copy, verify, then delete the source unless it has changed.",
-                     "sandstore s3 mv FROM TO [flags]", "recursive=s3_recursive"),
+                     "sandstore s3 mv FROM TO [flags]", "recursive"),
         argc, argv, std::bind_front(copy, true));
 }
 
 int sync_command(int argc, char** argv) {
     CommandSpec spec = copy_spec_of("s3 sync", "Copy files and objects that are missing or differ in content.",
-                                    "sandstore s3 sync FROM TO [flags]", "delete=s3_delete");
+                                    "sandstore s3 sync FROM TO [flags]", "delete=sync_delete");
     spec.groups.push_back({"Comparison", {"trust_times"}});
     return run_filtered(std::move(spec), argc, argv, sync);
 }
@@ -359,16 +398,19 @@ int remove_command(int argc, char** argv) {
     const CommandSpec spec{.name = "s3 rm",
                            .summary = "Delete objects.",
                            .usage = "sandstore s3 rm s3://BUCKET/KEY [flags]",
-                           .groups = {{"Options", {"recursive=s3_recursive"}}},
+                           .groups = {{"Options", {"recursive"}}},
                            .positionals_min = 1,
                            .positionals_max = 1,
                            .positionals_name = "s3://BUCKET/KEY"};
-    return run_filtered(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
-        if (FLAGS_s3_recursive) return remove_all(remote_place(given[0], endpoint).as_directory());
-        demand_no_filter();
-        const Place place = object_place(given[0], endpoint);
-        remove_each({&endpoint, place.bucket, ""}, {{place.path, {}}});
-    });
+    return run_filtered(spec, argc, argv, remove_objects);
+}
+
+void run_on_buckets(std::string_view command, const Arguments& addresses) {
+    signal(SIGPIPE, SIG_IGN);
+    Endpoint endpoint(endpoint_from_flags(has_cluster_path(addresses)));
+    if (command == "cp") return copy(false, endpoint, addresses);
+    if (command == "sync") return sync(endpoint, addresses);
+    command == "rm" ? remove_objects(endpoint, addresses) : list_address(endpoint, addresses[0]);
 }
 
 }  // namespace sandstore::s3

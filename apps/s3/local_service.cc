@@ -6,6 +6,9 @@
 #include "net/address.h"
 #include "runtime/flag_environment.h"
 #include "runtime/text.h"
+#include "apps/operator/node_calls.h"
+#include "apps/operator/node_endpoints.h"
+#include "net/channel.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -28,8 +31,8 @@ std::optional<Endpoint::Options> service_of_node(const Environment& environment,
                              own.access_key.empty() ? root_of_node(environment) : own, "", ca_file};
 }
 
-std::optional<Endpoint::Options> service_of_demo(const Environment& environment) {
-    for (const std::string& server : servers_in(plain_variable(environment, "SANDSTORE_SERVERS"))) {
+std::optional<Endpoint::Options> service_of_demo() {
+    for (const std::string& server : servers_from_flags()) {
         Environment demo = ask_demo_socket(server);
         if (demo.empty()) continue;
         return Endpoint::Options{
@@ -38,12 +41,47 @@ std::optional<Endpoint::Options> service_of_demo(const Environment& environment)
     return std::nullopt;
 }
 
+// The nodes of --servers come first, because the addresses that the others advertise may be unreachable from here.
+pb::NodeStatus node_with_s3() {
+    const ClientOptions cluster = client_options_from_flags();
+    std::vector<std::string> responding;
+    std::string error;
+    for (const std::string& server : cluster.servers) {
+        std::optional<pb::NodeStatus> node = endpoints_of(server, cluster.timeout_us, &error);
+        if (!node && is_denied(error)) throw std::runtime_error(error);
+        if (!node) continue;
+        node->set_address(server);
+        if (!node->s3_url().empty()) return *node;
+        responding.push_back(server);
+    }
+    if (!responding.empty()) {
+        const pb::ClusterStatus all = NodeCalls(responding).cluster_status(false, cluster.timeout_us, &error).value_or(pb::ClusterStatus());
+        for (const pb::NodeStatus& node : all.nodes()) {
+            if (node.up() && !node.s3_url().empty()) return node;
+        }
+    }
+    throw std::invalid_argument(str_cat("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL; ",
+        responding.empty() ? "no node of --servers responds" : "no node of the cluster reports an --s3-listen address"));
+}
+
+Endpoint::Options service_of_cluster(const Environment& environment, Credential who) {
+    const pb::NodeStatus node = node_with_s3();
+    if (const std::optional<AccessKey> key = access_key_from_flags(); key && who.access_key.empty()) who = {key->id, key->secret, ""};
+    if (who.access_key.empty()) who = root_of_node(environment);
+    who.region = node.s3_region();
+    std::string url = reachable_address(node.s3_url(), node.address());
+    if (program_security()) url.replace(0, url.find(':'), "https");
+    return {url, who, "", program_security() ? flag_value("tls_ca") : ""};
+}
+
 }  // namespace
 
-std::optional<Endpoint::Options> local_service(const Credential& own) {
+Endpoint::Options local_service(const Credential& own) {
     const Environment environment = process_environment();
-    std::optional<Endpoint::Options> node = service_of_node(environment, own);
-    return node ? std::move(node) : service_of_demo(environment);
+    std::optional<Endpoint::Options> found;
+    if (flag_source("servers") != "command line") found = service_of_node(environment, own);
+    if (!found) found = service_of_demo();
+    return found ? *found : service_of_cluster(environment, own);
 }
 
 }  // namespace sandstore::s3

@@ -8,6 +8,7 @@
 
 #include "apps/s3/verify.h"
 #include "services/s3/protocol/words.h"
+#include "apps/s3/cluster_files.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -22,6 +23,7 @@ std::string key_in(const Element& page, std::string text) {
 
 Place Place::parse(std::string_view text, Endpoint* endpoint) {
     if (text.empty()) throw std::invalid_argument("the path is empty");
+    if (text.starts_with(":/")) return {nullptr, "", std::string(text.substr(1)), std::make_shared<ClusterFiles>()};
     if (!text.starts_with("s3://")) return {nullptr, "", std::string(text)};
     take_until(&text, "//");
     const std::string bucket(take_until(&text, "/"));
@@ -30,12 +32,13 @@ Place Place::parse(std::string_view text, Endpoint* endpoint) {
 }
 
 std::string Place::text() const {
+    if (cluster) return ":" + path;
     return endpoint == nullptr ? path : str_cat("s3://", bucket, "/", path);
 }
 
 Place Place::as_directory() const {
     if (is_stream()) throw std::invalid_argument("- is a single stream and cannot be used as a directory");
-    return {endpoint, bucket, str_cat(path, path.empty() || path.ends_with('/') ? "" : "/")};
+    return {endpoint, bucket, str_cat(path, path.empty() || path.ends_with('/') ? "" : "/"), cluster};
 }
 
 Place Place::below(const std::string& name) const {
@@ -45,7 +48,7 @@ Place Place::below(const std::string& name) const {
         throw std::runtime_error("the key is not a valid file name; copy this object separately under another name");
     }
     if (path.empty() && name.empty()) throw std::runtime_error("an object key must not be empty");
-    return {endpoint, bucket, str_cat(as_directory().path, name)};
+    return {endpoint, bucket, str_cat(as_directory().path, name), cluster};
 }
 
 bool Place::overlaps(const Place& other) const {
@@ -75,6 +78,7 @@ void Place::list(bool recursive, const std::function<void(const std::string& key
 }
 
 Entries Place::walk() const {
+    if (cluster) return cluster->walk(path);
     Entries entries;
     if (endpoint != nullptr) {
         list(true, [&](const std::string& key, const Entry& entry) { entries[key.substr(path.size())] = entry; });
@@ -89,6 +93,7 @@ Entries Place::walk() const {
 }
 
 Entry Place::look(Fields* headers) const {
+    if (cluster) return cluster->look(path);
     if (endpoint != nullptr) {
         Fields found = call({"HEAD"}).headers;
         if (headers != nullptr) *headers = found;
@@ -107,6 +112,23 @@ Entry Place::look(Fields* headers) const {
             .changed_ns = static_cast<uint64_t>(facts.st_ctim.tv_sec * 1'000'000'000 + facts.st_ctim.tv_nsec)};
 }
 
+std::optional<Entry> Place::find() const {
+    try {
+        return look();
+    } catch (const Refused& refused) {
+        if (refused.code != 404) throw;
+        return std::nullopt;
+    }
+}
+
+bool Place::is_directory() const {
+    if (endpoint == nullptr) return cluster ? cluster->is_directory(path) : std::filesystem::is_directory(path);
+    if (path.empty()) return true;
+    const Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "1"}, {"prefix", as_directory().path}}};
+    const Element page = call_bucket(ask).xml("ListBucketResult");
+    return !page.all("Contents").empty() || page["IsTruncated"].is_true();
+}
+
 bool Place::has_changed(const Entry& seen) const {
     const Entry now = look();
     // Moving another hard link of the file moves its change time too.
@@ -123,6 +145,8 @@ void Place::remove(const Entry* if_still) const {
         Ask ask{"DELETE"};
         if (if_still != nullptr && is_strong_etag(if_still->etag)) ask.headers["if-match"] = if_still->etag;
         call(ask);
+    } else if (cluster) {
+        cluster->remove(path);
     } else if (::unlink(path.c_str()) != 0) {
         throw std::system_error(errno, std::generic_category());
     }

@@ -13,12 +13,14 @@
 #include "runtime/input_text.h"
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
+#include "apps/common/client_flags.h"
+#include "apps/fs/address_commands.h"
 
 DECLARE_string(access_key);
 DECLARE_string(secret_key);
 DECLARE_string(secret_key_file);
-DECLARE_bool(s3_recursive);
-DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL, or else the local demo or node");
+DECLARE_bool(recursive);
+DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL, or else, except for backups, the cluster's own");
 DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS_DEFAULT_REGION or us-east-1");
 DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
 DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
@@ -95,8 +97,8 @@ void print_buckets(Endpoint& endpoint) {
 void print_objects(const Place& place) {
     const auto size_text = [](uint64_t bytes) { return FLAGS_human_readable ? format_bytes(bytes) : str_cat(bytes); };
     size_t lines = 0, objects = 0, bytes = 0;
-    place.list(FLAGS_s3_recursive, [&](const std::string& key, const Entry& entry) {
-        const std::string name = one_line(key.substr(FLAGS_s3_recursive ? 0 : place.path.rfind('/') + 1));
+    place.list(FLAGS_recursive, [&](const std::string& key, const Entry& entry) {
+        const std::string name = one_line(key.substr(FLAGS_recursive ? 0 : place.path.rfind('/') + 1));
         std::printf("%19s %10s %s\n", entry.is_prefix ? "" : format_time(entry.modified_us).c_str(),
                     entry.is_prefix ? "PRE" : size_text(entry.size).c_str(), name.c_str());
         ++lines;
@@ -109,7 +111,8 @@ void print_objects(const Place& place) {
 
 int list(int argc, char** argv) {
     CommandSpec spec = spec_of("s3 ls", "List buckets or objects.", "sandstore s3 ls [s3://BUCKET/PREFIX] [flags]",
-                               {"recursive=s3_recursive", "human_readable", "summarize"});
+                               {"recursive", "human_readable", "summarize"});
+    spec.letters = {{'r', "recursive"}};
     spec.positionals_min = 0;
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         given.empty() || given[0] == "s3://" ? print_buckets(endpoint)
@@ -215,38 +218,46 @@ constexpr Command kCommands[] = {
     {"reattach", bucket_reattach_command, "recreate a bucket whose settings are lost"},
 };
 
+std::string first_not_empty(std::initializer_list<std::string> values) {
+    const auto found = std::ranges::find(values, false, &std::string::empty);
+    return found == values.end() ? "" : *found;
+}
+
+// What the flags and the AWS_* variables say, without any default.
+Endpoint::Options configured_endpoint() {
+    Environment aws = process_environment();
+    std::string& secret = aws["AWS_SECRET_ACCESS_KEY"];
+    if (secret.ends_with('\r')) secret.pop_back();  // From an env file with CRLF line ends.
+    return {first_not_empty({FLAGS_endpoint_url, aws["AWS_ENDPOINT_URL_S3"], aws["AWS_ENDPOINT_URL"]}),
+            {std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), secret, first_not_empty({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"]})},
+            aws["AWS_SESSION_TOKEN"], first_not_empty({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
+}
+
 }  // namespace
 
-Endpoint::Options endpoint_from_flags() {
-    Environment aws = process_environment();
-    const auto first = [](std::initializer_list<std::string> values) {
-        const auto found = std::ranges::find(values, false, &std::string::empty);
-        return found == values.end() ? "" : *found;
-    };
-    Endpoint::Options options{
-        first({FLAGS_endpoint_url, aws["AWS_ENDPOINT_URL_S3"], aws["AWS_ENDPOINT_URL"]}),
-        {"", "", first({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"], kFirstRegion})},
-        "",
-        first({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
-    if (!FLAGS_no_sign_request) {
-        AccessKey key{std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), aws["AWS_SECRET_ACCESS_KEY"]};
-        if (key.secret.ends_with('\r')) key.secret.pop_back();  // From an env file with CRLF line ends.
-        if (key.id.empty() || flag_source("access_key") == "command line") {
-            key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
-        } else {
-            options.session_token = aws["AWS_SESSION_TOKEN"];
-        }
-        options.who = {key.id, key.secret, options.who.region};
+Endpoint::Options foreign_endpoint_from_flags() {
+    Endpoint::Options options = configured_endpoint();
+    if (options.url.empty()) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
+    if (options.who.access_key.empty() || options.who.secret.empty())
+        throw std::invalid_argument("no credentials for the S3 service: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    if (options.who.region.empty()) options.who.region = kFirstRegion;
+    return options;
+}
+
+Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
+    Endpoint::Options options = configured_endpoint();
+    const std::string region = options.who.region;
+    const bool prefers_flag = flag_source("access_key") == "command line" && (!has_cluster_path || options.url.empty());
+    if (!FLAGS_no_sign_request && (options.who.access_key.empty() || prefers_flag)) {
+        const AccessKey key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
+        options = {options.url, {key.id, key.secret, region}, "", options.ca_file};
     }
     if (options.url.empty()) {
-        const std::optional<Endpoint::Options> local = local_service(options.who);
-        if (!local) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
-        const Credential who = FLAGS_no_sign_request ? Credential() : local->who;
-        options = {local->url,
-                   {who.access_key, who.secret, options.who.region},
-                   "",
-                   first({FLAGS_ca_bundle, local->ca_file, options.ca_file})};
+        const Endpoint::Options local = local_service(options.who);
+        options = {local.url, local.who, "", first_not_empty({FLAGS_ca_bundle, local.ca_file, options.ca_file})};
     }
+    options.who.region = first_not_empty({region, options.who.region, kFirstRegion});
+    if (FLAGS_no_sign_request) options = {options.url, {"", "", options.who.region}, "", options.ca_file};
     if (options.who.secret.empty() && !FLAGS_no_sign_request)
         throw std::invalid_argument(
             "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --no-sign-request");
@@ -256,15 +267,17 @@ Endpoint::Options endpoint_from_flags() {
 int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work) {
     spec.groups.push_back(
         {"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
-         {"endpoint_url", "region", "access_key", "secret_key", "secret_key_file", "no_sign_request", "ca_bundle"}});
+         {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
+    spec.groups.push_back(with_security({"Cluster", {"servers", "timeout"}}));
     spec.notes = "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
     // Set for `sandstore fs`, these would have a command delete what it was only to show.
     spec.command_line_only = {"force", "delete", "recursive", "bytes", "objects"};
+    spec.command_line_only.emplace_back("dry_run");
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     signal(SIGPIPE, SIG_IGN);
     try {
-        Endpoint endpoint(endpoint_from_flags());
+        Endpoint endpoint(endpoint_from_flags(has_cluster_path(parsed.positionals)));
         work(endpoint, parsed.positionals);
         return 0;
     } catch (const std::invalid_argument& why) {
@@ -298,7 +311,6 @@ void make_bucket(const Place& place) {
 int sandstore::s3_command(int argc, char** argv) {
     return run_subcommand(
         {"s3", "manage buckets and objects in Sandstore or any other S3 service.", "[arguments] [flags]",
-         "Without an endpoint, the commands use your running `sandstore demo`, or the node in whose container they "
-         "run."},
+         "Without an endpoint, the commands use the cluster at --servers, or the node in whose container they run."},
         s3::kCommands, argc, argv);
 }

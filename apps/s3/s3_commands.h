@@ -14,7 +14,10 @@ namespace s3 {
 using Arguments = std::vector<std::string>;
 // Adds the flags of the endpoint, parses, and makes a line and an exit status of what is thrown: 2 of invalid_argument.
 int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work);
-Endpoint::Options endpoint_from_flags();
+// With a :/PATH among the arguments, --access-key is for the cluster, so the AWS_* variables take precedence here.
+Endpoint::Options endpoint_from_flags(bool has_cluster_path = false);
+// Likewise, but it never uses the cluster's own S3 service or keys.
+Endpoint::Options foreign_endpoint_from_flags();
 Place remote_place(const std::string& text, Endpoint& endpoint);
 Place object_place(const std::string& text, Endpoint& endpoint);  // With a key.
 void make_bucket(const Place& place);
@@ -31,6 +34,8 @@ int copy_command(int argc, char** argv);
 int move_command(int argc, char** argv);
 int sync_command(int argc, char** argv);
 int remove_command(int argc, char** argv);
+// Runs `sandstore cp`, `sync`, `ls` or `rm` with parsed flags. Throws std::invalid_argument or std::runtime_error.
+void run_on_buckets(std::string_view command, const Arguments& addresses);
 void remove_all(const Place& directory);
 
 }  // namespace s3

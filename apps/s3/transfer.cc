@@ -1,7 +1,6 @@
 #include "apps/s3/transfer.h"
 
 #include <fcntl.h>
-#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,13 +11,15 @@
 
 #include "actors/objects/object_keys.h"
 #include "apps/common/local_target.h"
-#include "apps/s3/upload_journal.h"
+#include "apps/s3/multipart_upload.h"
 #include "apps/s3/verify.h"
 #include "runtime/hex.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
+#include "apps/s3/cluster_files.h"
+#include "apps/fs/fs_transfer.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -30,8 +31,6 @@ constexpr uint64_t kMemoryBytes = 256 << 20;  // Of the parts that are under way
 constexpr uint64_t kServerCopyBytesMax = uint64_t{5} << 30;
 // A smaller multipart object is copied part by part, which keeps its ETag and so spares later comparisons a read.
 constexpr uint64_t kServerCopyMultipartBytesMin = (64 << 20) + 1;
-
-std::atomic<bool> interrupted = false;
 
 using Parts = std::vector<std::string>;
 
@@ -55,12 +54,14 @@ class Source {
  public:
     Source(const Place& place, size_t threads) : place_(place), entry_(place.look(&headers_)), threads_(threads) {
         part_bytes_ = part_bytes_for(entry_.size);
-        if (place.endpoint != nullptr) return;
+        if (!place.is_local()) return;
         file_.reset(place.is_stream() ? fdopen(dup(STDIN_FILENO), "r") : std::fopen(place.path.c_str(), "re"));
         if (!file_) check(errno);
     }
 
     const Entry& entry() const { return entry_; }
+    uint64_t part_bytes() const { return part_bytes_; }
+    bool is_in_sandstore() const { return is_from_sandstore(headers_); }
     bool is_done() const { return is_done_; }
     bool was_multipart() const { return HashEtag::parse(entry_.etag).value_or(HashEtag()).parts != 0; }
 
@@ -76,7 +77,7 @@ class Source {
     }
 
     Fields metadata() const {
-        if (file_) return {{"content-type", type_of(place_.path)}};
+        if (place_.endpoint == nullptr) return {{"content-type", type_of(place_.path)}};
         Fields kept = headers_;
         std::erase_if(kept, [](const auto& header) {
             return !header.first.starts_with("x-amz-meta-") && std::ranges::count(kContentHeaders, header.first) == 0;
@@ -91,6 +92,7 @@ class Source {
     // One part for each thread; at least one, which may be empty.
     Parts next() {
         const size_t count = std::clamp<size_t>(kMemoryBytes / part_bytes_, 1, threads_);
+        if (place_.cluster) return from_cluster(count);
         return file_ ? from_file(count) : from_object(count);
     }
 
@@ -108,7 +110,19 @@ class Source {
         }
         if (place_.has_changed(entry_)) throw std::runtime_error("the source changed while it was being read");
         // Ctrl-C has ended who writes to the pipe, too: that is no end of the content.
-        if (interrupted) check(EINTR);
+        if (is_interrupted()) check(EINTR);
+        return parts;
+    }
+
+    Parts from_cluster(size_t count) {
+        Parts parts;
+        while (parts.size() < count && !is_done_) {
+            const uint64_t length = std::min(part_bytes_, entry_.size - offset_);
+            parts.push_back(place_.cluster->read(place_.path, offset_, length));
+            if (parts.back().size() != length || place_.has_changed(entry_)) throw std::runtime_error("the source changed while it was being read");
+            offset_ += length;
+            is_done_ = offset_ == entry_.size;
+        }
         return parts;
     }
 
@@ -190,21 +204,26 @@ void download(Source& source, const std::string& path, const TransferOptions& op
     if (!disk || syncfs(fileno(disk.get())) != 0) check(errno);
 }
 
-std::string upload_parts(Source& source, Parts parts, const Place& to, const std::string& id,
-                         const TransferOptions& options) {
-    XmlWriter xml("CompleteMultipartUpload");
-    for (size_t number = 1;; parts = source.next()) {
-        std::vector<std::string> etags(parts.size());
-        in_parallel(parts.size(), options.threads, [&](size_t i) {
-            const std::string part = std::move(parts[i]);
-            etags[i] =
-                to.call({"PUT", {{"uploadId", id}, {"partNumber", str_cat(number + i)}}, {}, part}).headers["etag"];
-            options.progress(part.size());
-        });
-        for (const std::string& etag : etags) xml.open("Part").add("PartNumber", number++).add("ETag", etag).close();
-        if (source.is_done()) break;
+void download_into_cluster(Source& source, const Place& to, const TransferOptions& options) {
+    const auto next = [&] {
+        Parts parts = source.is_done() ? Parts() : source.next();
+        for (const std::string& part : parts) options.progress(part.size());
+        return parts;
+    };
+    to.cluster->write(to.path, next, whole_seconds(source.entry().modified_us), options.replaces);
+}
+
+using Etags = std::vector<std::string>;
+
+// Returns the ETag of the object whose parts `send` uploads.
+std::string upload_in_parts(const Place& to, const Fields& headers, const std::function<Etags(MultipartUpload&)>& send) {
+    MultipartUpload upload(to, headers);
+    try {
+        return upload.complete(send(upload));
+    } catch (const std::exception& why) {
+        if (upload.abort()) throw;
+        throw std::runtime_error(str_cat(why.what(), "; uploaded parts may remain in multipart upload ", upload.id()));
     }
-    return to.call({"POST", {{"uploadId", id}}, {}, xml.finish()}).xml("CompleteMultipartUploadResult")["ETag"].text;
 }
 
 std::string upload(Source& source, const Place& to, const TransferOptions& options) {
@@ -216,36 +235,49 @@ std::string upload(Source& source, const Place& to, const TransferOptions& optio
         options.progress(parts[0].size());
         return to.call({"PUT", {}, headers, parts[0]}).headers["etag"];
     }
-    abort_own_leftovers(to);
-    const std::string id = to.call({"POST", {{"uploads", ""}}, headers}).xml("").needed("UploadId").text;
-    if (id.empty()) throw std::runtime_error("the endpoint returned an empty upload id");
-    UploadRecord record(to, id);
-    try {
-        std::string etag = upload_parts(source, std::move(parts), to, id, options);
-        record.forget();
-        return etag;
-    } catch (const std::exception& why) {
-        try {
-            to.call({"DELETE", {{"uploadId", id}}});
-            record.forget();
-        } catch (const Refused&) {
-            throw std::runtime_error(str_cat(why.what(), "; uploaded parts may remain in multipart upload ", id));
+    return upload_in_parts(to, headers, [&](MultipartUpload& upload) {
+        for (Etags etags;; parts = source.next()) {
+            const size_t before = etags.size();
+            etags.resize(before + parts.size());
+            in_parallel(parts.size(), options.threads, [&](size_t i) {
+                const std::string part = std::move(parts[i]);
+                etags[before + i] = upload.put_part(before + i + 1, part);
+                options.progress(part.size());
+            });
+            if (source.is_done()) return etags;
         }
-        throw;
-    }
+    });
+}
+
+std::string copy_parts_on_server(Source& source, const Fields& source_headers, const Place& to, const TransferOptions& options) {
+    source.keep_its_parts();
+    return upload_in_parts(to, source.metadata(), [&](MultipartUpload& upload) {
+        const uint64_t size = source.entry().size;
+        Etags etags((size + source.part_bytes() - 1) / source.part_bytes());
+        in_parallel(etags.size(), options.threads, [&](size_t i) {
+            const uint64_t first = i * source.part_bytes();
+            const uint64_t end = std::min(size, first + source.part_bytes());
+            Fields headers = source_headers;
+            headers["x-amz-copy-source-range"] = str_cat("bytes=", first, "-", end - 1);
+            etags[i] = upload.copy_part(i + 1, headers);
+            options.progress(end - first);
+        });
+        return etags;
+    });
 }
 
 // Returns the ETag of the copy, or nothing if the data has to pass through this process.
-std::optional<std::string> copy_on_server(const Source& source, const Place& from, const Place& to,
-                                          const TransferOptions& options) {
+std::optional<std::string> copy_on_server(Source& source, const Place& from, const Place& to, const TransferOptions& options) {
     const Entry& entry = source.entry();
-    const bool is_possible = from.endpoint == to.endpoint && from.text() != to.text() && options.headers.empty() &&
-                             HashEtag::parse(entry.etag) && entry.size > kPartBytes &&
-                             entry.size <= kServerCopyBytesMax;
-    if (!is_possible || (source.was_multipart() && entry.size < kServerCopyMultipartBytesMin)) return std::nullopt;
+    if (from.endpoint != to.endpoint || from.text() == to.text() || !options.headers.empty()) return std::nullopt;
+    const bool needs_parts = entry.size > kServerCopyBytesMax || (source.was_multipart() && entry.size < kServerCopyMultipartBytesMin);
+    // Sandstore shares the chunks, which is worthwhile at any size.
+    const bool is_worthwhile = source.is_in_sandstore() ? entry.size > 0 && is_strong_etag(entry.etag) : HashEtag::parse(entry.etag) && entry.size > kPartBytes && !needs_parts;
+    if (!is_worthwhile) return std::nullopt;
     const Fields headers = {{"x-amz-copy-source", str_cat("/", from.bucket, "/", url_encode(from.path, true))},
                             {"x-amz-copy-source-if-match", entry.etag}};
     try {
+        if (needs_parts) return copy_parts_on_server(source, headers, to, options);
         std::string etag = to.call({"PUT", {}, headers}).xml("CopyObjectResult")["ETag"].text;
         options.progress(entry.size);
         return etag;
@@ -266,7 +298,11 @@ Transferred transfer(const Place& from, const Place& to, const TransferOptions& 
     Source source(from, options.threads);
     if (const auto etag = copy_on_server(source, from, to, options)) return {source.entry(), *etag};
     if (to.endpoint != nullptr) return {source.entry(), upload(source, to, options)};
-    to.is_stream() ? write_all(source, STDOUT_FILENO, options) : download(source, to.path, options);
+    if (to.cluster) {
+        download_into_cluster(source, to, options);
+    } else {
+        to.is_stream() ? write_all(source, STDOUT_FILENO, options) : download(source, to.path, options);
+    }
     return {source.entry(), ""};
 }
 
@@ -285,7 +321,7 @@ void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>
     const auto run = [&] {
         try {
             for (size_t i = next++; i < count && !has_failed; i = next++) {
-                if (interrupted) throw std::runtime_error("interrupted");
+                if (is_interrupted()) throw std::runtime_error("interrupted");
                 work(i);
             }
         } catch (const std::exception&) {
@@ -297,13 +333,6 @@ void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>
     run();
     others.clear();
     if (failure) std::rethrow_exception(failure);
-}
-
-void stop_on_signals() {
-    struct sigaction action {};
-    action.sa_handler = [](int) { interrupted = true; };
-    action.sa_flags = SA_RESETHAND;
-    for (const int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
 }
 
 }  // namespace sandstore::s3

@@ -26,9 +26,8 @@ struct Transferred {
 Transferred transfer(const Place& from, const Place& to, const TransferOptions& options);
 bool have_same_bytes(const Place& one, const Place& other, size_t threads);  // Reads both.
 
-// work(0) to work(count - 1). After one has thrown no more are begun, and that is thrown.
+// work(0) to work(count - 1). After one has thrown no more are begun, and that is thrown. It also throws once
+// is_interrupted() (apps/fs/fs_transfer.h), so that unfinished work is cleaned up.
 void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>& work);
-// From here on the first SIGINT or SIGTERM makes in_parallel() throw, so that what is half done is taken away.
-void stop_on_signals();
 
 }  // namespace sandstore::s3

@@ -59,8 +59,8 @@ bool have_same_content(const Place& one, const Entry& one_entry, const Place& ot
     const std::optional<HashEtag> first = HashEtag::parse(one_entry.etag);
     const std::optional<HashEtag> second = HashEtag::parse(other_entry.etag);
     if (first && first == second) return true;
-    if (one.endpoint == nullptr && second && file_has_etag(one.path, one_entry.size, *second)) return true;
-    if (other.endpoint == nullptr && first && file_has_etag(other.path, other_entry.size, *first)) return true;
+    if (one.is_local() && second && file_has_etag(one.path, one_entry.size, *second)) return true;
+    if (other.is_local() && first && file_has_etag(other.path, other_entry.size, *first)) return true;
     // Different ETags do not prove a difference: encryption and part boundaries change them too.
     return have_same_bytes(one, other, threads);
 }

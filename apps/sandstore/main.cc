@@ -11,6 +11,7 @@
 #include "runtime/flags.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
+#include "apps/fs/address_commands.h"
 
 namespace sandstore {
 
@@ -21,6 +22,10 @@ constexpr Command kCommands[] = {
     {"status", status_command, "show the state of the cluster, as a table or as JSON"},
     {"health", health_command, "check whether one node is ready (exit status 0 or 1)"},
     {"smoke", smoke_command, "run an end-to-end test of a cluster (same as the program `smoke`)"},
+    {"cp", cp_command, "copy between local paths, :/PATH in the cluster and s3://BUCKET/KEY"},
+    {"sync", sync_command, "copy what is new or changed, between the same addresses"},
+    {"ls", ls_command, "list a directory or a bucket"},
+    {"rm", rm_command, "remove files or objects"},
     {"fs", fs_command, "manage files and directories: ls, put, get, cp, rm, sync, snapshot, ..."},
     {"cluster", cluster_command, "manage membership and leadership: init, members, add, remove, transfer, ..."},
     {"quota", quota_command, "show or set directory quotas"},

@@ -15,6 +15,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "search/base/error.h"
+#include "apps/operator/node_endpoints.h"
 
 DEFINE_string(search_url, "", "URL of the search API, as http[s]://HOST:PORT; empty: ask the nodes of --servers");
 
@@ -33,13 +34,8 @@ const FlagRule kSearchUrlRule("search_url", {"http://HOST:PORT or https://HOST:P
 // host of `node_address`.
 std::string search_url_of(const std::string& node_address, const std::string& search, const std::string& http) {
     std::string address = search.empty() ? http : search.substr(search.find("//") + 2);
-    const size_t colon = address.rfind(':');
-    if (colon == address.npos) return "";
-    const std::string host = address.substr(0, colon);
-    if (host.empty() || host == "0.0.0.0" || host == "[::]") {
-        const std::string known = node_address.substr(0, node_address.rfind(':'));
-        address.replace(0, colon, known.empty() ? "127.0.0.1" : known);
-    }
+    if (address.find(':') == address.npos) return "";
+    address = reachable_address(address, node_address);
     return str_cat(program_security() ? "https://" : "http://", address, search.empty() ? "/api/search" : "");
 }
 

@@ -33,6 +33,10 @@ pb::AccessReply endpoints_in(const Message& local_status) {
     Json::Value json(Json::objectValue);
     if (!node.node_profile().no_coordination()) json["http_address"] = node.http_address();
     if (!node.search_url().empty()) json["search_url"] = node.search_url();
+    if (!node.s3_url().empty()) {
+        json["s3_url"] = node.s3_url();
+        json["s3_region"] = node.s3_region();
+    }
     pb::AccessReply reply;
     reply.set_code(kFound);
     reply.set_json(json_line(json) + "\n");

@@ -76,6 +76,7 @@ Need need_of(const pb::Mutation& mutation) {
         case pb::Mutation::kCloseSession:
             return {};
         case pb::Mutation::kLeaseFile:
+            if (mutation.lease_file().has_copy_of()) return {{{"fs:Write"}, {"fs:Read"}}};
             return looks(mutation.lease_file().upload() ? "fs:Write" : "fs:Read");
         case pb::Mutation::kEndLease:
         case pb::Mutation::kKeepFiles:

@@ -112,6 +112,7 @@ class HalfReadable final : public Tree {
     std::string make_directory(const std::string&) override { return "read only"; }
     std::string make_link(const std::string&, const std::string&) override { return "read only"; }
     std::string remove(const std::string&, bool) override { return "read only"; }
+    std::string remove_empty_directory(const std::string&) override { return "read only"; }
     std::string set_facts(const std::string&, std::optional<uint32_t>, std::optional<FileTime>) override {
         return "read only";
     }

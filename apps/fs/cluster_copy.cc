@@ -1,0 +1,105 @@
+#include "apps/fs/cluster_copy.h"
+
+#include <cerrno>
+
+#include "apps/fs/copied_metadata.h"
+#include "apps/fs/fs_transfer.h"
+#include "apps/fs/replacement.h"
+#include "apps/fs/sparse_source.h"
+#include "apps/terminal/progress_bar.h"
+#include "client/calls.h"
+#include "client/file_lease.h"
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kUnsharedBytesMax = 4096;  // Such a file has no chunks, and one request writes it.
+constexpr uint64_t kComparedBlockBytes = 4 << 20;
+
+// Returns nothing if the cluster cannot share the content. Copying it then reports any problem with the source.
+std::optional<Result<pb::Attributes>> share_content(Client& client, const std::string& from, const std::string& to, std::optional<uint32_t> mode) {
+    pb::LeaseFile request;
+    request.set_upload(true);
+    request.mutable_at()->set_path(to);
+    request.mutable_copy_of()->set_path(from);
+    FileLease upload(client);
+    const Result<pb::MutationResult> taken = upload.take(std::move(request), 0);
+    if (!taken.ok() || taken->attributes().size() == 0) return std::nullopt;
+    pb::Mutation mutation;
+    pb::PublishFile& publish = *mutation.mutable_publish_file();
+    publish.set_lease_id(upload.id());
+    publish.mutable_at()->set_path(to);
+    if (mode) publish.set_mode(*mode);
+    std::optional<Message> reply;
+    client.submit(message_of(std::move(mutation)), [&reply](Message given) { reply = std::move(given); });
+    while (!reply) client.run_until([&reply] { return reply.has_value(); }, client.options().timeout_us);
+    if (const ClientStatus status(status_of_reply(*reply)); !status.ok()) return Result<pb::Attributes>(status);
+    upload.published();
+    return Result<pb::Attributes>((*reply)->mutation_result().attributes());
+}
+
+// A source that changes meanwhile makes it fail. `*read` receives the status of the source.
+Result<pb::Attributes> copy_content(Client& client, const std::string& from, const pb::Attributes& source, const std::string& to, std::optional<uint32_t> mode, ClientStatus* read) {
+    if (source.stored_bytes() > kUnsharedBytesMax && acknowledge_from_flag() != pb::ACKNOWLEDGE_ALL) {
+        if (auto shared = share_content(client, from, to, mode)) return std::move(*shared);
+    }
+    ProgressBar bar(base_name(from), source.size());
+    RemoteSparseSource content(client, from, source);
+    const auto bytes = [&content](char* buffer, size_t size) -> int64_t { return is_interrupted() ? -EINTR : content.read(buffer, size); };
+    Result<pb::Attributes> written = client.write_sparse_file(
+        to, bytes, [&content] { return content.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode, acknowledge_from_flag());
+    *read = content.status();
+    if (!written.ok() && is_interrupted()) return ClientStatus(pb::STATUS_EINTR);
+    return written;
+}
+
+}  // namespace
+
+void copy_file(Client& client, const std::string& from, const std::string& to, FsErrors& errors, bool replaces) {
+    const Result<pb::Attributes> source = client.stat(from);
+    if (!source.ok()) return errors.say(from, source.status());
+    const std::unique_ptr<Tree> tree = remote_tree(client);
+    ExtendedAttributes attributes;
+    std::string problem = source->extended() ? tree->read_attributes(from, &attributes) : "";
+    if (!problem.empty()) return errors.say(from, problem);
+    const Result<pb::Attributes> old = replaces ? client.stat(to, false) : ClientStatus(pb::STATUS_ENOENT);
+    if (!old.ok() && old.code() != pb::STATUS_ENOENT) return errors.say(to, old.status());
+    std::optional<Replacement> replacement;
+    ClientStatus status = old.ok() ? replacement.emplace(client, to, *old).prepare() : ClientStatus();
+    if (!status.ok()) return errors.say(to, status);
+    const std::optional<uint32_t> mode = replacement ? Replacement::kPrivateMode : mode_to_write(client, to, source->mode(), attributes);
+    const Result<pb::Attributes> written = copy_content(client, from, *source, replacement ? replacement->temporary() : to, mode, &status);
+    if (!status.ok()) return errors.say(from, status);
+    status = written.ok() && replacement ? replacement->commit(*written, source->mode(), attributes) : written.status();
+    if (!status.ok()) return errors.say(to, status);
+    if (!replacement) problem = apply_attributes(*tree, to, attributes);
+    if (!problem.empty()) errors.say(to, problem);
+}
+
+bool files_are_equal(Client& client, const std::string& one, const std::string& other) {
+    for (uint64_t offset = 0; !is_interrupted();) {
+        const Result<Payload> first = client.read(one, offset, kComparedBlockBytes);
+        const Result<Payload> second = client.read(other, offset, kComparedBlockBytes);
+        if (!first.ok() || !second.ok() || *first != *second) return false;
+        if (first->empty()) return true;
+        offset += first->size();
+    }
+    return false;
+}
+
+bool is_within(Client& client, const std::string& path, const std::string& directory) {
+    std::string at = tidy_path(path);
+    if (str_cat(at, "/").starts_with(str_cat(tidy_path(directory), "/"))) return true;
+    const Result<pb::Attributes> top = client.stat(directory);
+    if (!top.ok()) return false;
+    while (at != "/" && client.stat(at).code() == pb::STATUS_ENOENT) at = tidy_path(at.substr(0, at.rfind('/')));
+    for (uint64_t previous = 0;; at += "/..") {
+        const Result<pb::Attributes> found = client.stat(at);
+        if (!found.ok() || std::exchange(previous, found->inode()) == found->inode()) return false;
+        if (found->inode() == top->inode()) return true;
+    }
+}
+
+}  // namespace sandstore

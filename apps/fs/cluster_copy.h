@@ -1,0 +1,18 @@
+// Copies files within the cluster.
+#pragma once
+
+#include "apps/fs/fs_tools.h"
+
+namespace sandstore {
+
+// The copy appears in one step, with the source's mode and extended attributes. It shares the source's chunks, except
+// with --acknowledge=all and below feature level 13. `replaces` is as for put_file().
+void copy_file(Client& client, const std::string& from, const std::string& to, FsErrors& errors, bool replaces = false);
+
+// Returns false if the files differ, or if one cannot be read.
+bool files_are_equal(Client& client, const std::string& one, const std::string& other);
+
+// Whether `path`, which need not exist, is `directory` or below it, also by way of symbolic links.
+bool is_within(Client& client, const std::string& path, const std::string& directory);
+
+}  // namespace sandstore

@@ -1,0 +1,19 @@
+// Finds the other ports of a node from the address that --servers has for it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "messages/cluster.pb.h"
+
+namespace sandstore {
+
+// Returns a status with at least http_address, s3_url and s3_region, as far as the node has them. Any user may ask.
+// Returns nothing, and sets `*error`, if the node does not respond or does not accept the caller.
+std::optional<pb::NodeStatus> endpoints_of(const std::string& server, uint64_t timeout_us, std::string* error);
+
+// `listener` is [SCHEME://]HOST:PORT. If it stands for all addresses, the result has the host of `node_address` instead.
+std::string reachable_address(std::string listener, const std::string& node_address);
+
+}  // namespace sandstore
