@@ -17,6 +17,7 @@ namespace {
 
 constexpr uint64_t kResponseBytesMax = 8 << 20;
 constexpr int kResponseHeadBytesMax = 64 << 10;
+constexpr uint64_t kCancelCheckMs = 100;
 constexpr const char* kResponseTimedOut = "timed out waiting for a response";
 
 timeval timeval_of_ms(uint64_t ms) {
@@ -32,7 +33,7 @@ evhttp_cmd_type method_called(std::string_view name) {
 const char* request_error_text(evhttp_request_error error) {
     if (error == EVREQ_HTTP_TIMEOUT) return kResponseTimedOut;
     if (error == EVREQ_HTTP_EOF) return "the connection was closed before a response arrived";
-    return error == EVREQ_HTTP_DATA_TOO_LONG ? "the response is too long" : "the response is not valid HTTP";
+    return error == EVREQ_HTTP_DATA_TOO_LONG ? kResponseTooLong : "the response is not valid HTTP";
 }
 
 }  // namespace
@@ -111,9 +112,13 @@ HttpResponse BlockingHttpConnection::exchange(std::string_view method, const std
         evbuffer_add_reference(evhttp_request_get_output_buffer(request), body.data(), body.size(), nullptr, nullptr);
     const timeval timeout = timeval_of_ms(options_.timeout_ms);
     if (options_.timeout_is_total) event_base_loopexit(loop_.get(), &timeout);
+    const std::unique_ptr<event, void (*)(event*)> tick(event_new(loop_.get(), -1, EV_PERSIST, [](int, short, void*) {}, nullptr), event_free);
+    const timeval tick_interval = timeval_of_ms(kCancelCheckMs);
+    if (options_.is_cancelled) event_add(tick.get(), &tick_interval);
     // From here on the connection owns the request, also when this fails.
     int stopped = evhttp_make_request(http_.get(), request, method_called(method), target.c_str());
     while (!is_finished_ && stopped == 0) {
+        if (options_.is_cancelled && options_.is_cancelled()) return {{0, "cancelled", ""}};
         stopped = event_base_loop(loop_.get(), EVLOOP_ONCE);
         if (response_.code == 0 && event_base_got_exit(loop_.get()) != 0) return {{0, kResponseTimedOut, ""}};
     }

@@ -20,6 +20,8 @@ namespace sandstore {
 
 using HttpHeaders = std::map<std::string, std::string, std::less<>>;
 
+inline constexpr const char* kResponseTooLong = "the response is too long";  // As HttpAnswer::error.
+
 struct HttpResponse : HttpAnswer {
     HttpHeaders headers = {};  // With names in lower case.
 };

@@ -24,6 +24,7 @@
 #include "services/search/tasks/task_manager.h"
 #include "services/shards/search_port.h"
 #include "services/status/http_server.h"
+#include "apps/search/tika_client.h"
 
 DEFINE_string(search_listen, "", "listen address for the OpenSearch-compatible REST API; empty: off");
 DEFINE_string(search_advertise, "",
@@ -34,6 +35,8 @@ DEFINE_string(search_cache, "128MiB",
 DEFINE_string(search_buffer, "512MiB",
               "memory for the search API's requests and responses in flight, beyond which they get HTTP 429; by "
               "default at most 1/8 of --memory-limit");
+DEFINE_string(search_tika_url, "",
+              "Apache Tika server that reads PDF and office documents for attached indices; empty: index only their names");
 
 namespace sandstore {
 namespace {
@@ -49,6 +52,16 @@ const FlagRule kSearchAdvertiseRule("search_advertise", kSearchAddress);
 const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
 const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
 const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
+const FlagRule kTikaUrlRule("search_tika_url", {"http://HOST:PORT[/PATH]", [](std::string_view text) {
+    std::string error;
+    return text.empty() || (text.starts_with("http://") && HttpUrl::parse(text, &error));
+}});
+
+std::unique_ptr<search::DocumentExtractor> extractor_from_flags(event_base* loop) {
+    std::string error;
+    const std::optional<HttpUrl> url = HttpUrl::parse(FLAGS_search_tika_url, &error);
+    return url ? make_tika_client(loop, *url) : nullptr;
+}
 
 size_t search_threads() {
     if (FLAGS_search_threads != 0) return FLAGS_search_threads;
@@ -75,7 +88,8 @@ HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
 struct SearchApiService {
     SearchApiService(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
         : gateway(store, std::move(pool), search_gateway_options(node)),
-          indexer(gateway.shared()),
+          extractor(extractor_from_flags(node.runtime.base())),
+ indexer(gateway.shared(), extractor.get()),
           tasks(gateway.shared()),
           policies(gateway.shared(), node.options.repair_interval_us),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),
@@ -87,6 +101,7 @@ struct SearchApiService {
     }
 
     search::Gateway gateway;
+    const std::unique_ptr<search::DocumentExtractor> extractor;
     search::Indexer indexer;
     search::TaskManager tasks;
     search::PolicyRunner policies;

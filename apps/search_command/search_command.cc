@@ -31,6 +31,50 @@ constexpr int64_t kNotableLagMs = 10'000;
 constexpr std::string_view kMatchStart = "\uFDD0";
 constexpr std::string_view kMatchEnd = "\uFDD1";
 
+constexpr std::pair<std::string_view, std::string_view> kUnreadReasons[] = {
+    {"binary", "binary (PDF and office documents need --search-tika-url on the nodes)"},
+    {"truncated", "too long, so only the beginning is indexed"},
+    {"pending", "waiting for the Tika server"},
+    {"unparsable", "damaged or password-protected"},
+    {"too_large", "too large for text extraction"},
+    {"no_text", "without extractable text"},
+    {"encrypted", "encrypted with a customer's key"},
+    {"unreadable", "unreadable for now"},
+    {"rejected", "rejected by the index's analyzer"},
+};
+
+// Makes a phrase of each plain word such as 10.0.0.1, whose parts would otherwise match anywhere in a file.
+std::string with_compounds_quoted(std::string_view words) {
+    std::string query;
+    for (bool is_in_phrase = false; !words.empty();) {
+        std::string_view word = words.substr(0, std::max<size_t>(1, words.find_first_of(" \t\r\n|()")));
+        if (word[0] == '-' || word[0] == '+') word = word.substr(0, 1);
+        words.remove_prefix(word.size());
+        const bool is_compound = word.find_first_of(".,:;_'", 1) < word.size() - 1;
+        const char* quote = is_compound && !is_in_phrase && word.find_first_of("\"*~+\\") == word.npos ? "\"" : "";
+        str_append(&query, quote, word, quote);
+        is_in_phrase ^= std::ranges::count(word, '"') % 2 != 0;
+    }
+    return query;
+}
+
+// Says how many files may have the words although they are no hits.
+void report_unread_files(SearchEndpoint& endpoint, const std::vector<std::string>& attached) {
+    std::string indices;
+    for (const std::string& name : attached) str_append(&indices, indices.empty() ? "" : ",", name);
+    const search::Json response = endpoint.call("POST", str_cat("/", search::percent_encode(indices), "/_search?ignore_unavailable=true"),
+        search::Json::parse(R"({"size": 0, "query": {"bool": {"must_not": {"term": {"content_status": "text"}}}},
+                                "aggs": {"unread": {"terms": {"field": "content_status", "size": 32}}}})"));
+    for (const search::Json& bucket : response.get("aggregations").get("unread").get("buckets").items()) {
+        std::string_view reason = bucket.get("key").text();
+        for (const auto& [status, text] : kUnreadReasons) {
+            if (status == reason) reason = text;
+        }
+        const int64_t count = bucket.get("doc_count").as_int64("doc_count");
+        std::fputs(str_cat("sandstore search: ", count, count == 1 ? " file was" : " files were", " not fully read: ", one_line(reason), "\n").c_str(), stderr);
+    }
+}
+
 search::Json hits_request(const std::string& words, bool are_all_attached) {
     search::Json body = search::Json::parse(R"({"track_total_hits": true,
         "_source": ["type", "bucket", "path", "path_encoded", "size", "modified"],
@@ -38,11 +82,12 @@ search::Json hits_request(const std::string& words, bool are_all_attached) {
         "highlight": {"fragment_size": 120, "number_of_fragments": 3, "order": "score"}})");
     body.add("size", FLAGS_search_limit);
     search::Json& query = body["query"]["simple_query_string"];
-    query.add("query", words);
+    query.add("query", are_all_attached ? with_compounds_quoted(words) : words);
     if (are_all_attached)
-        query.add("fields", search::Json::array({"content", "name^2", "path.text", "tags.text", "metadata.text"}));
+        query.add("fields", search::Json::array({"content", "content.parts", "name^2", "path.text", "tags.text", "metadata.text"}));
     search::Json& highlight = body["highlight"];
     highlight["fields"].add(are_all_attached ? "content" : "*", search::Json::object());
+    if (are_all_attached) highlight["fields"].add("content.parts", search::Json::object());
     if (are_all_attached) highlight["fields"].add("tags.text", search::Json::object());
     highlight.add("pre_tags", search::Json::array({FLAGS_json ? "<em>" : kMatchStart}));
     highlight.add("post_tags", search::Json::array({FLAGS_json ? "</em>" : kMatchEnd}));
@@ -89,8 +134,9 @@ void print_hit(const search::Json& hit, bool is_attached) {
                    source.get("modified").text().substr(0, 10), ")");
     }
     for (const auto& [field, fragments] : hit.get("highlight").members()) {
+        if (is_attached && field == "content.parts" && hit.get("highlight").find("content") != nullptr) continue;
         std::string label = one_line(field) + ": ";
-        if (is_attached && field == "content") label.clear();
+        if (is_attached && field.starts_with("content")) label.clear();
         if (is_attached && field == "tags.text") label = "tag: ";
         for (const search::Json& fragment : fragments.items())
             str_append(&text, "\n    ", label, snippet_line(fragment.text(), has_colors));
@@ -175,6 +221,7 @@ int search_command(int argc, char** argv) {
         if (total > std::ssize(hits))
             std::fputs(str_cat(hits.size(), " of ", total, " hits; --limit prints more\n").c_str(), stderr);
     }
+    if (!attached.empty()) report_unread_files(endpoint, attached);
     return hits.empty() ? 1 : 0;
 }
 

@@ -7,6 +7,7 @@
 #include "services/cluster/router.h"
 #include "services/search/indexer/source_document.h"
 #include "services/shards/worker_pool.h"
+#include "services/search/indexer/file_formats.h"
 
 namespace sandstore::search {
 namespace {
@@ -23,6 +24,19 @@ Json tree_query(const std::string& key) {
 
 Json unreadable_query() {
     return wrapped("term", wrapped(kContentStatusField, kUnreadableStatus));
+}
+
+// Documents that were indexed without an extractor are binary.
+Json pending_query() {
+    Json extensions;
+    for (const std::string_view extension : kDocumentExtensions) extensions.push(std::string(extension));
+    Json earlier;
+    earlier.push(wrapped("term", wrapped(kContentStatusField, kBinaryStatus)));
+    earlier.push(wrapped("terms", wrapped("extension", std::move(extensions))));
+    Json choices;
+    choices.push(wrapped("term", wrapped(kContentStatusField, kPendingStatus)));
+    choices.push(wrapped("bool", wrapped("filter", std::move(earlier))));
+    return wrapped("bool", wrapped("should", std::move(choices)));
 }
 
 Json page_request(Json query, const std::string& after) {
@@ -47,7 +61,8 @@ std::vector<IndexedEntry> entries_in(const Json& response) {
     return entries;
 }
 
-WriteItem write_item_of(const AttachedSource& source, const DocumentChange& change, bool with_content) {
+WriteItem write_item_of(const AttachedSource& source, const DocumentChange& change, ContentOptions options) {
+    if (change.extraction) options.extraction = &*change.extraction;
     WriteItem item;
     item.action = !change.item     ? WriteItem::Action::kDelete
                   : change.indexed ? WriteItem::Action::kIndex
@@ -57,7 +72,7 @@ WriteItem write_item_of(const AttachedSource& source, const DocumentChange& chan
         item.if_seq_no = change.indexed->seq_no;
         item.if_primary_term = kPrimaryTerm;
     }
-    if (change.item) item.body = render_source_document(source, *change.item, with_content);
+    if (change.item) item.body = render_source_document(source, *change.item, options);
     return item;
 }
 
@@ -131,6 +146,18 @@ Task<std::vector<IndexedEntry>> AttachedIndex::find_unreadable(const std::string
     return find(unreadable_query(), after);
 }
 
+Task<std::vector<IndexedEntry>> AttachedIndex::find_pending(const std::string& after) {
+    return find(pending_query(), after);
+}
+
+Task<bool> AttachedIndex::has_pending() {
+    if (!has_extractor_) co_return false;
+    Json body = Json::parse(R"({"size": 0, "track_total_hits": 1})");
+    body.add("query", pending_query());
+    const Json found = co_await search(std::move(body));
+    co_return found.get("hits").get("total").get("value").as_int64("total") > 0;
+}
+
 Task<> AttachedIndex::count(int64_t* documents, int64_t* unreadable) {
     Json body = Json::parse(R"({"size": 0, "track_total_hits": true})");
     const Json all = co_await search(body);
@@ -156,14 +183,16 @@ Task<> AttachedIndex::refresh() {
     }
 }
 
-// A user's analyzer may refuse some content, as with an immense term. Such a file must not block the others.
+// A node may lack the memory for all terms of a long text, and a user's analyzer may refuse some content, as with an
+// immense term. Such a file is shortened until it is accepted, so that it does not block the others.
 Task<> AttachedIndex::write(std::vector<DocumentChange> changes) {
-    if (!changes.empty()) co_await write_some(&changes, true);
-    if (!changes.empty()) co_await write_some(&changes, false);
+    constexpr uint64_t kShortestTextBytes = 64 << 10;
+    for (uint64_t bytes = kIndexedBytesMax; bytes >= kShortestTextBytes && !changes.empty(); bytes /= 2) co_await write_some(&changes, bytes);
+    if (!changes.empty()) co_await write_some(&changes, 0);
 }
 
 // Leaves in `changes` those that the shards have refused as invalid.
-Task<> AttachedIndex::write_some(std::vector<DocumentChange>* changes, bool with_content) {
+Task<> AttachedIndex::write_some(std::vector<DocumentChange>* changes, uint64_t text_bytes_max) {
     struct Batch {
         std::vector<WriteItem> items;
         std::vector<DocumentChange> changes;
@@ -173,7 +202,7 @@ Task<> AttachedIndex::write_some(std::vector<DocumentChange>* changes, bool with
     const auto render = [&] {
         const AttachedSource source = source_of(*index).value();
         for (DocumentChange& change : std::exchange(*changes, {})) {
-            WriteItem item = write_item_of(source, change, with_content);
+            WriteItem item = write_item_of(source, change, {text_bytes_max, has_extractor_});
             Batch& batch = batches[index->shard_of(item.id)];
             batch.items.push_back(std::move(item));
             batch.changes.push_back(std::move(change));

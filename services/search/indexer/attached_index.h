@@ -9,6 +9,7 @@
 
 #include "services/search/core/call.h"
 #include "services/search/sources/source_reader.h"
+#include "services/search/indexer/document_extractor.h"
 
 namespace sandstore::search {
 
@@ -23,6 +24,7 @@ struct IndexedEntry {
 struct DocumentChange {
     std::optional<SourceItem> item;       // Empty: delete it.
     std::optional<IndexedEntry> indexed;  // Empty: create it.
+    std::optional<Extraction> extraction;  // Of the item, if it is an office document.
 };
 
 class AttachedIndex {
@@ -30,8 +32,8 @@ class AttachedIndex {
     static constexpr size_t kPageEntries = 512;
 
     // `guard` runs before each attempt to write, and may throw.
-    AttachedIndex(Shared& shared, IndexPointer index, std::function<Task<>(bool is_retry)> guard)
-        : shared_(shared), index_(std::move(index)), guard_(std::move(guard)) {}
+    AttachedIndex(Shared& shared, IndexPointer index, std::function<Task<>(bool is_retry)> guard, bool has_extractor)
+        : shared_(shared), index_(std::move(index)), guard_(std::move(guard)), has_extractor_(has_extractor) {}
 
     const IndexPointer& definition() const { return index_; }
     void set_definition(IndexPointer index) { index_ = std::move(index); }
@@ -41,6 +43,8 @@ class AttachedIndex {
     Task<std::vector<IndexedEntry>> find_keys(const std::vector<std::string>& keys, bool with_trees);
     Task<std::vector<IndexedEntry>> find_inodes(const std::vector<uint64_t>& inodes, const std::string& after);
     Task<std::vector<IndexedEntry>> find_unreadable(const std::string& after);
+    Task<std::vector<IndexedEntry>> find_pending(const std::string& after);  // Those that await extraction.
+    Task<bool> has_pending();
     Task<> count(int64_t* documents, int64_t* unreadable);
 
     // Applies the changes and makes them searchable. Each is conditional on `indexed`, so a delayed write of an earlier
@@ -52,11 +56,12 @@ class AttachedIndex {
     Task<Json> search(Json body);
     Task<std::vector<IndexedEntry>> find(Json query, std::string after);
     Task<ShardWriteOutcome> send(uint32_t shard, std::vector<WriteItem> items);
-    Task<> write_some(std::vector<DocumentChange>* changes, bool with_content);
+    Task<> write_some(std::vector<DocumentChange>* changes, uint64_t text_bytes_max);
 
     Shared& shared_;
     IndexPointer index_;
     const std::function<Task<>(bool is_retry)> guard_;
+    const bool has_extractor_;
 };
 
 }  // namespace sandstore::search

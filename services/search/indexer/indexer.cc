@@ -17,8 +17,8 @@ constexpr uint64_t kTakeoverDelayPerJobUs = 20'000;  // So nodes with fewer jobs
 
 }  // namespace
 
-Indexer::Indexer(Shared& shared)
-    : shared_(shared), permissions_(std::make_unique<SourcePermissions>(shared.objects, shared.keeper)) {
+Indexer::Indexer(Shared& shared, DocumentExtractor* extractor)
+    : shared_(shared), extractor_(extractor), permissions_(std::make_unique<SourcePermissions>(shared.objects, shared.keeper)) {
     shared.sources = permissions_.get();
     supervisor_.emplace(keep_supervising());
 }
@@ -84,7 +84,7 @@ Task<> Indexer::supervise() {
         co_await router.world().sleep(kTakeoverDelayPerJobUs * jobs_.size());
         SourceRecord record = co_await read_source_record(router, uuid);
         if (record.version == version)
-            jobs_.emplace(uuid, std::make_unique<SourceJob>(shared_, attached.second, std::move(record)));
+            jobs_.emplace(uuid, std::make_unique<SourceJob>(shared_, attached.second, std::move(record), extractor_));
     }
 }
 

@@ -14,6 +14,7 @@
 
 namespace sandstore::search {
 
+class DocumentExtractor;
 class SourceJob;
 class SourcePermissions;
 
@@ -23,7 +24,8 @@ std::span<const Route> source_routes();  // source_api.cc
 
 class Indexer {
  public:
-    explicit Indexer(Shared& shared);  // Sets `shared.sources`. `shared` must outlive this.
+    // Sets `shared.sources`. Both must outlive this. Without an extractor, office documents are binary.
+    explicit Indexer(Shared& shared, DocumentExtractor* extractor = nullptr);
     ~Indexer();
 
  private:
@@ -37,6 +39,7 @@ class Indexer {
     bool learn_indices(const MetadataPointer& metadata);  // Returns whether an index was attached or detached.
 
     Shared& shared_;
+    DocumentExtractor* const extractor_;
     const std::unique_ptr<SourcePermissions> permissions_;
     MetadataPointer metadata_;
     std::map<std::string, IndexPointer> attached_;  // By UUID, as are the next two.

@@ -208,6 +208,16 @@ std::string to_utf8(std::string_view bytes) {
     }
 }
 
+std::string tidy_text(std::string_view text) {
+    constexpr std::string_view kSoftHyphen = "\u00AD";
+    std::string tidy;
+    for (const char byte : to_utf8(text)) {
+        tidy += is_binary_control(static_cast<uint8_t>(byte)) ? ' ' : byte;
+        if (tidy.ends_with(kSoftHyphen)) tidy.resize(tidy.size() - kSoftHyphen.size());
+    }
+    return composed(std::move(tidy));
+}
+
 std::optional<std::string> extract_text(std::string_view bytes, bool is_cut) {
     std::optional<std::string> text = decode_text(bytes, is_cut);
     if (!text) return std::nullopt;

@@ -15,4 +15,7 @@ std::string to_utf8(std::string_view bytes);
 // colors. `is_cut` says that the file continues, so that the last character may be incomplete.
 std::optional<std::string> extract_text(std::string_view bytes, bool is_cut);
 
+// Returns `text` as valid UTF-8 in the form NFC, without soft hyphens and with spaces for control characters.
+std::string tidy_text(std::string_view text);
+
 }  // namespace sandstore::search

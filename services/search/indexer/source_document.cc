@@ -9,6 +9,7 @@
 #include "services/access/audit_chain.h"
 #include "services/search/core/url.h"
 #include "services/search/indexer/plain_text.h"
+#include "services/search/indexer/file_formats.h"
 
 namespace sandstore::search {
 namespace {
@@ -16,13 +17,17 @@ namespace {
 constexpr size_t kPlainIdBytesMax = 512;
 constexpr uint64_t kLatestDateUs = 253'402'300'799'000'000;  // The end of the year 9999.
 
-// The standard analyzer would keep "annual_report.txt" as one word.
+// The standard analyzer would keep "annual_report.txt", "example.com" and "10234,4711" as one word each.
 constexpr std::string_view kAttachedDefaults = R"({
   "settings": {
     "index.analysis.analyzer.file_name.type": "pattern",
     "index.analysis.analyzer.file_name.pattern": "[^\\p{L}\\p{M}\\p{N}]+",
+    "index.analysis.analyzer.word_parts.tokenizer": "word_parts",
+    "index.analysis.analyzer.word_parts.filter": ["lowercase"],
+    "index.analysis.tokenizer.word_parts.type": "char_group",
+    "index.analysis.tokenizer.word_parts.tokenize_on_chars": ["whitespace", "punctuation", "symbol"],
     "index.highlight.max_analyzed_offset": 4194304,
-    "index.query.default_field": ["content", "name", "path.text", "tags.text", "metadata.text"]
+    "index.query.default_field": ["content", "content.parts", "name", "path.text", "tags.text", "metadata.text"]
   },
   "mappings": {"dynamic": "strict", "properties": {
     "type": {"type": "keyword"},
@@ -42,7 +47,7 @@ constexpr std::string_view kAttachedDefaults = R"({
     "content_type": {"type": "keyword", "ignore_above": 8191},
     "tags": {"type": "keyword", "fields": {"text": {"type": "text"}}},
     "metadata": {"type": "keyword", "ignore_above": 8191, "fields": {"text": {"type": "text"}}},
-    "content": {"type": "text"},
+    "content": {"type": "text", "fields": {"parts": {"type": "text", "analyzer": "word_parts"}}},
     "content_status": {"type": "keyword"},
     "sync": {"properties": {"key": {"type": "keyword"}, "stamp": {"type": "keyword"}, "inode": {"type": "keyword"}}}
   }}
@@ -85,14 +90,37 @@ void add_path_fields(const std::string& path, Json* document) {
     document->add("extension", std::move(extension));
 }
 
-const char* add_content(const SourceItem& item, Json* document) {
+const char* add_text(std::string text, bool is_cut, uint64_t bytes_max, Json* document) {
+    if (text.size() > bytes_max) {
+        text.resize(valid_utf8_prefix(std::string_view(text).substr(0, bytes_max)));
+        is_cut = true;
+    }
+    document->add("content", std::move(text));
+    return is_cut ? "truncated" : "text";
+}
+
+const char* add_extraction(const Extraction& extraction, uint64_t bytes_max, Json* document) {
+    if (extraction.outcome == Extraction::Outcome::kTooLarge) return "too_large";
+    if (extraction.outcome == Extraction::Outcome::kUnparsable) return "unparsable";
+    const size_t start = extraction.text.find_first_not_of(" \t\r\n");
+    if (start == std::string::npos) return "no_text";
+    const std::string_view text = std::string_view(extraction.text).substr(start);
+    return add_text(tidy_text(text.substr(0, bytes_max)), text.size() > bytes_max, bytes_max, document);
+}
+
+const char* add_content(const SourceItem& item, const ContentOptions& options, Json* document) {
+    if (options.text_bytes_max == 0) return "rejected";
     if (item.state == SourceItem::State::kEncrypted) return "encrypted";
     if (item.state != SourceItem::State::kRead) return kUnreadableStatus;
-    const bool is_cut = item.entry.attributes.size() > kIndexedBytesMax;
-    std::optional<std::string> text = extract_text(item.content.to_string(), is_cut);
-    if (!text) return "binary";
-    document->add("content", std::move(*text));
-    return is_cut ? "truncated" : "text";
+    if (options.extraction != nullptr) return add_extraction(*options.extraction, options.text_bytes_max, document);
+    const std::string bytes = item.content.to_string();
+    const std::string extension = document->get("extension").text();
+    if (options.has_extractor && is_office_document(extension, item.content_type, bytes)) return kPendingStatus;
+    const bool is_cut = item.entry.attributes.size() > item.bytes_max;
+    std::optional<std::string> text = extract_text(bytes, is_cut);
+    if (!text) return kBinaryStatus;
+    if (is_html(extension, item.content_type, *text)) text = tidy_text(html_to_text(*text));
+    return add_text(std::move(*text), is_cut, options.text_bytes_max, document);
 }
 
 }  // namespace
@@ -113,7 +141,7 @@ std::string source_document_id(const AttachedSource& source, const std::string& 
     return "~" + to_hex(Signer("path").sign(path));
 }
 
-std::string render_source_document(const AttachedSource& source, const SourceItem& item, bool with_content) {
+std::string render_source_document(const AttachedSource& source, const SourceItem& item, const ContentOptions& options) {
     const pb::Attributes& attributes = item.entry.attributes;
     Json document;
     document.add("type", source.is_bucket() ? "object" : "file");
@@ -136,7 +164,7 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
         sync.add("inode", str_cat(attributes.inode()));
     }
     document.add("tags", pairs_as_json(item.tags));
-    const char* status = with_content ? add_content(item, &document) : "rejected";
+    const char* status = add_content(item, options, &document);
     document.add(kContentStatusField, status);
     document.add("sync", std::move(sync));
     return document.dump();

@@ -5,6 +5,7 @@
 
 #include "search/index/attached_source.h"
 #include "services/search/sources/source_reader.h"
+#include "services/search/indexer/document_extractor.h"
 
 namespace sandstore::search {
 
@@ -14,6 +15,8 @@ inline constexpr const char* kSyncStampField = "sync.stamp";
 inline constexpr const char* kSyncInodeField = "sync.inode";
 inline constexpr const char* kContentStatusField = "content_status";
 inline constexpr const char* kUnreadableStatus = "unreadable";
+inline constexpr const char* kPendingStatus = "pending";
+inline constexpr const char* kBinaryStatus = "binary";
 
 // `settings` are the user's, or null. No template applies. Throws 400.
 IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,
@@ -21,7 +24,13 @@ IndexDefinition define_attached_index(std::string name, std::string uuid, const 
 
 // The file's path or the object's key. If that cannot be an id, "~" and a hash of it.
 std::string source_document_id(const AttachedSource& source, const std::string& key);
-// Returns the document as JSON. Without `with_content` its status is "rejected".
-std::string render_source_document(const AttachedSource& source, const SourceItem& item, bool with_content);
+
+struct ContentOptions {
+    uint64_t text_bytes_max = kIndexedBytesMax;  // 0: the content is left out, with the status "rejected".
+    bool has_extractor = false;                  // An office document is then "pending",
+    const Extraction* extraction = nullptr;      // until this takes the place of its bytes.
+};
+// Returns the document as JSON.
+std::string render_source_document(const AttachedSource& source, const SourceItem& item, const ContentOptions& options);
 
 }  // namespace sandstore::search

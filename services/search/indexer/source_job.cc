@@ -40,19 +40,20 @@ void cut_after(const std::string& last, std::vector<Entry>* entries) {
 
 }  // namespace
 
-SourceJob::SourceJob(Shared& shared, IndexPointer index, SourceRecord previous)
-    : shared_(shared),
+SourceJob::SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, DocumentExtractor* extractor)
+    : shared_(shared), extractor_(extractor),
       source_(source_of(*index).value()),
       reader_(make_source_reader(shared, source_)),
       classes_(shared.keeper == nullptr || source_.is_bucket() ? nullptr
                                                                : shared.sources->classes_of(source_.directory)),
-      index_(shared, std::move(index), std::bind_front(&SourceJob::demand_lease, this)),
+      index_(shared, std::move(index), std::bind_front(&SourceJob::demand_lease, this), extractor != nullptr),
       lease_(shared.router, index_.definition()->uuid, std::move(previous)),
-      compared_ms_(lease_.record.synced_ms) {
+      compared_ms_(lease_.record.synced_ms), listed_ms_(compared_ms_), extracted_ms_(compared_ms_) {
     // An interrupted scan continues. The first poll then adds a full one, for the changes since the last job stopped.
     if (!lease_.record.scan_after.empty()) scans_[""] = {lease_.record.scan_after, compared_ms_, std::nullopt};
     runner_.emplace(keep_running());
     retrier_.emplace(keep_retrying_unreadable());
+    if (extractor_ != nullptr) extraction_.emplace(keep_extracting());
 }
 
 bool SourceJob::is_paused() const {
@@ -83,7 +84,7 @@ Task<> SourceJob::keep_running() {
             } else {
                 co_await run_round();
             }
-            record.error.clear();
+            record.error = extraction_error_.substr(0, kJobErrorBytesMax);
         } catch (const std::exception& error) {
             if (record.error.empty()) {
                 router.world().dispatcher.logger().write(
@@ -241,6 +242,7 @@ Task<> SourceJob::end_round() {
         const int64_t documents = record.documents;
         const uint64_t writes = writes_;
         co_await index_.count(&record.documents, &record.unreadable);
+        has_pending_ = co_await index_.has_pending();
         // A forced recovery of a shard, or a delayed write of an earlier job, has changed the index.
         if (counted_us_ != 0 && counted_writes_ == writes_ && documents != record.documents) add_scan("", compared_ms_);
         counted_writes_ = writes;
@@ -251,8 +253,15 @@ Task<> SourceJob::end_round() {
         behind_ms = std::min({behind_ms, scan.second.since_ms, scan.second.again_ms.value_or(kNoLag)});
     const bool is_complete = behind_ms == kNoLag;
     const bool was_following = record.state == "following";
-    if (replaced_keys_.empty()) record.synced_ms = std::min(behind_ms, polled_ms_);
+    if (replaced_keys_.empty()) listed_ms_ = std::min(behind_ms, polled_ms_);
+    if (!has_pending_) {
+        extracted_ms_ = listed_ms_;
+        extraction_error_.clear();
+    }
+    record.synced_ms = std::min(listed_ms_, extracted_ms_);
+    round_ended_.notify_all();
     record.state = !is_complete ? "scanning" : reader_->identity().empty() ? "missing" : "following";
+    if (!extraction_error_.empty()) record.state = "failing";
     if (!is_complete || !replaced_keys_.empty()) co_return;
     const bool has_fewer = record.requirements != needed_;
     if (has_fewer) stored_ = record.requirements = needed_;

@@ -18,8 +18,8 @@ namespace sandstore::search {
 
 class SourceJob {
  public:
-    // Starts to run. `previous` is the record of an expired lease, or the default one.
-    SourceJob(Shared& shared, IndexPointer index, SourceRecord previous);
+    // Starts to run. `previous` is the record of an expired lease, or the default one. `extractor` may be null.
+    SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, DocumentExtractor* extractor);
 
     bool has_ended() const { return lease_.is_lost(); }
     std::string failure() const;  // Why the last round failed. Empty: it did not.
@@ -45,6 +45,9 @@ class SourceJob {
     Task<> end_round();
     Task<> keep_retrying_unreadable();
     Task<> retry_unreadable(std::string* after);
+    Task<> keep_extracting();
+    Task<> extract_pending(Backoff* backoff);
+    Task<> extract(IndexedEntry document);
 
     void add_scan(const std::string& below, int64_t since_ms);
     Changes differences(std::vector<SourceEntry> entries, std::vector<IndexedEntry> indexed) const;
@@ -56,6 +59,7 @@ class SourceJob {
     bool is_paused() const;
 
     Shared& shared_;
+    DocumentExtractor* const extractor_;
     const AttachedSource source_;
     const std::unique_ptr<SourceReader> reader_;
     const std::shared_ptr<FileClasses> classes_;  // Null for a bucket, and without authentication.
@@ -79,8 +83,15 @@ class SourceJob {
     uint64_t scan_work_us_ = 0;  // Of the full scan in progress.
     uint64_t next_scan_us_ = 0;
 
+    bool has_pending_ = false;      // Some documents awaited extraction at the last count.
+    int64_t listed_ms_ = 0;         // Every change before this time has its document, which may be pending,
+    int64_t extracted_ms_ = 0;      // and before this time it is not.
+    std::string extraction_error_;  // The last one, until a pass over the pending documents succeeds.
+    ConditionVariable round_ended_;
+
     std::optional<Task<>> runner_;
     std::optional<Task<>> retrier_;
+    std::optional<Task<>> extraction_;
 };
 
 }  // namespace sandstore::search

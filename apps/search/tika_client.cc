@@ -1,0 +1,66 @@
+#include "apps/search/tika_client.h"
+
+#include <atomic>
+#include <stdexcept>
+
+#include "runtime/async/scope_exit.h"
+#include "runtime/text.h"
+#include "services/shards/worker_pool.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kTikaTimeoutMs = 300'000;
+
+struct TikaCall {
+    std::atomic<bool> is_abandoned = false;
+    HttpResponse response;
+};
+
+void call_tika(const HttpUrl& url, const Payload& document, TikaCall* call) {
+    const Payload body = document.flat();
+    const HttpHeaders headers = {{"Host", url.authority}, {"Accept", "text/plain"}, {"Connection", "close"}};
+    BlockingHttpConnection::Options options{kTikaTimeoutMs, true, search::kExtractedFileBytesMax};
+    options.is_cancelled = [call] { return call->is_abandoned.load(); };
+    for (const HostPort& address : url.resolve(&call->response.error)) {
+        call->response = BlockingHttpConnection(address, options).exchange("PUT", url.target, headers, body.flat_view());
+        if (call->response.code != 0 || call->response.error == kResponseTooLong) break;
+    }
+}
+
+class TikaClient final : public search::DocumentExtractor {
+ public:
+    TikaClient(event_base* loop, HttpUrl url) : url_(std::move(url)), pool_(loop, 1) {}
+
+    Task<search::Extraction> extract(Payload document) override {
+        const auto call = std::make_shared<TikaCall>();
+        const ScopeExit abandon([call] { call->is_abandoned = true; });
+        const Awaited<bool> ended;
+        pool_.post(search::WorkerPool::Lane::kRequests, [this, call, document] { call_tika(url_, document, call.get()); },
+                   [done = ended.callback()] { done(true); });
+        co_await ended;
+        co_return extraction_in(std::move(call->response));
+    }
+
+ private:
+    search::Extraction extraction_in(HttpResponse response) const {
+        using Outcome = search::Extraction::Outcome;
+        if (response.code == 200 || response.code == 204) return {Outcome::kText, std::move(response.body)};
+        if (response.code == 415 || response.code == 422) return {Outcome::kUnparsable};
+        if (response.code == 413 || response.error == kResponseTooLong) return {Outcome::kTooLarge};
+        throw std::runtime_error(str_cat("cannot extract text with the Tika server at ", url_.authority, ": ",
+                                         response.code == 0 ? response.error : str_cat("HTTP status ", response.code)));
+    }
+
+    const HttpUrl url_;
+    search::WorkerPool pool_;
+};
+
+}  // namespace
+
+std::unique_ptr<search::DocumentExtractor> make_tika_client(event_base* loop, HttpUrl url) {
+    if (url.target == "/") url.target = "/tika";
+    return std::make_unique<TikaClient>(loop, std::move(url));
+}
+
+}  // namespace sandstore

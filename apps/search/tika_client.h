@@ -1,0 +1,14 @@
+// Extracts text with an Apache Tika server: PUT of the document, with `Accept: text/plain`.
+#pragma once
+
+#include <memory>
+
+#include "apps/operator/http_request.h"
+#include "services/search/indexer/document_extractor.h"
+
+namespace sandstore {
+
+// `url` is not secure. Without a path, /tika is used. Requests run on a thread of their own; `loop` must outlive it.
+std::unique_ptr<search::DocumentExtractor> make_tika_client(event_base* loop, HttpUrl url);
+
+}  // namespace sandstore
