@@ -135,7 +135,7 @@ test-kubernetes: $(if $(SANDSTORE_IMAGE),,programs) ## test the Helm chart's ope
 	@$(if $(SANDSTORE_IMAGE),,$(SETUP) --static)
 	@scripts/kubernetes test $(ARGS)
 
-test-clients: build test-search-clients ## test S3 and search with real clients; needs npm, maven and go
+test-clients: build test-search-clients ## test S3 and search with real clients; needs npm, maven, go, micromamba
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
 	    pyarrow deltalake duckdb duckdb-extension-httpfs
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
@@ -148,6 +148,8 @@ test-clients: build test-search-clients ## test S3 and search with real clients;
 	    mvn -B -q dependency:copy -Dartifact=$$jar -DoutputDirectory=build/clients/jars || exit; done
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
+	@[ -x build/minio/bin/minio ] || micromamba create -qy -p $(CURDIR)/build/minio -c conda-forge minio-server
+	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/minio/bin/minio python3 -B tests/s3/offsite_test.py
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 

@@ -68,6 +68,13 @@ bool command_provides(const CommandSpec& spec, Protection protection) {
     return false;
 }
 
+// The scheme of the endpoint decides whether such a command uses TLS.
+bool has_own_s3_endpoint(const CommandSpec& spec, const Environment& environment) {
+    const bool has_url = !flag_value("endpoint_url").empty() || environment.contains("AWS_ENDPOINT_URL") ||
+                         environment.contains("AWS_ENDPOINT_URL_S3");
+    return has_url && command_takes_flag("endpoint_url") && (spec.name.starts_with("s3 ") || spec.name == "migrate");
+}
+
 // Each of these returns why the protection cannot be switched on, as the end of a sentence about the variable.
 
 std::string switch_tls_on(const std::string& variable) {
@@ -105,7 +112,7 @@ std::string apply_protection_switches(const CommandSpec& spec, const Environment
     for (const auto& entry : environment) {
         const std::string name(trim_blanks(entry.first));  // The first line of an env file can have a byte-order mark.
         const std::optional<Protection> protection = protection_switched_by(name);
-        if (!protection || !command_provides(spec, *protection)) continue;
+        if (!protection || !command_provides(spec, *protection) || has_own_s3_endpoint(spec, environment)) continue;
         // Clients run inside other applications' containers, where a name such as SSL_ENABLED is not meant for them.
         const bool is_ours = spec.name == "node" || name.starts_with(kOwnVariablePrefix) || name == "ENABLE_TLS" ||
                              name == "ENABLE_ENCRYPTION";

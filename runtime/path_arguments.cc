@@ -40,11 +40,11 @@ constexpr auto kCommandPaths = [] {
         {"quota", kCluster, kCluster, kCluster},
         {"rm", kAny, kAny, kAny},
         {"s3 cors", kNone, kNone, kLocal},
-        {"s3 cp", kAny, kNone, kAny},
+        {"s3 cp", kLocalOrBucket, kNone, kLocalOrBucket},
         {"s3 lifecycle", kNone, kNone, kLocal},
         {"s3 mv", kLocalOrBucket, kNone, kLocalOrBucket},
         {"s3 policy", kNone, kNone, kLocal},
-        {"s3 sync", kAny, kNone, kAny},
+        {"s3 sync", kLocalOrBucket, kNone, kLocalOrBucket},
         {"scrub", kLocal, kLocal, kLocal},
         {"sync", kAny, kAny, kAny},
         {"trace", kLocal, kLocal, kLocal},
@@ -92,7 +92,9 @@ std::string problem_with_path(PathKind kind, std::string_view text) {
             return problem_with_cluster_path(text);
         case PathKind::kAny:
             if (text.starts_with(":/") || text.starts_with("s3://") || problem_with_local_path(text).empty()) break;
-            return str_cat("\"", text, "\" is an address, but not :/PATH or s3://BUCKET/KEY; for a local file of that name, write ./", text);
+            return str_cat(
+                "\"", text,
+                "\" is an address, but not :/PATH or s3://BUCKET/KEY; for a local file of that name, write ./", text);
         case PathKind::kLocalOrBucket:
             return text.starts_with("s3://") ? "" : problem_with_local_path(text);
         case PathKind::kLocalOrMarkedCluster:

@@ -4,9 +4,9 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "actors/fs/shared_upload.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
-#include "actors/fs/shared_upload.h"
 
 namespace sandstore {
 

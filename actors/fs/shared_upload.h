@@ -1,4 +1,5 @@
-// An upload that starts with another file's content (LeaseFile.copy_of). Publishing it copies the file without moving data.
+// An upload that starts with another file's content (LeaseFile.copy_of). Publishing it copies the file without moving
+// data.
 #pragma once
 
 #include <cstdint>

@@ -36,7 +36,8 @@ ClientOptions backup_client_options() {
 
 void add_storage_flags(CommandSpec* spec) {
     if (!encryption_flags().empty()) spec->groups.push_back({"Encryption", encryption_flags()});
-    spec->groups.push_back({"If DIR is s3://BUCKET/PREFIX (credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)", backup_bucket_flags()});
+    spec->groups.push_back({"If DIR is s3://BUCKET/PREFIX (credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
+                            backup_bucket_flags()});
 }
 
 int backup_failed(std::string_view what) {

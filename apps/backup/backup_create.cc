@@ -11,6 +11,7 @@
 
 #include "actors/objects/bucket_name.h"
 #include "apps/backup/backup_directory.h"
+#include "apps/backup/backup_identities.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/chunk_stream.h"
@@ -23,17 +24,17 @@
 #include "apps/common/table_errors.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
+#include "runtime/check.h"
 #include "runtime/event_runtime.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
-#include "apps/backup/backup_identities.h"
-#include "runtime/check.h"
 
 DEFINE_bool(backup_strict, false,
             "exit with status 1 if a file, object or shard is lost and therefore not in the backup");
-DEFINE_bool(backup_identities, false,
-            "include users, groups, access keys, policies and rate limits; needs an encryption key and --cluster-key-file");
+DEFINE_bool(
+    backup_identities, false,
+    "include users, groups, access keys, policies and rate limits; needs an encryption key and --cluster-key-file");
 
 namespace sandstore {
 
@@ -275,7 +276,9 @@ void tell_result(const Snapshot& snapshot, const std::string& path, uint64_t too
 
 bool may_have_bucket(Client& client, const std::string& bucket) {
     const Result<std::vector<pb::Group>> groups = Table::list(client);
-    return !groups.ok() || std::ranges::any_of(*groups, [&](const pb::Group& group) { return bucket_of_table(group.table()) == bucket; });
+    return !groups.ok() || std::ranges::any_of(*groups, [&](const pb::Group& group) {
+        return bucket_of_table(group.table()) == bucket;
+    });
 }
 
 int create_in_directory(const std::string& path, Client& client, const pb::ClusterStatus& cluster) {
@@ -475,7 +478,8 @@ int backup_create(int argc, char** argv) {
     spec.name = "backup create";
     spec.summary = "Back up a running cluster: a point-in-time copy of the files, and the tables and search indices.";
     spec.usage = "sandstore backup create DIR|-";
-    spec.groups = {{"Backup", {"strict=backup_strict", "identities=backup_identities"}}, cluster_flags(), {"Output", {"json"}}};
+    spec.groups = {
+        {"Backup", {"strict=backup_strict", "identities=backup_identities"}}, cluster_flags(), {"Output", {"json"}}};
     add_storage_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
@@ -491,7 +495,8 @@ int backup_create(int argc, char** argv) {
             spec, "a tar stream cannot be encrypted; omit the key and pipe the stream through an encryption tool");
     }
     if (std::string key; FLAGS_backup_identities && !program_backup_cipher(&key)) {
-        return usage_error(spec, "--identities stores secret keys, so it needs a backup directory with --encryption-key-file");
+        return usage_error(
+            spec, "--identities stores secret keys, so it needs a backup directory with --encryption-key-file");
     }
     catch_interrupts();
     Client client(backup_client_options());

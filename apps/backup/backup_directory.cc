@@ -295,7 +295,8 @@ bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes
         for (const pb::BackupChunk& chunk : chunks) needed.insert(chunk_file(chunk));
     }
     int failed = storage_->list("chunks", [&](const std::string& name, uint64_t bytes) {
-        const bool is_ours = std::ranges::count(name, '/') == 2 && (name.ends_with(".chunk") || name.ends_with(".chunk.tmp"));
+        const bool is_ours =
+            std::ranges::count(name, '/') == 2 && (name.ends_with(".chunk") || name.ends_with(".chunk.tmp"));
         if (!is_ours || needed.contains(name) || storage_->remove(name) != 0) return;
         ++*removed;
         *removed_bytes += bytes;

@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
+#include "apps/backup/manifest.h"
 #include "apps/common/backup_cipher.h"
+#include "apps/common/backup_services.h"
 #include "messages/backup.pb.h"
 #include "runtime/payload.h"
-#include "apps/backup/manifest.h"
-#include "apps/common/backup_services.h"
 
 namespace sandstore {
 

@@ -13,7 +13,8 @@ namespace {
 
 // Each record follows those that it refers to or that restrict it, so an interrupted restore grants nothing extra.
 // "retired" gives an epoch to the users that are added after it (services/access/user_epochs.h).
-constexpr std::string_view kIdentityOrder[] = {"retired/", "retired-sessions/", "policies/", "groups/", "users/", "retired", "limits/", "keys/"};
+constexpr std::string_view kIdentityOrder[] = {"retired/", "retired-sessions/", "policies/", "groups/",
+                                               "users/",   "retired",           "limits/",   "keys/"};
 
 std::string_view kind_of_identity(const pb::IdentityRecord& record) {
     const std::string_view path = record.path();
@@ -28,7 +29,8 @@ Json::Value fields_of_identity(const pb::IdentityRecord& record) {
     return std::move(*fields);
 }
 
-void import_identities_of_kind(const ClientOptions& cluster, const pb::BackupHeader& header, std::string_view kind, bool is_dry_run) {
+void import_identities_of_kind(const ClientOptions& cluster, const pb::BackupHeader& header, std::string_view kind,
+                               bool is_dry_run) {
     Json::Value body;
     size_t bytes = 0;
     const auto send = [&] {
@@ -77,8 +79,11 @@ std::string check_identities(const ClientOptions& cluster, const pb::BackupHeade
 
 std::string restore_identities(const ClientOptions& cluster, const pb::BackupHeader& header) {
     if (std::string problem = import_identities(cluster, header, false); !problem.empty()) return problem;
-    const auto count = [&](std::string_view kind) { return std::ranges::count(header.identities(), kind, kind_of_identity); };
-    const std::string summary = str_cat(count("users/"), " users, ", count("groups/"), " groups, ", count("keys/"), " access keys and ", count("policies/"), " policies restored\n");
+    const auto count = [&](std::string_view kind) {
+        return std::ranges::count(header.identities(), kind, kind_of_identity);
+    };
+    const std::string summary = str_cat(count("users/"), " users, ", count("groups/"), " groups, ", count("keys/"),
+                                        " access keys and ", count("policies/"), " policies restored\n");
     std::fputs(summary.c_str(), stderr);
     return "";
 }

@@ -1,5 +1,6 @@
-// Users, groups, access keys, policies and rate limits in a backup. Secrets are stored under the backup's key instead of
-// the cluster key, so that a cluster with another cluster key can use them. IdentityTable::kBytesMax bounds their size.
+// Users, groups, access keys, policies and rate limits in a backup. Secrets are stored under the backup's key instead
+// of the cluster key, so that a cluster with another cluster key can use them. IdentityTable::kBytesMax bounds their
+// size.
 #pragma once
 
 #include <string>

@@ -88,8 +88,7 @@ class Verifier {
     // Tells what is damaged; false: something is.
     bool verify(const std::string& id) {
         std::string error;
-        const std::unique_ptr<ManifestReader> manifest =
-            directory_.read_manifest(id, &error);
+        const std::unique_ptr<ManifestReader> manifest = directory_.read_manifest(id, &error);
         if (manifest == nullptr) return tell(id, error);
         std::vector<pb::BackupChunk> chunks;
         if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
@@ -244,8 +243,7 @@ int backup_list(int argc, char** argv) {
     bool damaged = false;
     for (const std::string& id : directory->backup_ids()) {
         std::string error;
-        const std::unique_ptr<ManifestReader> manifest =
-            directory->read_manifest(id, &error);
+        const std::unique_ptr<ManifestReader> manifest = directory->read_manifest(id, &error);
         damaged |= manifest == nullptr;
         lines.append(json_of(id, manifest.get(), error));
         rows.push_back(row_of(id, manifest.get()));

@@ -12,6 +12,7 @@
 
 #include "actors/objects/bucket_name.h"
 #include "apps/backup/backup_directory.h"
+#include "apps/backup/backup_identities.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/manifest.h"
@@ -26,7 +27,6 @@
 #include "runtime/event_runtime.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
-#include "apps/backup/backup_identities.h"
 
 DEFINE_string(backup, "", "ID of the backup to restore; empty: the newest");
 DEFINE_string(into, "/", "destination directory, which must be new or empty; / needs an empty cluster");
@@ -38,7 +38,8 @@ DEFINE_string(restore_table, "", "restore only these tables, separated by commas
 DEFINE_string(restore_bucket, "", "restore only these buckets, separated by commas, next to the existing data");
 DEFINE_string(restore_index, "", "restore only these search indices, separated by commas, next to the existing data");
 DEFINE_string(restore_as, "", "new name of the one restored table, bucket or index; empty: its name in the backup");
-DEFINE_bool(restore_identities, true, "when restoring everything, also restore users, keys and policies if the backup has them");
+DEFINE_bool(restore_identities, true,
+            "when restoring everything, also restore users, keys and policies if the backup has them");
 DEFINE_bool(restore_strict, false, "exit with status 1 if the backup lacks a file or object that could not be read");
 
 namespace sandstore {
@@ -116,7 +117,9 @@ class ChunkCache {
     void expect(const pb::BackupEntry& entry) {
         for (const pb::BackupExtent& extent : entry.extents()) expected_.push_back(extent.chunk());
     }
-    void skip(const pb::BackupEntry& entry) { expected_.erase(expected_.begin(), expected_.begin() + entry.extents_size()); }
+    void skip(const pb::BackupEntry& entry) {
+        expected_.erase(expected_.begin(), expected_.begin() + entry.extents_size());
+    }
 
     // Nothing: told why in `problem`.
     bool get(uint64_t number, Payload* bytes, std::string* problem) {
@@ -332,14 +335,18 @@ int restore_from_directory(const std::string& path, Client& client, const Restor
     if (!backup.open(&error)) return backup_failed(error);
     const pb::BackupHeader header = backup.manifest->header();
     if (FLAGS_restore_only == "identities") {
-        if (header.identities().empty()) return backup_failed(str_cat("backup ", id, " has no users, keys or policies; see `backup create --identities`"));
+        if (header.identities().empty())
+            return backup_failed(
+                str_cat("backup ", id, " has no users, keys or policies; see `backup create --identities`"));
         error = check_identities(client.options(), header);
         if (error.empty()) error = restore_identities(client.options(), header);
         return error.empty() ? 0 : backup_failed(error);
     }
-    const bool with_identities = FLAGS_restore_identities && selection.files && selection.all_tables && !header.identities().empty();
+    const bool with_identities =
+        FLAGS_restore_identities && selection.files && selection.all_tables && !header.identities().empty();
     if (with_identities) error = check_identities(client.options(), header);
-    if (!error.empty()) return backup_failed(str_cat(error, "; nothing was restored, and --no-identities restores only the data"));
+    if (!error.empty())
+        return backup_failed(str_cat(error, "; nothing was restored, and --no-identities restores only the data"));
     RestoreJob job(client, selection, id);
     const ClientStatus planned = job.plan(names_of(backup.manifest->tables()));
     if (!planned.ok()) return refused_restore(planned);
@@ -349,7 +356,8 @@ int restore_from_directory(const std::string& path, Client& client, const Restor
     const int status = finish_restore(job, selection, header, root, began_us);
     if (!with_identities) return status;
     // These come last, so that the old clients cannot write to a cluster that is still being restored.
-    error = status == 0 ? restore_identities(client.options(), header) : "users, keys and policies are not restored yet";
+    error =
+        status == 0 ? restore_identities(client.options(), header) : "users, keys and policies are not restored yet";
     if (error.empty()) return 0;
     backup_says(str_cat(error, "; --only=identities restores them"));
     return std::max(status, 1);
@@ -551,7 +559,8 @@ int backup_restore(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     const RestoreSelection selection = selection_from_flags();
     if (const std::string problem = problem_with(selection); !problem.empty()) return usage_error(spec, problem);
-    if (parsed.positionals[0] == "-" && FLAGS_restore_only == "identities") return usage_error(spec, "a tar stream has no users, keys or policies");
+    if (parsed.positionals[0] == "-" && FLAGS_restore_only == "identities")
+        return usage_error(spec, "a tar stream has no users, keys or policies");
     catch_interrupts();
     Client client(backup_client_options());
     if (parsed.positionals[0] == "-") return restore_from_stream(client, selection);

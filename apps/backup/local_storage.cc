@@ -111,7 +111,8 @@ class LocalStorage final : public BackupStorage {
 
     int list(const std::string& folder, const Visitor& visit) override {
         std::error_code error;
-        std::filesystem::recursive_directory_iterator at(address_of(folder), std::filesystem::directory_options::follow_directory_symlink, error);
+        std::filesystem::recursive_directory_iterator at(
+            address_of(folder), std::filesystem::directory_options::follow_directory_symlink, error);
         if (error.value() == ENOENT) return 0;
         for (; !error && at != end(at); at.increment(error)) {
             std::error_code unknown;  // Reading the file reports it.

@@ -26,7 +26,10 @@ std::string place_of(std::string_view path, uint64_t record) {
 // --- Writing ---------------------------------------------------------------------------------------------------------
 
 ManifestWriter::ManifestWriter(BackupStorage& storage, const std::string& name, const BackupCipher* cipher)
-    : path_(storage.address_of(name)), cipher_(cipher), file_(storage.upload(name)), buffer_(kManifestMagic, sizeof(kManifestMagic)) {}
+    : path_(storage.address_of(name)),
+      cipher_(cipher),
+      file_(storage.upload(name)),
+      buffer_(kManifestMagic, sizeof(kManifestMagic)) {}
 
 void ManifestWriter::add(const pb::BackupRecord& record) {
     std::string body = record.SerializeAsString();
@@ -134,8 +137,8 @@ std::string EntryChecker::finish(const pb::BackupHeader& header) const {
 
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
-std::unique_ptr<ManifestReader> ManifestReader::open(BackupStorage& storage, const std::string& name, std::string* error,
-                                                     const BackupCipher* cipher) {
+std::unique_ptr<ManifestReader> ManifestReader::open(BackupStorage& storage, const std::string& name,
+                                                     std::string* error, const BackupCipher* cipher) {
     std::unique_ptr<ManifestReader> reader(new ManifestReader);
     const std::string& path = reader->path_ = storage.address_of(name);
     reader->cipher_ = cipher;

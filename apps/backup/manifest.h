@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "apps/common/backup_cipher.h"
-#include "messages/backup.pb.h"
 #include "apps/common/backup_storage.h"
+#include "messages/backup.pb.h"
 
 namespace sandstore {
 

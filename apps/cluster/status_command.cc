@@ -18,18 +18,18 @@
 #include "apps/config/config_file.h"
 #include "apps/operator/http_call.h"
 #include "apps/operator/node_calls.h"
+#include "apps/operator/node_endpoints.h"
 #include "apps/terminal/repair_view.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
 #include "net/channel.h"
+#include "runtime/flag_environment.h"
 #include "runtime/flags.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
-#include "apps/operator/node_endpoints.h"
-#include "runtime/flag_environment.h"
 
 DEFINE_bool(memory_shares, false, "also show the memory limit of each node and the use of its shares");
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
@@ -236,7 +236,8 @@ std::string local_http_address(std::string address) {
 HttpAnswer ask_for_health(const std::string& address) {
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
     const char* scheme = program_security() ? "https://" : "http://";
-    return http_call(str_cat(scheme, address, question), "", FLAGS_maintenance ? kMaintenanceTimeoutMs : kHealthTimeoutMs);
+    return http_call(str_cat(scheme, address, question), "",
+                     FLAGS_maintenance ? kMaintenanceTimeoutMs : kHealthTimeoutMs);
 }
 
 // Every node must be ready: otherwise a healthy one would hide the failure of the one that the caller means.
@@ -267,14 +268,16 @@ bool means_local_node() {
     for (const char* name : {"NODE_ID", "SANDSTORE_NODE_ID", "DATA_DIR", "SANDSTORE_DATA_DIR"}) {
         if (!plain_variable(environment, name).empty()) return true;
     }
-    return FLAGS_maintenance || flag_source("http") != "default" || !flag_value("config").empty() || !http_address_alias(environment).empty();
+    return FLAGS_maintenance || flag_source("http") != "default" || !flag_value("config").empty() ||
+           !http_address_alias(environment).empty();
 }
 
 HttpAnswer check_health(const std::string& address) {
     const std::string servers = flag_source("servers");
     if (servers == "command line" || (servers != "default" && !means_local_node())) return check_servers(false);
     HttpAnswer answer;
-    if (const std::string alias = http_address_alias(process_environment()); !alias.empty()) answer = ask_for_health(alias);
+    if (const std::string alias = http_address_alias(process_environment()); !alias.empty())
+        answer = ask_for_health(alias);
     // The node may have ignored the alias.
     if (answer.code != 200 && answer.code != 503) answer = ask_for_health(address);
     if (answer.code == 0 && flag_source("http") == "default") {
@@ -314,7 +317,8 @@ int health_command(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     if (flag_source("servers") == "command line") {
         if (flag_source("http") == "command line") return usage_error(health_spec(), "give either --http or --servers");
-        if (FLAGS_maintenance && servers_from_flags().size() != 1) return usage_error(health_spec(), "--maintenance needs exactly one node in --servers");
+        if (FLAGS_maintenance && servers_from_flags().size() != 1)
+            return usage_error(health_spec(), "--maintenance needs exactly one node in --servers");
     }
     const std::string address = local_http_address(FLAGS_http);
     std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_health_delay).value_or(0)));

@@ -1,7 +1,8 @@
 // Where the files of a backup directory are kept: on this machine, or below a prefix of an S3 bucket.
 //
 // Names are relative, as "backups/ID.manifest". Functions return 0 or an errno. An outage or a refusal of a remote
-// service throws std::runtime_error instead, so that it is never mistaken for a missing or damaged file. For one thread.
+// service throws std::runtime_error instead, so that it is never mistaken for a missing or damaged file. For one
+// thread.
 #pragma once
 
 #include <cstdint>

@@ -71,6 +71,7 @@ constexpr Belonging kFlags[] = {
     {"search_threads", "SEARCH", "on"},
     {"search_cache", "SEARCH", "on"},
     {"search_buffer", "SEARCH", "on"},
+    {"search_tika_url", "SEARCH", "on"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };

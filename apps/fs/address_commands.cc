@@ -29,7 +29,9 @@ bool is_in_bucket(const std::string& address) {
 // A local path or one in the cluster.
 struct TreeAddress {
     TreeAddress(Client& client, const std::string& address)
-        : is_remote(address.starts_with(':')), path(address.substr(is_remote ? 1 : 0)), tree(is_remote ? remote_tree(client) : local_tree()),
+        : is_remote(address.starts_with(':')),
+          path(address.substr(is_remote ? 1 : 0)),
+          tree(is_remote ? remote_tree(client) : local_tree()),
           problem(address == "-" ? "" : tree->describe(path, &entry)) {}
 
     bool is_directory() const { return problem.empty() && entry.type == pb::FILE_TYPE_DIRECTORY; }
@@ -64,11 +66,13 @@ void demand_remote_end(const std::string& from, const std::string& to) {
 }
 
 void copy_directory(Client& client, const Addresses& ends, bool copies_all, FsErrors& errors) {
-    if (ends[0] == "-" || ends[1] == "-") throw std::invalid_argument("- is a single stream and cannot be used as a directory");
+    if (ends[0] == "-" || ends[1] == "-")
+        throw std::invalid_argument("- is a single stream and cannot be used as a directory");
     const TreeAddress from(client, ends[0]);
     const TreeAddress to(client, ends[1]);
     if (FLAGS_sync_delete && to.is_directory() && !from.has_entries() && to.has_entries())
-        return errors.say(ends[0], "is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
+        return errors.say(
+            ends[0], "is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
     const size_t errors_before = errors.count();
     sync_directories(client, ends, copies_all, errors);
     if (to.problem.empty() || !from.is_directory() || FLAGS_sync_dry_run || errors.count() != errors_before) return;
@@ -92,7 +96,8 @@ void copy_address(Client& client, const std::string& source, const std::string& 
     if (target == "-") return copy_to_stdout(client, from.path, errors);
     const std::string parent = path.substr(0, path.rfind('/') + 1);
     if (TreeEntry found; !parent.empty() && !to.tree->describe(parent, &found).empty()) {
-        if (const std::string problem = to.tree->make_directory(parent); !problem.empty()) return errors.say(target, problem);
+        if (const std::string problem = to.tree->make_directory(parent); !problem.empty())
+            return errors.say(target, problem);
     }
     const auto transfer = !from.is_remote ? put_file : to.is_remote ? copy_file : get_file;
     transfer(client, from.path, path, errors, false);
@@ -102,7 +107,8 @@ void copy_addresses(Client& client, const Addresses& given, FsErrors& errors) {
     const std::span sources(given.data(), given.size() - 1);
     std::string target = given.back();
     for (const std::string& source : sources) demand_remote_end(source, target);
-    if (sources.size() > 1 && (FLAGS_recursive || target == "-")) throw std::invalid_argument("-r and - take one source");
+    if (sources.size() > 1 && (FLAGS_recursive || target == "-"))
+        throw std::invalid_argument("-r and - take one source");
     if (sources.size() > 1 && !target.ends_with('/')) target += '/';
     Made made;
     for (const std::string& source : sources) {
@@ -155,7 +161,8 @@ void remove_addresses(Client& client, const Addresses& given, FsErrors& errors) 
         if (address.starts_with(':')) continue;
         // A forgotten colon must not delete local files.
         if (!is_in_bucket(address) && !address.starts_with("./"))
-            throw std::invalid_argument(str_cat(address, " is ambiguous: start a path in the cluster with :/ and a local one with ./"));
+            throw std::invalid_argument(
+                str_cat(address, " is ambiguous: start a path in the cluster with :/ and a local one with ./"));
         if (trash_us_from_flags() != 0) throw std::invalid_argument(str_cat(address, " has no trash; use --trash=0"));
     }
     for (const std::string& address : given) {
@@ -169,9 +176,11 @@ int run_address_command(int argc, char** argv, const FsSpec& own, const FsWork& 
     spec.command_line_only = {"delete", "force"};
     add_selection_flags(&spec);
     if (tls_module().run_on_buckets != nullptr) {
-        spec.groups.push_back({"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)", {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
+        spec.groups.push_back({"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
+                               {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
     }
-    const std::string notes = str_cat("An address is a local path, :/PATH in the cluster, or s3://BUCKET/KEY.\n", own.notes);
+    const std::string notes =
+        str_cat("An address is a local path, :/PATH in the cluster, or s3://BUCKET/KEY.\n", own.notes);
     spec.notes = notes;
     try {
         return run_transfer(argc, argv, spec, work);
@@ -188,25 +197,30 @@ bool has_cluster_path(const Addresses& addresses) {
 
 void print_listed(const std::string& name, uint64_t size, uint64_t modified_us) {
     const bool is_file = !name.ends_with('/');
-    if (FLAGS_ls_long) std::printf("%19s %12s ", is_file ? format_time(modified_us).c_str() : "", is_file ? str_cat(size).c_str() : "-");
+    if (FLAGS_ls_long)
+        std::printf("%19s %12s ", is_file ? format_time(modified_us).c_str() : "",
+                    is_file ? str_cat(size).c_str() : "-");
     std::puts(shown(name).c_str());
 }
 
 int cp_command(int argc, char** argv) {
-    const FsSpec spec = {.name = "cp",
+    const FsSpec spec = {
+        .name = "cp",
         .summary = "Copy between local files, the cluster's files and buckets.",
         .usage = "sandstore cp [-r] FROM... TO",
         .flags = {"quiet", "acknowledge"},
         .positionals_min = 2,
         .positionals_max = kAnyNumber,
         .positionals_name = "FROM... TO",
-        .notes = "- is standard input or output. A file is copied into TO if that is a directory or ends with a slash.\n"
-                 "With -r, the contents of FROM are copied into TO. Missing directories are created."};
+        .notes =
+            "- is standard input or output. A file is copied into TO if that is a directory or ends with a slash.\n"
+            "With -r, the contents of FROM are copied into TO. Missing directories are created."};
     return run_address_command(argc, argv, spec, copy_addresses);
 }
 
 int sync_command(int argc, char** argv) {
-    const FsSpec spec = {.name = "sync",
+    const FsSpec spec = {
+        .name = "sync",
         .summary = "Copy the new and changed files of a directory or prefix.",
         .usage = "sandstore sync [--delete] FROM TO",
         .flags = {"delete=sync_delete", "checksum=sync_checksum", "quiet", "acknowledge"},
@@ -220,26 +234,26 @@ int sync_command(int argc, char** argv) {
 
 int ls_command(int argc, char** argv) {
     const FsSpec spec = {.name = "ls",
-        .summary = "List a directory, a prefix, or with s3:// the buckets.",
-        .usage = "sandstore ls [-lr] [ADDRESS]",
-        .flags = {"long=ls_long"},
-        .letters = {{'l', "long"}},
-        .positionals_max = 1,
-        .positionals_name = "ADDRESS",
-        .notes = "The default is :/. With -r, all files below it are listed by their relative paths."};
+                         .summary = "List a directory, a prefix, or with s3:// the buckets.",
+                         .usage = "sandstore ls [-lr] [ADDRESS]",
+                         .flags = {"long=ls_long"},
+                         .letters = {{'l', "long"}},
+                         .positionals_max = 1,
+                         .positionals_name = "ADDRESS",
+                         .notes = "The default is :/. With -r, all files below it are listed by their relative paths."};
     return run_address_command(argc, argv, spec, list_addresses);
 }
 
 int rm_command(int argc, char** argv) {
     const FsSpec spec = {.name = "rm",
-        .summary = "Remove files and objects, or with -r directories and prefixes.",
-        .usage = "sandstore rm [-rf] ADDRESS...",
-        .flags = {"force", "trash", "quiet"},
-        .letters = {{'f', "force"}},
-        .positionals_min = 1,
-        .positionals_max = kAnyNumber,
-        .positionals_name = "ADDRESS",
-        .notes = "A local path must start with ./ here."};
+                         .summary = "Remove files and objects, or with -r directories and prefixes.",
+                         .usage = "sandstore rm [-rf] ADDRESS...",
+                         .flags = {"force", "trash", "quiet"},
+                         .letters = {{'f', "force"}},
+                         .positionals_min = 1,
+                         .positionals_max = kAnyNumber,
+                         .positionals_name = "ADDRESS",
+                         .notes = "A local path must start with ./ here."};
     return run_address_command(argc, argv, spec, remove_addresses);
 }
 

@@ -1,5 +1,6 @@
-// sandstore cp, sync, ls and rm. Their arguments are addresses: a local path, :/PATH in the cluster, or s3://BUCKET/KEY.
-// They run the code of `sandstore s3` if an address is in a bucket, and otherwise that of `sandstore fs`.
+// sandstore cp, sync, ls and rm. Their arguments are addresses: a local path, :/PATH in the cluster, or
+// s3://BUCKET/KEY. They run the code of `sandstore s3` if an address is in a bucket, and otherwise that of `sandstore
+// fs`.
 #pragma once
 
 #include <cstdint>

@@ -19,7 +19,8 @@ constexpr uint64_t kUnsharedBytesMax = 4096;  // Such a file has no chunks, and 
 constexpr uint64_t kComparedBlockBytes = 4 << 20;
 
 // Returns nothing if the cluster cannot share the content. Copying it then reports any problem with the source.
-std::optional<Result<pb::Attributes>> share_content(Client& client, const std::string& from, const std::string& to, std::optional<uint32_t> mode) {
+std::optional<Result<pb::Attributes>> share_content(Client& client, const std::string& from, const std::string& to,
+                                                    std::optional<uint32_t> mode) {
     pb::LeaseFile request;
     request.set_upload(true);
     request.mutable_at()->set_path(to);
@@ -41,15 +42,19 @@ std::optional<Result<pb::Attributes>> share_content(Client& client, const std::s
 }
 
 // A source that changes meanwhile makes it fail. `*read` receives the status of the source.
-Result<pb::Attributes> copy_content(Client& client, const std::string& from, const pb::Attributes& source, const std::string& to, std::optional<uint32_t> mode, ClientStatus* read) {
+Result<pb::Attributes> copy_content(Client& client, const std::string& from, const pb::Attributes& source,
+                                    const std::string& to, std::optional<uint32_t> mode, ClientStatus* read) {
     if (source.stored_bytes() > kUnsharedBytesMax && acknowledge_from_flag() != pb::ACKNOWLEDGE_ALL) {
         if (auto shared = share_content(client, from, to, mode)) return std::move(*shared);
     }
     ProgressBar bar(base_name(from), source.size());
     RemoteSparseSource content(client, from, source);
-    const auto bytes = [&content](char* buffer, size_t size) -> int64_t { return is_interrupted() ? -EINTR : content.read(buffer, size); };
+    const auto bytes = [&content](char* buffer, size_t size) -> int64_t {
+        return is_interrupted() ? -EINTR : content.read(buffer, size);
+    };
     Result<pb::Attributes> written = client.write_sparse_file(
-        to, bytes, [&content] { return content.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode, acknowledge_from_flag());
+        to, bytes, [&content] { return content.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode,
+        acknowledge_from_flag());
     *read = content.status();
     if (!written.ok() && is_interrupted()) return ClientStatus(pb::STATUS_EINTR);
     return written;
@@ -69,8 +74,10 @@ void copy_file(Client& client, const std::string& from, const std::string& to, F
     std::optional<Replacement> replacement;
     ClientStatus status = old.ok() ? replacement.emplace(client, to, *old).prepare() : ClientStatus();
     if (!status.ok()) return errors.say(to, status);
-    const std::optional<uint32_t> mode = replacement ? Replacement::kPrivateMode : mode_to_write(client, to, source->mode(), attributes);
-    const Result<pb::Attributes> written = copy_content(client, from, *source, replacement ? replacement->temporary() : to, mode, &status);
+    const std::optional<uint32_t> mode =
+        replacement ? Replacement::kPrivateMode : mode_to_write(client, to, source->mode(), attributes);
+    const Result<pb::Attributes> written =
+        copy_content(client, from, *source, replacement ? replacement->temporary() : to, mode, &status);
     if (!status.ok()) return errors.say(from, status);
     status = written.ok() && replacement ? replacement->commit(*written, source->mode(), attributes) : written.status();
     if (!status.ok()) return errors.say(to, status);

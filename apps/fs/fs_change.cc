@@ -4,10 +4,10 @@
 #include "apps/common/remote_path.h"
 #include "apps/common/remove_tree.h"
 #include "apps/fs/fs_tools.h"
-#include "runtime/text.h"
-#include "apps/fs/tree_removal.h"
 #include "apps/fs/fs_transfer.h"
 #include "apps/fs/selection_flags.h"
+#include "apps/fs/tree_removal.h"
+#include "runtime/text.h"
 
 DEFINE_bool(parents, false, "create missing parent directories; an existing directory is not an error");
 DEFINE_bool(force, false, "ignore paths that do not exist");
@@ -62,7 +62,8 @@ void remove_path(Client& client, const std::string& path, FsErrors& errors) {
         // A trailing slash must not lead through a symbolic link.
         const Result<pb::Attributes> own = client.stat(tidy_path(path), false);
         if (!own.ok()) return errors.say(path, own.status());
-        return remove_selected(*remote_tree(client, trash_us_from_flags()), tidy_path(path), is_directory(*own), errors);
+        return remove_selected(*remote_tree(client, trash_us_from_flags()), tidy_path(path), is_directory(*own),
+                               errors);
     }
     if (!is_directory(*attributes)) {
         const ClientStatus status = client.remove_file(path, trash_us_from_flags());

@@ -6,9 +6,9 @@
 #include "apps/common/remote_path.h"
 #include "apps/common/subcommands.h"
 #include "apps/fs/fs_tools.h"
+#include "apps/fs/selection_flags.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
-#include "apps/fs/selection_flags.h"
 
 #include <unistd.h>
 

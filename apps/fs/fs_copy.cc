@@ -23,7 +23,8 @@ class Copying final : public SyncHands {
 
     bool is_same(const std::string&, const std::string&) override { return false; }
     void tell(const std::string& path, std::string_view what) override {
- if (FLAGS_sync_dry_run) print_action(what, path); }
+        if (FLAGS_sync_dry_run) print_action(what, path);
+    }
     void fail(const std::string& path, const std::string& why) override { errors_.say(path, why); }
     bool is_interrupted() override { return sandstore::is_interrupted(); }
 
@@ -49,7 +50,10 @@ void copy_any(Client& client, const std::string& from, const std::string& to, Fs
     if (is_within(client, to, from)) return errors.say(from, "cannot be copied into itself");
     const std::unique_ptr<Tree> tree = remote_tree(client);
     const size_t errors_before = errors.count();
-    TreeSync(*tree, *tree, {.copies_all = true, .dry_run = FLAGS_sync_dry_run, .keeps_acls = true, .filter = filter_from_flags()}, copying).run(from, to, target.ok());
+    TreeSync(*tree, *tree,
+             {.copies_all = true, .dry_run = FLAGS_sync_dry_run, .keeps_acls = true, .filter = filter_from_flags()},
+             copying)
+        .run(from, to, target.ok());
     if (target.ok() || FLAGS_sync_dry_run || errors.count() != errors_before) return;
     if (const std::string problem = tree->set_facts(to, source->mode(), {}); !problem.empty()) errors.say(to, problem);
 }
@@ -69,7 +73,7 @@ int fs_cp(int argc, char** argv) {
          .notes = "If TO is a directory, the sources are copied into it under their own names. Modes, holes, ACLs and "
                   "extended\n"
                   "attributes are preserved; within directories, so are timestamps, symbolic links and hard links.\n"
-"Copies share the chunks of their sources, unless --acknowledge=all is given.\n"});
+                  "Copies share the chunks of their sources, unless --acknowledge=all is given.\n"});
     add_selection_flags(&spec);
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         const std::string& to = paths.back();

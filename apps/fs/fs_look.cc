@@ -111,13 +111,14 @@ void print_stat(const std::string& path, const pb::Attributes& of, const std::st
 }  // namespace
 
 int fs_ls(int argc, char** argv) {
-    const CommandSpec spec = command_spec({.name = "fs ls",
-                                           .summary = "List directory entries, sorted by name.",
-                                           .usage = "sandstore fs ls [-laR] [PATH...]",
-                                           .flags = {"long", "all", "recursive"},
-                                           .letters = {{'l', "long"}, {'a', "all"}, {'r', "recursive"}, {'R', "recursive"}},
-                                           .positionals_max = kAnyNumber,
-                                           .positionals_name = "PATH"});
+    const CommandSpec spec =
+        command_spec({.name = "fs ls",
+                      .summary = "List directory entries, sorted by name.",
+                      .usage = "sandstore fs ls [-laR] [PATH...]",
+                      .flags = {"long", "all", "recursive"},
+                      .letters = {{'l', "long"}, {'a', "all"}, {'r', "recursive"}, {'R', "recursive"}},
+                      .positionals_max = kAnyNumber,
+                      .positionals_name = "PATH"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& given, FsErrors& errors) {
         std::vector<std::string> paths = given;
         if (paths.empty()) paths.push_back("/");

@@ -11,16 +11,16 @@
 #include <utility>
 #include <vector>
 
+#include "apps/fs/cluster_copy.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/fs/fs_transfer.h"
 #include "apps/fs/replacement.h"
+#include "apps/fs/selection_flags.h"
 #include "apps/fs/tree_sync.h"
 #include "apps/terminal/units.h"
 #include "client/calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
-#include "apps/fs/cluster_copy.h"
-#include "apps/fs/selection_flags.h"
 
 DEFINE_bool(sync_delete, false, "delete files that exist only in the destination");
 DEFINE_bool(sync_checksum, false, "compare files of equal size by content instead of modification time");
@@ -250,10 +250,10 @@ void sync_directories(Client& client, const std::vector<std::string>& paths, boo
     TreeSync sync(from_cluster ? *remote : *local, into_cluster ? *remote : *local,
                   {.removes = FLAGS_sync_delete,
                    .copies_all = copies_all,
-.by_content = FLAGS_sync_checksum,
+                   .by_content = FLAGS_sync_checksum,
                    .dry_run = FLAGS_sync_dry_run,
                    .replaces = true,
-.filter = filter_from_flags()},
+                   .filter = filter_from_flags()},
                   hands);
     const SyncCounts counts = sync.run(from, to, exists);
     std::string sum = str_cat(counts.copied, " copied (", format_bytes(counts.bytes), "), ", counts.same,

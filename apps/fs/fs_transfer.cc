@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
 #include <cstring>
 #include <optional>
-#include <atomic>
 
 #include "actors/fs/attribute_table.h"
 #include "apps/common/local_target.h"
@@ -22,12 +22,12 @@
 #include "apps/fs/copied_metadata.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/fs/replacement.h"
+#include "apps/fs/selection_flags.h"
 #include "apps/fs/sparse_source.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/awake_clock.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
-#include "apps/fs/selection_flags.h"
 
 DEFINE_string(acknowledge, "quorum",
               "replicas that must have the data on disk before the write completes: one, quorum or all");

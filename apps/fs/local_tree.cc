@@ -119,7 +119,9 @@ class LocalTree final : public Tree {
         return why(error.value());
     }
 
-    std::string remove_empty_directory(const std::string& path) override { return ::rmdir(path.c_str()) == 0 ? "" : why(errno); }
+    std::string remove_empty_directory(const std::string& path) override {
+        return ::rmdir(path.c_str()) == 0 ? "" : why(errno);
+    }
 
     std::string set_facts(const std::string& path, std::optional<uint32_t> mode,
                           std::optional<FileTime> modified) override {

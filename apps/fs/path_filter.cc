@@ -18,7 +18,8 @@ std::vector<std::string> patterns_in(const std::string& list, bool is_lenient) {
     }
     if (patterns.size() > 1) patterns.push_back(list);  // The comma may be part of a name.
     for (std::string& pattern : patterns) {
-        if (is_lenient && (pattern.starts_with('/') || pattern.starts_with("./"))) pattern.erase(0, pattern.find('/') + 1);
+        if (is_lenient && (pattern.starts_with('/') || pattern.starts_with("./")))
+            pattern.erase(0, pattern.find('/') + 1);
     }
     return patterns;
 }
@@ -26,7 +27,9 @@ std::vector<std::string> patterns_in(const std::string& list, bool is_lenient) {
 }  // namespace
 
 PathFilter::PathFilter(const std::string& exclude, const std::string& include, bool covers_contents)
-    : excluded_(patterns_in(exclude, covers_contents)), included_(patterns_in(include, covers_contents)), covers_contents_(covers_contents) {}
+    : excluded_(patterns_in(exclude, covers_contents)),
+      included_(patterns_in(include, covers_contents)),
+      covers_contents_(covers_contents) {}
 
 bool PathFilter::matches(const std::vector<std::string>& patterns, const std::string& path) const {
     return std::ranges::any_of(patterns, [&](const std::string& pattern) {

@@ -37,7 +37,8 @@ ParsedCommandLine parse_selecting_flags(int argc, char** argv, const CommandSpec
     if (parsed.exit_code || !command_takes_flag("exclude")) return parsed;
     std::string problem = problem_with_filters(argc, argv);
     // `rm -r --include '*.tmp'` would remove everything.
-    if (FLAGS_exclude.empty() && !FLAGS_include.empty()) problem = "--include only makes exceptions to --exclude; put --exclude '*' before it";
+    if (FLAGS_exclude.empty() && !FLAGS_include.empty())
+        problem = "--include only makes exceptions to --exclude; put --exclude '*' before it";
     if (!problem.empty()) parsed.exit_code = usage_error(spec, problem);
     return parsed;
 }

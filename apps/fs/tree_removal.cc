@@ -10,7 +10,8 @@ bool TreeRemoval::run(const std::string& directory, const std::string& relative)
         return problem.empty();
     };
     std::vector<TreeEntry> entries;
-    if (const std::string problem = tree.list(directory, &entries); !problem.empty()) return succeeded(directory, problem);
+    if (const std::string problem = tree.list(directory, &entries); !problem.empty())
+        return succeeded(directory, problem);
     bool is_removable = !filter.skips(relative);
     for (const TreeEntry& entry : entries) {
         if (is_interrupted()) return false;

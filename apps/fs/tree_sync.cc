@@ -3,8 +3,8 @@
 #include <map>
 
 #include "apps/fs/copied_metadata.h"
-#include "runtime/text.h"
 #include "apps/fs/tree_removal.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 
@@ -208,8 +208,11 @@ void TreeSync::link(const std::string& from, const std::string& to, const TreeEn
 
 bool TreeSync::remove(const std::string& path, bool is_directory) {
     if (is_directory && !options_.filter.is_empty()) {
-        const auto report = [this](const std::string& one, const std::string& problem) { counts_.removed += did(one, "removed", problem); };
-        const TreeRemoval removal{to_, options_.filter, options_.dry_run, report, [this] { return hands_.is_interrupted(); }};
+        const auto report = [this](const std::string& one, const std::string& problem) {
+            counts_.removed += did(one, "removed", problem);
+        };
+        const TreeRemoval removal{to_, options_.filter, options_.dry_run, report,
+                                  [this] { return hands_.is_interrupted(); }};
         return removal.run(path, path.substr(target_prefix_bytes_) + "/");
     }
     if (!did(path, "removed", options_.dry_run ? "" : to_.remove(path, is_directory))) return false;

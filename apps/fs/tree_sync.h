@@ -8,8 +8,8 @@
 #include <map>
 #include <string>
 
-#include "apps/fs/tree.h"
 #include "apps/fs/path_filter.h"
+#include "apps/fs/tree.h"
 
 namespace sandstore {
 
@@ -39,7 +39,7 @@ struct SyncOptions {
     bool dry_run = false;     // Only tells.
     bool keeps_acls = false;  // The mode is not set where that could alter an ACL of the target.
     bool replaces = false;    // SyncHands::copy() gives an existing file a new inode.
-    PathFilter filter = {};  // What it skips is neither copied nor removed.
+    PathFilter filter = {};   // What it skips is neither copied nor removed.
 };
 
 struct SyncCounts {

@@ -121,7 +121,7 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             .console_key = console_key_of(node),
             .accepts_any_region = minio_mode().accepts_any_region,
             .default_cors = default_cors(),
- .incarnation = [&transport = node.transport] { return std::string(transport.founding()); }};
+            .incarnation = [&transport = node.transport] { return std::string(transport.founding()); }};
 }
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {

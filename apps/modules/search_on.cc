@@ -10,7 +10,8 @@ const Module& search_module() {
     static const Module kModule = {
         .option = "SEARCH",
         .value = "on",
-        .node_flags = {"search_listen", "search_advertise", "search_threads", "search_cache", "search_buffer", "search_tika_url"},
+        .node_flags = {"search_listen", "search_advertise", "search_threads", "search_cache", "search_buffer",
+                       "search_tika_url"},
         .read_flags = read_search_flags,
         .check = problem_with_search_flags,
         .open_search = open_search,

@@ -112,7 +112,10 @@ HttpResponse BlockingHttpConnection::exchange(std::string_view method, const std
         evbuffer_add_reference(evhttp_request_get_output_buffer(request), body.data(), body.size(), nullptr, nullptr);
     const timeval timeout = timeval_of_ms(options_.timeout_ms);
     if (options_.timeout_is_total) event_base_loopexit(loop_.get(), &timeout);
-    const std::unique_ptr<event, void (*)(event*)> tick(event_new(loop_.get(), -1, EV_PERSIST, [](int, short, void*) {}, nullptr), event_free);
+    const std::unique_ptr<event, void (*)(event*)> tick(
+        event_new(
+            loop_.get(), -1, EV_PERSIST, [](int, short, void*) {}, nullptr),
+        event_free);
     const timeval tick_interval = timeval_of_ms(kCancelCheckMs);
     if (options_.is_cancelled) event_add(tick.get(), &tick_interval);
     // From here on the connection owns the request, also when this fails.

@@ -13,7 +13,8 @@ namespace sandstore {
 // Returns nothing, and sets `*error`, if the node does not respond or does not accept the caller.
 std::optional<pb::NodeStatus> endpoints_of(const std::string& server, uint64_t timeout_us, std::string* error);
 
-// `listener` is [SCHEME://]HOST:PORT. If it stands for all addresses, the result has the host of `node_address` instead.
+// `listener` is [SCHEME://]HOST:PORT. If it stands for all addresses, the result has the host of `node_address`
+// instead.
 std::string reachable_address(std::string listener, const std::string& node_address);
 
 }  // namespace sandstore

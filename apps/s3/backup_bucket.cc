@@ -113,10 +113,12 @@ class BucketStorage final : public BackupStorage {
     BucketStorage(const std::string& address, const BackupOrigin* origin)
         : endpoint_(foreign_endpoint_from_flags()), root_(remote_place(address, endpoint_).as_directory()) {
         naming_failures(root_, [&] {
-            const Reply listing = root_.call_bucket({"GET", {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", root_.path}}, {{kClusterHeader, "?"}}});
+            const Reply listing = root_.call_bucket(
+                {"GET", {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", root_.path}}, {{kClusterHeader, "?"}}});
             if (origin == nullptr || !is_bucket_of(*origin, root_.bucket, listing.headers)) return;
             throw std::runtime_error(
-                "this bucket belongs to the cluster that is being backed up, and would be lost with it; name another service with --endpoint-url");
+                "this bucket belongs to the cluster that is being backed up, and would be lost with it; name another "
+                "service with --endpoint-url");
         });
     }
 
@@ -128,7 +130,8 @@ class BucketStorage final : public BackupStorage {
         const Element page = naming_failures(root_, [&] { return root_.call_bucket(ask).xml("ListBucketResult"); });
         const auto is_marker = [this](const Element* one) { return (*one)["Key"].text == root_.path; };
         const auto is_locks = [this](const Element* one) { return (*one)["Prefix"].text == root_.path + kLocksFolder; };
-        return std::ranges::all_of(page.all("Contents"), is_marker) && std::ranges::all_of(page.all("CommonPrefixes"), is_locks);
+        return std::ranges::all_of(page.all("Contents"), is_marker) &&
+               std::ranges::all_of(page.all("CommonPrefixes"), is_locks);
     }
 
     int initialize(std::string_view description) override {
@@ -161,13 +164,16 @@ class BucketStorage final : public BackupStorage {
     void read_ahead(const std::string& name, uint64_t length) override {
         if (find_read(name, length) != reads_.end()) return;
         if (reads_.size() == kReadsAheadMax) reads_.pop_front();
-        reads_.push_back({name, length, std::async(std::launch::async, read_object_range, root_.below(name), 0, length)});
+        reads_.push_back(
+            {name, length, std::async(std::launch::async, read_object_range, root_.below(name), 0, length)});
     }
 
     int list(const std::string& folder, const Visitor& visit) override {
         const Place place = root_.below(folder).as_directory();
         naming_failures(place, [&] {
-            place.list(true, [&](const std::string& key, const Entry& entry) { visit(key.substr(root_.path.size()), entry.size); });
+            place.list(true, [&](const std::string& key, const Entry& entry) {
+                visit(key.substr(root_.path.size()), entry.size);
+            });
         });
         return 0;
     }
@@ -196,7 +202,8 @@ class BucketStorage final : public BackupStorage {
     }
 
     std::deque<Read>::iterator find_read(const std::string& name, uint64_t length) {
-        return std::ranges::find_if(reads_, [&](const Read& read) { return read.name == name && read.length == length; });
+        return std::ranges::find_if(reads_,
+                                    [&](const Read& read) { return read.name == name && read.length == length; });
     }
 
     int begin_change(const char* method, const std::string& name, const Payload& bytes) {

@@ -73,12 +73,14 @@ BucketLock::~BucketLock() {
 void BucketLock::check_others(const Place& folder) const {
     Entries locks = folder.walk();
     const Entries::node_type own = locks.extract(name_);
-    if (!own) throw std::runtime_error("the service does not list an object that was just written, so it cannot be locked");
+    if (!own)
+        throw std::runtime_error("the service does not list an object that was just written, so it cannot be locked");
     for (const auto& [name, entry] : locks) {
         if (!name.ends_with(kLockSuffix)) continue;
         const bool has_expired = entry.modified_us + kLockExpiryS * kSecondUs < own.mapped().modified_us;
         if (!has_expired && !is_lock_of_ended_process(name)) {
-            throw std::runtime_error(str_cat("locked by another backup command; if that has ended, wait ", kLockExpiryS / 60, " minutes or delete ", folder.below(name).text()));
+            throw std::runtime_error(str_cat("locked by another backup command; if that has ended, wait ",
+                                             kLockExpiryS / 60, " minutes or delete ", folder.below(name).text()));
         }
         folder.below(name).remove();
     }
@@ -111,7 +113,8 @@ void BucketLock::release() const {
     try {
         own_.remove();
     } catch (const std::runtime_error& why) {
-        std::fprintf(stderr, "sandstore: cannot delete the lock %s\n", one_line(str_cat(own_.text(), ": ", why.what())).c_str());
+        std::fprintf(stderr, "sandstore: cannot delete the lock %s\n",
+                     one_line(str_cat(own_.text(), ": ", why.what())).c_str());
     }
 }
 

@@ -24,7 +24,11 @@ void demand_of_cluster(const std::string& path, const ClientStatus& status) {
 }
 
 Entry entry_of_file(const pb::Attributes& file) {
-    return {.size = file.size(), .modified_us = file.modify_time_us(), .inode = file.inode(), .links = file.links(), .changed_ns = file.change_time_us() * 1000};
+    return {.size = file.size(),
+            .modified_us = file.modify_time_us(),
+            .inode = file.inode(),
+            .links = file.links(),
+            .changed_ns = file.change_time_us() * 1000};
 }
 
 }  // namespace
@@ -60,7 +64,8 @@ Entry ClusterFiles::look(const std::string& path) {
     const std::lock_guard lock(mutex_);
     const Result<pb::Attributes> file = client_.stat(path);
     demand_of_cluster(path, file.status());
-    if (file->type() != pb::FILE_TYPE_REGULAR) throw std::runtime_error("is not a regular file (see --recursive and --exclude)");
+    if (file->type() != pb::FILE_TYPE_REGULAR)
+        throw std::runtime_error("is not a regular file (see --recursive and --exclude)");
     return entry_of_file(*file);
 }
 
@@ -81,7 +86,8 @@ std::string ClusterFiles::read(const std::string& path, uint64_t offset, uint64_
     const std::lock_guard lock(mutex_);
     Payload bytes;
     while (bytes.size() < length) {
-        const Result<Payload> piece = client_.read(path, offset + bytes.size(), std::min(kPartBytes, length - bytes.size()));
+        const Result<Payload> piece =
+            client_.read(path, offset + bytes.size(), std::min(kPartBytes, length - bytes.size()));
         demand_of_cluster(path, piece.status());
         if (piece->empty()) break;
         bytes.append(*piece);
@@ -89,7 +95,8 @@ std::string ClusterFiles::read(const std::string& path, uint64_t offset, uint64_
     return bytes.to_string();
 }
 
-Result<pb::Attributes> ClusterFiles::write_parts(const std::string& path, std::vector<std::string> parts, const NextParts& next, std::optional<uint32_t> mode) {
+Result<pb::Attributes> ClusterFiles::write_parts(const std::string& path, std::vector<std::string> parts,
+                                                 const NextParts& next, std::optional<uint32_t> mode) {
     size_t part = 0;
     size_t offset = 0;
     std::exception_ptr failure;
@@ -124,17 +131,21 @@ void ClusterFiles::write(const std::string& path, const NextParts& next, uint64_
     const Result<pb::Attributes> old = client_.stat(path, false);
     if (old.code() != pb::STATUS_ENOENT) demand_of_cluster(path, old.status());
     const std::string parent = path.substr(0, path.rfind('/') + 1);
-    if (!old.ok() && !client_.stat(parent).ok()) demand_of_cluster(parent, client_.make_directory(parent, true).status());
+    if (!old.ok() && !client_.stat(parent).ok())
+        demand_of_cluster(parent, client_.make_directory(parent, true).status());
     if (old.ok() && replaces) {
         Replacement replacement(client_, path, *old);
         demand_of_cluster(path, replacement.prepare());
-        const Result<pb::Attributes> written = write_parts(replacement.temporary(), std::move(first), next, Replacement::kPrivateMode);
-        demand_of_cluster(path, replacement.commit(*written, old->type() == pb::FILE_TYPE_REGULAR ? old->mode() & 0777 : 0644, {}));
+        const Result<pb::Attributes> written =
+            write_parts(replacement.temporary(), std::move(first), next, Replacement::kPrivateMode);
+        demand_of_cluster(
+            path, replacement.commit(*written, old->type() == pb::FILE_TYPE_REGULAR ? old->mode() & 0777 : 0644, {}));
     } else {
         (void)write_parts(path, std::move(first), next, std::nullopt);
     }
     // Only a file's owner may set its time.
-    const ClientStatus dated = client_.set_attributes(facts_for(path, {}, FileTime{static_cast<int64_t>(modified_us), 0})).status();
+    const ClientStatus dated =
+        client_.set_attributes(facts_for(path, {}, FileTime{static_cast<int64_t>(modified_us), 0})).status();
     if (!is_permission_denied(dated)) demand_of_cluster(path, dated);
 }
 

@@ -27,7 +27,8 @@ class ClusterFiles {
     void write(const std::string& path, const NextParts& next, uint64_t modified_us, bool replaces);
 
  private:
-    Result<pb::Attributes> write_parts(const std::string& path, std::vector<std::string> parts, const NextParts& next, std::optional<uint32_t> mode);
+    Result<pb::Attributes> write_parts(const std::string& path, std::vector<std::string> parts, const NextParts& next,
+                                       std::optional<uint32_t> mode);
 
     std::mutex mutex_;
     Client client_;

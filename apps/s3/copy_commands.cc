@@ -7,18 +7,18 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "apps/common/remote_path.h"
+#include "apps/fs/address_commands.h"
+#include "apps/fs/fs_transfer.h"
+#include "apps/fs/selection_flags.h"
 #include "apps/s3/s3_commands.h"
 #include "apps/s3/transfer.h"
 #include "apps/s3/verify.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
+#include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
-#include "apps/common/remote_path.h"
-#include "apps/fs/address_commands.h"
-#include "apps/fs/selection_flags.h"
-#include "runtime/flag_environment.h"
-#include "apps/fs/fs_transfer.h"
 
 DEFINE_bool(dryrun, false, "the same as --dry-run");
 DEFINE_bool(trust_times, false,
@@ -45,7 +45,8 @@ bool is_dry_run() {
     return FLAGS_dryrun || FLAGS_sync_dry_run;
 }
 
-// The commands that have the AWS CLI's spelling of this flag also have its filters, and its silence about empty sources.
+// The commands that have the AWS CLI's spelling of this flag also have its filters, and its silence about empty
+// sources.
 bool follows_aws_cli() {
     return command_takes_flag("dryrun");
 }
@@ -181,8 +182,7 @@ void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
     if (filter_from_flags().skips(base_name(ends.from.path))) return;
     const Place& from = ends.from;
     Place& to = ends.to;
-    const bool is_into =
-        to.path.empty() || to.path.ends_with('/') || (to.endpoint == nullptr && to.is_directory());
+    const bool is_into = to.path.empty() || to.path.ends_with('/') || (to.endpoint == nullptr && to.is_directory());
     if (from.path.empty() || from.path.ends_with('/')) throw std::invalid_argument("a directory needs --recursive");
     if (is_into && from.is_stream()) throw std::invalid_argument("copying from standard input needs a destination key");
     if (is_into) to = to.below(from.path.substr(from.path.rfind('/') + 1));
@@ -236,8 +236,7 @@ void subtract_current(const Ends& ends, Entries* wanted, Entries* there) {
 void sync(Endpoint& endpoint, const Arguments& given) {
     const Ends ends(endpoint, given, true);
     Entries wanted = chosen_in(ends.from, false);
-    Entries there =
-        ends.to.endpoint != nullptr || ends.to.is_directory() ? chosen_in(ends.to, false) : Entries();
+    Entries there = ends.to.endpoint != nullptr || ends.to.is_directory() ? chosen_in(ends.to, false) : Entries();
     if (FLAGS_sync_delete && wanted.empty() && !there.empty())
         throw std::runtime_error(
             "the source is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
@@ -350,8 +349,10 @@ void migrate(Endpoint& target, const Arguments&) {
 
 int run_filtered(CommandSpec spec, int argc, char** argv,
                  const std::function<void(Endpoint&, const Arguments&)>& work) {
-    if (const std::string problem = problem_with_filters(argc, argv); !problem.empty()) return usage_error(spec, problem);
-    spec.groups.push_back({"Filters and options", {"exclude", "include", "dry_run=sync_dry_run", "dryrun", "quiet", "parallel"}});
+    if (const std::string problem = problem_with_filters(argc, argv); !problem.empty())
+        return usage_error(spec, problem);
+    spec.groups.push_back(
+        {"Filters and options", {"exclude", "include", "dry_run=sync_dry_run", "dryrun", "quiet", "parallel"}});
     if (spec.positionals_max != 0) add_selection_flags(&spec);
     return run_command(std::move(spec), argc, argv, work);
 }
@@ -371,7 +372,7 @@ CommandSpec copy_spec_of(std::string_view name, std::string_view summary, std::s
 
 int copy_command(int argc, char** argv) {
     return run_filtered(
-        copy_spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, :/PATH, or - for a pipe.",
+        copy_spec_of("s3 cp", "Copy files and objects. FROM and TO are s3://BUCKET/KEY, a local path, or - for a pipe.",
                      "sandstore s3 cp FROM TO [flags]", "recursive"),
         argc, argv, std::bind_front(copy, false));
 }

@@ -3,12 +3,12 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/demo_socket.h"
 #include "apps/common/key_flags.h"
-#include "net/address.h"
-#include "runtime/flag_environment.h"
-#include "runtime/text.h"
 #include "apps/operator/node_calls.h"
 #include "apps/operator/node_endpoints.h"
+#include "net/address.h"
 #include "net/channel.h"
+#include "runtime/flag_environment.h"
+#include "runtime/text.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -55,18 +55,21 @@ pb::NodeStatus node_with_s3() {
         responding.push_back(server);
     }
     if (!responding.empty()) {
-        const pb::ClusterStatus all = NodeCalls(responding).cluster_status(false, cluster.timeout_us, &error).value_or(pb::ClusterStatus());
+        const pb::ClusterStatus all =
+            NodeCalls(responding).cluster_status(false, cluster.timeout_us, &error).value_or(pb::ClusterStatus());
         for (const pb::NodeStatus& node : all.nodes()) {
             if (node.up() && !node.s3_url().empty()) return node;
         }
     }
     throw std::invalid_argument(str_cat("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL; ",
-        responding.empty() ? "no node of --servers responds" : "no node of the cluster reports an --s3-listen address"));
+                                        responding.empty() ? "no node of --servers responds"
+                                                           : "no node of the cluster reports an --s3-listen address"));
 }
 
 Endpoint::Options service_of_cluster(const Environment& environment, Credential who) {
     const pb::NodeStatus node = node_with_s3();
-    if (const std::optional<AccessKey> key = access_key_from_flags(); key && who.access_key.empty()) who = {key->id, key->secret, ""};
+    if (const std::optional<AccessKey> key = access_key_from_flags(); key && who.access_key.empty())
+        who = {key->id, key->secret, ""};
     if (who.access_key.empty()) who = root_of_node(environment);
     who.region = node.s3_region();
     std::string url = reachable_address(node.s3_url(), node.address());

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "apps/s3/cluster_files.h"
 #include "apps/s3/verify.h"
 #include "services/s3/protocol/words.h"
-#include "apps/s3/cluster_files.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -124,7 +124,8 @@ std::optional<Entry> Place::find() const {
 bool Place::is_directory() const {
     if (endpoint == nullptr) return cluster ? cluster->is_directory(path) : std::filesystem::is_directory(path);
     if (path.empty()) return true;
-    const Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "1"}, {"prefix", as_directory().path}}};
+    const Ask ask{"GET",
+                  {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "1"}, {"prefix", as_directory().path}}};
     const Element page = call_bucket(ask).xml("ListBucketResult");
     return !page.all("Contents").empty() || page["IsTruncated"].is_true();
 }

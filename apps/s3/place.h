@@ -43,8 +43,8 @@ struct Place {
     void list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const;
     Entries walk() const;  // Of a directory, by what follows its name. A link to a directory is_prefix.
     Entry look(Fields* headers = nullptr) const;
-    std::optional<Entry> find() const;  // Of an object: look(), or nothing if it does not exist.
-    bool is_directory() const;  // In a bucket: it is the whole bucket, or a key is below it.
+    std::optional<Entry> find() const;          // Of an object: look(), or nothing if it does not exist.
+    bool is_directory() const;                  // In a bucket: it is the whole bucket, or a key is below it.
     bool has_changed(const Entry& seen) const;  // Since look() returned `seen`.
     void remove(const Entry* if_still = nullptr) const;
     bool has_versions() const;       // Of a bucket: any object, noncurrent version or delete marker.

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "apps/common/client_flags.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/subcommands.h"
 #include "apps/s3/local_service.h"
@@ -13,14 +14,13 @@
 #include "runtime/input_text.h"
 #include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
-#include "apps/common/client_flags.h"
-#include "apps/fs/address_commands.h"
 
 DECLARE_string(access_key);
 DECLARE_string(secret_key);
 DECLARE_string(secret_key_file);
 DECLARE_bool(recursive);
-DEFINE_string(endpoint_url, "", "URL of the S3 service; empty: AWS_ENDPOINT_URL, or else, except for backups, the cluster's own");
+DEFINE_string(endpoint_url, "",
+              "URL of the S3 service; empty: AWS_ENDPOINT_URL, or else, except for backups, the cluster's own");
 DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS_DEFAULT_REGION or us-east-1");
 DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
 DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
@@ -229,8 +229,10 @@ Endpoint::Options configured_endpoint() {
     std::string& secret = aws["AWS_SECRET_ACCESS_KEY"];
     if (secret.ends_with('\r')) secret.pop_back();  // From an env file with CRLF line ends.
     return {first_not_empty({FLAGS_endpoint_url, aws["AWS_ENDPOINT_URL_S3"], aws["AWS_ENDPOINT_URL"]}),
-            {std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), secret, first_not_empty({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"]})},
-            aws["AWS_SESSION_TOKEN"], first_not_empty({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
+            {std::string(trim_blanks(aws["AWS_ACCESS_KEY_ID"])), secret,
+             first_not_empty({FLAGS_region, aws["AWS_REGION"], aws["AWS_DEFAULT_REGION"]})},
+            aws["AWS_SESSION_TOKEN"],
+            first_not_empty({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
 }
 
 }  // namespace
@@ -239,7 +241,8 @@ Endpoint::Options foreign_endpoint_from_flags() {
     Endpoint::Options options = configured_endpoint();
     if (options.url.empty()) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
     if (options.who.access_key.empty() || options.who.secret.empty())
-        throw std::invalid_argument("no credentials for the S3 service: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+        throw std::invalid_argument(
+            "no credentials for the S3 service: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     if (options.who.region.empty()) options.who.region = kFirstRegion;
     return options;
 }
@@ -249,7 +252,8 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
     const std::string region = options.who.region;
     const bool prefers_flag = flag_source("access_key") == "command line" && (!has_cluster_path || options.url.empty());
     if (!FLAGS_no_sign_request && (options.who.access_key.empty() || prefers_flag)) {
-        const AccessKey key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
+        const AccessKey key =
+            access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
         options = {options.url, {key.id, key.secret, region}, "", options.ca_file};
     }
     if (options.url.empty()) {
@@ -265,9 +269,8 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
 }
 
 int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work) {
-    spec.groups.push_back(
-        {"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
-         {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
+    spec.groups.push_back({"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
+                           {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
     spec.groups.push_back(with_security({"Cluster", {"servers", "timeout"}}));
     spec.notes = "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
     // Set for `sandstore fs`, these would have a command delete what it was only to show.
@@ -277,7 +280,7 @@ int run_command(CommandSpec spec, int argc, char** argv, const std::function<voi
     if (parsed.exit_code) return finish(parsed);
     signal(SIGPIPE, SIG_IGN);
     try {
-        Endpoint endpoint(endpoint_from_flags(has_cluster_path(parsed.positionals)));
+        Endpoint endpoint(endpoint_from_flags());
         work(endpoint, parsed.positionals);
         return 0;
     } catch (const std::invalid_argument& why) {

@@ -11,6 +11,8 @@
 
 #include "actors/objects/object_keys.h"
 #include "apps/common/local_target.h"
+#include "apps/fs/fs_transfer.h"
+#include "apps/s3/cluster_files.h"
 #include "apps/s3/multipart_upload.h"
 #include "apps/s3/verify.h"
 #include "runtime/hex.h"
@@ -18,8 +20,6 @@
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
-#include "apps/s3/cluster_files.h"
-#include "apps/fs/fs_transfer.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -119,7 +119,8 @@ class Source {
         while (parts.size() < count && !is_done_) {
             const uint64_t length = std::min(part_bytes_, entry_.size - offset_);
             parts.push_back(place_.cluster->read(place_.path, offset_, length));
-            if (parts.back().size() != length || place_.has_changed(entry_)) throw std::runtime_error("the source changed while it was being read");
+            if (parts.back().size() != length || place_.has_changed(entry_))
+                throw std::runtime_error("the source changed while it was being read");
             offset_ += length;
             is_done_ = offset_ == entry_.size;
         }
@@ -216,7 +217,8 @@ void download_into_cluster(Source& source, const Place& to, const TransferOption
 using Etags = std::vector<std::string>;
 
 // Returns the ETag of the object whose parts `send` uploads.
-std::string upload_in_parts(const Place& to, const Fields& headers, const std::function<Etags(MultipartUpload&)>& send) {
+std::string upload_in_parts(const Place& to, const Fields& headers,
+                            const std::function<Etags(MultipartUpload&)>& send) {
     MultipartUpload upload(to, headers);
     try {
         return upload.complete(send(upload));
@@ -249,7 +251,8 @@ std::string upload(Source& source, const Place& to, const TransferOptions& optio
     });
 }
 
-std::string copy_parts_on_server(Source& source, const Fields& source_headers, const Place& to, const TransferOptions& options) {
+std::string copy_parts_on_server(Source& source, const Fields& source_headers, const Place& to,
+                                 const TransferOptions& options) {
     source.keep_its_parts();
     return upload_in_parts(to, source.metadata(), [&](MultipartUpload& upload) {
         const uint64_t size = source.entry().size;
@@ -267,12 +270,16 @@ std::string copy_parts_on_server(Source& source, const Fields& source_headers, c
 }
 
 // Returns the ETag of the copy, or nothing if the data has to pass through this process.
-std::optional<std::string> copy_on_server(Source& source, const Place& from, const Place& to, const TransferOptions& options) {
+std::optional<std::string> copy_on_server(Source& source, const Place& from, const Place& to,
+                                          const TransferOptions& options) {
     const Entry& entry = source.entry();
     if (from.endpoint != to.endpoint || from.text() == to.text() || !options.headers.empty()) return std::nullopt;
-    const bool needs_parts = entry.size > kServerCopyBytesMax || (source.was_multipart() && entry.size < kServerCopyMultipartBytesMin);
+    const bool needs_parts =
+        entry.size > kServerCopyBytesMax || (source.was_multipart() && entry.size < kServerCopyMultipartBytesMin);
     // Sandstore shares the chunks, which is worthwhile at any size.
-    const bool is_worthwhile = source.is_in_sandstore() ? entry.size > 0 && is_strong_etag(entry.etag) : HashEtag::parse(entry.etag) && entry.size > kPartBytes && !needs_parts;
+    const bool is_worthwhile = source.is_in_sandstore()
+                                   ? entry.size > 0 && is_strong_etag(entry.etag)
+                                   : HashEtag::parse(entry.etag) && entry.size > kPartBytes && !needs_parts;
     if (!is_worthwhile) return std::nullopt;
     const Fields headers = {{"x-amz-copy-source", str_cat("/", from.bucket, "/", url_encode(from.path, true))},
                             {"x-amz-copy-source-if-match", entry.etag}};

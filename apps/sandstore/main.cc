@@ -6,12 +6,12 @@
 
 #include "apps/common/commands.h"
 #include "apps/common/modules.h"
+#include "apps/fs/address_commands.h"
 #include "apps/smoke/smoke_command.h"
 #include "apps/terminal/standard_streams.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
-#include "apps/fs/address_commands.h"
 
 namespace sandstore {
 

@@ -10,6 +10,7 @@
 #include "apps/common/memory_flags.h"
 #include "apps/node/memory_limit.h"
 #include "apps/search/index_namer.h"
+#include "apps/search/tika_client.h"
 #include "net/http/browsers.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/event_runtime.h"
@@ -24,7 +25,6 @@
 #include "services/search/tasks/task_manager.h"
 #include "services/shards/search_port.h"
 #include "services/status/http_server.h"
-#include "apps/search/tika_client.h"
 
 DEFINE_string(search_listen, "", "listen address for the OpenSearch-compatible REST API; empty: off");
 DEFINE_string(search_advertise, "",
@@ -35,8 +35,9 @@ DEFINE_string(search_cache, "128MiB",
 DEFINE_string(search_buffer, "512MiB",
               "memory for the search API's requests and responses in flight, beyond which they get HTTP 429; by "
               "default at most 1/8 of --memory-limit");
-DEFINE_string(search_tika_url, "",
-              "Apache Tika server that reads PDF and office documents for attached indices; empty: index only their names");
+DEFINE_string(
+    search_tika_url, "",
+    "Apache Tika server that reads PDF and office documents for attached indices; empty: index only their names");
 
 namespace sandstore {
 namespace {
@@ -52,10 +53,11 @@ const FlagRule kSearchAdvertiseRule("search_advertise", kSearchAddress);
 const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
 const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
 const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
-const FlagRule kTikaUrlRule("search_tika_url", {"http://HOST:PORT[/PATH]", [](std::string_view text) {
-    std::string error;
-    return text.empty() || (text.starts_with("http://") && HttpUrl::parse(text, &error));
-}});
+const FlagRule kTikaUrlRule("search_tika_url",
+                            {"http://HOST:PORT[/PATH]", [](std::string_view text) {
+                                 std::string error;
+                                 return text.empty() || (text.starts_with("http://") && HttpUrl::parse(text, &error));
+                             }});
 
 std::unique_ptr<search::DocumentExtractor> extractor_from_flags(event_base* loop) {
     std::string error;
@@ -89,7 +91,7 @@ struct SearchApiService {
     SearchApiService(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
         : gateway(store, std::move(pool), search_gateway_options(node)),
           extractor(extractor_from_flags(node.runtime.base())),
- indexer(gateway.shared(), extractor.get()),
+          indexer(gateway.shared(), extractor.get()),
           tasks(gateway.shared()),
           policies(gateway.shared(), node.options.repair_interval_us),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),

@@ -23,7 +23,8 @@ void call_tika(const HttpUrl& url, const Payload& document, TikaCall* call) {
     BlockingHttpConnection::Options options{kTikaTimeoutMs, true, search::kExtractedFileBytesMax};
     options.is_cancelled = [call] { return call->is_abandoned.load(); };
     for (const HostPort& address : url.resolve(&call->response.error)) {
-        call->response = BlockingHttpConnection(address, options).exchange("PUT", url.target, headers, body.flat_view());
+        call->response =
+            BlockingHttpConnection(address, options).exchange("PUT", url.target, headers, body.flat_view());
         if (call->response.code != 0 || call->response.error == kResponseTooLong) break;
     }
 }
@@ -36,8 +37,9 @@ class TikaClient final : public search::DocumentExtractor {
         const auto call = std::make_shared<TikaCall>();
         const ScopeExit abandon([call] { call->is_abandoned = true; });
         const Awaited<bool> ended;
-        pool_.post(search::WorkerPool::Lane::kRequests, [this, call, document] { call_tika(url_, document, call.get()); },
-                   [done = ended.callback()] { done(true); });
+        pool_.post(
+            search::WorkerPool::Lane::kRequests, [this, call, document] { call_tika(url_, document, call.get()); },
+            [done = ended.callback()] { done(true); });
         co_await ended;
         co_return extraction_in(std::move(call->response));
     }

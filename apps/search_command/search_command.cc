@@ -62,7 +62,8 @@ std::string with_compounds_quoted(std::string_view words) {
 void report_unread_files(SearchEndpoint& endpoint, const std::vector<std::string>& attached) {
     std::string indices;
     for (const std::string& name : attached) str_append(&indices, indices.empty() ? "" : ",", name);
-    const search::Json response = endpoint.call("POST", str_cat("/", search::percent_encode(indices), "/_search?ignore_unavailable=true"),
+    const search::Json response = endpoint.call(
+        "POST", str_cat("/", search::percent_encode(indices), "/_search?ignore_unavailable=true"),
         search::Json::parse(R"({"size": 0, "query": {"bool": {"must_not": {"term": {"content_status": "text"}}}},
                                 "aggs": {"unread": {"terms": {"field": "content_status", "size": 32}}}})"));
     for (const search::Json& bucket : response.get("aggregations").get("unread").get("buckets").items()) {
@@ -71,7 +72,10 @@ void report_unread_files(SearchEndpoint& endpoint, const std::vector<std::string
             if (status == reason) reason = text;
         }
         const int64_t count = bucket.get("doc_count").as_int64("doc_count");
-        std::fputs(str_cat("sandstore search: ", count, count == 1 ? " file was" : " files were", " not fully read: ", one_line(reason), "\n").c_str(), stderr);
+        std::fputs(str_cat("sandstore search: ", count, count == 1 ? " file was" : " files were",
+                           " not fully read: ", one_line(reason), "\n")
+                       .c_str(),
+                   stderr);
     }
 }
 
@@ -84,7 +88,8 @@ search::Json hits_request(const std::string& words, bool are_all_attached) {
     search::Json& query = body["query"]["simple_query_string"];
     query.add("query", are_all_attached ? with_compounds_quoted(words) : words);
     if (are_all_attached)
-        query.add("fields", search::Json::array({"content", "content.parts", "name^2", "path.text", "tags.text", "metadata.text"}));
+        query.add("fields", search::Json::array(
+                                {"content", "content.parts", "name^2", "path.text", "tags.text", "metadata.text"}));
     search::Json& highlight = body["highlight"];
     highlight["fields"].add(are_all_attached ? "content" : "*", search::Json::object());
     if (are_all_attached) highlight["fields"].add("content.parts", search::Json::object());

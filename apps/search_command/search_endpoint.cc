@@ -10,12 +10,12 @@
 #include "apps/common/key_flags.h"
 #include "apps/operator/http_request.h"
 #include "apps/operator/node_calls.h"
+#include "apps/operator/node_endpoints.h"
 #include "net/channel.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "search/base/error.h"
-#include "apps/operator/node_endpoints.h"
 
 DEFINE_string(search_url, "", "URL of the search API, as http[s]://HOST:PORT; empty: ask the nodes of --servers");
 

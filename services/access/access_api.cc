@@ -283,7 +283,8 @@ constexpr std::string_view kImport = "import";
 
 // Adds the record to `plan` unless the cluster has it already. Returns an empty string, or why it cannot be added.
 // Unlike put(), this leaves the records of user_epochs.h as they were in the backup.
-std::string import_record(const std::string& path, Json::Value fields, const Directory& directory, const ClusterKey& key, bool is_dry_run, AccessPlan* plan) {
+std::string import_record(const std::string& path, Json::Value fields, const Directory& directory,
+                          const ClusterKey& key, bool is_dry_run, AccessPlan* plan) {
     if (!fields.isObject()) return "expected a JSON object";
     const bool is_of_sessions = path.starts_with("retired-sessions/");
     if (is_of_sessions || path == "retired" || path.starts_with("retired/")) {
@@ -306,7 +307,8 @@ std::string import_record(const std::string& path, Json::Value fields, const Dir
     if (!problem.empty()) return problem;
     const std::string user = json_string(fields, "user").value_or("");
     if (const Directory::Record* present = directory.find(target.kind->collection, target.name)) {
-        const bool is_same = is_same_json(present->fields, fields) && (!target.is_key() || key.open_secret(target.name, user, present->sealed) == secret);
+        const bool is_same = is_same_json(present->fields, fields) &&
+                             (!target.is_key() || key.open_secret(target.name, user, present->sealed) == secret);
         return is_same ? "" : "already exists with other settings; remove it first";
     }
     if (target.is_key()) fields["sealed"] = key.seal_secret({target.name, secret}, user);
@@ -315,16 +317,19 @@ std::string import_record(const std::string& path, Json::Value fields, const Dir
     return "";
 }
 
-AccessPlan plan_import(const pb::AccessCall& call, const Account& caller, const Directory& directory, const ClusterKey& key) {
+AccessPlan plan_import(const pb::AccessCall& call, const Account& caller, const Directory& directory,
+                       const ClusterKey& key) {
     constexpr uint32_t kOnlyForRoot = 403;
     if (call.method() != "POST") return refusal(kMethodNotAllowed, "method not allowed; use POST");
-    if (!caller.is_root()) return refusal(kOnlyForRoot, "permission denied: only root may import; use --cluster-key-file");
+    if (!caller.is_root())
+        return refusal(kOnlyForRoot, "permission denied: only root may import; use --cluster-key-file");
     std::string problem;
     const std::optional<Json::Value> body = body_of(call, &problem);
     if (!body) return refusal(kBadRequest, problem);
     const Json::Value& records = (*body)["records"];
     const Json::Value& dry_run = (*body)["dry_run"];
-    if (!records.isObject() || !dry_run.isBool()) return refusal(kBadRequest, "expected the object records and the boolean dry_run");
+    if (!records.isObject() || !dry_run.isBool())
+        return refusal(kBadRequest, "expected the object records and the boolean dry_run");
     AccessPlan plan = answer(kOk, Json::objectValue);
     for (const std::string& path : records.getMemberNames()) {
         problem = import_record(path, records[path], directory, key, dry_run.asBool(), &plan);
@@ -366,7 +371,7 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
                             const ClusterKey& key, uint64_t wall_us) {
     AccessPlan made = is_own_keys(call)                                   ? plan_own_keys(call, caller, directory, key)
-                      : call.path() == kImport ? plan_import(call, caller, directory, key)
+                      : call.path() == kImport                            ? plan_import(call, caller, directory, key)
                       : call.path() == "whoami" && call.method() == "GET" ? who_is(caller)
                                                                           : plan(call, directory, key, wall_us);
     made.change.set_version(directory.version());

@@ -3,8 +3,8 @@
 #include "runtime/crc32c.h"
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
-#include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/cluster_header.h"
+#include "services/s3/protocol/error_fields.h"
 
 namespace sandstore::s3 {
 namespace {

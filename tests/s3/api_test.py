@@ -97,7 +97,13 @@ class Api(WithApi):
         policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
         self.call("POST /access/users/ada", 201, {"role": "reader"})
         self.call("GET /access/whoami")
-        self.assertEqual(self.call("GET /access/endpoints"), {"http_address": f"127.0.0.1:{self.node.http_port}"})
+        self.assertEqual(self.call("GET /access/endpoints"),
+                         {"http_address": f"127.0.0.1:{self.node.http_port}",
+                          "s3_url": f"http://127.0.0.1:{self.node.s3_port}", "s3_region": "us-east-1"})
+        self.call("POST /access/import", 200, {"records": {"users/ada": {"role": "reader"}}, "dry_run": False})
+        self.call("POST /access/import", 400, {"records": []})
+        for path, record in ("users/root", {}), ("users/eve", 7), ("keys/K", {"user": "eve", "secret": "s"}):
+            self.call("POST /access/import", 409, {"records": {path: record}, "dry_run": False})
         first = self.call("POST /access/keys", 201, {"user": "ada"})
         ada = {"SANDSTORE_ACCESS_KEY": first["name"], "SANDSTORE_SECRET_KEY": first["secret"]}
         second = self.call("POST /access/own-keys", 201, who=ada)["name"]

@@ -1,5 +1,5 @@
-// A client that sends this header with ListObjects gets it back with a value that identifies the cluster, under whichever
-// address it was reached. `backup create` uses it to refuse the cluster's own buckets.
+// A client that sends this header with ListObjects gets it back with a value that identifies the cluster, under
+// whichever address it was reached. `backup create` uses it to refuse the cluster's own buckets.
 #pragma once
 
 #include <string>

@@ -5,9 +5,9 @@
 #include "runtime/hex.h"
 #include "search/phases/coordinator.h"
 #include "services/cluster/router.h"
+#include "services/search/indexer/file_formats.h"
 #include "services/search/indexer/source_document.h"
 #include "services/shards/worker_pool.h"
-#include "services/search/indexer/file_formats.h"
 
 namespace sandstore::search {
 namespace {
@@ -187,7 +187,8 @@ Task<> AttachedIndex::refresh() {
 // immense term. Such a file is shortened until it is accepted, so that it does not block the others.
 Task<> AttachedIndex::write(std::vector<DocumentChange> changes) {
     constexpr uint64_t kShortestTextBytes = 64 << 10;
-    for (uint64_t bytes = kIndexedBytesMax; bytes >= kShortestTextBytes && !changes.empty(); bytes /= 2) co_await write_some(&changes, bytes);
+    for (uint64_t bytes = kIndexedBytesMax; bytes >= kShortestTextBytes && !changes.empty(); bytes /= 2)
+        co_await write_some(&changes, bytes);
     if (!changes.empty()) co_await write_some(&changes, 0);
 }
 

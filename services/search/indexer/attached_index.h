@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "services/search/core/call.h"
-#include "services/search/sources/source_reader.h"
 #include "services/search/indexer/document_extractor.h"
+#include "services/search/sources/source_reader.h"
 
 namespace sandstore::search {
 
@@ -22,8 +22,8 @@ struct IndexedEntry {
 
 // One document to write or delete.
 struct DocumentChange {
-    std::optional<SourceItem> item;       // Empty: delete it.
-    std::optional<IndexedEntry> indexed;  // Empty: create it.
+    std::optional<SourceItem> item;        // Empty: delete it.
+    std::optional<IndexedEntry> indexed;   // Empty: create it.
     std::optional<Extraction> extraction;  // Of the item, if it is an office document.
 };
 

@@ -10,7 +10,8 @@ namespace sandstore::search {
 bool is_office_document(std::string_view extension, std::string_view content_type, std::string_view bytes) {
     if (bytes.empty()) return false;
     if (bytes.starts_with("%PDF-") || bytes.starts_with("{\\rtf")) return true;
-    for (const char* type : {"application/vnd.openxmlformats-", "application/vnd.oasis.opendocument.", "application/msword"}) {
+    for (const char* type :
+         {"application/vnd.openxmlformats-", "application/vnd.oasis.opendocument.", "application/msword"}) {
         if (content_type.starts_with(type)) return true;
     }
     return std::ranges::count(kDocumentExtensions, extension) != 0;
@@ -18,7 +19,8 @@ bool is_office_document(std::string_view extension, std::string_view content_typ
 
 bool is_html(std::string_view extension, std::string_view content_type, std::string_view text) {
     constexpr std::string_view kDoctype = "<!doctype html";
-    if (extension == "html" || extension == "htm" || extension == "xhtml" || content_type.starts_with("text/html")) return true;
+    if (extension == "html" || extension == "htm" || extension == "xhtml" || content_type.starts_with("text/html"))
+        return true;
     std::string start(text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()), kDoctype.size()));
     for (char& letter : start) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
     return extension.empty() && (start == kDoctype || start.starts_with("<html"));

@@ -6,7 +6,9 @@
 
 namespace sandstore::search {
 
-inline constexpr std::string_view kDocumentExtensions[] = {"doc", "docm", "docx", "epub", "msg", "odg", "odp", "ods", "odt", "pdf", "ppt", "pptm", "pptx", "rtf", "xls", "xlsb", "xlsm", "xlsx"};
+inline constexpr std::string_view kDocumentExtensions[] = {"doc",  "docm", "docx", "epub", "msg",  "odg",
+                                                           "odp",  "ods",  "odt",  "pdf",  "ppt",  "pptm",
+                                                           "pptx", "rtf",  "xls",  "xlsb", "xlsm", "xlsx"};
 
 // Whether a DocumentExtractor should read the file. `content_type` is that of an object, or empty.
 bool is_office_document(std::string_view extension, std::string_view content_type, std::string_view bytes);

@@ -18,7 +18,9 @@ constexpr uint64_t kTakeoverDelayPerJobUs = 20'000;  // So nodes with fewer jobs
 }  // namespace
 
 Indexer::Indexer(Shared& shared, DocumentExtractor* extractor)
-    : shared_(shared), extractor_(extractor), permissions_(std::make_unique<SourcePermissions>(shared.objects, shared.keeper)) {
+    : shared_(shared),
+      extractor_(extractor),
+      permissions_(std::make_unique<SourcePermissions>(shared.objects, shared.keeper)) {
     shared.sources = permissions_.get();
     supervisor_.emplace(keep_supervising());
 }

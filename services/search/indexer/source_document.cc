@@ -8,8 +8,8 @@
 #include "runtime/text/utf8.h"
 #include "services/access/audit_chain.h"
 #include "services/search/core/url.h"
-#include "services/search/indexer/plain_text.h"
 #include "services/search/indexer/file_formats.h"
+#include "services/search/indexer/plain_text.h"
 
 namespace sandstore::search {
 namespace {
@@ -141,7 +141,8 @@ std::string source_document_id(const AttachedSource& source, const std::string& 
     return "~" + to_hex(Signer("path").sign(path));
 }
 
-std::string render_source_document(const AttachedSource& source, const SourceItem& item, const ContentOptions& options) {
+std::string render_source_document(const AttachedSource& source, const SourceItem& item,
+                                   const ContentOptions& options) {
     const pb::Attributes& attributes = item.entry.attributes;
     Json document;
     document.add("type", source.is_bucket() ? "object" : "file");

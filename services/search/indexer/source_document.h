@@ -4,8 +4,8 @@
 #include <string>
 
 #include "search/index/attached_source.h"
-#include "services/search/sources/source_reader.h"
 #include "services/search/indexer/document_extractor.h"
+#include "services/search/sources/source_reader.h"
 
 namespace sandstore::search {
 

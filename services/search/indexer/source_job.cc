@@ -41,14 +41,17 @@ void cut_after(const std::string& last, std::vector<Entry>* entries) {
 }  // namespace
 
 SourceJob::SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, DocumentExtractor* extractor)
-    : shared_(shared), extractor_(extractor),
+    : shared_(shared),
+      extractor_(extractor),
       source_(source_of(*index).value()),
       reader_(make_source_reader(shared, source_)),
       classes_(shared.keeper == nullptr || source_.is_bucket() ? nullptr
                                                                : shared.sources->classes_of(source_.directory)),
       index_(shared, std::move(index), std::bind_front(&SourceJob::demand_lease, this), extractor != nullptr),
       lease_(shared.router, index_.definition()->uuid, std::move(previous)),
-      compared_ms_(lease_.record.synced_ms), listed_ms_(compared_ms_), extracted_ms_(compared_ms_) {
+      compared_ms_(lease_.record.synced_ms),
+      listed_ms_(compared_ms_),
+      extracted_ms_(compared_ms_) {
     // An interrupted scan continues. The first poll then adds a full one, for the changes since the last job stopped.
     if (!lease_.record.scan_after.empty()) scans_[""] = {lease_.record.scan_after, compared_ms_, std::nullopt};
     runner_.emplace(keep_running());

@@ -1,5 +1,5 @@
-// SourceJob: gives pending office documents their text. It runs beside the rounds, so a slow or failing extractor delays
-// no other file. The index is its queue, and the lag advances with each complete pass over it.
+// SourceJob: gives pending office documents their text. It runs beside the rounds, so a slow or failing extractor
+// delays no other file. The index is its queue, and the lag advances with each complete pass over it.
 #include "runtime/node_memory.h"
 #include "services/search/indexer/source_job.h"
 

@@ -15,12 +15,13 @@ import { blank, heading, link, named, tabs } from "./widgets.js";
  * @typedef {object} Hit
  * @property {{type?: string, path?: string, path_encoded?: string, bucket?: string, size?: number,
  *   modified?: string}} _source
- * @property {{content?: string[]}} [highlight]
+ * @property {Record<string, string[] | undefined>} [highlight]
  *
  * @typedef {object} Results
  * @property {number} took
  * @property {{total: {value: number, relation: string}, hits: Hit[]}} hits
  * @property {{failed: number}} _shards
+ * @property {{all: {statuses: {buckets: {key: string, doc_count: number}[]}}}} [aggregations]
  */
 
 const HITS_PER_PAGE = 20;
@@ -54,7 +55,7 @@ function hitItem({ _source: found, highlight }) {
     "",
     named("file", shown(nameOf(path)), href(isObject ? `buckets/${found.bucket}/${path}` : `files${path}`)),
     h("small", "name", facts.filter(Boolean).join(" · ")),
-    highlight?.content?.map(highlighted),
+    (highlight?.content ?? highlight?.["content.parts"])?.map(highlighted),
   );
 }
 
@@ -62,7 +63,8 @@ function hitItem({ _source: found, highlight }) {
 async function results(route, sources, words) {
   const from = Number(route.query.page) || 0;
   const indices = sources.map(({ index }) => encodeURIComponent(index)).join(",");
-  const fields = ["content", "name^2", "path.text", "tags.text"];
+  const fields = ["content", "content.parts", "name^2", "path.text", "tags.text"];
+  const snippets = { content: { number_of_fragments: 2 }, "content.parts": { number_of_fragments: 2 } };
   /** @type {Results} */
   const response = await callJson("POST", `/api/search/${indices}/_search?ignore_unavailable=true`, {
     signal: route.signal,
@@ -71,12 +73,16 @@ async function results(route, sources, words) {
       size: HITS_PER_PAGE,
       _source: { excludes: ["content"] },
       query: { simple_query_string: { query: words, fields, default_operator: "and" } },
-      highlight: { pre_tags: [MATCH_START], post_tags: [MATCH_END], fields: { content: { number_of_fragments: 2 } } },
+      highlight: { pre_tags: [MATCH_START], post_tags: [MATCH_END], fields: snippets },
+      aggs: { all: { global: {}, aggs: { statuses: { terms: { field: "content_status" } } } } },
     },
   });
   const { total, hits } = response.hits;
   const { took, _shards: shards } = response;
   const next = from + HITS_PER_PAGE;
+  const unread = (response.aggregations?.all.statuses.buckets ?? [])
+    .filter(({ key }) => key !== "text")
+    .map(({ key, doc_count: files }) => `${count(files, "file")} (${key.replace("_", " ")})`);
   return [
     shards.failed > 0 && h("p", "notice", `${count(shards.failed, "shard")} did not respond. Results may be missing.`),
     hits.length === 0
@@ -89,6 +95,7 @@ async function results(route, sources, words) {
           ),
           h("ol", "hits", hits.map(hitItem)),
         ],
+    unread.length > 0 && h("p", "soft", `Not fully read: ${unread.join(", ")}.`),
     pager(route, next < Math.min(total.value, RESULT_WINDOW_HITS) ? String(next) : null),
   ];
 }

@@ -4,10 +4,10 @@
 
 #include <set>
 
+#include "apps/backup/local_storage.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/seals.h"
-#include "apps/backup/local_storage.h"
 
 namespace sandstore {
 namespace {

@@ -10,12 +10,12 @@
 
 #include "apps/backup/backup_directory.h"
 #include "apps/backup/bucket_restore.h"
+#include "apps/backup/local_storage.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/backup/tar_stream.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
-#include "apps/backup/local_storage.h"
 
 namespace sandstore {
 namespace {

@@ -1,6 +1,7 @@
 // Publishing an upload has the same effect as a short write that replaces the whole file.
 #include <google/protobuf/text_format.h>
 
+#include "actors/fs/shared_upload.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
 #include "runtime/text.h"
@@ -178,6 +179,42 @@ TEST(PublishTest, a_fragmented_upload_takes_several_turns_and_a_leased_content_s
     while (!writer.done()) ASSERT_TRUE(restorer.read(writer.next_piece())) << restorer.problem();
     ASSERT_TRUE(restorer.finish(files.state.applied_index())) << restorer.problem();
     EXPECT_EQ(restorer.state().hash(), files.state.hash());
+}
+
+constexpr const char* kCopyOfPrivate =
+    "lease_file { upload: true at { path: '/linked' } copy_of { path: '/private' } }";
+
+TEST(SharedUploadTest, copies_many_extents_and_outlives_its_source) {
+    PublishedFiles files(kSharedUploadLevel);
+    for (int i = 1; i <= 600; ++i) {
+        files.apply(str_cat("commit_extents { at { path: '/private' } offset: ", 10'000 * i,
+                            " extents { length: 1 data: 'x' } }"));
+    }
+    files.apply(str_cat("end_lease { lease_id: ", files.apply(kCopyOfPrivate).lease_id(), " }"));
+    const pb::MutationResult upload = files.apply(kCopyOfPrivate);
+    EXPECT_GT(files.later_steps, 2u);
+    files.apply("remove_file { at { path: '/private' } }");
+
+    FileStateWriter writer(files.state);
+    FileStateRestorer restorer(test_settings());
+    while (!writer.done()) ASSERT_TRUE(restorer.read(writer.next_piece())) << restorer.problem();
+    ASSERT_TRUE(restorer.finish(files.state.applied_index())) << restorer.problem();
+
+    const std::string publish = str_cat("publish_file { lease_id: ", upload.lease_id());
+    EXPECT_EQ(files.apply(publish + " at { path: '/quota/new' } }").status().code(), pb::STATUS_EDQUOT);
+    const pb::Attributes copy = files.apply(publish + " at { path: '/linked' } }").attributes();
+    EXPECT_EQ(copy.size(), 6'000'001u);
+    EXPECT_EQ(copy.stored_bytes(), 603u);
+    EXPECT_EQ(copy.links(), 2u);
+}
+
+TEST(SharedUploadTest, needs_read_permission_and_is_ignored_below_its_level) {
+    const std::string request =
+        str_cat("caller { name: 'u' uid: 2 gid: 2 exports { path: '/' writable: true } } ", kCopyOfPrivate);
+    EXPECT_EQ(PublishedFiles(kSharedUploadLevel).apply(request).status().code(), pb::STATUS_EACCES);
+    const pb::MutationResult earlier = PublishedFiles(kSharedUploadLevel - 1).apply(request);
+    EXPECT_EQ(earlier.status().code(), pb::STATUS_OK);
+    EXPECT_EQ(earlier.attributes().size(), 0u);
 }
 
 }  // namespace

@@ -1,0 +1,111 @@
+"""cp, sync, ls and rm behave alike for local paths, :/PATH and s3://, and commands find the cluster by --servers."""
+import contextlib
+import itertools
+import os
+import pathlib
+
+from tools_kit import ToolsTest
+
+# isort: split
+from harness import free_port, main
+
+FILES = {"a b+ü": b"text", "empty": b"", "deep/er/long": os.urandom(70_000), "deep/x.tmp": b"1", "keep/it": b"2"}
+ROOTS = ("./", ":/", "s3://bucket/")
+
+
+def write_tree(top, files):
+    for name, content in files.items():
+        pathlib.Path(top, name).parent.mkdir(parents=True, exist_ok=True)
+        pathlib.Path(top, name).write_bytes(content)
+
+
+class Addresses(ToolsTest):
+    def setUp(self):
+        self.start_node(**{"s3-region": "north-1"})
+        self.enterContext(contextlib.chdir(self.nodes.folder))
+        self.do("s3", "mb", "s3://bucket")
+        write_tree("source", FILES)
+
+    def names(self, address, *flags):
+        return sorted(self.do("ls", "-r", address, *flags).decode().splitlines())
+
+    def read(self, address):
+        return pathlib.Path(address).read_bytes() if address.startswith("./") else self.do("cp", address, "-")
+
+    def chunks(self):
+        return int(self.do("fs", "df").split()[-2])
+
+    def test_every_combination(self):
+        write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
+        os.utime("other/a b+ü", (1, 1))
+        for root, name in itertools.product(ROOTS[1:], ("source", "other")):
+            self.do("cp", "-r", name, root + name)
+        for number, (source, root) in enumerate(list(itertools.product(ROOTS, ROOTS))[1:]):
+            with self.subTest(f"{source} to {root}"):
+                copy = f"{root}copy{number}"
+                self.assertIn(b"deep/er/long", self.do("cp", "-r", "--dry-run", source + "source", copy))
+                self.refused("(?i)no such", self.root, "ls", copy)
+                self.do("cp", "-r", "--exclude=keep,*.tmp", source + "source", copy)
+                self.assertEqual(self.names(copy), ["a b+ü", "deep/er/long", "empty"])
+                self.do("sync", source + "source", copy)
+                self.assertEqual({name: self.read(f"{copy}/{name}") for name in self.names(copy)}, FILES)
+                self.assertNotIn(b"long", self.do("sync", "--dry-run", source + "source", copy))
+                self.do("sync", "--delete", "--checksum", "--exclude=keep/,*.tmp", source + "other", copy)
+                self.assertEqual(self.names(copy), ["a b+ü", "deep/x.tmp", "keep/it", "new"])
+                self.assertEqual(self.read(f"{copy}/a b+ü"), b"TEXT")
+                self.do("cp", source + "source/empty", source + "other/new", f"{copy}/two")
+                self.assertEqual(self.names(copy, "--exclude=*", "--include=two"), ["two/empty", "two/new"])
+                self.refused("(?i)is a directory", self.root, "rm", copy)
+                self.assertIn(b"keep/it", self.do("rm", "-r", "--dry-run", copy))
+                self.do("rm", "-r", "--exclude=keep", copy)
+                self.assertEqual(self.do("ls", copy), b"keep/\n")
+                self.do("rm", "-r", copy)
+                self.refused("(?i)no such", self.root, "rm", "-r", copy)
+
+    def test_copies_inside_the_cluster_share_chunks(self):
+        content = os.urandom(17 << 20)
+        self.do("cp", "-", ":/d/large", input=content)
+        self.do("cp", ":/d/large", "s3://bucket/d/")
+        self.do("cp", "source/deep/er/long", "s3://bucket/d/")
+        self.do("cp", "s3://bucket/d/large", ":/back")
+        self.do("cp", "source/empty", ":/e/large")
+        ada = self.with_home("ada", 1000)
+        before = self.chunks()
+        self.do("fs", "cp", "/d/large", "/users/common")
+        self.ok(ada, "cp", ":/users/common", ":/users/ada")
+        self.do("sync", ":/d", ":/e")
+        self.do("cp", "-r", "s3://bucket/d", "s3://bucket/e")
+        self.assertEqual(self.chunks(), before)
+        self.assertIn(b"Uid: 1000", self.do("fs", "stat", "/users/ada/common"))
+        self.do("fs", "chmod", "600", "/users/common")
+        self.refused("Permission denied", ada, "cp", ":/users/common", ":/users/ada/second")
+        self.do("rm", "-r", ":/d", ":/users/common", "s3://bucket/d")
+        for address in ":/back", ":/e/large", ":/users/ada/common", "s3://bucket/e/large":
+            self.assertTrue(self.read(address) == content, address)
+        self.do("fsck")
+
+    def test_mistakes_lose_nothing(self):
+        self.do("sync", "source", ":/d")
+        self.do("fs", "ln", "-s", "/d/deep", "/link")
+        os.mkdir("nothing")
+        for why, command in [("ambiguous", "rm -r :/d source"), ("both local", "cp -r source copy"),
+                             ("overlap", "sync --delete :/link :/d"), ("overlap", "cp -r :/d :/link/in/side"),
+                             ("is empty", "sync --delete nothing :/d"), ("root directory", "rm -r :/"),
+                             ("once", "rm -r --exclude=a --exclude=b :/d"), ("exceptions", "rm -r --include=a :/d"),
+                             ("no trash", "rm -r --trash=1h ./source"), ("use -r", "cp source :/e")]:
+            self.refused(why, self.root, *command.split())
+        for command in "fs rm -r /d", "fs cp -r /d/keep /d/new", "s3 cp -r source s3://bucket":
+            self.assertIn(b"(dryrun)", self.do(*command.split(), "--dry-run"))
+        self.assertEqual([self.names(top) for top in (":/d", "source", "s3://bucket")], [sorted(FILES)] * 2 + [[]])
+
+        plain = self.user("plain")
+        self.refused("AccessDenied", plain, "s3", "ls", "s3://bucket")
+        self.assertIn(b"bucket", self.ok({}, "s3", "ls", f"--cluster-key-file={self.key_file}"))
+        self.ok(plain, "health")
+        stopped = f"127.0.0.1:{free_port()}"
+        self.refused(stopped, plain, "health", f"--servers={self.nodes.servers()},{stopped}")
+        self.refused(stopped, {**plain, "HTTP_ADDR": stopped}, "health")
+
+
+if __name__ == "__main__":
+    main()

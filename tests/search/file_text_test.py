@@ -1,0 +1,111 @@
+"""`sandstore search` finds the words that a person sees in a file, or says which files it has not read."""
+import http.server
+import json
+import threading
+
+from search_kit import serve_search, wait_until
+
+# isort: split
+from harness import ClusterTest, main
+
+
+class FakeTika(http.server.BaseHTTPRequestHandler):
+    """Speaks the protocol of Tika's PUT /tika. A document is "%PDF-STATUS TEXT"."""
+
+    def do_PUT(self):
+        document = self.rfile.read(int(self.headers["Content-Length"]))
+        status, text = int(document[5:8]), document[9:].lstrip(b"\0")
+        if (self.path, self.headers["Accept"]) != ("/tika", "text/plain"):
+            status = 406
+        if status == 0:  # Hangs until the node closes the connection.
+            self.server.is_hanging = True
+            self.rfile.read()
+            return
+        self.send_response(503 if self.server.is_down else status)
+        self.end_headers()
+        self.wfile.write(text)
+
+    def log_message(self, *_):
+        pass
+
+
+class FileText(ClusterTest):
+    def attach(self, files):
+        self.nodes = serve_search(self.cluster(size=1)).start()
+        self.nodes.await_ready()
+        self.nodes.fs("mkdir", "/d")
+        for name, content in files.items():
+            self.nodes.put(f"/d/{name}", content)
+        self.do("index", "attach", "/d", "--wait")
+
+    def do(self, *words):
+        done = self.nodes.sandstore(*words)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout.decode()
+
+    def hits(self, words):
+        done = self.nodes.sandstore("search", "-l", words)
+        self.notices = done.stderr.decode()
+        return sorted(path.removeprefix("/d/") for path in done.stdout.decode().split())
+
+    def source(self):
+        return json.loads(self.do("index", "status", "--json"))["sources"][0]
+
+    def test_words_in_text_files(self):
+        line = b"=" * 1000 + b" fine\n"
+        self.attach({"page.html": b"<p class=hidden>Herr M&uuml;ller<p>Do&shy;nau<b>schiff</b><script>hidden</script>",
+                     "orders.csv": b"order,price\n10234,3.14,Smith\n" + b",".join(b"%d" % n for n in range(5000, 5200)),
+                     "code.py": b"os.path.join(first_name) # www.example.com 10.0.0.1",
+                     "other": b"10.1.0.7 com example",
+                     "long.log": line * 1500 + b"wombat", "longer.log": b"numbat " + line * 4500 + b"wombat"})
+        expected = {"page.html": ["Müller", "donauschiff"], "orders.csv": ["10234", "3.14", "5051", "smith 5199"],
+                    "code.py": ["join", "path.join", "example.com", "10.0.0.1", "first_na*", '"os.path join"'],
+                    "other": ["example -os.path"], "long.log": ["wombat"], "longer.log": ["numbat"]}
+        for name, queries in expected.items():
+            for words in queries:
+                self.assertEqual(self.hits(words), [name], words)
+        self.assertIn("os.path.**join**", self.do("search", "join"))
+        self.assertEqual(self.hits("hidden"), [])
+        self.assertIn("1 file was not fully read: too long", self.notices)
+
+    def test_documents_are_read_by_tika_and_its_failures_are_lag(self):
+        self.attach({"early.pdf": "%PDF-200 Zürich".encode(), "locked.pdf": b"%PDF-422 ", "scan.pdf": b"%PDF-200 \n"})
+        self.assertEqual(self.hits("zürich"), [])
+        self.assertIn("3 files were not fully read: binary", self.notices)
+        tika = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), FakeTika))
+        tika.is_down, tika.is_hanging = False, False
+        threading.Thread(target=tika.serve_forever, daemon=True).start()
+        self.addCleanup(tika.shutdown)
+        node = self.nodes.nodes[0]
+        node.terminate()
+        node.flags["search-tika-url"] = f"http://127.0.0.1:{tika.server_port}"
+        node.start()
+        self.nodes.await_ready()
+        self.nodes.put("/d/large", b"%PDF-200 " + bytes(5 << 20) + "Zürich".encode())
+        self.nodes.fs("truncate", "-s", "33M", "/d/huge.docx")
+        self.do("index", "status", "--wait")
+        self.assertEqual(self.hits("zürich"), ["early.pdf", "large"])
+        for reason in "damaged", "without extractable text", "too large":
+            self.assertIn(f"1 file was not fully read: {reason}", self.notices)
+
+        tika.is_down = True
+        self.nodes.put("/d/a.pdf", b"%PDF-500 ")
+        self.nodes.put("/d/b.pdf", b"%PDF-200 Oslo")
+        wait_until("the failure is shown", lambda: "HTTP status 503" in self.source().get("error", ""))
+        self.nodes.put("/d/c.txt", b"Oslo")
+        wait_until("text files are still indexed", lambda: self.hits("oslo") == ["c.txt"])
+        self.assertIn("2 files were not fully read: waiting", self.notices)
+        tika.is_down = False
+        wait_until("the document is retried", lambda: self.hits("oslo") == ["b.pdf", "c.txt"])
+        self.assertIn(b"is failing", self.nodes.sandstore("index", "status", "--wait", "--timeout=2s").stderr)
+        self.nodes.fs("rm", "/d/a.pdf")
+        self.do("index", "status", "--wait")
+        self.assertEqual(self.source()["state"], "following")
+
+        self.nodes.put("/d/a.pdf", b"%PDF-000 ")
+        wait_until("a request hangs", lambda: tika.is_hanging)
+        self.assertEqual(node.terminate()[0], 0)
+
+
+if __name__ == "__main__":
+    main()
