@@ -276,8 +276,8 @@ void tell_result(const Snapshot& snapshot, const std::string& path, uint64_t too
 
 bool may_have_bucket(Client& client, const std::string& bucket) {
     const Result<std::vector<pb::Group>> groups = Table::list(client);
-    return !groups.ok() || std::ranges::any_of(*groups, [&](const pb::Group& group) {
-        return bucket_of_table(group.table()) == bucket;
+    return !groups.ok() || std::ranges::any_of(table_names(*groups), [&](const std::string& table) {
+        return bucket_of_table(table) == bucket;
     });
 }
 

@@ -60,8 +60,11 @@ std::string import_identities(const ClientOptions& cluster, const pb::BackupHead
 }  // namespace
 
 void save_identities(const FileState& state, const SecretOpener& open_secret, pb::BackupHeader* header) {
-    pb::Identities all;
-    state.read_identities({}, &all);
+    pb::Query query;
+    query.mutable_read_identities();
+    pb::QueryResult result;
+    state.answer(query, &result);
+    pb::Identities& all = *result.mutable_identities();
     for (pb::IdentityRecord& record : *all.mutable_records()) {
         Json::Value fields = fields_of_identity(record);
         Json::Value sealed;

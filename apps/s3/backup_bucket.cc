@@ -20,6 +20,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr size_t kBackupChangesInFlightMax = 8;
+constexpr int kRangeNotSatisfiable = 416;
 constexpr const char* kLocksFolder = "locks/";
 
 // Runs `work`, and adds the place to the message of what it throws.
@@ -40,7 +41,7 @@ std::optional<BackupStorage::Range> read_object_range(const Place& object, uint6
             reply = object.call({"GET", {}, {{"range", str_cat("bytes=", offset, "-", offset + length - 1)}}});
         } catch (const Refused& refused) {
             if (std::string_view(refused.what()).starts_with(kNoSuchKey.name)) return std::nullopt;
-            if (refused.code != kInvalidRange.http) throw;
+            if (refused.code != kRangeNotSatisfiable) throw;
             return BackupStorage::Range{"", object.look().size};
         }
         const std::string_view range = value_in(reply.headers, "content-range");
