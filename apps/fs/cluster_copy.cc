@@ -16,6 +16,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kUnsharedBytesMax = 4096;  // Such a file has no chunks, and one request writes it.
+constexpr int kResolvedLinksMax = 40;
 constexpr uint64_t kComparedBlockBytes = 4 << 20;
 
 // Returns nothing if the cluster cannot share the content. Copying it then reports any problem with the source.
@@ -96,17 +97,29 @@ bool files_are_equal(Client& client, const std::string& one, const std::string& 
     return false;
 }
 
-bool is_within(Client& client, const std::string& path, const std::string& directory) {
-    std::string at = tidy_path(path);
-    if (str_cat(at, "/").starts_with(str_cat(tidy_path(directory), "/"))) return true;
-    const Result<pb::Attributes> top = client.stat(directory);
-    if (!top.ok()) return false;
-    while (at != "/" && client.stat(at).code() == pb::STATUS_ENOENT) at = tidy_path(at.substr(0, at.rfind('/')));
-    for (uint64_t previous = 0;; at += "/..") {
-        const Result<pb::Attributes> found = client.stat(at);
-        if (!found.ok() || std::exchange(previous, found->inode()) == found->inode()) return false;
-        if (found->inode() == top->inode()) return true;
+Result<std::string> resolved_directory(Client& client, const std::string& path) {
+    std::string resolved = "/";
+    int links = 0;
+    for (std::string rest = path + "/"; !rest.empty();) {
+        const std::string name = rest.substr(0, rest.find('/'));
+        rest.erase(0, name.size() + 1);
+        if (name == ".." && resolved != "/") resolved.erase(resolved.rfind('/', resolved.size() - 2) + 1);
+        if (name.empty() || name == "." || name == "..") continue;
+        const Result<pb::Attributes> found = client.stat(resolved + name, false);
+        // A user may not see the directories above an export, but none of those is a link.
+        if (!found.ok() && found.code() != pb::STATUS_ENOENT && found.code() != pb::STATUS_EACCES)
+            return found.status();
+        if (!found.ok() || found->type() != pb::FILE_TYPE_SYMBOLIC_LINK) {
+            str_append(&resolved, name, "/");
+            continue;
+        }
+        if (++links > kResolvedLinksMax) return ClientStatus(pb::STATUS_ELOOP);
+        const Result<std::string> target = client.read_link(resolved + name);
+        if (!target.ok()) return target.status();
+        if (target->starts_with('/')) resolved = "/";
+        rest = str_cat(*target, "/", rest);
     }
+    return resolved;
 }
 
 }  // namespace sandstore

@@ -12,7 +12,8 @@ void copy_file(Client& client, const std::string& from, const std::string& to, F
 // Returns false if the files differ, or if one cannot be read.
 bool files_are_equal(Client& client, const std::string& one, const std::string& other);
 
-// Whether `path`, which need not exist, is `directory` or below it, also by way of symbolic links.
-bool is_within(Client& client, const std::string& path, const std::string& directory);
+// Returns `path`, which need not exist, without symbolic links and with a final slash. So one result starts with
+// another exactly if it is within that directory.
+Result<std::string> resolved_directory(Client& client, const std::string& path);
 
 }  // namespace sandstore

@@ -47,7 +47,11 @@ void copy_any(Client& client, const std::string& from, const std::string& to, Fs
     }
     if (!FLAGS_recursive) return errors.say(from, "is a directory; use -r to copy it recursively");
     if (target.ok() && !is_directory(*target)) return errors.say(to, ClientStatus(pb::STATUS_ENOTDIR));
-    if (is_within(client, to, from)) return errors.say(from, "cannot be copied into itself");
+    const Result<std::string> real_from = resolved_directory(client, from);
+    const Result<std::string> real_to = resolved_directory(client, to);
+    if (!real_from.ok()) return errors.say(from, real_from.status());
+    if (!real_to.ok()) return errors.say(to, real_to.status());
+    if (real_to->starts_with(*real_from)) return errors.say(from, "cannot be copied into itself");
     const std::unique_ptr<Tree> tree = remote_tree(client);
     const size_t errors_before = errors.count();
     TreeSync(*tree, *tree,

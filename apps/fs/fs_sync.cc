@@ -242,8 +242,14 @@ void sync_directories(Client& client, const std::vector<std::string>& paths, boo
     if (!problem.empty()) return errors.say(paths[0], problem);
     problem = why_not_directory(client, to, into_cluster, &exists);
     if (!problem.empty() && exists) return errors.say(paths[1], problem);
-    if (from_cluster && into_cluster && (is_within(client, to, from) || is_within(client, from, to)))
-        return errors.say(paths[1], "the source and the destination overlap");
+    if (from_cluster && into_cluster) {
+        const Result<std::string> real_from = resolved_directory(client, from);
+        const Result<std::string> real_to = resolved_directory(client, to);
+        if (!real_from.ok()) return errors.say(from, real_from.status());
+        if (!real_to.ok()) return errors.say(to, real_to.status());
+        if (real_to->starts_with(*real_from) || real_from->starts_with(*real_to))
+            return errors.say(paths[1], "the source and the destination overlap");
+    }
     const std::unique_ptr<Tree> local = local_tree();
     const std::unique_ptr<Tree> remote = remote_tree(client);
     Hands hands(client, from_cluster, into_cluster, errors);
