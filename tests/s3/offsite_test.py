@@ -49,7 +49,7 @@ class OffSite(ToolsTest):
         return super().environment({**self.aws, **who})
 
     def stored(self, folder):
-        return self.vault.keys("vault", prefix=f"site a/{folder}/")
+        return self.vault.ok("GET", "vault", {"prefix": f"site a/{folder}/"}).all("Contents/Key")
 
     def create(self, *flags):
         return json.loads(self.do("backup", "create", VAULT, "--json", *flags))
