@@ -14,11 +14,7 @@ foreach(source ${BENCH_SOURCES})
                           sandstore_actors_root sandstore_runtime_sim benchmark::benchmark_main)
 endforeach()
 
-# The other half of bench/compare.
-add_executable(etcd_load etcd_load.cc)
-target_link_libraries(etcd_load PRIVATE PkgConfig::LIBCURL)
-
-# Likewise of bench/background, bench/churn, bench/groups and bench/scale.
+# The load generators of bench/background, bench/churn, bench/groups and bench/scale.
 foreach(load chunk_load file_load row_load scale_load)
     add_executable(${load} ${load}.cc)
     target_link_libraries(${load} PRIVATE sandstore_client sandstore_net)

@@ -190,7 +190,7 @@ add_library(sandstore_fuzz_kit STATIC fuzz/seals.cc fuzz/served_group.cc unit/ch
 sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_actors_frontend
                                                 sandstore_apps_backup sandstore_apps_trace sandstore_actors_etcd
-                                                sandstore_services_s3 sandstore_search_query)
+                                                sandstore_services_etcd sandstore_services_s3 sandstore_search_query)
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})
@@ -328,8 +328,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
-        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_https fstab input paged roles
-            tls)
+        set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_grpc etcd_https fstab input paged
+            roles tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
                 operations protocol)

@@ -247,6 +247,8 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     } else if (is_of_the_cluster(mutation) && !is_own && !(mutation.has_change_group() && is_from_gate(message))) {
         outcome = {pb::STATUS_INVALID_ARGUMENT, "only the cluster itself may move or erasure-code chunks"};
     }
+    if (mutation.change_keyspace().has_renewals())
+        outcome = {pb::STATUS_INVALID_ARGUMENT, "only the leader may batch lease renewals"};
     if (outcome.ok() && mutation.has_end_job() && mutation.session_id() == 0) {
         outcome = {pb::STATUS_INVALID_ARGUMENT, "a mutation requires a session; open one first"};
     }

@@ -26,6 +26,7 @@
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/frontend/admission.h"
+#include "actors/keyspace/lease_renewals.h"
 #include "actors/placement/chunk_nodes.h"
 #include "actors/placement/placement.h"
 #include "actors/state/outcome.h"
@@ -143,6 +144,7 @@ class FileService final : public Actor {
     void plan_housekeeping(Context& context);
     void advance_clock(Context& context);
     void on_housekeeping_ended(const pb::Status& status, Context& context);
+    void answer_lease_query(const pb::Query& query, pb::QueryResult* result, Context& context);
     bool is_clock_unknown() const;
     void ask_for_clock(Context& context);
     void wait_for_clock(Message request, Context& context);
@@ -182,6 +184,7 @@ class FileService final : public Actor {
     uint64_t next_number_ = 1;
     std::map<RequestId, Pending> pending_;
     Admission admission_;
+    keyspace::LeaseRenewals renewals_;         // Of the term caught_up_term_.
     std::map<RequestId, Message> recoveries_;  // Of groups, and new tables: until the Balancer has chosen nodes.
 
     std::optional<RequestMetrics> metrics_;  // From the start on.

@@ -45,6 +45,7 @@ void FileService::ask_for_clock(Context& context) {
 void FileService::on_clock(const pb::QueryResult& result, Context& context) {
     if (result.status().code() != pb::STATUS_OK) return on_clock_failed(result.status(), context);
     caught_up_term_ = std::exchange(clock_asked_term_, std::nullopt);
+    renewals_ = {};
     if (!planted("clock-kept-from-earlier-term")) cluster_clock_us_ = 0;
     // A new group's clock starts at the wall clock of its first leader.
     note_clock(result.clock_us() == 0 ? context.wall_us() : result.clock_us() + result.clock_age_us(), context);
@@ -102,7 +103,11 @@ void FileService::advance_clock(Context& context) {
     if (is_clock_unknown()) return ask_for_clock(context);
     if (std::exchange(housekeeping_proposed_, true)) return;
     pb::Command housekeeping;
-    housekeeping.set_housekeeping(true);
+    if (renewals_.size() == 0) {
+        housekeeping.set_housekeeping(true);
+    } else {
+        *housekeeping.mutable_mutation()->mutable_change_keyspace()->mutable_renewals() = renewals_.propose();
+    }
     pb::Propose propose;
     propose.set_on_full_disk(true);
     Pending pending;
@@ -116,7 +121,15 @@ void FileService::on_housekeeping_ended(const pb::Status& status, Context& conte
     housekeeping_proposed_ = false;
     plan_housekeeping(context);
     if (status.code() != pb::STATUS_OK) return refuse_waiting(status, context);
+    renewals_.note_applied();
     resume_waiting(context);
+}
+
+void FileService::answer_lease_query(const pb::Query& query, pb::QueryResult* result, Context& context) {
+    if (!result->keyspace().indexed() || query.stale() || !is_leader() || is_clock_unknown()) return;
+    renewals_.answer(query.read_keyspace(), cluster_clock_us(context), result->mutable_keyspace());
+    result->clear_clock_age_us();
+    if (renewals_.size() >= keyspace::LeaseRenewals::kBatch) advance_clock(context);
 }
 
 }  // namespace sandstore

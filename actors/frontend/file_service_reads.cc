@@ -100,6 +100,7 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
         result->set_staleness_us(context.now_us() - pending.as_of->at_us);
         reached_ = pending.as_of;
     }
+    if (result->keyspace().has_lease()) answer_lease_query(pending.query, result, context);
     if (result->has_changes()) result->mutable_changes()->set_feature_level(feature_level_);
     if (pending.query.has_stat_file_system()) {
         result->set_disk_total_bytes(nodes_.disk_total_bytes());

@@ -15,7 +15,10 @@ struct KeySpan {
         if (range_end.empty()) return other == key;
         return other >= key && (is_unbounded() || other < range_end);
     }
+    bool overlaps(const KeySpan& other) const { return contains(other.key) || other.contains(key); }
 };
+
+inline constexpr KeySpan kAllKeys{"", {"\0", 1}};
 
 template <typename Request>
 KeySpan span_of(const Request& request) {

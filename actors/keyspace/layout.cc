@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/keyspace/keyspace_table.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 
@@ -9,6 +10,7 @@ namespace sandstore::keyspace {
 namespace {
 
 constexpr std::string_view kMetaFormat = "keyspace1";
+constexpr std::string_view kIndexedMetaFormat = "keyspace2";
 constexpr size_t kShortBytes = 4;
 
 class FieldReader {
@@ -36,7 +38,13 @@ class FieldReader {
 
 template <typename... Numbers>
 std::string packed(Numbers... numbers) {
-    return str_cat(big_endian(static_cast<uint64_t>(numbers), sizeof(numbers))...);
+    std::string bytes((sizeof(numbers) + ...), '\0');
+    char* out = bytes.data();
+    const auto add = [&out](uint64_t number, size_t size) {
+        while (size > 0) *out++ = static_cast<char>(number >> (8 * --size));
+    };
+    (add(static_cast<uint64_t>(numbers), sizeof(numbers)), ...);
+    return bytes;
 }
 
 }  // namespace
@@ -51,6 +59,11 @@ std::string row_key(RowKind kind, uint64_t number, std::string_view rest) {
 
 std::string event_row_key(RowKind kind, int64_t revision, uint32_t event) {
     return row_key(kind, static_cast<uint64_t>(revision), big_endian(event, kShortBytes));
+}
+
+std::string index_row_key(std::string_view key, int64_t revision) {
+    key = key.substr(0, kKeyBytesMax);  // Only damaged rows have longer keys.
+    return str_cat(static_cast<char>(RowKind::kIndex), big_endian(key.size(), kShortBytes), key, packed(revision));
 }
 
 std::string row_key_after(RowKind kind) {
@@ -77,9 +90,11 @@ std::string encode(const Lease& lease) {
 }
 
 std::string encode(const Meta& meta) {
-    return str_cat(kMetaFormat,
-                   packed(meta.revision, meta.compacted, meta.term, meta.history_events, meta.history_bytes,
-                          meta.history_bytes_max, meta.released_events, meta.renewed_us, meta.renewal_due));
+    const std::string common = packed(meta.revision, meta.compacted, meta.term, meta.history_events, meta.history_bytes,
+                                      meta.history_bytes_max, meta.released_events, meta.renewed_us, meta.renewal_due);
+    if (!meta.is_indexed) return str_cat(kMetaFormat, common);
+    return str_cat(kIndexedMetaFormat, common,
+                   packed(meta.hidden, meta.retention_us, meta.quota_bytes, meta.timed_us, meta.timed_revision));
 }
 
 Entry decode_entry(std::string_view bytes) {
@@ -97,11 +112,24 @@ Lease decode_lease(std::string_view bytes) {
 }
 
 Meta decode_meta(std::string_view bytes) {
-    if (!bytes.starts_with(kMetaFormat)) return {};
+    const bool is_indexed = bytes.starts_with(kIndexedMetaFormat);
+    if (!is_indexed && !bytes.starts_with(kMetaFormat)) return {};
     FieldReader in(bytes.substr(kMetaFormat.size()));
-    return {in.number<int64_t>(),  in.number<int64_t>(),  in.number<uint64_t>(),
-            in.number<uint64_t>(), in.number<uint64_t>(), in.number<uint64_t>(),
-            in.number<uint64_t>(), in.number<uint64_t>(), in.number<uint8_t>() != 0};
+    return {in.number<int64_t>(),
+            in.number<int64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint8_t>() != 0,
+            is_indexed,
+            is_indexed ? in.number<int64_t>() : -1,
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<uint64_t>(),
+            in.number<int64_t>()};
 }
 
 bool is_meta(std::string_view bytes) {

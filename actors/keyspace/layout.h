@@ -9,10 +9,19 @@
 //   'm'                   counters                              Meta
 //   'v' REVISION EVENT    the value that this event put         the value; no row if it is empty
 //
-// Numbers are big-endian: 4 bytes for EVENT, 8 for the others. A restore can put arbitrary bytes into the rows, so the
+// Format 2 adds:
+//
+//   'd' KEY               a key whose last event is a delete    its REVISION
+//   'g' CLOCK REVISION    a client's compaction                 empty
+//   'i' SIZE KEY REVISION the version that REVISION replaced    Entry
+//   't' CLOCK REVISION    the newest revision at that time      empty
+//   'w' REVISION EVENT    the rest of a long value              its bytes after kValueRowBytes
+//
+// Numbers are big-endian: 4 bytes for EVENT and SIZE, 8 for the others. A restore can put arbitrary bytes into the rows, so the
 // decoders accept any input and read missing bytes as zeros.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -21,12 +30,17 @@ namespace sandstore::keyspace {
 
 enum class RowKind : char {
     kAttachment = 'a',
+    kDeleted = 'd',
     kExpiry = 'e',
+    kGrace = 'g',
     kHistory = 'h',
+    kIndex = 'i',
     kKey = 'k',
     kLease = 'l',
     kMeta = 'm',
+    kTime = 't',
     kValue = 'v',
+    kValueTail = 'w',
 };
 
 // One version of a key, without its value.
@@ -54,7 +68,7 @@ struct Lease {
 
 struct Meta {
     int64_t revision = 1;
-    int64_t compacted = -1;  // Reads and watches before this revision fail. -1: there was no compaction.
+    int64_t compacted = -1;  // The history before this revision is being removed. -1: there was no compaction.
     uint64_t term = 1;
     uint64_t history_events = 0;
     uint64_t history_bytes = 0;      // Of the events and of the overwritten values that they keep.
@@ -62,11 +76,20 @@ struct Meta {
     uint64_t released_events = 0;    // Events of revision `compacted` that no longer keep an overwritten value.
     uint64_t renewed_us = 0;         // Every lease counts as renewed at this time, by the cluster clock.
     bool renewal_due = false;        // The next command sets renewed_us.
+    bool is_indexed = false;         // Format 2, which alone stores the following.
+    int64_t hidden = -1;             // The newest compaction by a client. `compacted` follows after kCompactionGraceUs.
+    uint64_t retention_us = 0;
+    uint64_t quota_bytes = 0;
+    uint64_t timed_us = 0;  // With timed_revision, the newest 't' row.
+    int64_t timed_revision = 0;
+
+    int64_t compact_revision() const { return std::max(compacted, hidden); }  // As clients see it.
 };
 
 std::string row_key(RowKind kind, std::string_view rest = {});
 std::string row_key(RowKind kind, uint64_t number, std::string_view rest = {});
 std::string event_row_key(RowKind kind, int64_t revision, uint32_t event);
+std::string index_row_key(std::string_view key, int64_t revision);
 std::string row_key_after(RowKind kind);  // The lowest key above all rows of this kind.
 inline bool is_kind(std::string_view row, RowKind kind) {
     return row.starts_with(static_cast<char>(kind));

@@ -4,9 +4,11 @@
 #include <cstddef>
 #include <string>
 
-#include "actors/keyspace/store.h"
+#include "actors/keyspace/version_cursor.h"
 
 namespace sandstore::keyspace {
+
+inline constexpr size_t kValueLookupReads = 4;  // A lookup costs as much as a few steps of a cursor.
 
 // What one request has used so far, against kReadsMax and kResponseBytesMax. The callers check it.
 struct Usage {
@@ -20,13 +22,25 @@ struct Usage {
 // Returns COMPACTED or FUTURE_REVISION if the request's revision cannot be read.
 Refusal check_revision(const StoreView& store, const Etcd::RangeRequest& request);
 
+// The most keys that are sorted. Given a sort target without an order, etcd sorts only the first limit + 1.
+uint64_t sort_candidates_max(const Etcd::RangeRequest& request);
+// The order of the response.
+bool comes_first(const Etcd::RangeRequest& request, const Version& one, const Version& other);
+
 // Whether the response lists keys in ascending order, so that it can be read in pages.
 bool is_in_key_order(const Etcd::RangeRequest& request);
 
-// Fills all of `response` but its header. The revision must have been checked. With `next_key`, the request must be in
-// key order, and a full page ends early and sets `next_key`.
+// One page of a range. See the fields of the same names in ReadKeyspace and KeyspaceResult.
+struct Page {
+    bool skips_count = false;  // `more` is then not set either.
+    std::string next_key;
+    std::string uncounted_key;
+};
+
+// Fills all of `response` but its header. The revision must have been checked. With `page`, a long count ends early,
+// and so does a long range in key order.
 Refusal read_range(const StoreView& store, const Etcd::RangeRequest& request, Usage* usage,
-                   Etcd::RangeResponse* response, std::string* next_key = nullptr);
+                   Etcd::RangeResponse* response, Page* page = nullptr);
 
 // Whether the comparison holds for all keys in its range. The result is meaningless once `usage` is over its limits.
 bool holds(const StoreView& store, const Etcd::Compare& compare, Usage* usage);

@@ -13,33 +13,33 @@ namespace {
 
 using Branch = google::protobuf::RepeatedPtrField<Etcd::RequestOp>;
 
-Refusal check_txn_level(const Etcd::TxnRequest& request, int operations_max, int depth);
+Refusal check_txn_level(const Etcd::TxnRequest& request, int operations_max, int depth, size_t value_bytes_max);
 
-Refusal check_put(const Etcd::PutRequest& put) {
+Refusal check_put(const Etcd::PutRequest& put, size_t value_bytes_max) {
     if (put.key().empty()) return Result::EMPTY_KEY;
     if (put.ignore_value() && !put.value().empty()) return Result::VALUE_PROVIDED;
     if (put.ignore_lease() && put.lease() != 0) return Result::LEASE_PROVIDED;
     if (put.key().size() > kKeyBytesMax) return Result::KEY_TOO_LARGE;
-    return put.value().size() > kValueBytesMax ? Result::VALUE_TOO_LARGE : Result::NONE;
+    return put.value().size() > value_bytes_max ? Result::VALUE_TOO_LARGE : Result::NONE;
 }
 
-Refusal check_operation(const Etcd::RequestOp& operation, int operations_max, int depth) {
+Refusal check_operation(const Etcd::RequestOp& operation, int operations_max, int depth, size_t value_bytes_max) {
     switch (operation.request_case()) {
         case Etcd::RequestOp::kRequestRange:
             return check_request(operation.request_range());
         case Etcd::RequestOp::kRequestPut:
-            return check_put(operation.request_put());
+            return check_put(operation.request_put(), value_bytes_max);
         case Etcd::RequestOp::kRequestDeleteRange:
             return operation.request_delete_range().key().empty() ? Result::EMPTY_KEY : Result::NONE;
         case Etcd::RequestOp::kRequestTxn:
-            return check_txn_level(operation.request_txn(), operations_max, depth + 1);
+            return check_txn_level(operation.request_txn(), operations_max, depth + 1, value_bytes_max);
         case Etcd::RequestOp::REQUEST_NOT_SET:
             break;
     }
     return Result::KEY_NOT_FOUND;  // As in etcd.
 }
 
-Refusal check_txn_level(const Etcd::TxnRequest& request, int operations_max, int depth) {
+Refusal check_txn_level(const Etcd::TxnRequest& request, int operations_max, int depth, size_t value_bytes_max) {
     const int operations = std::max({request.compare_size(), request.success_size(), request.failure_size()});
     if (operations > operations_max) return Result::TOO_MANY_OPERATIONS;
     if (depth > kTxnDepthMax) return Result::NESTED_TOO_DEEPLY;
@@ -51,7 +51,8 @@ Refusal check_txn_level(const Etcd::TxnRequest& request, int operations_max, int
     }
     for (const Branch* branch : {&request.success(), &request.failure()}) {
         for (const Etcd::RequestOp& operation : *branch) {
-            if (const Refusal refusal = check_operation(operation, operations_max - operations, depth)) return refusal;
+            if (const Refusal refusal = check_operation(operation, operations_max - operations, depth, value_bytes_max))
+                return refusal;
         }
     }
     return Result::NONE;
@@ -120,8 +121,8 @@ Refusal check_request(const Etcd::RangeRequest& request) {
     return is_known ? Result::NONE : Result::INVALID_REQUEST;
 }
 
-Refusal check_request(const Etcd::TxnRequest& request) {
-    if (const Refusal refusal = check_txn_level(request, kBranchOperationsMax, 1)) return refusal;
+Refusal check_request(const Etcd::TxnRequest& request, size_t value_bytes_max) {
+    if (const Refusal refusal = check_txn_level(request, kBranchOperationsMax, 1, value_bytes_max)) return refusal;
     if (contents_of(request).operations > kTxnOperationsMax) return Result::TOO_MANY_OPERATIONS;
     const bool is_disjoint = WriteSet().collect(request.success()) && WriteSet().collect(request.failure());
     return is_disjoint ? Result::NONE : Result::DUPLICATE_KEY;

@@ -2,13 +2,14 @@
 // and the state machine runs them again.
 #pragma once
 
+#include "actors/keyspace/keyspace_table.h"
 #include "messages/keyspace.pb.h"
 
 namespace sandstore::keyspace {
 
 // Return NONE for a valid request. Of several faults, they report the one that etcd reports.
 pb::KeyspaceResult::Refusal check_request(const pb::Etcd::RangeRequest& request);
-pb::KeyspaceResult::Refusal check_request(const pb::Etcd::TxnRequest& request);
+pb::KeyspaceResult::Refusal check_request(const pb::Etcd::TxnRequest& request, size_t value_bytes_max = kValueBytesMax);
 
 // What the branches of a transaction contain, at any depth.
 struct TxnContents {

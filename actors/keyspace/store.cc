@@ -1,6 +1,7 @@
 #include "actors/keyspace/store.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/keyspace/keyspace_table.h"
 #include "runtime/hex.h"
@@ -10,12 +11,16 @@ namespace {
 
 constexpr uint64_t kEventOverheadBytes = 256;  // What an event counts for beside its key and the overwritten value.
 
-std::string value_row(const Entry& entry) {
-    return event_row_key(RowKind::kValue, entry.mod_revision, entry.event);
+std::string value_row(const Entry& entry, RowKind kind = RowKind::kValue) {
+    return event_row_key(kind, entry.mod_revision, entry.event);
 }
 
 std::string attachment_row(int64_t lease, std::string_view key) {
     return row_key(RowKind::kAttachment, static_cast<uint64_t>(lease), key);
+}
+
+std::string deleted_row(std::string_view key) {
+    return row_key(RowKind::kDeleted, key.substr(0, kKeyBytesMax));  // Only damaged rows have longer keys.
 }
 
 std::string lease_row(int64_t id) {
@@ -34,6 +39,10 @@ void reduce(uint64_t* counter, uint64_t by) {
 
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
+Value Value::of(std::string_view bytes) {
+    return {bytes.substr(0, kValueRowBytes), bytes.substr(std::min(bytes.size(), kValueRowBytes))};
+}
+
 StoreView::StoreView(const RowTable& table) : table_(table) {
     meta_ = decode_meta(row(row_key(RowKind::kMeta)).value_or(""));
 }
@@ -47,8 +56,24 @@ Entry StoreView::entry(std::string_view key) const {
     return decode_entry(row(row_key(RowKind::kKey, key)).value_or(""));
 }
 
-std::string_view StoreView::value(const Entry& entry) const {
-    return entry.value_bytes == 0 ? "" : row(value_row(entry)).value_or("");
+std::string StoreView::first_row_key(RowKind kind) const {
+    const Cursor first = rows().lower_bound(row_key(kind));
+    return first.valid() && is_kind(first.key(), kind) ? std::string(first.key().view()) : "";
+}
+
+Entry StoreView::earlier_entry(std::string_view key, int64_t revision) const {
+    const std::string from = index_row_key(key, revision + 1);
+    const Cursor next = rows().lower_bound(from);
+    if (!next.valid() || !next.key().view().starts_with({from.data(), from.size() - sizeof(revision)})) return {};
+    const Entry replaced = decode_entry(next.value().unpack().value);
+    return replaced.mod_revision <= revision ? replaced : Entry();
+}
+
+Value StoreView::value(const Entry& entry) const {
+    Value value;
+    if (entry.value_bytes != 0) value.head = row(value_row(entry)).value_or("");
+    if (entry.value_bytes > kValueRowBytes) value.tail = row(value_row(entry, RowKind::kValueTail)).value_or("");
+    return value;
 }
 
 void StoreView::fill(std::string_view key, const Entry& entry, bool with_value, Etcd::KeyValue* out) const {
@@ -57,7 +82,7 @@ void StoreView::fill(std::string_view key, const Entry& entry, bool with_value, 
     out->set_mod_revision(entry.mod_revision);
     out->set_version(entry.version);
     out->set_lease(entry.lease);
-    if (with_value) out->set_value(std::string(value(entry)));
+    if (with_value) out->set_value(value(entry).joined());
 }
 
 StoreView::Positions StoreView::between(std::string_view from, std::string_view to) const {
@@ -65,10 +90,14 @@ StoreView::Positions StoreView::between(std::string_view from, std::string_view 
     return {begin, std::max(begin, rows().totals_before(SharedBytes(to)).entries)};
 }
 
-StoreView::Positions StoreView::keys_in(KeySpan span) const {
-    const std::string from = row_key(RowKind::kKey, span.key);
+StoreView::Positions StoreView::keys_in(KeySpan span, RowKind kind) const {
+    const std::string from = row_key(kind, span.key);
     if (span.range_end.empty()) return between(from, from + '\0');
-    return between(from, span.is_unbounded() ? row_key_after(RowKind::kKey) : row_key(RowKind::kKey, span.range_end));
+    return between(from, span.is_unbounded() ? row_key_after(kind) : row_key(kind, span.range_end));
+}
+
+StoreView::Positions StoreView::events_after(int64_t revision) const {
+    return between(event_row_key(RowKind::kHistory, revision + 1, 0), row_key_after(RowKind::kHistory));
 }
 
 StoreView::Positions StoreView::keys_of_lease(int64_t id) const {
@@ -92,9 +121,9 @@ uint64_t StoreView::expiry_us(const Lease& lease) const {
 }
 
 bool StoreView::exceeds_history_limits() const {
-    const uint64_t bytes_max =
-        meta_.history_bytes_max == 0 ? kHistoryBytesMax : std::min(meta_.history_bytes_max, kHistoryBytesMax);
-    return meta_.history_events > kHistoryEventsMax || meta_.history_bytes > bytes_max;
+    if (meta_.history_bytes_max != 0 && meta_.history_bytes > meta_.history_bytes_max) return true;
+    if (meta_.is_indexed) return meta_.history_bytes > meta_.quota_bytes / kHistoryShareOfQuota;
+    return meta_.history_events > kHistoryEventsMax || meta_.history_bytes > kHistoryBytesMax;
 }
 
 // --- Keys ------------------------------------------------------------------------------------------------------------
@@ -108,7 +137,9 @@ Entry Store::put(const std::string& key, std::string_view value, int64_t lease) 
                       .lease = lease,
                       .event = changes_,
                       .value_bytes = static_cast<uint32_t>(value.size())};
-    if (!value.empty()) set_row(value_row(after), value);
+    const Value parts = Value::of(value);
+    if (!parts.head.empty()) set_row(value_row(after), parts.head);
+    if (!parts.tail.empty()) set_row(value_row(after, RowKind::kValueTail), parts.tail.substr(0, kValueRowBytes));
     set_row(row_key(RowKind::kKey, key), encode(after));
     record({after, before, key});
     return before;
@@ -124,6 +155,28 @@ void Store::remove(const std::string& key) {
     record({after, before, key});
 }
 
+void Store::remove_later(std::string from_row, uint64_t count) {
+    backlog_.push_back({std::move(from_row), static_cast<uint32_t>(count), changes_});
+    changes_ += backlog_.back().rows;
+    postponed_ += backlog_.back().rows;
+}
+
+void Store::continue_removal(Removal* removal) {
+    const auto kind = static_cast<RowKind>(removal->from_row.front());
+    const size_t prefix_bytes = kind == RowKind::kKey ? 1 : removal->from_row.size();
+    --meta_.revision;
+    changes_ = removal->event;
+    for (uint32_t done = 0; done < kRemovalsPerTurn && removal->rows > 0; ++done, --removal->rows) {
+        const Cursor first = rows().lower_bound(removal->from_row);
+        if (!first.valid() || !is_kind(first.key(), kind)) continue;
+        const std::string name(first.key().view());
+        if (kind != RowKind::kKey) erase_row(name);
+        remove(name.substr(std::min(prefix_bytes, name.size())));
+    }
+    removal->event = std::exchange(changes_, 0);
+    ++meta_.revision;
+}
+
 // The overwritten value stays in its row until the event is compacted.
 void Store::record(const Event& event) {
     if (event.before.lease != event.after.lease) {
@@ -131,6 +184,7 @@ void Store::record(const Event& event) {
         if (event.after.lease != 0) set_row(attachment_row(event.after.lease, event.key), "");
     }
     set_row(event_row_key(RowKind::kHistory, event.after.mod_revision, changes_), encode(event));
+    if (meta_.is_indexed) add_to_index(event);
     ++changes_;
     ++meta_.history_events;
     meta_.history_bytes += kEventOverheadBytes + event.key.size() + event.before.value_bytes;
@@ -138,7 +192,7 @@ void Store::record(const Event& event) {
 
 void Store::end_revision() {
     meta_.revision = pending_revision();
-    changes_ = 0;
+    changes_ = postponed_ = 0;
 }
 
 void Store::save() {
@@ -157,7 +211,10 @@ void Store::set_lease(int64_t id, const Lease& wanted) {
 uint32_t Store::revoke(int64_t id) {
     const std::string prefix = attachment_row(id, "");
     uint32_t keys = 0;
-    for (; keys < kChangesMax; ++keys) {
+    if (const uint64_t attached = keys_of_lease(id).size(); meta_.is_indexed && attached > kRemovalsPerTurn) {
+        remove_later(prefix, attached);
+    }
+    for (; keys < kChangesMax && backlog_.empty(); ++keys) {
         const Cursor first = rows().lower_bound(prefix);
         if (!first.valid() || !first.key().view().starts_with(prefix)) break;
         const std::string attachment(first.key().view());
@@ -171,7 +228,7 @@ uint32_t Store::revoke(int64_t id) {
 }
 
 void Store::expire_leases(uint64_t clock_us, uint64_t work_max) {
-    for (uint64_t work = 0; work < work_max; ++work) {
+    for (uint64_t work = 0; work < work_max && backlog_.empty(); ++work) {
         const Cursor first = rows().lower_bound(row_key(RowKind::kExpiry));
         if (!first.valid() || !is_kind(first.key(), RowKind::kExpiry)) return;
         const std::string expiry(first.key().view());
@@ -187,7 +244,54 @@ void Store::expire_leases(uint64_t clock_us, uint64_t work_max) {
     }
 }
 
+// --- The index by key ------------------------------------------------------------------------------------------------
+
+// A creation needs no row: earlier_entry() then finds none, or a version that is too new.
+void Store::add_to_index(const Event& event) {
+    const int64_t revision = event.after.mod_revision;
+    if (event.before.exists() && event.before.mod_revision != revision) {
+        set_row(index_row_key(event.key, revision), encode(event.before));
+    }
+    if (!event.after.exists()) {
+        set_row(deleted_row(event.key), big_endian(static_cast<uint64_t>(revision)));
+    } else if (!event.before.exists()) {
+        erase_row(deleted_row(event.key));
+    }
+}
+
+void Store::remove_from_index(const Event& event) {
+    const int64_t revision = event.after.mod_revision;
+    erase_row(index_row_key(event.key, revision));
+    if (!event.after.exists() && row(deleted_row(event.key)) == big_endian(static_cast<uint64_t>(revision))) {
+        erase_row(deleted_row(event.key));
+    }
+}
+
+void Store::index_history() {
+    const RowTable::Rows unchanged = rows();
+    Cursor at =
+        unchanged.lower_bound(event_row_key(RowKind::kHistory, std::min(meta_.compacted, meta_.revision) + 1, 0));
+    for (; at.valid() && is_kind(at.key(), RowKind::kHistory); at.next())
+        add_to_index(decode_event(at.value().unpack().value));
+    meta_.is_indexed = true;
+    meta_.retention_us = kDefaultRetentionUs;
+    meta_.quota_bytes = kDefaultQuotaBytes;
+}
+
 // --- Compaction ------------------------------------------------------------------------------------------------------
+
+void Store::add_mark(RowKind kind, uint64_t clock_us, int64_t revision) {
+    set_row(row_key(kind, clock_us, big_endian(static_cast<uint64_t>(revision))), "");
+}
+
+void Store::compact_to_marks(RowKind kind, uint64_t until_us) {
+    for (uint32_t done = 0; done < kRemovalsPerTurn; ++done) {
+        const std::string mark = first_row_key(kind);
+        if (mark.empty() || number_in_row_key(mark, 0) > until_us) return;
+        set_compacted(std::min(static_cast<int64_t>(number_in_row_key(mark, 1)), meta_.revision));
+        erase_row(mark);
+    }
+}
 
 void Store::set_compacted(int64_t revision) {
     if (revision <= meta_.compacted) return;
@@ -197,6 +301,7 @@ void Store::set_compacted(int64_t revision) {
 
 void Store::release_overwritten(const Entry& before) {
     if (before.value_bytes != 0) erase_row(value_row(before));
+    if (before.value_bytes > kValueRowBytes) erase_row(value_row(before, RowKind::kValueTail));
     reduce(&meta_.history_bytes, before.value_bytes);
 }
 
@@ -209,7 +314,9 @@ void Store::trim_history(uint64_t events_max, bool newest_too) {
         if (exceeds_history_limits() && newest_too && revision >= meta_.compacted) set_compacted(meta_.revision);
         if (revision >= meta_.compacted) break;
         const std::string key(oldest.key().view());
-        const Event event = decode_event(oldest.value().unpack().value);
+        const std::string bytes(oldest.value().unpack().value);
+        const Event event = decode_event(bytes);
+        if (meta_.is_indexed) remove_from_index(event);
         reduce(&meta_.history_events, 1);
         reduce(&meta_.history_bytes, kEventOverheadBytes + event.key.size());
         release_overwritten(event.before);

@@ -19,6 +19,7 @@ Outcome TableState::check(const pb::Mutation& mutation) const {
 }
 
 void TableState::begin_entry(uint64_t index) {
+    SANDSTORE_CHECK(!is_unfinished(), "entry ", index - 1, " is not complete");
     index_ = index;
     touched_before_ = rows_.rows_touched();
     changed_key_.clear();
@@ -28,6 +29,12 @@ void TableState::begin_entry(uint64_t index) {
 void TableState::end_entry() {
     if (!is_command_ && keyspace::is_open(rows_)) keyspace::note_election(&rows_, index_);
     work_ += rows_.rows_touched() - touched_before_;
+}
+
+void TableState::go_on() {
+    const uint64_t touched = rows_.rows_touched();
+    keyspace::continue_backlog(&rows_, index_, &backlog_);
+    work_ += rows_.rows_touched() - touched;
 }
 
 void TableState::begin_life(uint64_t life) {
@@ -40,21 +47,21 @@ void TableState::begin_life(uint64_t life) {
 void TableState::pass_time() {
     rows_.end_leases(rows_.version_at(index_), clock_us_, kLeasesEndedPerCommand);
     is_command_ = true;
-    if (keyspace::is_open(rows_)) keyspace::expire_leases(&rows_, index_, clock_us_);
+    if (keyspace::is_open(rows_)) keyspace::pass_time(&rows_, index_, clock_us_);
 }
 
 void TableState::keep_house() {
-    if (keyspace::is_open(rows_)) keyspace::compact_history(&rows_, index_);
+    if (keyspace::is_open(rows_)) backlog_ = keyspace::keep_house(&rows_, index_, clock_us_, {});
 }
 
 uint64_t TableState::work_due_us() const {
-    return keyspace::is_open(rows_) ? keyspace::work_due_us(rows_) : rows_.lease_due_us();
+    return keyspace::is_open(rows_) ? keyspace::work_due_us(rows_, clock_us_) : rows_.lease_due_us();
 }
 
 Outcome TableState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
     const bool is_guarded = mutation.storage_access() == pb::STORAGE_ACCESS_GUARDED;
     if (mutation.has_change_keyspace() && !is_guarded) {
-        work_ += keyspace::change(mutation.change_keyspace(), when, &rows_, result->mutable_keyspace());
+        work_ += keyspace::change(mutation.change_keyspace(), when, &rows_, &backlog_, result->mutable_keyspace());
         return {};
     }
     if (keyspace::is_open(rows_)) return {pb::STATUS_EINVAL, "this table is written only through the etcd gateway"};
@@ -88,7 +95,7 @@ uint64_t TableState::answer(const pb::Query& query, pb::QueryResult* result) con
     if (query.has_read_objects()) {
         outcome = read_objects(query.read_objects(), rows_, result->mutable_objects(), &work);
     } else if (query.has_read_keyspace()) {
-        work += keyspace::read(query.read_keyspace(), rows_, clock_us_, result->mutable_keyspace());
+        work += keyspace::read(query.read_keyspace(), rows_, backlog_, clock_us_, result->mutable_keyspace());
         result->mutable_keyspace()->set_applied_index(applied_index_);
     } else if (query.has_read_rows()) {
         outcome = rows_.read(query.read_rows(), result);
@@ -173,6 +180,9 @@ bool TableState::perform_for_cluster(const pb::Mutation& mutation, const Occasio
         fill_status(divide(mutation.divide_rows(), when), result->mutable_status());
     } else if (mutation.has_close_rows()) {
         rows_.close(mutation.close_rows().into(), when.index, when.clock_us);
+    } else if (mutation.change_keyspace().has_renewals()) {
+        if (keyspace::is_open(rows_))
+            backlog_ = keyspace::keep_house(&rows_, index_, clock_us_, mutation.change_keyspace().renewals());
     } else if (mutation.has_take_rows()) {
         fill_status(take(mutation.take_rows(), when, result), result->mutable_status());
     } else if (mutation.has_change_shard_rows()) {

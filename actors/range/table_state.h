@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "actors/keyspace/backlog.h"
 #include "actors/state/sessioned_state.h"
 #include "actors/state/state_machine.h"
 #include "actors/table/row_table.h"
@@ -28,6 +29,8 @@ class TableState final : public SessionedState {
     static constexpr uint64_t kPiecesOfRange = 32;   // or such a part of the rows that make a range large.
 
     uint64_t answer(const pb::Query& query, pb::QueryResult* result) const override;
+    bool is_unfinished() const override { return !backlog_.empty(); }
+    void go_on() override;
     // When the next lease is over.
     uint64_t work_due_us() const override;
     std::unique_ptr<StateWriter> freeze() const override;
@@ -79,6 +82,7 @@ class TableState final : public SessionedState {
     // The entry under way. Not part of the state.
     uint64_t index_ = 0;
     uint64_t touched_before_ = 0;
+    keyspace::Backlog backlog_;
     bool is_command_ = false;
     std::string changed_key_;
 };

@@ -329,6 +329,7 @@ uint32_t level_needed(const pb::Mutation& mutation) {
         is_search_table(mutation.recover_group().adopt().table())) {
         return kSearchLevel;
     }
+    if (mutation.change_keyspace().has_limits()) return keyspace::kIndexedLevel;
     if (mutation.has_change_keyspace() || mutation.make_table().name() == keyspace::kTable) return keyspace::kLevel;
     if (mutation.fenced() || mutation.keep_files().renew()) return kFencingLevel;
     if (mutation.recover_group().has_adopt()) return GroupTable::kAdoptionLevel;

@@ -3,6 +3,7 @@
 namespace sandstore {
 
 Outcome check_table_mutation(const pb::Mutation& mutation) {
+    if (mutation.change_keyspace().has_renewals()) return {};  // The leader's own, without a session.
     switch (mutation.operation_case()) {
         case pb::Mutation::kOpenSession:
             if (mutation.session_id() == 0) return {};

@@ -66,6 +66,8 @@ constexpr Belonging kFlags[] = {
     {"etcd_api_listen", "TLS", "on"},
     {"etcd_api_advertise", "TLS", "on"},
     {"etcd_api_progress_interval", "TLS", "on"},
+    {"etcd_api_retention", "TLS", "on"},
+    {"etcd_api_quota", "TLS", "on"},
     {"search_listen", "SEARCH", "on"},
     {"search_advertise", "SEARCH", "on"},
     {"search_threads", "SEARCH", "on"},

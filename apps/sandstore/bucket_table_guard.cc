@@ -41,7 +41,7 @@ std::string risk_of_changing(const std::string& table) {
     }
     if (table == keyspace::kTable) {
         return "this table is written only through the etcd gateway; changing it can destroy all etcd keys and leases. "
-               "Use an etcd client";
+               "Use an etcd client or --table=etcd:keys";
     }
     return str_cat("this table holds the objects of bucket ", bucket_of_table(table),
                    "; changing it can destroy them, including locked ones. Use `sandstore s3` to delete objects or to "

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "actors/keyspace/keys_as_rows.h"
 #include "actors/table/search_tables.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
@@ -13,11 +14,11 @@
 #include "apps/common/table_errors.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/sandstore/bucket_table_guard.h"
+#include "apps/sandstore/kv_table.h"
 #include "apps/terminal/units.h"
-#include "client/table.h"
 #include "runtime/text.h"
 
-DEFINE_string(kv_table, "default", "name of the key-value table");
+DEFINE_string(kv_table, "default", "name of the key-value table; etcd:keys stands for the keys of the etcd API");
 DEFINE_string(kv_if, "",
               "compare-and-swap: apply the change only if the current value equals this, even if this is empty");
 DEFINE_bool(kv_if_absent, false, "write only if the key does not exist");
@@ -92,7 +93,7 @@ void report(const std::string& key, const Result<pb::RowsChanged>& result, FsErr
 }
 
 // The first change makes the table: nobody has to plan for a few settings.
-Result<pb::RowsChanged> change(Table& table, const pb::ChangeRows& changes) {
+Result<pb::RowsChanged> change(KvTable& table, const pb::ChangeRows& changes) {
     Result<pb::RowsChanged> result = table.change(changes);
     if (result.code() != pb::STATUS_ENOENT) return result;
     const ClientStatus made = table.make();
@@ -124,7 +125,7 @@ int run_kv(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
     if (parsed.exit_code) return finish(parsed);
     if (FLAGS_kv_prefix && parsed.positionals.size() > 1)
         return usage_error(spec, "--prefix cannot be combined with END");
-    Client client(kv_client_options(FLAGS_kv_force));
+    Client client(kv_client_options(FLAGS_kv_force || FLAGS_kv_table == keyspace::kKeysTable));
     FsErrors errors;
     work(client, parsed.positionals, errors);
     return errors.exit_status();
@@ -143,7 +144,7 @@ int kv_put(int argc, char** argv) {
          .notes = "If a condition is not met, nothing is changed and the exit status is 1.\n"});
     return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         if (!may_change(FLAGS_kv_table, errors)) return;
-        Table table(client, FLAGS_kv_table);
+        KvTable table(client, FLAGS_kv_table);
         pb::ChangeRows changes;
         add_conditions(words[0], &changes);
         pb::TableRow* row = changes.add_changes()->mutable_put();
@@ -163,7 +164,7 @@ int kv_get(int argc, char** argv) {
                                       .positionals_max = 1,
                                       .positionals_name = "KEY"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
-        Table table(client, FLAGS_kv_table);
+        KvTable table(client, FLAGS_kv_table);
         const Result<std::optional<pb::TableRow>> row = table.get(words[0]);
         if (!row.ok()) return report_failure(FLAGS_kv_table, words[0], row.status(), errors);
         if (!row->has_value()) return errors.say(words[0], str_cat("no such key in table ", FLAGS_kv_table));
@@ -188,7 +189,7 @@ int kv_delete(int argc, char** argv) {
                           "status is 1.\n"});
     return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         if (!may_change(FLAGS_kv_table, errors)) return;
-        Table table(client, FLAGS_kv_table);
+        KvTable table(client, FLAGS_kv_table);
         const pb::KeyRange range = range_of(words);
         pb::KeyRange rest = range;
         for (bool is_first = true;; is_first = false) {
@@ -219,7 +220,7 @@ int kv_list(int argc, char** argv) {
                                       .positionals_max = 2,
                                       .positionals_name = "[KEY [END]]"});
     return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
-        Table table(client, FLAGS_kv_table);
+        KvTable table(client, FLAGS_kv_table);
         pb::KeyRange range = range_of(words);
         while (true) {
             const Result<pb::RowsRead> found = table.read(range, 0, FLAGS_kv_keys_only);
@@ -244,6 +245,8 @@ int kv_watch(int argc, char** argv) {
                           "a range does not\n"
                           "respond for --timeout.\n"});
     return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
+        if (FLAGS_kv_table == keyspace::kKeysTable)
+            return errors.say(FLAGS_kv_table, "use `etcdctl watch` for etcd keys");
         Table table(client, FLAGS_kv_table);
         TableWatch watch(table, range_of(words), FLAGS_kv_since);
         while (true) {
@@ -277,6 +280,8 @@ int kv_lease(int argc, char** argv) {
                                                "are deleted when the lease expires or is revoked.\n"});
     return run_kv(argc, argv, spec, [](Client& client, const std::vector<std::string>& words, FsErrors& errors) {
         if (!may_change(FLAGS_kv_table, errors)) return;
+        if (FLAGS_kv_table == keyspace::kKeysTable)
+            return errors.say(FLAGS_kv_table, "use `etcdctl lease` for etcd keys");
         Table table(client, FLAGS_kv_table);
         const std::optional<uint64_t> lifetime_us = parse_duration_us(FLAGS_kv_ttl);
         if (!lifetime_us) return errors.say("--ttl", "expected a duration such as 60s");

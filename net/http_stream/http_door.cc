@@ -104,6 +104,7 @@ HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
     }
     Security* security = door.options_.security.get();
     channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
+    if (door.options_.prepare_channel) door.options_.prepare_channel(*channel_);
     const auto on_event = [](int, short events, void* self) {
         auto& exchange = *static_cast<HttpExchange*>(self);
         if ((events & exchange.awaited_events_) != 0) return exchange.wake(true);
@@ -130,7 +131,9 @@ Task<> HttpExchange::serve() {
         idle_since_us_ = accepted_us_;
         patience_us_ = door_.options_.unwelcome_patience_us;
         co_await greet();
-        for (bool goes_on = true; goes_on;) {
+        const bool is_http2 = co_await read_http2_preface();
+        if (is_http2) co_await door_.options_.serve_http2(*this, socket_, *channel_, std::move(input_));
+        for (bool goes_on = !is_http2; goes_on;) {
             goes_on = co_await read_head();
             if (!goes_on) break;
             idle_since_us_ = door_.net_.host.now_us();
@@ -179,6 +182,15 @@ Task<> HttpExchange::greet() {
         const short events = step == Channel::Greeting::kReading ? EV_READ : EV_WRITE;
         co_await wait(events);
     }
+}
+
+Task<bool> HttpExchange::read_http2_preface() {
+    constexpr std::string_view kStart = "PRI * HTTP/2";
+    if (!door_.options_.serve_http2) co_return false;
+    parser_.emplace();
+    for (bool has_more = true; has_more && kStart.starts_with(input_);) has_more = co_await receive();
+    if (!input_.starts_with(kStart)) parser_.reset();
+    co_return parser_.has_value();
 }
 
 Task<bool> HttpExchange::read_head() {

@@ -52,6 +52,7 @@ class HttpExchange {
     RequestHead& head() { return parser_->head(); }
     const std::string& remote() const { return remote_; }
     bool is_secure() const { return channel_->secure(); }
+    const PeerIdentity& peer() const { return channel_->peer(); }  // Empty unless the port asks for certificates.
     event_base* loop() const;
     // Null unless set_console_caller() was called for this request.
     const ConsoleCaller* console_caller() const { return console_caller_ ? &*console_caller_ : nullptr; }
@@ -59,6 +60,7 @@ class HttpExchange {
 
     // Until this is said of a request, it may be ended to make room for another connection, as if that were idle.
     void welcome();
+    void end_request();  // Makes the connection idle again. Only a server of HTTP/2 has to call it.
     // For this request: the quota that welcome() charges, and header lines for its response. Both must outlive it.
     void set_quota(RequestQuota* quota) { quota_ = quota; }
     void set_headers(std::string_view lines) { headers_ = lines; }
@@ -96,7 +98,7 @@ class HttpExchange {
     Task<> serve();
     Task<> greet();
     Task<bool> read_head();
-    void end_request();
+    Task<bool> read_http2_preface();
     Task<> linger();
     std::string begin_head(int code, std::string_view headers);
     RequestParser::Result parse(std::string* body);
@@ -147,6 +149,9 @@ class HttpDoor {
         uint64_t unwelcome_patience_us = patience_us;
         // Responds to a request that cannot be parsed. Null: the response has no body.
         std::function<Task<>(HttpExchange&, int code)> refuse_malformed = {};
+        std::function<void(Channel&)> prepare_channel = {};  // Before the TLS handshake.
+        // Takes over a connection that begins with the HTTP/2 preface. `input` has been read from it already.
+        std::function<Task<>(HttpExchange&, int socket, Channel&, std::string input)> serve_http2 = {};
     };
 
     HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);

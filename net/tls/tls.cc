@@ -103,7 +103,9 @@ std::shared_ptr<const Contexts> load(const TlsOptions& options, std::string* err
     contexts->accepted = make_context(options, TLS_server_method(), SSL_VERIFY_PEER, TLS1_3_VERSION, error);
     if (!contexts->accepted) return nullptr;
     contexts->accepted_http = make_context(options, TLS_server_method(), SSL_VERIFY_NONE, TLS1_2_VERSION, error);
-    return contexts->accepted_http ? contexts : nullptr;
+    if (!contexts->accepted_http) return nullptr;
+    TlsChannel::enable_alpn(contexts->accepted_http.get());
+    return contexts;
 }
 
 class Tls final : public Security {

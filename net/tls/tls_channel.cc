@@ -45,6 +45,16 @@ std::vector<std::string> dns_names(X509* certificate) {
     return names;
 }
 
+// curl and browsers offer both protocols, and only gRPC is served over HTTP/2.
+int select_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_bytes, const unsigned char* offered,
+                    unsigned int offered_bytes, void*) {
+    static constexpr unsigned char kProtocols[] = "\x08http/1.1\x02h2";
+    if (SSL_get_app_data(ssl) == nullptr) return SSL_TLSEXT_ERR_NOACK;
+    const int result = SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_bytes, kProtocols,
+                                             sizeof(kProtocols) - 1, offered, offered_bytes);
+    return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
 }  // namespace
 
 std::string openssl_problem() {
@@ -139,6 +149,15 @@ bool TlsChannel::flush() {
 
 // --- The handshake
 
+void TlsChannel::enable_alpn(SSL_CTX* context) {
+    SSL_CTX_set_alpn_select_cb(context, select_protocol, nullptr);
+}
+
+void TlsChannel::expect_grpc() {
+    SSL_set_app_data(ssl_.get(), this);
+    SSL_set_verify(ssl_.get(), SSL_VERIFY_PEER, [](int, X509_STORE_CTX*) { return 1; });  // note_peer() checks.
+}
+
 Channel::Greeting TlsChannel::greet() {
     may_receive_ = kRecordOnWireBytes;
     if (undecided_) {
@@ -198,7 +217,7 @@ Channel::Greeting TlsChannel::fail_greeting() {
 
 void TlsChannel::note_peer() {
     X509* certificate = SSL_get0_peer_certificate(ssl_.get());
-    if (certificate == nullptr) return;
+    if (certificate == nullptr || SSL_get_verify_result(ssl_.get()) != X509_V_OK) return;
     peer_.name = common_name(certificate);
     peer_.nodes = dns_names(certificate);
     tm from{};

@@ -22,6 +22,11 @@ class TlsChannel final : public Channel {
     // `ssl` is fresh, in accepting or connecting state. With may_be_plain the first byte decides whether it is needed.
     TlsChannel(int socket, SslPointer ssl, bool may_be_plain);
 
+    // For an accepted HTTP connection, before greet(): negotiates HTTP/2 with clients that offer nothing else, and asks
+    // for a client certificate. One that does not verify is ignored.
+    void expect_grpc();
+    static void enable_alpn(SSL_CTX* context);
+
     Greeting greet() override;
     ssize_t read(std::span<const iovec> areas) override;
     ssize_t write(std::span<const iovec> pieces) override;

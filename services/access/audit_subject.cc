@@ -1,5 +1,6 @@
 #include "services/access/audit_subject.h"
 
+#include "actors/keyspace/write_summary.h"
 #include "runtime/text.h"
 #include "services/access/needs.h"
 
@@ -36,6 +37,8 @@ std::string mutation_subject(const pb::Mutation& mutation) {
             return mutation.remove_table().name();
         case pb::Mutation::kLeaseRows:
             return str_cat("lease ", mutation.lease_rows().lease_id());
+        case pb::Mutation::kChangeKeyspace:
+            return keyspace::describe_writes(mutation.change_keyspace().txn(), nullptr);
         case pb::Mutation::kStartJob:
             return pb::JobKind_Name(mutation.start_job().kind());
         case pb::Mutation::kEndJob:

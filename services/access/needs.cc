@@ -1,11 +1,14 @@
 #include "services/access/needs.h"
 
 #include "actors/fs/limits.h"
+#include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
 #include "actors/table/search_tables.h"
 #include "runtime/message.h"
 #include "runtime/text.h"
+#include "services/access/keyspace_needs.h"
+#include "services/policy/etcd_keys.h"
 #include "services/policy/roles.h"
 
 namespace sandstore {
@@ -53,6 +56,9 @@ Need need_in_table(const pb::Envelope& request, const std::string& table) {
     if (table == kSearchCatalogTable && request.has_query()) return looks("cluster:Backup");
     if (is_search_table(table)) return unnamed();  // Its rows would bypass the permissions of the indices.
     if (is_object_table(table)) return need_in_object_table(table, request.has_query() ? "kv:Read" : "kv:Write");
+    if (table == keyspace::kTable) {
+        if (Need need = need_in_keyspace(request); !need.rights.empty()) return need;
+    }
     if (request.mutation().has_change_object()) return unnamed();    // Only through S3.
     if (request.mutation().has_change_keyspace()) return unnamed();  // Only through the etcd gateway.
     if (request.has_query()) return looks("kv:Read", table_arn(table));
@@ -139,7 +145,8 @@ Need need_of(const pb::Query& query) {
             return looks("cluster:Backup");
         case pb::Query::kListGroups: {
             if (query.list_groups().table().empty()) return looks("cluster:GetGroups");
-            const std::string table = table_arn(query.list_groups().table());
+            std::string table = table_arn(query.list_groups().table());
+            if (table == kEveryEtcdKey) table = kAnyEtcdKey;
             return {{{"kv:Write", table}, {"cluster:GetGroups"}, {"kv:Read", table}}, false, true};
         }
         default:

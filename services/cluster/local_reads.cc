@@ -23,8 +23,8 @@ Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
         const Awaited<Message> answer;
         dispatcher_.ask(Address(pb::ACTOR_STATE_MACHINE, group), std::move(query), kPatienceUs, answer.callback());
         Message reply = co_await answer;
-        if (reply->query_result().has_objects() && reply->query_result().status().code() == pb::STATUS_OK)
-            co_return reply;
+        const pb::QueryResult& result = reply->query_result();
+        if ((result.has_objects() || result.has_keyspace()) && result.status().code() == pb::STATUS_OK) co_return reply;
     }
     replicas_[group].avoided_until_us = dispatcher_.now_us() + kAvoidedUs;
     co_return std::nullopt;

@@ -167,7 +167,8 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
     }
     describe();
     name_caller(need, request);
-    if (request->has_mutation()) request->mutable_mutation()->set_storage_access(pb::STORAGE_ACCESS_GUARDED);
+    if (request->has_mutation() && !request->mutation().has_change_keyspace())
+        request->mutable_mutation()->set_storage_access(pb::STORAGE_ACCESS_GUARDED);
     Message reply = co_await router.ask_group(group, std::move(request));
     const pb::Status& status = cluster::status_of(reply);
     const bool is_denied =

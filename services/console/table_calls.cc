@@ -1,6 +1,7 @@
 // Key-value tables. JSON has keys and values in base64, and versions as decimal strings.
 #include <algorithm>
 
+#include "actors/keyspace/keys_as_rows.h"
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/table/search_tables.h"
@@ -8,6 +9,7 @@
 #include "runtime/text/base64.h"
 #include "services/console/handlers.h"
 #include "services/objects/transfer.h"
+#include "services/policy/etcd_keys.h"
 
 namespace sandstore::console {
 namespace {
@@ -27,13 +29,47 @@ bool is_internal_table(std::string_view table) {
     return is_object_table(table) || is_search_table(table);
 }
 
+bool has_etcd_keys(const Call& call) {
+    return call.name == keyspace::kKeysTable;
+}
+
+// Requests for etcd keys are authorized again when they name their keys.
+std::string resource_of_table(const std::string& table) {
+    return table == keyspace::kKeysTable ? std::string(kAnyEtcdKey) : "arn:aws:kv:::" + table;
+}
+
+// Call::ask(), which for etcd keys translates the request and its reply.
+Task<Message> ask_rows(Call& call, Message request, pb::StatusCode tolerated, const pb::Group& group) {
+    if (!has_etcd_keys(call)) co_return co_await call.ask(std::move(request), tolerated, group);
+    if (request->has_query()) keyspace::translate_request(request->mutable_query());
+    if (request->has_mutation()) keyspace::translate_request(request->mutable_mutation());
+    Message reply = co_await call.ask(std::move(request), pb::STATUS_OK, group);
+    if (reply->has_query_result()) keyspace::translate_result(reply->mutable_query_result());
+    if (reply->has_mutation_result()) keyspace::translate_result(reply->mutable_mutation_result());
+    demand_ok(cluster::status_of(reply));
+    co_return reply;
+}
+
+// The same for the queries of a watch, whose failures are in the reply.
+Task<Message> poll_rows(Call& call, const pb::Group& group, Message request, uint64_t timeout_us) {
+    if (!has_etcd_keys(call)) co_return co_await call.router.ask_group(group, std::move(request), timeout_us);
+    keyspace::translate_request(request->mutable_query());
+    const Need need = need_of(request.envelope(), &group.name());
+    Message reply = co_await call.router.ask_group(group, std::move(request), timeout_us);
+    co_await call.authorize(need);
+    if (reply->has_query_result()) keyspace::translate_result(reply->mutable_query_result());
+    co_return reply;
+}
+
 Need table_need(const Call& call, const char* action) {
     if (is_internal_table(call.name))
         fail(cluster::kAccessDenied, "the tables of buckets and indices are not accessible through this API");
     if (call.name == keyspace::kTable && std::string_view(action) != "kv:Read")
         fail(cluster::kAccessDenied, "the table of the etcd gateway can be changed only through the etcd API");
+    if (has_etcd_keys(call) && std::string_view(action).ends_with("Table"))
+        fail(cluster::kAccessDenied, "the table of the etcd keys cannot be created or deleted here");
     Need need;
-    need.rights.push_back({action, "arn:aws:kv:::" + call.name});
+    need.rights.push_back({action, resource_of_table(call.name)});
     return need;
 }
 
@@ -63,7 +99,8 @@ pb::KeyRange range_of_prefix(const Call& call) {
 
 // Returns the groups that hold keys of `range`, in order. Each one's range is cut down to those keys.
 Task<Groups> groups_with(Call& call, const pb::KeyRange& range) {
-    Groups groups = co_await call.router.groups(call.name);
+    const std::string table = has_etcd_keys(call) ? keyspace::kTable : call.name;
+    Groups groups = co_await call.router.groups(table);
     if (groups.empty()) fail({404, "NoSuchTable"}, "no such table: " + call.name);
     Groups found;
     for (pb::Group& group : groups) {
@@ -90,7 +127,7 @@ Task<Message> ask_first_range(Call& call, pb::KeyRange* range, Message request) 
         const Groups groups = co_await groups_with(call, *range);
         if (request->has_query()) *request->mutable_query()->mutable_read_rows()->mutable_range() = groups[0].range();
         const pb::StatusCode tolerated = retries < kMovedRetriesMax ? pb::STATUS_ESTALE : pb::STATUS_OK;
-        Message reply = co_await call.ask(request.clone(), tolerated, groups[0]);
+        Message reply = co_await ask_rows(call, request.clone(), tolerated, groups[0]);
         if (cluster::status_of(reply).code() == pb::STATUS_OK) {
             *range = groups[0].range();
             co_return reply;
@@ -114,7 +151,7 @@ Json::Value row_json(const pb::TableRow& row, size_t value_bytes_max, size_t* by
 
 Json::Value whole_row_json(const pb::TableRow& row) {
     size_t ignored = 0;
-    return row_json(row, kRowValueBytesMax, &ignored);
+    return row_json(row, SIZE_MAX, &ignored);
 }
 
 // A watch's position: the version of each range. Versions are comparable only while the ranges stay the same.
@@ -151,17 +188,17 @@ class WatchCursor {
     std::string layout_;
 };
 
-Task<Message> ask_version(cluster::Router& router, const pb::Group& group) {
+Task<Message> ask_version(Call& call, const pb::Group& group) {
     Message request = read_request(1, true);
     *request->mutable_query()->mutable_read_rows()->mutable_range() = group.range();
-    return router.ask_group(group, std::move(request));
+    return poll_rows(call, group, std::move(request), 0);
 }
 
 // Returns nothing while rows are moving to another range.
-Task<std::vector<uint64_t>> newest_versions(cluster::Router& router, const Groups& groups) {
+Task<std::vector<uint64_t>> newest_versions(Call& call, const Groups& groups) {
     std::vector<Task<Message>> asked;
     asked.reserve(groups.size());
-    for (const pb::Group& group : groups) asked.push_back(ask_version(router, group));
+    for (const pb::Group& group : groups) asked.push_back(ask_version(call, group));
     std::vector<uint64_t> versions;
     for (const Task<Message>& task : asked) {
         const Message reply = co_await task;
@@ -201,7 +238,7 @@ Task<bool> poll_ranges(Call& call, const Groups& groups, const std::vector<uint6
         MemoryReservation for_changes(MemoryUse::kApiRequests);
         if (!is_idle) co_await s3::reserve_or_slow_down(&for_changes, 2 * kRowValueBytesMax);
         const uint64_t timeout_us = is_idle ? wait_us : 0;
-        const Message reply = co_await call.router.ask_group(groups[i], std::move(request), timeout_us);
+        const Message reply = co_await poll_rows(call, groups[i], std::move(request), timeout_us);
         // The next poll finds out why a range did not answer.
         if (cluster::status_of(reply).code() != pb::STATUS_OK) continue;
         if (!add_changes(reply->query_result().row_changes(), &cursor->versions[i], &bytes, &call.result["changes"]))
@@ -222,10 +259,9 @@ Task<> list_tables(Call& call) {
     std::vector<std::string> names;
     const std::string after = call.parameter("after");
     for (const pb::Group& group : groups) {
-        const std::string& name = group.name();
+        const std::string name = group.name() == keyspace::kTable ? std::string(keyspace::kKeysTable) : group.name();
         const bool is_first_range = group.gone_at_us() == 0 && group.range().from().empty();
-        if (is_first_range && name > after && !is_internal_table(name) && name != keyspace::kTable)
-            names.push_back(name);
+        if (is_first_range && name > after && !is_internal_table(name)) names.push_back(name);
     }
     std::ranges::sort(names);
     Json::Value& tables = call.result["tables"] = Json::arrayValue;
@@ -233,8 +269,8 @@ Task<> list_tables(Call& call) {
     for (const std::string& name : names) {
         Json::Value table;
         table["name"] = name;
-        table["readable"] = call.may("kv:Read", "arn:aws:kv:::" + name);
-        table["writable"] = call.may("kv:Write", "arn:aws:kv:::" + name);
+        table["readable"] = call.may("kv:Read", resource_of_table(name));
+        table["writable"] = call.may("kv:Write", resource_of_table(name));
         if (!table["readable"].asBool() && !table["writable"].asBool()) continue;
         if (tables.size() == limit) {
             call.result["next"] = tables[tables.size() - 1]["name"];
@@ -341,7 +377,7 @@ Task<> watch_rows(Call& call) {
         if (groups.size() > kWatchedRangesMax)
             fail(cluster::kInvalidArgument, str_cat("the prefix covers ", groups.size(), " ranges (limit ",
                                                     kWatchedRangesMax, "): use a longer one"));
-        const std::vector<uint64_t> newest = co_await newest_versions(call.router, groups);
+        const std::vector<uint64_t> newest = co_await newest_versions(call, groups);
         if (newest.empty()) {
             if (++moves > kMovedRetriesMax)
                 fail(cluster::kUnavailable, "the rows are moving to another range; try again");

@@ -1,10 +1,11 @@
 // Call: etcd's tokens, permissions and errors, and the rate limits of its streams.
 #include <algorithm>
 
-#include "actors/keyspace/keyspace_table.h"
 #include "runtime/text.h"
+#include "services/access/keyspace_needs.h"
 #include "services/etcd/call.h"
 #include "services/etcd/token.h"
+#include "services/policy/etcd_keys.h"
 
 namespace sandstore::etcd {
 namespace {
@@ -15,20 +16,20 @@ constexpr size_t kSubjectBytesMax = 1024;
 
 }  // namespace
 
-Need Call::need() const {
-    Need need;
-    need.door = "kv";
-    need.one_is_enough = access_ == Access::kReadOrWrite;
-    if (access_ == Access::kPublic) return need;
-    const std::string table = str_cat("arn:aws:kv:::", keyspace::kTable);
-    if (access_ != Access::kWrite) need.rights.push_back({"kv:Read", table});
-    if (access_ != Access::kRead) need.rights.push_back({"kv:Write", table});
-    return need;
+void Call::require(const Etcd::TxnRequest& request) {
+    if (!caller_.pass) return;
+    need_ = need_of(request);
+    caller_.pass->event.action = need_.changes ? "kv:Write" : "kv:Read";
 }
 
-void Call::require(Access access) {
-    access_ = access;
-    if (caller_.pass) caller_.pass->event.action = need().rights.back().action;
+void Call::require(const char* action, keyspace::KeySpan keys) {
+    if (caller_.pass) need_ = need_for_keys(action, keys);
+}
+
+Task<pb::Status> Call::check(const char* action, keyspace::KeySpan keys) {
+    if (!caller_.pass) co_return pb::Status();
+    const Need needed = need_for_keys(action, keys);
+    co_return co_await caller_.confirm(needed);
 }
 
 Task<> Call::admit(Access access) {
@@ -36,20 +37,32 @@ Task<> Call::admit(Access access) {
     if (caller_.keeper != nullptr) caller_.operation = str_cat("etcd:", operation);
     if (access != Access::kPublic) co_await identify();
     if (caller_.keeper == nullptr) co_return;
-    const Need needed = need();
+    need_.door = "kv";
     if (access == Access::kPublic) {
-        demand(caller_.admit_anonymous(needed));
+        demand(caller_.admit_anonymous(need_));
         co_return caller_.finish();
     }
-    const pb::Status status = co_await caller_.authorize(needed);
+    need_.one_is_enough = access == Access::kReadOrWrite;
+    if (access != Access::kWrite) need_.rights.push_back({"kv:Read", std::string(kAnyEtcdKey)});
+    if (access != Access::kRead) need_.rights.push_back({"kv:Write", std::string(kAnyEtcdKey)});
+    const pb::Status status = co_await caller_.authorize(need_);
+    caller_.pass->event.resource = kEveryEtcdKey;  // The subject names the keys.
     demand(status);
 }
 
 Task<> Call::identify() {
-    ShownCredentials shown = ShownCredentials::in(exchange.head());
+    ShownCredentials shown = ShownCredentials::in(head);
+    if (is_grpc() && !head.header("token").empty())
+        shown = {.scheme = ShownCredentials::Scheme::kOther, .token = head.header("token")};
     const bool is_missing = shown.scheme == ShownCredentials::Scheme::kNone;
     if (caller_.keeper == nullptr) {
         if (!is_missing) fail(Code::kUnauthenticated, kInvalidToken, "this node has no authentication");
+        co_return;
+    }
+    // A node's certificate names no user. Admission checks the name.
+    if (const PeerIdentity& peer = exchange.peer(); is_missing && !peer.name.empty() && peer.nodes.empty()) {
+        caller_.guest.certified = peer.name;
+        caller_.guest.certified_from_s = peer.valid_from_s;
         co_return;
     }
     if (std::optional<Token> token = Token::parse(shown.token, shared.dispatcher.wall_us())) {
@@ -70,8 +83,7 @@ Task<pb::Status> Call::log_in(std::string_view access_key, std::string_view secr
 
 Task<> Call::reauthorize() {
     if (!caller_.pass) co_return;
-    const Need needed = need();
-    const pb::Status status = co_await caller_.confirm(needed);
+    const pb::Status status = co_await caller_.confirm(need_);
     demand(status);
 }
 
@@ -92,14 +104,15 @@ void Call::settle_limits() {
 
 Task<> Call::charge_stream() {
     while (caller_.uncharged_bytes >= kStreamBatchBytes) {
-        co_await reauthorize();
-        Pass batch = caller_.keeper->admit(caller_.guest, need(), 0, true);
+        const pb::Status known = co_await caller_.await_identities();
+        if (known.code() != pb::STATUS_OK) co_return;  // The bytes are charged after the outage.
+        Pass batch = caller_.keeper->admit(caller_.guest, need_, 0, true);
         if (batch.ok())
             co_return caller_.keeper->finish(std::move(batch), {}, std::exchange(caller_.uncharged_bytes, 0));
         if (batch.status.code() != pb::STATUS_RESOURCE_EXHAUSTED) demand(batch.status);
         const uint64_t wait_us = std::min(uint64_t{batch.status.retry_after_ms()} * 1000, kStreamWaitMaxUs);
         co_await shared.keyspace.world().sleep(wait_us);
-        exchange.demand_client();
+        demand_client();
     }
 }
 

@@ -26,17 +26,15 @@ size_t result_bytes_of(const pb::Etcd::TxnRequest& request) {
     return contents.ranges || contents.returns_previous ? keyspace::kResponseBytesMax : 0;
 }
 
-// A committed write must be acknowledged, and a read has waited for its memory already.
 void Call::hold(size_t bytes) {
-    if (has_written_ || has_read_ || memory_.bytes() + bytes <= kSmallCallBytes) {
-        memory_.resize(memory_.bytes() + bytes);
-    } else if (!memory_.grow_or_refuse(bytes)) {
-        fail_without_memory();
-    }
+    grow_or_fail(&memory_, memory_.bytes() + bytes);
 }
 
-void Call::release(size_t bytes) {
-    memory_.resize(memory_.bytes() - bytes);
+void Call::grow_or_fail(MemoryReservation* memory, size_t to_bytes) {
+    if (to_bytes > std::max<uint64_t>(memory->bytes(), kSmallCallBytes) &&
+        !memory->grow_or_refuse(to_bytes - memory->bytes()))
+        fail_without_memory();
+    memory->resize(to_bytes);
 }
 
 Task<MemoryReservation> Call::reserve_for_read(size_t bytes) {
@@ -46,10 +44,9 @@ Task<MemoryReservation> Call::reserve_for_read(size_t bytes) {
     while (true) {
         const bool is_granted = co_await reservation.grow_when_free(bytes);
         if (is_granted) break;
-        if (!exchange.is_answered()) fail_without_memory();
-        exchange.demand_client();
+        if (!is_answered()) fail_without_memory();
+        demand_client();
     }
-    has_read_ = true;
     co_return reservation;
 }
 

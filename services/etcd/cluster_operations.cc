@@ -1,5 +1,5 @@
-// The calls about the service itself: version, health, status, member list and authentication.
-#include "runtime/json/strict_json.h"
+// The calls about the service itself: version, health, status, alarms, member list and authentication.
+#include "runtime/async/scope_exit.h"
 #include "runtime/text.h"
 #include "services/etcd/call.h"
 #include "services/etcd/operations.h"
@@ -9,84 +9,148 @@ namespace sandstore::etcd {
 namespace {
 
 // Clients choose their paths and features by the version, so it names the etcd release whose API the gateway follows.
-constexpr std::string_view kApiVersion = "3.4.0";
+// kube-apiserver sends progress requests from this one on.
+constexpr std::string_view kApiVersion = "3.5.13";
+constexpr size_t kHealthWatchesMax = 256;  // They need no login.
+constexpr uint64_t kHealthWatchEveryUs = 1'000'000;
 constexpr int kServiceUnavailable = 503;
 
 // For responses that did not come from the keyspace. A stale term would make Patroni distrust the node.
-std::string with_plain_header(const Call& call, std::string_view members) {
+Etcd::Header plain_header(const Call& call) {
     Etcd::Header header = call.shared.keyspace.header(0);
     header.clear_raft_term();
-    return str_cat("{\"header\":", to_json(header), ",", members, "}");
+    return header;
+}
+
+Task<bool> is_serving(Call& call) {
+    try {
+        const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
+        co_return result.refusal() == pb::KeyspaceResult::NONE;
+    } catch (const Error&) {
+        co_return false;
+    }
+}
+
+Task<wire::HealthCheckResponse> health_of(Call& call, bool is_known_service) {
+    using Response = wire::HealthCheckResponse;
+    const bool is_healthy = co_await is_serving(call);
+    Response response;
+    response.set_status(is_healthy ? Response::SERVING : Response::NOT_SERVING);
+    if (!is_known_service) response.set_status(Response::SERVICE_UNKNOWN);
+    co_return response;
+}
+
+bool is_out_of_space(const Call& call, const pb::KeyspaceResult& result) {
+    return result.indexed() && result.size_bytes() >= call.shared.options.limits.quota_bytes();
 }
 
 }  // namespace
 
 Task<> version(Call& call) {
-    return call.reply(str_cat(R"({"etcdserver":")", kApiVersion, R"(","etcdcluster":")", kApiVersion, "\"}"));
+    return call.reply(Payload(str_cat(R"({"etcdserver":")", kApiVersion, R"(","etcdcluster":"3.5.0"})")));
 }
 
 Task<> health(Call& call) {
-    bool is_healthy = false;
-    try {
-        const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
-        is_healthy = result.refusal() == pb::KeyspaceResult::NONE;
-    } catch (const Error&) {
-        is_healthy = false;
-    }
+    const bool is_healthy = co_await is_serving(call);
     const int http_status = is_healthy ? Call::kOk : kServiceUnavailable;
-    co_await call.reply(str_cat(R"({"health":")", is_healthy, "\"}"), http_status);
+    co_await call.reply(Payload(str_cat(R"({"health":")", is_healthy, "\"}")), http_status);
+}
+
+Task<> liveness(Call& call) {
+    return call.reply(Payload::copy_of(R"({"health":"true"})"));
+}
+
+Task<> health_check(Call& call) {
+    if (!call.parse<wire::HealthCheckRequest>().service().empty()) fail(Code::kNotFound, "unknown service");
+    const wire::HealthCheckResponse response = co_await health_of(call, true);
+    co_await call.reply(response);
+}
+
+Task<> health_watch(Call& call) {
+    const bool is_known_service = call.parse<wire::HealthCheckRequest>().service().empty();
+    const ScopeExit leave([&call] { --call.shared.health_watches; });
+    if (++call.shared.health_watches > kHealthWatchesMax) {
+        fail(Code::kResourceExhausted,
+             str_cat("this node has too many health watches (limit ", kHealthWatchesMax, ")"));
+    }
+    call.welcome();
+    for (auto sent = wire::HealthCheckResponse::UNKNOWN;;) {
+        const wire::HealthCheckResponse response = co_await health_of(call, is_known_service);
+        if (std::exchange(sent, response.status()) != response.status())
+            co_await call.send(encode(call.encoding, response));
+        co_await call.shared.clock.sleep(kHealthWatchEveryUs);
+    }
 }
 
 Task<> status(Call& call) {
     const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
     demand(result.refusal());
-    const Etcd::Header header = call.shared.keyspace.header(result.revision());
-    std::string text = str_cat("{\"header\":", to_json(header), R"(,"version":")", kApiVersion, '"');
-    const auto add = [&text](std::string_view name, uint64_t number) {
-        str_append(&text, ",\"", name, "\":\"", number, '"');
-    };
-    add("dbSize", result.size_bytes());
-    add("leader", member_id_of(call.shared.keyspace.leader()));
-    add("raftIndex", result.applied_index());
-    add("raftTerm", header.raft_term());
-    add("raftAppliedIndex", result.applied_index());
-    add("dbSizeInUse", result.size_bytes());
-    co_await call.reply(text + '}');
+    wire::StatusResponse response;
+    *response.mutable_header() = call.shared.keyspace.header(result.revision());
+    response.set_version(std::string(kApiVersion));
+    response.set_dbsize(result.size_bytes());
+    response.set_dbsizeinuse(result.size_bytes());
+    response.set_dbsizequota(call.shared.options.limits.quota_bytes());
+    response.set_leader(member_id_of(call.shared.keyspace.leader()));
+    response.set_raftindex(result.applied_index());
+    response.set_raftappliedindex(result.applied_index());
+    response.set_raftterm(response.header().raft_term());
+    if (is_out_of_space(call, result))
+        response.add_errors(str_cat("memberID:", response.header().member_id(), " alarm:NOSPACE"));
+    co_await call.reply(response);
+}
+
+// The alarm follows the keyspace's size, so disarming it has nothing to do.
+Task<> alarms(Call& call) {
+    const wire::AlarmRequest::Action action = call.parse<wire::AlarmRequest>().action();
+    if (action == wire::AlarmRequest::ACTIVATE) fail(Code::kUnimplemented, "raising an alarm is not supported");
+    const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
+    demand(result.refusal());
+    wire::AlarmResponse response;
+    *response.mutable_header() = call.shared.keyspace.header(result.revision());
+    if (action == wire::AlarmRequest::GET && is_out_of_space(call, result)) {
+        wire::Alarm* alarm = response.add_alarms();
+        alarm->set_memberid(response.header().member_id());
+        alarm->set_alarm(wire::Alarm::NOSPACE);
+    }
+    co_await call.reply(response);
 }
 
 Task<> member_list(Call& call) {
     constexpr std::string_view kPlain = "http:";
     const MemberList::Urls urls = co_await call.shared.members.urls();
     const std::map<std::string, std::string>& addresses = call.shared.keyspace.world().nodes;
-    Json::Value members(Json::arrayValue);
+    wire::MemberListResponse response;
+    *response.mutable_header() = plain_header(call);
     for (const auto& [node, url] : urls) {
-        Json::Value& member = members.append(Json::Value());
-        member["ID"] = str_cat(member_id_of(node));
-        member["name"] = node;
+        wire::Member& member = *response.add_members();
+        member.set_id(member_id_of(node));
+        member.set_name(node);
         // Where TLS is optional, a client that uses it must not be led to plain HTTP.
         const bool upgrades = call.exchange.is_secure() && url.starts_with(kPlain);
-        member["clientURLs"].append(upgrades ? str_cat("https:", url.substr(kPlain.size())) : url);
+        member.add_clienturls(upgrades ? str_cat("https:", url.substr(kPlain.size())) : url);
         // The call needs no token, so a cluster with authentication keeps its internal addresses to itself.
         const auto address = addresses.find(node);
         if (address == addresses.end() || call.shared.options.keeper) continue;
-        member["peerURLs"].append(str_cat("tcp://", address->second));
+        member.add_peerurls(str_cat("tcp://", address->second));
     }
-    co_await call.reply(with_plain_header(call, str_cat("\"members\":", json_line(members))));
+    co_await call.reply(response);
 }
 
 Task<> authenticate(Call& call) {
     constexpr std::string_view kFailed = "etcdserver: authentication failed, invalid user ID or password";
     if (!call.shared.options.keeper) fail(Code::kFailedPrecondition, "etcdserver: authentication is not enabled");
-    const std::vector<Json::Value> objects = call.objects(1);
-    const Json::Value request = objects.empty() ? Json::Value() : objects[0];
-    const std::string name = json_string(request, "name").value_or("");
-    const std::string password = json_string(request, "password").value_or("");
+    const auto request = call.parse<wire::AuthenticateRequest>();
+    const std::string& name = request.name();
+    const std::string& password = request.password();
     if (name.empty()) fail(Code::kInvalidArgument, kFailed, "give an access key ID as name and its secret as password");
     const pb::Status outcome = co_await call.log_in(name, password);
     if (outcome.code() == pb::STATUS_EPERM) fail(Code::kInvalidArgument, kFailed, outcome.message());
     demand(outcome);
-    const std::string token = Token::issue(name, password, call.shared.dispatcher.wall_us());
-    co_await call.reply(with_plain_header(call, str_cat("\"token\":", json_line(token))));
+    wire::AuthenticateResponse response;
+    *response.mutable_header() = plain_header(call);
+    response.set_token(Token::issue(name, password, call.shared.dispatcher.wall_us()));
+    co_await call.reply(response);
 }
 
 }  // namespace sandstore::etcd

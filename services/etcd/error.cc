@@ -29,6 +29,8 @@ int http_status_of(Code code) {
             return 501;
         case Code::kUnavailable:
             return 503;
+        case Code::kOk:
+        case Code::kDeadlineExceeded:
         case Code::kInternal:
             break;
     }
@@ -44,13 +46,15 @@ int http_status_of(Code code) {
                  str_cat("a key may have at most ", keyspace::kKeyBytesMax, " bytes"));
         case Result::VALUE_TOO_LARGE:
             fail(Code::kInvalidArgument, kRequestTooLarge,
-                 str_cat("a value may have at most ", keyspace::kValueBytesMax, " bytes"));
+                 str_cat("a value may have at most ", keyspace::kValueBytesMax,
+                         " bytes, or 1 MiB below feature level 13"));
         case Result::NESTED_TOO_DEEPLY:
             fail(Code::kInvalidArgument,
                  str_cat("transactions may be nested ", keyspace::kTxnDepthMax, " deep at most"));
         case Result::TOO_MANY_CHANGES:
             fail(Code::kInvalidArgument,
-                 str_cat("a request may change at most ", keyspace::kChangesMax, " keys; delete a smaller range"));
+                 str_cat("this request may change at most ", keyspace::kChangesMax,
+                         " keys; delete the range in a request of its own, at feature level 13"));
         case Result::TOO_MANY_KEYS_READ:
             fail(Code::kInvalidArgument, str_cat("the request examines too many keys (limit ", keyspace::kReadsMax,
                                                  "); use a smaller range, or a plain range request in key order"));
@@ -62,7 +66,8 @@ int http_status_of(Code code) {
         case Result::TOO_MANY_LEASE_KEYS:
             fail(Code::kInvalidArgument, str_cat("a lease may have at most ", keyspace::kChangesMax, " keys"));
         case Result::NO_SPACE:
-            fail(Code::kResourceExhausted, kNoSpace, "the table has too many rows");
+            fail(Code::kResourceExhausted, kNoSpace,
+                 "the keyspace has reached --etcd-api-quota or its limit of rows; delete keys and compact");
         default:
             fail(Code::kInternal, str_cat("the keyspace refused the request with the unknown code ", refusal));
     }

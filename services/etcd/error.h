@@ -9,22 +9,11 @@
 
 #include "messages/common.pb.h"
 #include "messages/keyspace.pb.h"
+#include "net/grpc/code.h"
 
 namespace sandstore::etcd {
 
-// gRPC status codes.
-enum class Code : int {
-    kInvalidArgument = 3,
-    kNotFound = 5,
-    kPermissionDenied = 7,
-    kResourceExhausted = 8,
-    kFailedPrecondition = 9,
-    kOutOfRange = 11,
-    kUnimplemented = 12,
-    kInternal = 13,
-    kUnavailable = 14,
-    kUnauthenticated = 16,
-};
+using Code = grpc::Code;
 
 // Clients compare these texts, so they are etcd's, word for word.
 inline constexpr std::string_view kTimedOut = "etcdserver: request timed out";  // A write may have been applied.

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include "runtime/text.h"
-#include "services/etcd/call.h"
+#include "services/etcd/grpc_call.h"
+#include "services/etcd/json_call.h"
 #include "services/etcd/operations.h"
 #include "services/http/route_table.h"
 
@@ -19,28 +20,38 @@ struct Route {
     std::string_view name;  // In metrics and the audit log.
     Access access;
     Task<> (*run)(Call&);
+    std::string_view service = {};  // Its gRPC method is /etcdserverpb.SERVICE/NAME.
+
+    bool takes_stream() const { return run == watch || run == lease_keep_alive; }
 };
 
 // Without the prefix that names the version.
 constexpr Route kRoutes[] = {
-    {"POST", "/kv/range", "Range", Access::kRead, range},
-    {"POST", "/kv/put", "Put", Access::kWrite, put},
-    {"POST", "/kv/deleterange", "DeleteRange", Access::kWrite, delete_range},
-    {"POST", "/kv/txn", "Txn", Access::kReadOrWrite, txn},
-    {"POST", "/kv/compaction", "Compact", Access::kWrite, compact},
-    {"POST", "/watch", "Watch", Access::kRead, watch},
-    {"POST", "/lease/grant", "LeaseGrant", Access::kWrite, lease_grant},
-    {"POST", "/lease/keepalive", "LeaseKeepAlive", Access::kWrite, lease_keep_alive},
-    {"POST", "/lease/revoke /kv/lease/revoke", "LeaseRevoke", Access::kWrite, lease_revoke},
-    {"POST", "/lease/timetolive /kv/lease/timetolive", "LeaseTimeToLive", Access::kRead, lease_time_to_live},
-    {"POST", "/lease/leases /kv/lease/leases", "LeaseLeases", Access::kRead, lease_list},
-    {"POST", "/maintenance/status", "Status", Access::kReadOrWrite, status},
-    {"POST", "/cluster/member/list", "MemberList", Access::kPublic, member_list},  // Patroni calls it first.
-    {"POST", "/auth/authenticate", "Authenticate", Access::kPublic, authenticate},
+    {"POST", "/kv/range", "Range", Access::kRead, range, "KV"},
+    {"POST", "/kv/put", "Put", Access::kWrite, put, "KV"},
+    {"POST", "/kv/deleterange", "DeleteRange", Access::kWrite, delete_range, "KV"},
+    {"POST", "/kv/txn", "Txn", Access::kReadOrWrite, txn, "KV"},
+    {"POST", "/kv/compaction", "Compact", Access::kWrite, compact, "KV"},
+    {"POST", "/watch", "Watch", Access::kRead, watch, "Watch"},
+    {"POST", "/lease/grant", "LeaseGrant", Access::kWrite, lease_grant, "Lease"},
+    {"POST", "/lease/keepalive", "LeaseKeepAlive", Access::kWrite, lease_keep_alive, "Lease"},
+    {"POST", "/lease/revoke /kv/lease/revoke", "LeaseRevoke", Access::kWrite, lease_revoke, "Lease"},
+    {"POST", "/lease/timetolive /kv/lease/timetolive", "LeaseTimeToLive", Access::kRead, lease_time_to_live, "Lease"},
+    {"POST", "/lease/leases /kv/lease/leases", "LeaseLeases", Access::kRead, lease_list, "Lease"},
+    {"POST", "/maintenance/status", "Status", Access::kReadOrWrite, status, "Maintenance"},
+    {"POST", "/maintenance/alarm", "Alarm", Access::kReadOrWrite, alarms, "Maintenance"},
+    // Patroni calls it before it logs in.
+    {"POST", "/cluster/member/list", "MemberList", Access::kPublic, member_list, "Cluster"},
+    {"POST", "/auth/authenticate", "Authenticate", Access::kPublic, authenticate, "Auth"},
 };
 constexpr Route kUnversionedRoutes[] = {
     {"GET HEAD", "/version", "Version", Access::kPublic, version},
-    {"GET HEAD", "/health", "Health", Access::kPublic, health},
+    {"GET HEAD", "/health /readyz", "Health", Access::kPublic, health},
+    {"GET HEAD", "/livez", "Live", Access::kPublic, liveness},
+};
+constexpr Route kGrpcHealthRoutes[] = {
+    {"POST", "/grpc.health.v1.Health/Check", "Health", Access::kPublic, health_check},
+    {"POST", "/grpc.health.v1.Health/Watch", "HealthWatch", Access::kPublic, health_watch},
 };
 
 // Parts of etcd's API, by the start of their paths, and what Sandstore has in their place.
@@ -59,7 +70,8 @@ constexpr std::pair<std::string_view, std::string_view> kUnsupported[] = {
     for (const auto& [prefix, instead] : kUnsupported) {
         if (path.starts_with(prefix)) fail(Code::kUnimplemented, str_cat(shown, " is not supported: ", instead));
     }
-    fail(Code::kNotFound, str_cat(shown, " is not found: this port serves only etcd's v3 JSON gateway, under /v3/"));
+    fail(Code::kNotFound,
+         str_cat(shown, " is not found: this port serves only gRPC and etcd's v3 JSON gateway, under /v3/"));
 }
 
 const Route& route_of(const RequestHead& head) {
@@ -75,6 +87,19 @@ const Route& route_of(const RequestHead& head) {
     throw Error(error);
 }
 
+const Route& grpc_route_of(const RequestHead& head) {
+    static const auto kMethods = [] {
+        std::map<std::string, const Route*> all;
+        for (const Route& route : kRoutes) all[str_cat("/etcdserverpb.", route.service, "/", route.name)] = &route;
+        for (const Route& route : kGrpcHealthRoutes) all.emplace(route.paths, &route);
+        return all;
+    }();
+    if (const auto found = kMethods.find(head.target); found != kMethods.end()) return *found->second;
+    fail(Code::kUnimplemented,
+         str_cat(head.target.substr(0, kPathBytesShown),
+                 " is not supported; manage users, members and backups with the `sandstore` command"));
+}
+
 // The gateway has no pages of its own. A browser adds Origin to every POST, even to the page's own origin, so this also
 // stops a page whose DNS name was pointed at the node.
 void refuse_browsers(const RequestHead& head) {
@@ -88,11 +113,11 @@ Task<> dispatch(Call& call) {
     if (call.shared.options.needs_tls && !call.exchange.is_secure()) {
         fail(Code::kInvalidArgument, "this port accepts only HTTPS (--tls=required)");
     }
-    refuse_browsers(call.exchange.head());
-    const Route& route = route_of(call.exchange.head());
+    refuse_browsers(call.head);
+    const Route& route = call.is_grpc() ? grpc_route_of(call.head) : route_of(call.head);
     call.operation = route.name;
     co_await call.admit(route.access);
-    co_await call.read_body();
+    co_await call.read_request(route.takes_stream());
     co_await route.run(call);
 }
 
@@ -102,7 +127,7 @@ Shared::Shared(event_base* loop, cluster::Router& router, GatewayOptions setting
     : base(loop),
       options(std::move(settings)),
       dispatcher(router.world().dispatcher),
-      keyspace(router),
+      keyspace(router, options.limits),
       watches(keyspace),
       members(router.world()),
       watch_streams_gauge(
@@ -110,8 +135,17 @@ Shared::Shared(event_base* loop, cluster::Router& router, GatewayOptions setting
       clock(router) {}
 
 Task<> Gateway::serve(HttpExchange& exchange) {
+    JsonCall call(shared_, exchange);
+    co_await run(call);
+}
+
+Task<> Gateway::serve_grpc(grpc::Stream& stream) {
+    GrpcCall call(shared_, stream);
+    co_await run(call);
+}
+
+Task<> Gateway::run(Call& call) {
     const uint64_t since_us = shared_.dispatcher.now_us();
-    Call call(shared_, exchange, ++requests_);
     std::optional<Error> failure;
     try {
         co_await dispatch(call);
@@ -119,7 +153,8 @@ Task<> Gateway::serve(HttpExchange& exchange) {
         failure = error;
     }
     if (failure) co_await call.refuse(*failure);
-    if (call.operation == "Watch" && call.http_status() == Call::kOk) co_return;  // Its duration is no latency.
+    const bool is_open_ended = call.operation == "Watch" || (call.is_grpc() && call.is_message_stream);
+    if (is_open_ended && call.http_status() == Call::kOk) co_return;  // Its duration is no latency.
     Histogram*& durations = durations_[{call.operation, call.http_status()}];
     if (durations == nullptr) {
         durations = &shared_.dispatcher.metrics().histogram(

@@ -1,4 +1,4 @@
-// etcd's v3 JSON gateway on one node (docs/reference/etcd-api.md). Every request takes the same steps, in serve():
+// etcd's v3 API on one node, over gRPC and as JSON (docs/reference/etcd-api.md). Every request takes the same steps:
 //
 //   origin and TLS -> route -> authenticate -> authorize and rate-limit -> read and parse the body -> the operation
 //
@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "net/http_stream/http_door.h"
+#include "net/grpc/stream.h"
 #include "runtime/async/loop_share.h"
 #include "services/access/gatekeeper.h"
 #include "services/etcd/keyspace_client.h"
@@ -21,11 +21,14 @@
 
 namespace sandstore::etcd {
 
+class Call;
+
 struct GatewayOptions {
     std::shared_ptr<Gatekeeper> keeper;  // Null: the cluster has no authentication.
     bool needs_tls = false;
-    size_t watch_streams_max = 2048;  // Less than the connections, so that watches leave room for other requests.
+    size_t watch_streams_max = 2048;  // Of JSON. Fewer than the connections, to leave room for other requests.
     uint64_t progress_interval_us = 600'000'000;
+    pb::ChangeKeyspace::Limits limits;
 };
 
 // What the calls of one gateway share.
@@ -40,6 +43,9 @@ struct Shared {
     MemberList members;
     Gauge& watch_streams_gauge;
     size_t watch_streams = 0;
+    size_t json_watch_streams = 0;
+    size_t health_watches = 0;
+    uint64_t calls = 0;
     const AsyncClock& clock;
     LoopShare rendering;
 };
@@ -51,10 +57,12 @@ class Gateway {
         : shared_(base, router, std::move(options)) {}
 
     Task<> serve(HttpExchange& exchange);
+    Task<> serve_grpc(grpc::Stream& stream);
 
  private:
+    Task<> run(Call& call);
+
     Shared shared_;
-    uint64_t requests_ = 0;
     std::map<std::pair<std::string_view, int>, Histogram*> durations_;  // By operation and HTTP status.
 };
 

@@ -12,12 +12,12 @@
 #include "runtime/text.h"
 #include "runtime/text/base64.h"
 #include "services/etcd/error.h"
+#include "services/etcd/response_writer.h"
 
 namespace sandstore::etcd {
 namespace {
 
 using Field = google::protobuf::FieldDescriptor;
-using Proto = google::protobuf::Message;
 
 // The parser's time and memory grow with the number of values rather than with the bytes. Both limits are above what
 // the largest transaction needs.
@@ -111,6 +111,7 @@ void read_value(const Json::Value& value, const Field& field, Proto* message) {
             return access.SetBool(message, &field, value.asBool());
         case Field::CPPTYPE_STRING: {
             std::string text(text_of(value));
+            if (field.type() == Field::TYPE_STRING) return access.SetString(message, &field, std::move(text));
             std::erase_if(text, [](char c) { return c == '\r' || c == '\n'; });  // As Go's decoder does.
             std::optional<std::string> bytes = base64_decode(text);
             if (!value.isString() || !bytes) fail_for_field(field, "a base64 string with padding");
@@ -121,7 +122,7 @@ void read_value(const Json::Value& value, const Field& field, Proto* message) {
     }
 }
 
-// `index` is -1 unless the field is repeated. Responses repeat only messages and bytes.
+// `index` is -1 unless the field is repeated. Responses repeat only messages, bytes and strings.
 void append_value(const Proto& message, const Field& field, int index, std::string* out) {
     const google::protobuf::Reflection& access = *message.GetReflection();
     std::string scratch;
@@ -143,7 +144,8 @@ void append_value(const Proto& message, const Field& field, int index, std::stri
             return out->push_back('"');
         }
         case Field::TYPE_STRING:
-            return str_append(out, json_line(access.GetString(message, &field)));
+            return str_append(out, json_line(index < 0 ? access.GetString(message, &field)
+                                                       : access.GetRepeatedString(message, &field, index)));
         case Field::TYPE_ENUM:
             return str_append(out, '"', access.GetEnum(message, &field)->name(), '"');
         case Field::TYPE_BOOL:

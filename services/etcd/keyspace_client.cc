@@ -30,15 +30,39 @@ Etcd::Header KeyspaceClient::header(int64_t revision) const {
 void KeyspaceClient::note(const pb::KeyspaceResult& result) {
     revision_seen_ = std::max(revision_seen_, result.revision());
     term_seen_ = std::max(term_seen_, result.term());
+    is_indexed_ |= result.indexed();
 }
 
 Task<pb::KeyspaceResult> KeyspaceClient::change(pb::ChangeKeyspace request, Guard guard) {
     cluster::Retries retries(Deadline(router_, kTimeoutUs), std::move(guard));
     Message message;
     *message->mutable_mutation()->mutable_change_keyspace() = std::move(request);
-    Message reply = co_await ask(message, retries);
-    note(reply->mutation_result().keyspace());
-    co_return std::move(*reply->mutable_mutation_result()->mutable_keyspace());
+    while (true) {
+        const bool has_limits = is_indexed_ && limits_.quota_bytes() != 0;
+        if (has_limits) *message->mutable_mutation()->mutable_change_keyspace()->mutable_limits() = limits_;
+        Message reply = co_await ask(message, retries);
+        pb::KeyspaceResult& result = *reply->mutable_mutation_result()->mutable_keyspace();
+        note(result);
+        const bool has_met_old_quota = result.refusal() == pb::KeyspaceResult::NO_SPACE && !has_limits && is_indexed_;
+        if (!has_met_old_quota || limits_.quota_bytes() == 0) co_return std::move(result);
+    }
+}
+
+Task<pb::KeyspaceResult> KeyspaceClient::keep_alive(int64_t lease, Guard guard) {
+    pb::ReadKeyspace query;
+    query.mutable_time_to_live()->set_id(lease);
+    query.set_renews(true);
+    pb::KeyspaceResult result = co_await read(std::move(query), false, guard);
+    if (result.renewed() || result.refusal() == pb::KeyspaceResult::LEASE_NOT_FOUND) {
+        result.clear_refusal();
+        result.mutable_lease()->set_id(lease);
+        result.mutable_lease()->set_ttl(result.lease().grantedttl());
+        result.mutable_lease()->clear_grantedttl();
+        co_return result;
+    }
+    pb::ChangeKeyspace logged;
+    logged.mutable_keep_alive()->set_id(lease);
+    co_return co_await change(std::move(logged), std::move(guard));
 }
 
 bool KeyspaceClient::uses_local_replica() const {
@@ -66,6 +90,18 @@ Task<pb::KeyspaceResult> KeyspaceClient::read(pb::ReadKeyspace request, bool all
             co_return std::move(*reply->mutable_query_result()->mutable_keyspace());
         }
     }
+    // Only the leader knows the leases, and the other queries keep leader() up to date.
+    const pb::ReadKeyspace& query = message->query().read_keyspace();
+    if ((query.has_page() || query.has_txn()) && uses_local_replica() && !group_->is_dropped) {
+        if (retries.guard) co_await retries.guard();
+        const uint32_t asked = group();
+        std::optional<Message> reply = co_await local_reads_.read(asked, message.clone());
+        if (reply && asked == group() &&
+            (*reply)->query_result().keyspace().refusal() != pb::KeyspaceResult::NOT_OPEN) {
+            note((*reply)->query_result().keyspace());
+            co_return std::move(*(*reply)->mutable_query_result()->mutable_keyspace());
+        }
+    }
     for (bool has_opened = false;; has_opened = true) {
         Message reply = co_await ask(message, retries);
         pb::KeyspaceResult& result = *reply->mutable_query_result()->mutable_keyspace();
@@ -81,8 +117,10 @@ Task<pb::KeyspaceResult> KeyspaceClient::read(pb::ReadKeyspace request, bool all
     }
 }
 
-Task<std::optional<pb::KeyspaceResult>> KeyspaceClient::read_events(pb::ReadKeyspace::Events events, uint64_t wait_us) {
+Task<std::optional<pb::KeyspaceResult>> KeyspaceClient::read_events(pb::ReadKeyspace::Events events, uint64_t wait_us,
+                                                                    bool continues) {
     Message message;
+    message->mutable_query()->mutable_read_keyspace()->set_continues(continues);
     *message->mutable_query()->mutable_read_keyspace()->mutable_events() = std::move(events);
     const uint32_t asked = group();
     const Address replica =

@@ -21,7 +21,9 @@ class KeyspaceClient {
     static constexpr uint64_t kTimeoutUs = 7'000'000;  // Of one call; etcd's default.
     using Guard = cluster::Retries::Guard;
 
-    explicit KeyspaceClient(cluster::Router& router) : router_(router), world_(router.world()) {}
+    // Changes carry the `limits`, unless these have no quota.
+    explicit KeyspaceClient(cluster::Router& router, pb::ChangeKeyspace::Limits limits = {})
+        : router_(router), world_(router.world()), limits_(std::move(limits)), local_reads_(world_.dispatcher) {}
 
     // After the error kTimedOut the change may or may not have been applied. After any other, it was not.
     Task<pb::KeyspaceResult> change(pb::ChangeKeyspace request, Guard guard = nullptr);
@@ -29,10 +31,14 @@ class KeyspaceClient {
     // seen. KeyspaceResult.lease_left_us is as of the reply.
     Task<pb::KeyspaceResult> read(pb::ReadKeyspace request, bool allow_stale = false, Guard guard = nullptr);
     // One attempt, at this node's replica if it has one. Returns nothing if it fails or no event comes in `wait_us`.
-    Task<std::optional<pb::KeyspaceResult>> read_events(pb::ReadKeyspace::Events events, uint64_t wait_us);
+    Task<std::optional<pb::KeyspaceResult>> read_events(pb::ReadKeyspace::Events events, uint64_t wait_us,
+                                                        bool continues = false);
+    // Renews a lease, usually without a log entry. The result has a TTL of 0 if the lease does not exist.
+    Task<pb::KeyspaceResult> keep_alive(int64_t lease, Guard guard = nullptr);
     void avoid_local_replica();  // For some seconds, because it lags.
 
     Etcd::Header header(int64_t revision) const;
+    int64_t revision_seen() const { return revision_seen_; }  // The newest in any result.
     // 0 until the table is found. It changes if the table is dropped.
     uint32_t group() const { return group_ ? group_->record().id() : 0; }
     std::string leader() const { return group_ ? group_->leader() : ""; }  // The best guess.
@@ -47,6 +53,9 @@ class KeyspaceClient {
 
     cluster::Router& router_;
     const cluster::World& world_;
+    const pb::ChangeKeyspace::Limits limits_;
+    cluster::LocalReads local_reads_;
+    bool is_indexed_ = false;  // Earlier feature levels refuse the limits.
     cluster::GroupPointer group_;
     uint64_t cluster_id_ = 0;
     int64_t revision_seen_ = 0;

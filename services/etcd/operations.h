@@ -1,11 +1,13 @@
 // The calls of etcd's API. Each takes a Call that is admitted and has its body, and sends the response or throws Error.
 #pragma once
 
+#include "messages/etcd_wire.pb.h"
 #include "runtime/task.h"
 
 namespace sandstore::etcd {
 
 class Call;
+namespace wire = pb::etcd_wire;
 
 // kv_operations.cc
 Task<> range(Call& call);
@@ -27,6 +29,10 @@ Task<> watch(Call& call);
 // cluster_operations.cc
 Task<> version(Call& call);
 Task<> health(Call& call);
+Task<> liveness(Call& call);
+Task<> health_check(Call& call);
+Task<> health_watch(Call& call);
+Task<> alarms(Call& call);
 Task<> status(Call& call);
 Task<> member_list(Call& call);
 Task<> authenticate(Call& call);

@@ -5,6 +5,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/policy/arn.h"
+#include "services/policy/etcd_keys.h"
 #include "services/policy/principal.h"
 #include "services/policy/roles.h"
 #include "services/policy/whole_prefix.h"
@@ -40,8 +41,32 @@ bool covers_action(const PolicyStatement& statement, const AccessRequest& reques
     return !statement.actions.negated && std::ranges::any_of(statement.actions.texts, is_internal);
 }
 
+// For every key of a range, an Allow must cover them all and a Deny need only touch one. For any key it is the reverse.
+bool covers_etcd_keys(const PolicyStatement& statement, const AccessRequest& request) {
+    const PatternList& list = statement.resources;
+    std::string_view keys = request.resource == kEveryEtcdKey ? kAnyEtcdKey : std::string_view(request.resource);
+    const bool is_prefix = keys == kAnyEtcdKey || keys.ends_with('*');
+    if (keys.ends_with('*')) keys.remove_suffix(1);
+    const bool needs_all = (statement.denies == list.negated) != (request.resource == kAnyEtcdKey);
+    const auto is_hit = [&](const TextPattern& pattern, const std::string& text) {
+        if (!selects_etcd_keys(text)) return pattern.matches(kEveryEtcdKey, request.context);
+        if (is_prefix && !needs_all) return pattern.can_match_prefix(keys);
+        return (!is_prefix || text.ends_with('*')) && pattern.matches(keys, request.context);
+    };
+    for (size_t at = 0; at < list.patterns.size(); ++at) {
+        if (is_hit(list.patterns[at], list.texts[at])) return !list.negated;
+    }
+    return list.negated;
+}
+
+bool covers_resource(const PolicyStatement& statement, const AccessRequest& request) {
+    if (request.resource == kEveryEtcdKey || request.resource.starts_with(kAnyEtcdKey))
+        return covers_etcd_keys(statement, request);
+    return covers(statement.resources, request.resource, request.context);
+}
+
 bool applies(const PolicyStatement& statement, const AccessRequest& request) {
-    return covers_action(statement, request) && covers(statement.resources, request.resource, request.context) &&
+    return covers_action(statement, request) && covers_resource(statement, request) &&
            std::ranges::all_of(statement.conditions, [&](const Condition& condition) {
                return condition.holds(request.context, statement.denies);
            });
@@ -118,7 +143,7 @@ std::vector<std::string> condition_keys_for(const AccessRequest& request, const 
     std::vector<std::string> keys;
     for (const PolicyStatement& statement : policy.statements) {
         if (!concerns(statement, request.principal, false) || !covers_action(statement, request) ||
-            !covers(statement.resources, request.resource, request.context)) {
+            !covers_resource(statement, request)) {
             continue;
         }
         for (const Condition& condition : statement.conditions) condition.add_keys(&keys);

@@ -181,7 +181,7 @@ ResourceKinds kinds_of_resource(const std::string& text) {
     if (is_of("iam") && has_no_region && can_start_with_one(name, kIamTypes)) kinds |= kIamResource;
     if (!is_ours || !is_global) return kinds;
     const bool is_table = lower_case(name).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_*?") == name.npos;
-    if (is_of("kv") && is_table) kinds |= kTableResource;
+    if (is_of("kv") && (is_table || name.starts_with("etcd.keyspace/"))) kinds |= kTableResource;
     if (is_of("search") && !name.empty() && name.find_first_of("/\\\"<>|, #:") == name.npos) kinds |= kIndexResource;
     if (is_of("cluster") && can_start_with_one(name, "node/")) kinds |= kNodeResource;
     return kinds;
@@ -239,9 +239,10 @@ std::string problem_with_statement(const PolicyStatement& statement) {
         const ResourceKinds kinds = kinds_of_resource(text);
         of_resources |= kinds;
         if (kinds != 0) continue;
-        return str_cat("no resource has the form ", shown_name(text),
-                       "; expected *, arn:aws:s3:::BUCKET, arn:aws:s3:::BUCKET/KEY, arn:aws:kv:::TABLE (keys have no "
-                       "ARNs), arn:aws:search:::INDEX, arn:aws:iam:::user/NAME or arn:aws:cluster:::node/ID");
+        return str_cat(
+            "no resource has the form ", shown_name(text),
+            "; expected *, arn:aws:s3:::BUCKET, arn:aws:s3:::BUCKET/KEY, arn:aws:kv:::TABLE (only etcd keys have "
+            "ARNs), arn:aws:search:::INDEX, arn:aws:iam:::user/NAME or arn:aws:cluster:::node/ID");
     }
     // An Allow that confuses a bucket with its objects only grants nothing, and existing tools write such ones.
     if (!statement.denies && (of_resources & kS3Resources) != 0) of_resources |= kS3Resources;

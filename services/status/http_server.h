@@ -67,7 +67,11 @@ class HttpServer {
     [[nodiscard]] std::string listen(std::string_view address) { return door_.listener().listen(address); }
     uint16_t port() { return door_.listener().port(); }
     const std::vector<std::string>& hosts() const { return options_.hosts; }
-    void close_listener() { door_.drain(); }
+    void close_listener() {
+        door_.drain();
+        if (on_shutdown) on_shutdown();
+    }
+    std::function<void()> on_shutdown;  // Called by close_listener(), for a port that warns its clients.
 
     // Call these before the first request. `handler` runs on the loop and must not wait.
     void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }

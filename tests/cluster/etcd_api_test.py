@@ -78,7 +78,7 @@ class EtcdApi(AccessTest):
         self.assertError(gateway.post("kv/txn", {"compare": [{**key, "target": "MODIFIED"}]}), 400, 3, "target")
         self.assertError(gateway.post("watch", {}), 400, 3, "create_request")
         self.assertError(gateway.post("kv/put", {"key": b64("k" * 4001)}), 400, 3, "4000 bytes")
-        self.assertError(gateway.post("kv/put", {**key, "value": b64(bytes(MIB + 1))}), 400, 3, "too large")
+        self.assertError(gateway.post("kv/put", {**key, "value": b64(bytes(3 * MIB // 2 + 1))}), 400, 3, "too large")
         self.assertError(gateway.post("kv/put", " " * 3 * MIB), 400, 3, "too large")
         for header in ({"Origin": "http://example.test"}, {"Origin": "null"}, {"Sec-Fetch-Site": "cross-site"}):
             self.assertError(self.gateway(self.nodes.nodes[0], **header).post("kv/put", key), 403, 7, "web pages")

@@ -2,10 +2,12 @@
 import base64
 import http.client
 import json
+import os
 import time
 
-from harness import PATIENCE_S, free_port, wait_until
+from harness import PATIENCE_S, SOURCE_DIR, free_port, wait_until
 
+GO_PROGRAMS = os.environ.get("SANDSTORE_ETCD_CLIENTS", f"{SOURCE_DIR}/build/etcd-clients")  # tests/etcd/clients/build
 IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
 
 
@@ -48,8 +50,11 @@ class Gateway:
             self.connection.close()
             raise
 
+    def url(self, path):
+        return f"/v3/{path}"
+
     def post(self, path, body):
-        return self.request("POST", f"/v3/{path}", body if isinstance(body, (str, bytes)) else json.dumps(body))
+        return self.request("POST", self.url(path), body if isinstance(body, (str, bytes)) else json.dumps(body))
 
     def ok(self, path, body):
         status, response = self.post(path, body)
@@ -75,7 +80,7 @@ class Gateway:
 class WatchStream:
     def __init__(self, gateway, requests):
         self.connection = gateway.connect()
-        self.connection.request("POST", "/v3/watch", "".join(map(json.dumps, requests)), gateway.headers)
+        self.connection.request("POST", gateway.url("watch"), "".join(map(json.dumps, requests)), gateway.headers)
         self.response = self.connection.getresponse()
 
     def __enter__(self):

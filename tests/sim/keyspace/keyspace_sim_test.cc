@@ -262,6 +262,45 @@ TEST(SimKeyspace, a_lease_expires_in_an_idle_group_and_outlives_an_outage) {
     EXPECT_EQ(run.finish(client.read(get_of("a"))).page().count(), 0);
 }
 
+TEST(SimKeyspace, keepalives_hold_a_lease_across_a_leader_change_with_few_log_entries) {
+    KeyspaceRun run(7);
+    KeyspaceClient& client = run.client(run.follower());
+    pb::ChangeKeyspace grant;
+    grant.mutable_grant()->set_ttl(5);
+    const int64_t lease = run.finish(client.change(grant)).lease().id();
+    run.finish(client.change(put_of("a", "", lease)));
+    const uint64_t index = run.finish(client.read(pb::ReadKeyspace())).applied_index();
+    for (int i = 0; i < 100; ++i) {
+        if (i == 50) run.cluster().network().partition({client.leader()});
+        ASSERT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 5) << i;
+        run.cluster().runtime().run_for(i % 50 == 49 ? 4500 * kMs : 200 * kMs);
+    }
+    const pb::KeyspaceResult last = run.finish(client.read(get_of("a")));
+    EXPECT_EQ(last.page().count(), 1);
+    EXPECT_LT(last.applied_index(), index + 20);
+    run.cluster().runtime().run_for(kSecond);
+    EXPECT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 0);
+}
+
+TEST(SpanIndex, finds_the_spans_of_a_key_and_examines_few_others) {
+    RandomStream dice(8, 8);
+    std::vector<WatchHub::Watch> watches(4000);
+    SpanIndex<WatchHub::Watch> index;
+    for (uint64_t id = 0; id < watches.size(); ++id) {
+        const uint64_t first = 10'000 + dice.below(5000);
+        watches[id].key = str_cat(first);
+        if (id % 3 != 0) watches[id].range_end = id < 5 ? std::string(1, '\0') : str_cat(first + 1 + dice.below(9));
+        index.insert(watches[id].span(), id, &watches[id]);
+    }
+    for (; watches.size() > 3000; watches.pop_back()) index.erase(watches.back().span(), watches.size() - 1);
+    for (int i = 0; i < 200; ++i) {
+        const std::string key = str_cat(10'000 + dice.below(5000));
+        int found = 0;
+        EXPECT_LT(index.find(key, [&found](const auto*) { ++found; }), 100u);
+        EXPECT_EQ(found, std::ranges::count_if(watches, [&key](const auto& one) { return one.span().contains(key); }));
+    }
+}
+
 TEST(SimKeyspace, a_write_that_waits_for_a_leader_is_withdrawn_when_its_guard_fails) {
     KeyspaceRun run(4);
     const std::string follower = run.follower();

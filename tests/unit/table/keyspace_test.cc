@@ -10,6 +10,7 @@
 
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/keyspace/layout.h"
+#include "actors/keyspace/lease_renewals.h"
 #include "actors/log/record.h"
 #include "actors/range/table_state.h"
 #include "actors/state/state_restorer.h"
@@ -45,6 +46,8 @@ class KeyspaceTest : public testing::Test {
     pb::MutationResult apply(pb::Mutation mutation) {
         pb::Command command;
         command.set_clock_us(clock_us_);
+        command.set_time_us(clock_us_);
+        command.set_level(level_);
         command.set_history_bytes_max(history_bytes_max_);
         command.set_housekeeping(mutation.operation_case() == pb::Mutation::OPERATION_NOT_SET);
         mutation.set_session_id(session_);
@@ -53,6 +56,7 @@ class KeyspaceTest : public testing::Test {
         *command.mutable_mutation() = std::move(mutation);
         pb::MutationResult result;
         result.ParseFromString(state_->apply(state_->applied_index() + 1, command.SerializeAsString(), term_));
+        for (; state_->is_unfinished(); state_->go_on()) while_unfinished_();
         return result;
     }
     Result change(const std::string& text) {
@@ -82,6 +86,15 @@ class KeyspaceTest : public testing::Test {
         row.set_key(key);
         row.set_value(value);
         return apply(std::move(mutation)).status().code();
+    }
+    void put_fixture(std::string_view name) {
+        const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
+        std::ifstream fixture(str_cat(source == nullptr ? "." : source, "/tests/compat/fixtures/", name));
+        for (std::string line; std::getline(fixture, line);) {
+            if (line.starts_with('#')) continue;
+            put_row(from_hex(line.substr(0, line.find('='))).value(),
+                    from_hex(line.substr(line.find('=') + 1)).value());
+        }
     }
     Result query(const std::string& text) const {
         pb::QueryResult result;
@@ -114,6 +127,8 @@ class KeyspaceTest : public testing::Test {
     std::unique_ptr<TableState> state_ = std::make_unique<TableState>();
     uint64_t clock_us_ = 1000 * kOneSecondUs;
     uint64_t term_ = 2;
+    uint32_t level_ = kLevel;
+    std::function<void()> while_unfinished_ = [] {};
     uint64_t history_bytes_max_ = 0;
     uint64_t session_ = 0;
     uint64_t sequence_ = 0;
@@ -152,7 +167,7 @@ TEST_F(KeyspaceTest, an_election_renews_every_lease) {
 }
 
 TEST_F(KeyspaceTest, a_transaction_that_hits_a_limit_half_way_changes_nothing) {
-    for (const char* key : {"big/1", "big/2", "big/3"}) put(key, std::string(kValueBytesMax, 'x'));
+    for (const char* key : {"big/1", "big/2", "big/3"}) put(key, std::string(kValueRowBytes, 'x'));
     const uint64_t hash = state_->rows().hash();
     const Result refused = change(
         "txn { success { request_put { key: 'a' } } "
@@ -192,7 +207,7 @@ TEST_F(KeyspaceTest, old_revisions_are_compacted_and_a_delete_frees_memory_witho
               std::string(10'000, 'a' + 16));
     EXPECT_EQ(query(str_cat("events { key: 'a' from_revision: ", now.compact_revision() - 1, " }")).refusal(),
               Result::COMPACTED);
-    put("big", std::string(kValueBytesMax, 'x'));
+    put("big", std::string(kValueRowBytes, 'x'));
     const int64_t revision = change("txn { success { request_delete_range { key: 'a' range_end: 'z' } } }").revision();
     pass(0);
     EXPECT_LT(state_->rows().row_bytes(), 1000u);
@@ -226,12 +241,7 @@ TEST_F(KeyspaceTest, a_table_with_other_rows_is_left_alone) {
 
 TEST_F(KeyspaceTest, rows_of_format_1_open_once_their_restore_has_finished) {
     put_row(std::string(kRestoreMark), "backup");
-    const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
-    std::ifstream fixture(str_cat(source == nullptr ? "." : source, "/tests/compat/fixtures/keyspace1.txt"));
-    for (std::string line; std::getline(fixture, line);) {
-        if (line.starts_with('#')) continue;
-        put_row(from_hex(line.substr(0, line.find('='))).value(), from_hex(line.substr(line.find('=') + 1)).value());
-    }
+    put_fixture("keyspace1.txt");
     EXPECT_EQ(change("open: true").refusal(), Result::RESTORING);
     apply(from_text<pb::Mutation>("change_rows { changes { remove { to: 'a' } } }"));
     EXPECT_EQ(query("").refusal(), Result::NOT_OPEN);
@@ -251,7 +261,7 @@ TEST_F(KeyspaceTest, damaged_rows_stop_neither_requests_nor_housekeeping) {
         for (char& byte : text) byte = static_cast<char>(dice.below(4) == 0 ? dice.next() : 0);
         return text;
     };
-    for (int i = 0; i < 600; ++i) put_row("aehklv"[i % 6] + bytes(20), bytes(100));
+    for (int i = 0; i < 1100; ++i) put_row("adeghikltvw"[i % 11] + bytes(20), bytes(100));
     put_row(row_key(RowKind::kLease, uint64_t{255}), "");
     put_row(row_key(RowKind::kAttachment, big_endian(1, 7)), "");  // Too short, and among the keys of lease 255.
     put_row("m", encode(Meta()));
@@ -267,6 +277,115 @@ TEST_F(KeyspaceTest, damaged_rows_stop_neither_requests_nor_housekeeping) {
               Result::NONE);
     pass(10 * kOneSecondUs);
     restart_from_snapshot();
+    level_ = kIndexedLevel;
+    query(str_cat("page { key: '\\0' range_end: '\\0' revision: ", put("a", "").revision() - 1, " }"));
+    pass(2 * kDefaultRetentionUs);
+    restart_from_snapshot();
+}
+
+// --- Format 2
+
+TEST_F(KeyspaceTest, every_revision_reads_as_it_was_across_the_conversion_and_compactions) {
+    RandomStream dice(2, 2);
+    const auto keys_at = [this](int64_t revision) {
+        return query(str_cat("page { key: 'a' range_end: 'z' revision: ", revision, " }")).page().ShortDebugString();
+    };
+    std::map<int64_t, std::string> seen;
+    for (int step = 1; step <= 400; ++step) {
+        if (step == 90) level_ = kIndexedLevel;
+        const auto key = [&dice] {
+            return str_cat("key: '", std::string(1 + dice.below(3), "abc"[dice.below(3)]), "'");
+        };
+        std::string steps[] = {str_cat("success { request_put { ", key(), " value: '", step, "' } }"), ""};
+        if (dice.below(4) == 0) steps[1] = str_cat("success { request_delete_range { ", key(), " range_end: '\\0' } }");
+        const uint64_t first = dice.below(2);
+        const int64_t revision = change(str_cat("txn {", steps[first], steps[1 - first], "}")).revision();
+        seen[revision] = keys_at(0);
+        if (step % 50 != 0) continue;
+        change(str_cat("compact { physical: true revision: ", revision - 30, " }"));
+        for (int64_t old = revision - 30; old <= revision; ++old) ASSERT_EQ(keys_at(old), seen[old]) << old;
+    }
+    change("txn { success { request_delete_range { key: 'a' range_end: 'z' } } }");
+    change(str_cat("compact { physical: true revision: ", put("last", "").revision(), " }"));
+    EXPECT_EQ(state_->rows().rows().size(), 3u) << "only the key, its event and the counters remain";
+}
+
+TEST_F(KeyspaceTest, a_large_delete_or_expiry_takes_several_turns_and_appears_at_once) {
+    level_ = kIndexedLevel;
+    constexpr int64_t kKeys = kChangesMax + 100;
+    const std::string count = "page { key: 'k/' range_end: 'k0' count_only: true }";
+    for (const bool expires : {false, true}) {
+        change("grant { ID: 7 TTL: 10 }");
+        put_many(0, kKeys, 7);
+        const int64_t revision = query("").revision();
+        const std::string events = str_cat("events { range_end: '\\0' from_revision: ", revision + 1);
+        int turns = 0;
+        while_unfinished_ = [&] {
+            ++turns;
+            EXPECT_EQ(query(count).page().count(), kKeys);
+            EXPECT_EQ(query(events + "}").events_size(), 0);
+        };
+        if (expires) pass(10 * kOneSecondUs);
+        if (!expires) change("txn { success { request_delete_range { key: 'k/' range_end: 'k0' } } }");
+        EXPECT_GT(turns, 1);
+        EXPECT_EQ(query(count).page().count(), 0);
+        EXPECT_EQ(query("").revision(), revision + 1);
+        EXPECT_EQ(query(str_cat(events, " from_event: ", kKeys - 1, " }")).events_size(), 1);
+    }
+    restart_from_snapshot();
+}
+
+TEST_F(KeyspaceTest, history_ends_by_age_and_reads_in_progress_outlast_a_compaction) {
+    level_ = kIndexedLevel;
+    for (const char* value : {"2", "3", "4"}) put("a", value);
+    change("compact { revision: 3 }");
+    pass(0);
+    EXPECT_EQ(query("page { key: 'a' revision: 2 }").refusal(), Result::COMPACTED);
+    EXPECT_EQ(query("page { key: 'a' revision: 2 } continues: true").page().kvs(0).value(), "2");
+    pass(kDefaultRetentionUs - 1);
+    EXPECT_EQ(query("page { key: 'a' revision: 2 } continues: true").refusal(), Result::COMPACTED);
+    EXPECT_EQ(query("").compact_revision(), 3);
+    pass(1);
+    EXPECT_EQ(query("").compact_revision(), 4);
+    EXPECT_EQ(state_->work_due_us(), 0u);
+}
+
+TEST_F(KeyspaceTest, a_renewal_in_memory_holds_until_housekeeping_has_applied_it) {
+    level_ = kIndexedLevel;
+    change("grant { ID: 7 TTL: 10 }");
+    put("a", "", 7);
+    LeaseRenewals renewals;
+    const auto renew_after = [&](uint64_t seconds) {
+        Result result = query("time_to_live { ID: 7 }");
+        renewals.answer(from_text<pb::ReadKeyspace>("renews: true"), clock_us_ += seconds * kOneSecondUs, &result);
+        return result.renewed();
+    };
+    const auto propose = [&] { return str_cat("renewals {", renewals.propose().ShortDebugString(), "}"); };
+    EXPECT_TRUE(renew_after(9));
+    const std::string in_flight = propose();
+    EXPECT_TRUE(renew_after(9));
+    put("other", "");
+    change(in_flight);
+    renewals.note_applied();
+    clock_us_ += 9 * kOneSecondUs;
+    change(propose());
+    EXPECT_TRUE(has("a"));
+    EXPECT_FALSE(renew_after(1));
+    pass(0);
+    EXPECT_FALSE(has("a"));
+}
+
+TEST_F(KeyspaceTest, rows_of_format_2_open_at_a_revision_that_no_earlier_restore_has_used) {
+    put_fixture("keyspace2.txt");
+    EXPECT_EQ(change("open: true").refusal(), Result::FOREIGN_TABLE);
+    level_ = kIndexedLevel;
+    const TableState backup = *state_;
+    const int64_t used = put("first", "").revision();
+    *state_ = backup;
+    clock_us_ += kOneSecondUs;
+    EXPECT_GT(change("open: true").revision(), used);
+    EXPECT_EQ(query("page { key: 'key' }").page().kvs(0).value(), "new");
+    EXPECT_FALSE(has("gone"));
 }
 
 }  // namespace

@@ -1,0 +1,58 @@
+// One HTTP/2 connection of the Server; private to this folder. libnghttp2's callbacks only record what has happened.
+// turn() then runs the handlers, and sends what they have produced in one write.
+#pragma once
+
+#include <nghttp2/nghttp2.h>
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "net/grpc/server.h"
+
+namespace sandstore::grpc {
+
+class Connection {
+ public:
+    // `on_end` is called from the loop, and may destroy the connection.
+    Connection(Server& server, HttpExchange& exchange, int socket, Channel& channel, std::function<void(bool)> on_end);
+    Connection(const Connection&) = delete;
+    ~Connection();
+
+    void receive(std::string_view bytes);
+    void go_away();
+
+ private:
+    friend class Stream;
+
+    void open_session();
+    static void set_callbacks(nghttp2_session_callbacks* callbacks);
+    nghttp2_session* session() const { return session_.get(); }
+    Stream* find(int32_t id);
+    void on_frame(const nghttp2_frame& frame);
+    void schedule_turn();
+    void turn(bool is_readable);
+    void read();
+    void flush();
+    void sweep();
+
+    Server& server_;
+    HttpExchange& exchange_;
+    Channel& channel_;
+    std::function<void(bool)> on_end_;
+    std::unique_ptr<nghttp2_session, void (*)(nghttp2_session*)> session_{nullptr, nghttp2_session_del};
+    EventPointer readable_;
+    EventPointer writable_;
+    LoopTimer next_turn_;
+    LoopTimer sweep_timer_;
+    std::string output_;  // Frames that the socket has not taken yet.
+    bool is_in_turn_ = false;
+    bool has_written_ = true;  // Since the last sweep, unless nothing was waiting then.
+    bool is_broken_ = false;
+    size_t welcome_streams_ = 0;
+    const MemoryReservation memory_{MemoryUse::kConnections, kHttpConnectionBytes};
+    std::vector<int32_t> ready_;  // Streams to advance or to remove.
+    std::map<int32_t, Stream> streams_;
+};
+
+}  // namespace sandstore::grpc
