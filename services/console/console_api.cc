@@ -52,6 +52,7 @@ const Route& find_route(Call& call) {
     static const RouteTable<Route> kTable(kRoutes);
     const auto match = kTable.match(call.only_reads() ? std::string_view("GET") : call.method(), call.path);
     call.name = match.value;
+    if (percent_decode(call.name, false) == keyspace::kKeysTable) call.name = keyspace::kKeysTable;
     if (match.route != nullptr) return *match.route;
     if (match.allowed.empty()) fail(kNotFound, "no such endpoint: see /openapi.json");
     fail(s3::kMethodNotAllowed, "method not allowed; use " + match.allowed, "",

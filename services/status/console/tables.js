@@ -131,7 +131,11 @@ async function rowsPage(route, { name, readable, writable }) {
   };
   // The watch starts before the rows are read, so that no change falls between the two.
   const start = watch && readable && (await get(withQuery(`${url}/watch`, { prefix }), signal));
-  await reload();
+  const isEtcd = name === "etcd:keys";
+  await reload().catch((error) => {
+    if (!isEtcd || error.status !== 403) throw error;
+    fill(rowsView, blank("Permission denied", "Filter by a prefix whose keys you may read."));
+  });
   const watchButton = button("Watch", () =>
     navigate(hrefWith(route, { watch: watch ? null : 1 }), { isSamePage: true }),
   );
@@ -141,7 +145,7 @@ async function rowsPage(route, { name, readable, writable }) {
       name,
       [{ text: "Tables", url: href("tables") }],
       [
-        writable && may("kv:DeleteTable") && button("Delete table", () => removeTable(name)),
+        writable && !isEtcd && may("kv:DeleteTable") && button("Delete table", () => removeTable(name)),
         readable && watchButton,
         writable && button("Add row", () => editRow(url, true).then(reload), { kind: "primary" }),
       ],
