@@ -140,7 +140,7 @@ test-etcd-clients: build ## test the etcd API with etcdctl, clientv3 and Kuberne
 	@tests/etcd/clients/build etcd storage apiserver
 	@python3 -B tests/etcd/clients_test.py
 
-test-clients: build test-search-clients test-etcd-clients ## test S3, search and etcd with real clients; needs npm, maven and go
+test-clients: build test-search-clients test-etcd-clients ## test with real clients; needs npm, maven and go
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
 	    pyarrow deltalake duckdb duckdb-extension-httpfs
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go

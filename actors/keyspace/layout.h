@@ -17,8 +17,8 @@
 //   't' CLOCK REVISION    the newest revision at that time      empty
 //   'w' REVISION EVENT    the rest of a long value              its bytes after kValueRowBytes
 //
-// Numbers are big-endian: 4 bytes for EVENT and SIZE, 8 for the others. A restore can put arbitrary bytes into the rows, so the
-// decoders accept any input and read missing bytes as zeros.
+// Numbers are big-endian: 4 bytes for EVENT and SIZE, 8 for the others. A restore can put arbitrary bytes into the
+// rows, so the decoders accept any input and read missing bytes as zeros.
 #pragma once
 
 #include <algorithm>

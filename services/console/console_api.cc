@@ -1,5 +1,7 @@
 #include "services/console/console_api.h"
 
+#include "actors/keyspace/keys_as_rows.h"
+#include "runtime/text/percent.h"
 #include "services/console/handlers.h"
 #include "services/console/request_memory.h"
 #include "services/http/route_table.h"

@@ -275,7 +275,8 @@ class WatchStream {
             if (is_whole ? events.bytes() == 0 && !is_fragment : events.bytes() < bytes_max) continue;
             const bool is_allowed = co_await may_read(watch.place.span());
             if (!is_allowed) co_return co_await end_watch(at, 0, kPermissionDenied, is_fragment);
-            // clientv3 joins fragments even if it did not ask for them. Without the mark, it could resume after half a revision.
+            // clientv3 joins fragments even if it did not ask for them. Without the mark, it could resume
+            // after half a revision.
             is_fragment = !is_whole && (watch.request.fragment() || call_.is_grpc());
             Etcd::WatchResponse response = response_for(at->first, shared_.keyspace.revision_seen());
             response.set_fragment(is_fragment);
