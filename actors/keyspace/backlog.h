@@ -12,6 +12,8 @@ struct Removal {
     std::string from_row;  // The keys are named by the rows from here on: of keys, or of a lease's attachments.
     uint32_t rows = 0;
     uint32_t event = 0;  // Of the first of them.
+
+    void persist(auto& archive) { archive(from_row, rows, event); }
 };
 
 using Backlog = std::vector<Removal>;

@@ -328,6 +328,14 @@ uint64_t read(const pb::ReadKeyspace& request, const RowTable& table, const Back
     return work_of(usage);
 }
 
+void prefetch(const pb::ChangeKeyspace& request, const RowTable& table) {
+    for (const Etcd::RequestOp& step : request.txn().success()) {
+        const std::string& key = step.has_request_put() ? step.request_put().key() : step.request_delete_range().key();
+        table.rows().prefetch(row_key(RowKind::kKey, key));
+        table.rows().prefetch(index_row_key(key, INT64_MAX));
+    }
+}
+
 bool can_answer(const pb::ReadKeyspace& request, const RowTable& table) {
     if (!request.has_events() || (!is_open(table) && check_unopened(table) != Result::NONE)) return true;
     return request.events().from_revision() <= StoreView(table).meta().revision;

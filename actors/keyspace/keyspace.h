@@ -22,6 +22,7 @@ uint64_t change(const pb::ChangeKeyspace& request, const Occasion& when, RowTabl
 // `clock_us` is the cluster clock at the newest command. Returns the work that it took.
 uint64_t read(const pb::ReadKeyspace& request, const RowTable& table, const Backlog& backlog, uint64_t clock_us,
               pb::KeyspaceResult* result);
+void prefetch(const pb::ChangeKeyspace& request, const RowTable& table);  // As ReplicatedState::prefetch().
 // False while a query for events has to wait for its first revision.
 bool can_answer(const pb::ReadKeyspace& request, const RowTable& table);
 

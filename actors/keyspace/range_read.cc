@@ -56,6 +56,18 @@ void add_pair(const StoreView& store, const Range& request, const Version& versi
     usage->reads += kValueLookupReads;
 }
 
+// Values are stored by revision, so those of a range are scattered, and each missing page would restart the query.
+void prefetch_values(const StoreView& store, const Range& request, VersionCursor ahead, Usage* usage) {
+    const Usage before = *usage;
+    const size_t keys = request.limit() > 0 ? std::min<size_t>(request.limit(), kPageItemsMax) : kPageItemsMax;
+    Version version;
+    for (size_t i = 0, bytes = 0; i < keys && bytes < kPageBytesMax && ahead.next(&version); ++i) {
+        store.rows().prefetch(event_row_key(RowKind::kValue, version.entry.mod_revision, version.entry.event));
+        bytes += version.entry.value_bytes;
+    }
+    *usage = before;
+}
+
 void read_in_key_order(const StoreView& store, const Range& request, VersionCursor& cursor, Usage* usage,
                        Etcd::RangeResponse* response, Page* page) {
     size_t examined = 0;
@@ -158,6 +170,8 @@ Refusal read_range(const StoreView& store, const Range& request, Usage* usage, E
     }
     if (request.count_only()) return usage->refusal();
     if (is_in_key_order(request)) {
+        const bool has_many_values = page != nullptr && !request.range_end().empty() && !request.keys_only();
+        if (has_many_values && store.meta().is_indexed) prefetch_values(store, request, cursor, usage);
         read_in_key_order(store, request, cursor, usage, response, page);
     } else {
         read_sorted(store, request, cursor, usage, response);

@@ -135,15 +135,15 @@ std::unique_ptr<ReplicatedState> TableState::copy() const {
 }
 
 void TableState::persist(PageEncoder& archive) {
-    archive(applied_index_, clock_us_, sessions_, rows_);
+    archive(applied_index_, clock_us_, sessions_, rows_, backlog_);
 }
 
 void TableState::persist(PageDecoder& archive) {
-    archive(applied_index_, clock_us_, sessions_, rows_);
+    archive(applied_index_, clock_us_, sessions_, rows_, backlog_);
 }
 
 void TableState::persist(NodeLister& archive) {
-    archive(applied_index_, clock_us_, sessions_, rows_);
+    archive(applied_index_, clock_us_, sessions_, rows_, backlog_);
 }
 
 void TableState::prefetch(std::string_view command_bytes) const {
@@ -155,6 +155,7 @@ void TableState::prefetch(std::string_view command_bytes) const {
     for (const auto& change : mutation.change_rows().changes()) {
         rows.prefetch(change.has_put() ? change.put().key() : change.remove().from());
     }
+    keyspace::prefetch(mutation.change_keyspace(), rows_);
     if (mutation.has_change_object()) rows.prefetch(row_of(mutation.change_object().key()));
     for (const pb::ChangeObject& step : mutation.change_object().batch().steps()) rows.prefetch(row_of(step.key()));
 }
