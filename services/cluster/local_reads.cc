@@ -26,6 +26,7 @@ Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
         // A range may have moved, but the root group's refusals are final.
         const pb::QueryResult& result = reply->query_result();
         if (result.has_objects() && (group == 0 || result.status().code() == pb::STATUS_OK)) co_return reply;
+        if (result.has_keyspace() && result.status().code() == pb::STATUS_OK) co_return reply;
     }
     replicas_[group].avoided_until_us = dispatcher_.now_us() + kAvoidedUs;
     co_return std::nullopt;
