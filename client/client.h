@@ -159,6 +159,7 @@ class Client {
  private:
     friend class ClusterLock;
     friend class FileLease;
+    friend class KvTable;
     friend class Table;
     friend class TableWatch;
     struct Inside;
