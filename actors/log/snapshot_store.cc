@@ -25,7 +25,7 @@ SnapshotStore::~SnapshotStore() = default;
 void SnapshotStore::receive(Message message, Context& context) {
     if (state_ == State::kStopped) return;
     if (message->page_job_done().sync_failed()) {
-        return stop(str_cat("An fsync of the replicated state failed: ", message->page_job_done().status().message(),
+        return stop(str_cat("Cannot sync the replicated state to disk: ", message->page_job_done().status().message(),
                             ". Check the disk, then restart the node"),
                     context);
     }

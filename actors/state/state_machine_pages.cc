@@ -191,7 +191,7 @@ void StateMachine::resume_requests(Context& context) {
 
 void StateMachine::on_page_reply(const Message& message, Context& context) {
     if (message->page_job_done().sync_failed()) {
-        return context.fail_stop(str_cat("An fsync of the replicated state failed: ", status_of_job(message).message(),
+        return context.fail_stop(str_cat("Cannot sync the replicated state to disk: ", status_of_job(message).message(),
                                          ". Check the disk, then restart the node"));
     }
     if (restoring_ != nullptr && message->reply_to() == restoring_->section)
