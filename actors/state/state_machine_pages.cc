@@ -283,7 +283,7 @@ void StateMachine::on_checkpoint_opened(const Message& message, Context& context
     use_restored(std::move(state), std::move(pager), context);
 }
 
-// Whoever reads a copy of the previous state starts again.
+// Exports and snapshots of the previous state must restart.
 void StateMachine::retire_pager(Context& context) {
     if (pager_ == nullptr) return;
     pager_->close(context);
