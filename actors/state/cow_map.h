@@ -349,9 +349,7 @@ class CowMap {
     CowMap extract(const Begin& begin, const End& end) {
         CowMap taken;
         if (root_ == nullptr || !Less()(begin, end)) return taken;
-        // A miss within extract_below() would leave nodes with two owners.
-        find(begin);
-        find(end);
+        load_edges(root_, begin, end);
         unshare(&root_);
         taken.root_ = extract_below(root_, begin, end);
         lower(&root_);
@@ -716,6 +714,16 @@ class CowMap {
         return erased;
     }
 
+    // Loads every node that extract_below() changes. A miss there would leave nodes with two owners.
+    template <typename Begin, typename End>
+    static void load_edges(const Node* node, const Begin& begin, const End& end) {
+        if (loaded(node)->is_leaf) return;
+        const Inner* inner = as_inner(node);
+        const size_t first = child_index(inner, begin);
+        const size_t last = child_index(inner, end);
+        load_edges(inner->children()[first], begin, end);
+        if (last != first) load_edges(inner->children()[last], begin, end);
+    }
     // What is taken out of a node, as one of the same height; null when that is nothing. The node may be left empty.
     template <typename Begin, typename End>
     static Node* extract_below(Node* node, const Begin& begin, const End& end) {

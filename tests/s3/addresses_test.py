@@ -35,6 +35,19 @@ class Addresses(ToolsTest):
     def chunks(self):
         return int(self.do("fs", "df").split()[-2])
 
+    def test_no_command_deletes_its_source_through_a_directory_bucket(self):
+        self.do("cp", "-r", "source", ":/lake")
+        self.do("s3", "mb", "s3://lake", "--directory=/lake")
+        self.do("s3", "mb", "s3://deep", "--directory=/lake/deep")
+        for words in (("sync", "--delete", ":/lake/deep", "s3://lake"), ("sync", "--delete", "s3://deep", ":/lake"),
+                      ("s3", "sync", "--delete", "s3://deep", "s3://lake"),
+                      ("s3", "mv", "s3://deep/x.tmp", "s3://lake/deep/x.tmp"),
+                      ("s3", "mv", "--recursive", "s3://deep", "s3://lake/deep")):
+            self.refused("may be the same files", self.root, *words)
+        self.assertEqual(self.names(":/lake"), sorted(FILES))
+        self.do("sync", "--delete", "s3://lake", "s3://bucket")
+        self.assertEqual(self.names("s3://bucket"), sorted(FILES))
+
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
         os.utime("other/a b+ü", (1, 1))

@@ -388,13 +388,14 @@ StateMachine* SimCluster::state_machine(const std::string& id) {
                                  : static_cast<StateMachine*>(dispatcher->actor({pb::ACTOR_STATE_MACHINE, 0}));
 }
 
-bool SimCluster::inspect(const std::string& id, const std::function<void()>& look) {
-    Pager* pager = state_machine(id) == nullptr ? nullptr : state_machine(id)->pager();
+bool SimCluster::inspect(const std::string& id, const std::function<void()>& look, uint32_t group) {
+    const Actor* actor = is_running(id) ? runtime_.node(id)->actor({pb::ACTOR_STATE_MACHINE, group}) : nullptr;
+    Pager* pager = actor == nullptr ? nullptr : static_cast<const StateMachine*>(actor)->pager();
     if (pager == nullptr) {
         look();
         return true;
     }
-    return pager->cache().peek([&](uint64_t page) { return ports_.at(id)->state.peek(0, pager->database(), page); },
+    return pager->cache().peek([&](uint64_t page) { return ports_.at(id)->state.peek(group, pager->database(), page); },
                                look);
 }
 
@@ -628,8 +629,10 @@ void SimCluster::check_group_state(const std::string& id, uint32_t group) {
     const Actor* actor = is_running(id) ? runtime_.node(id)->actor({pb::ACTOR_STATE_MACHINE, group}) : nullptr;
     if (actor == nullptr) return;
     const ReplicatedState& state = static_cast<const StateMachine*>(actor)->state();
-    if (state.applied_index() == 0) return;
-    if (group_hashes_.try_emplace({group, state.applied_index()}, state.hash()).first->second == state.hash()) return;
+    uint64_t hash = 0;
+    const auto compute = [&] { hash = state.hash(); };
+    if (state.applied_index() == 0 || !inspect(id, compute, group)) return;
+    if (group_hashes_.try_emplace({group, state.applied_index()}, hash).first->second == hash) return;
     throw InvariantBroken(
         str_cat("invariant equal_states: group ", group, " differs on ", id, " at index ", state.applied_index()));
 }

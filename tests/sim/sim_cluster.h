@@ -114,7 +114,7 @@ class SimCluster {
     const RaftCore* core_of(const std::string& id) const;  // Null while it boots, and of clients.
     StateMachine* state_machine(const std::string& id);
     // Runs `look`, which may read all of that state machine's state. False: it met an unreadable page.
-    bool inspect(const std::string& id, const std::function<void()>& look);
+    bool inspect(const std::string& id, const std::function<void()>& look, uint32_t group = 0);
     Invariants& invariants() { return invariants_; }
     Conduct& conduct() { return conduct_; }
     // Called when a node stopped by itself, after it is gone. An invariant that broke ends the run in any case.

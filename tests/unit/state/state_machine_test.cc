@@ -1,6 +1,7 @@
 // The StateMachine with the smallest state that there can be: it needs nothing of a file system. What it does in detail
 // is tested with a real one (tests/unit/fs/state_machine_test.cc).
 #include "actors/state/state_machine.h"
+#include "actors/state/page_codec.h"
 
 #include <gtest/gtest.h>
 
@@ -42,6 +43,11 @@ class Notes final : public ReplicatedState {
         return notes.empty();
     }
 
+    std::unique_ptr<ReplicatedState> copy() const override { return std::make_unique<Notes>(*this); }
+    void persist(PageEncoder& archive) override { archive(applied_index_, notes); }
+    void persist(PageDecoder& archive) override { archive(applied_index_, notes); }
+    void persist(NodeLister& archive) override { archive(applied_index_, notes); }
+
     void restore_index(uint64_t index) { applied_index_ = index; }
 
     std::vector<std::string> notes;
@@ -50,6 +56,7 @@ class Notes final : public ReplicatedState {
 class NotesWriter final : public StateWriter {
  public:
     explicit NotesWriter(const Notes& notes) : notes_(notes) {}
+    std::unique_ptr<StateWriter> copy() const override { return std::make_unique<NotesWriter>(*this); }
     std::unique_ptr<ReplicatedState> take() override { return std::make_unique<Notes>(std::move(notes_)); }
 
  private:
