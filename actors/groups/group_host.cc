@@ -10,6 +10,7 @@
 #include "actors/log/page_upkeep.h"
 #include "actors/objects/object_keys.h"
 #include "actors/placement/group_plan.h"
+#include "actors/raft/feature_level.h"
 #include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
 #include "runtime/check.h"
@@ -465,7 +466,13 @@ void GroupHost::start(const pb::Group& group, Context& context) {
         state_machine.clear_range_bytes_max();
         state_machine.clear_range_rows_max();
     }
+    const bool may_page = state_machine.has_paged_from_bytes() && cluster_level_ >= kPagedStateLevel;
     context.send({pb::ACTOR_STATE_MACHINE, id}, message_of(std::move(state_machine)));
+    if (may_page) {  // A new group could fill the memory before its own log has the cluster's level.
+        pb::ConfigurationChanged root;
+        root.mutable_configuration()->set_feature_level(cluster_level_);
+        context.send({pb::ACTOR_STATE_MACHINE, id}, message_of(std::move(root)));
+    }
     pb::StartFiles files = settings_->files();
     files.set_kind(group.kind());
     // Its own log follows the cluster's level with a delay (group_host_levels.cc).

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/raft/feature_level.h"
 #include "actors/state/change_feed.h"
 #include "actors/state/chunk_table.h"
 #include "actors/state/outcome.h"
@@ -52,6 +53,9 @@ void StateMachine::dispatch(Message message, Context& context) {
             return on_page_reply(message, context);
         case pb::Envelope::kPagesInUse:
             return on_pages_in_use(message, context);
+        case pb::Envelope::kConfigurationChanged:  // From GroupHost: the level of the whole cluster.
+            may_page_ |= message->configuration_changed().configuration().feature_level() >= kPagedStateLevel;
+            return;
         case pb::Envelope::kCacheShare:
             return on_cache_share(message->cache_share(), context);
         default:

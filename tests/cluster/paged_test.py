@@ -36,7 +36,7 @@ class PagedState(ClusterTest):
         return cluster
 
     def test_lost_and_damaged_replicas_are_rebuilt_and_one_of_them_can_be_recovered_alone(self):
-        cluster = self.filled(self.cluster(**SMALL, **{"range-size": "8MiB", "snapshot-log-size": "1MiB"}))
+        cluster = self.filled(self.cluster(**SMALL, **{"range-size": "8MiB", "snapshot-log-size": "16MiB"}))
         damaged, emptied, other = cluster.nodes
         for node in (damaged, emptied):
             wait_until("the cluster is healthy", lambda: other.get("/health")[0] == 200)
