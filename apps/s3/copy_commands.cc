@@ -158,6 +158,21 @@ struct Ends {
     Ends(Endpoint& endpoint, const Arguments& given, bool are_directories)
         : Ends(Place::parse(given[0], &endpoint), Place::parse(given[1], &endpoint), are_directories) {}
 
+    // S3 does not say which directory a bucket serves, so an overlap cannot be ruled out.
+    void check_safe_to_delete() const {
+        if (from.is_local() || to.is_local() || from.bucket == to.bucket) return;
+        try {
+            if (!(from.cluster || from.serves_directory()) || !(to.cluster || to.serves_directory())) return;
+        } catch (const Refused& refused) {
+            // Moving objects between buckets does not require the permission to list them.
+            if (from.cluster || to.cluster || refused.code != kAccessDenied.http) throw;
+            return;
+        }
+        throw std::invalid_argument(
+            "the source and the destination may be the same files, through a directory bucket; "
+            "name both as :/PATH with `sandstore sync` or `sandstore fs mv`");
+    }
+
     void copy(const Entries& entries, bool moves) const {
         for_each(entries, [&](const std::string& name, TransferOptions options) {
             options.replaces = true;
@@ -178,6 +193,7 @@ bool means_tree(const Place& place) {
 void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
     const bool is_tree = means_tree(Place::parse(given[0], &endpoint));
     Ends ends(endpoint, given, is_tree);
+    if (moves) ends.check_safe_to_delete();
     if (is_tree) return ends.copy(chosen_in(ends.from, false), moves);
     if (filter_from_flags().skips(base_name(ends.from.path))) return;
     const Place& from = ends.from;
@@ -235,6 +251,7 @@ void subtract_current(const Ends& ends, Entries* wanted, Entries* there) {
 
 void sync(Endpoint& endpoint, const Arguments& given) {
     const Ends ends(endpoint, given, true);
+    if (FLAGS_sync_delete) ends.check_safe_to_delete();
     Entries wanted = chosen_in(ends.from, false);
     Entries there = ends.to.endpoint != nullptr || ends.to.is_directory() ? chosen_in(ends.to, false) : Entries();
     if (FLAGS_sync_delete && wanted.empty() && !there.empty())

@@ -56,6 +56,15 @@ bool Place::overlaps(const Place& other) const {
            bucket == other.bucket && (path.starts_with(other.path) || other.path.starts_with(path));
 }
 
+bool Place::serves_directory() const {
+    try {
+        return call_bucket({"HEAD"}).headers["x-sandstore-bucket-type"] == "directory";
+    } catch (const Refused& refused) {
+        if (refused.code != kNoSuchBucket.http) throw;
+        return false;  // The next request reports it, with the error code that a HEAD response lacks.
+    }
+}
+
 void Place::list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const {
     Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", path}}};
     if (!recursive) ask.query.emplace("delimiter", "/");

@@ -36,6 +36,7 @@ struct Place {
     Place as_directory() const;                  // So that s3://b/a does not take in s3://b/ab.
     Place below(const std::string& name) const;  // Throws for a key that is no path within this directory.
     bool overlaps(const Place& other) const;     // Of directories: one is within the other.
+    bool serves_directory() const;               // Of a bucket: its objects are files of its cluster.
     Reply call(const Ask& ask) const { return endpoint->call(bucket, path, ask); }
     Reply call_bucket(const Ask& ask) const { return endpoint->call(bucket, "", ask); }
 

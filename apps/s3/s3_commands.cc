@@ -65,15 +65,6 @@ void make_directory_bucket(const Place& place) {
     place.call({.method = "PUT", .body = body});
 }
 
-bool serves_directory(const Place& place) {
-    try {
-        return place.call({"HEAD"}).headers["x-sandstore-bucket-type"] == "directory";
-    } catch (const Refused& refused) {
-        if (refused.code != kNoSuchBucket.http) throw;
-        return false;  // The next request reports it, with the error code that a HEAD response lacks.
-    }
-}
-
 int make(int argc, char** argv) {
     CommandSpec spec = spec_of("s3 mb", "Create a bucket.", "sandstore s3 mb s3://BUCKET [--directory=/PATH] [flags]",
                                {"directory=s3_directory"});
@@ -90,7 +81,7 @@ int remove_bucket(int argc, char** argv) {
         spec_of("s3 rb", "Remove an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = bucket_place(given[0], endpoint);
-        if (FLAGS_s3_force && !serves_directory(place)) remove_all(place);
+        if (FLAGS_s3_force && !place.serves_directory()) remove_all(place);
         try {
             place.call({"DELETE"});
         } catch (const Refused& refused) {
