@@ -1,7 +1,7 @@
 // The client of bench/scale for rows and files. It fails if an item is wrong.
 //
 //   scale_load HOST:PORT,... rows|files fill|verify FIRST END     creates or checks these items, in thousands
-//   scale_load HOST:PORT,... rows|files read|write END COUNT      reads or changes COUNT random items below END thousand
+//   scale_load HOST:PORT,... rows|files read|write END COUNT      reads or changes random items below END thousand
 //
 // Each thousand has a key prefix or directory of its own, at a random place in the key order.
 #include <cstdio>

@@ -9,8 +9,8 @@
 //       StatusService; DiskRequest (free space) to PORT_CHUNK_DISK, which holds the snapshots
 //
 // Memory: state that can move to disk is cache, which gets two thirds of what the other state leaves (cache_shares.h).
-// By that other state alone, the node is full from 95 % of its limit, and until usage has fallen below 93 %. Log caches and indexes are
-// not part of the limit; they are released when together they exceed an eighth of it.
+// By that other state alone, the node is full from 95 % of its limit, and until usage has fallen below 93 %. Log caches
+// and indexes are not part of the limit; they are released when together they exceed an eighth of it.
 // ServiceShares decides which services' groups are told that the node is full.
 //
 // Disk: deletes free space only through a snapshot, so writes stop while there is still room to take one of each group.

@@ -24,7 +24,7 @@
 #include <utility>
 #include <vector>
 
-#include "actors/state/page_codec.h"
+#include "actors/state/cow_nodes.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
 
@@ -51,52 +51,16 @@ struct NoTally {
 
 template <typename Key, typename Value, typename Less = std::less<>, typename Weight = NoWeight,
           typename Tally = NoTally>
-class CowMap {
-    template <typename Item>
-    static constexpr bool kHasPayload = std::is_same_v<Item, std::string> || requires(const Item& item) {
-        item.payload_bytes();
-    };
-    static constexpr uint64_t kPayloads = uint64_t{kHasPayload<Key>} + uint64_t{kHasPayload<Value>};
-    // Measured (bench/state_bench.cc): larger leaves make changes slower, smaller ones take more memory. Stored pages
-    // must still fit, so kLeafEntries and kChildren may only grow.
-    static constexpr size_t kLeafBytes = kPayloads == 0 ? 2048 : 1024;
-    static constexpr size_t kLeafEntries = std::clamp<size_t>(kLeafBytes / (sizeof(Key) + sizeof(Value)), 8, 64);
-    static constexpr size_t kChildren = 32;
-    // A leaf is read and written whole, so it also splits at this much payload, if it has enough entries.
-    static constexpr size_t kLeafPayloadBytes = 4096;
-    static constexpr size_t kLeafEntriesToSplit = 4;
-    static constexpr size_t kReadAheadLeaves = 16;
-    static constexpr size_t kDepthMax = 24;
-    static constexpr uint64_t kAllocationOverheadBytes = 24;
-
-    struct Totals {
-        uint64_t entries = 0;
-        uint64_t weight = 0;
-        uint64_t payload_bytes = 0;
-        [[no_unique_address]] typename Tally::Sum tally = {};
-        void persist(auto& archive) { archive(entries, weight, payload_bytes, tally); }
-    };
-    struct Node : MapNode {
-        Totals totals;  // Of everything below.
-    };
-    struct LeafBody {
-        std::array<Key, kLeafEntries> keys;
-        std::array<Value, kLeafEntries> values;
-    };
-    struct InnerBody {
-        std::array<Key, kChildren> keys;  // keys[i]: nothing below children[i] is less; keys[0] is not used.
-        std::array<Node*, kChildren> children;
-    };
-    struct Leaf : Node {
-        explicit Leaf(LeafBody* entries = new LeafBody) : Node{{.is_leaf = true, .body = entries}, {}} {}
-        auto& keys() const { return static_cast<LeafBody*>(this->body)->keys; }
-        auto& values() const { return static_cast<LeafBody*>(this->body)->values; }
-    };
-    struct Inner : Node {
-        explicit Inner(InnerBody* entries = new InnerBody) : Node{{.body = entries}, {}} {}
-        auto& keys() const { return static_cast<InnerBody*>(this->body)->keys; }
-        auto& children() const { return static_cast<InnerBody*>(this->body)->children; }
-    };
+class CowMap : CowNodes<Key, Value, Tally> {
+    using Nodes = CowNodes<Key, Value, Tally>;
+    using Totals = typename Nodes::Totals;
+    using Node = typename Nodes::Node;
+    using Leaf = typename Nodes::Leaf;
+    using Inner = typename Nodes::Inner;
+    using Nodes::kPayloads, Nodes::kLeafBytes, Nodes::kChildren, Nodes::kLeafPayloadBytes, Nodes::kLeafEntriesToSplit,
+        Nodes::kReadAheadLeaves, Nodes::kDepthMax, Nodes::kAllocationOverheadBytes;
+    using Nodes::loaded, Nodes::as_leaf, Nodes::as_inner, Nodes::is_full, Nodes::capacity, Nodes::request,
+        Nodes::persist_node, Nodes::drop, Nodes::shed, Nodes::unshare;
 
  public:
     // A place in a map. Good until that map changes or its cache evicts; changes to its copies do not matter.
@@ -384,21 +348,6 @@ class CowMap {
     };
     static constexpr size_t kMergedShare = 4;  // A node less than 1/4 full looks for a neighbour to merge with.
 
-    template <typename SomeNode>
-    static SomeNode* loaded(SomeNode* node) {
-        if (node->page != nullptr) node->page->cache->use(node->page);
-        return node;
-    }
-    static Leaf* as_leaf(Node* node) { return static_cast<Leaf*>(loaded(node)); }
-    static const Leaf* as_leaf(const Node* node) { return static_cast<const Leaf*>(loaded(node)); }
-    static Inner* as_inner(Node* node) { return static_cast<Inner*>(loaded(node)); }
-    static const Inner* as_inner(const Node* node) { return static_cast<const Inner*>(loaded(node)); }
-    static bool is_full(const Node* leaf) {
-        return leaf->count == kLeafEntries ||
-               (leaf->count >= kLeafEntriesToSplit && leaf->totals.payload_bytes >= kLeafPayloadBytes);
-    }
-    static size_t capacity(const Node* node) { return node->is_leaf ? kLeafEntries : kChildren; }
-
     // The first entry not less than the key.
     template <typename Sought>
     static size_t entry_index(const Leaf* leaf, const Sought& key) {
@@ -438,69 +387,6 @@ class CowMap {
         return nullptr;
     }
 
-    // --- Pages ------------------------------------------------------------------------------------------------------
-    static void request(const Node* node) {
-        if (node->page != nullptr) node->page->cache->prefetch(node->page);
-    }
-    // What a parent's page says about a node.
-    template <typename Archive>
-    static void persist_node(Node** slot, Archive& archive) {
-        static constexpr NodeType kType{
-            persist_body<PageEncoder>, persist_body<PageDecoder>, persist_body<NodeLister>, unload, drop, memory_of};
-        if constexpr (Archive::kDecodes) {
-            *slot = archive.number(0) != 0 ? static_cast<Node*>(new Leaf(nullptr)) : new Inner(nullptr);
-        } else {
-            archive.number((*slot)->is_leaf ? 1 : 0);
-        }
-        (*slot)->count = static_cast<uint16_t>(archive.number((*slot)->count, capacity(*slot)));
-        archive((*slot)->totals);
-        archive.child({*slot, &kType});
-    }
-    template <typename Archive>
-    static void persist_body(MapNode* node, Archive& archive) {
-        if constexpr (Archive::kDecodes)
-            node->body = node->is_leaf ? static_cast<void*>(new LeafBody()) : new InnerBody();
-        for (size_t i = 0; i < node->count; ++i) {
-            if (node->is_leaf) {
-                archive(static_cast<Leaf*>(node)->keys()[i], static_cast<Leaf*>(node)->values()[i]);
-                continue;
-            }
-            if (i > 0) archive(static_cast<Inner*>(node)->keys()[i]);
-            persist_node(&static_cast<Inner*>(node)->children()[i], archive);
-        }
-    }
-    static uint64_t memory_of(const MapNode* node, uint64_t page_bytes) {
-        if (!node->is_leaf) {
-            constexpr uint64_t kChildBytes = sizeof(Node) + sizeof(Page) + 2 * kAllocationOverheadBytes;
-            return sizeof(InnerBody) + node->count * kChildBytes + (kHasPayload<Key> ? page_bytes : 0);
-        }
-        if constexpr (std::is_trivially_copyable_v<LeafBody>) return sizeof(LeafBody);
-        return sizeof(LeafBody) + node->count * kPayloads * kAllocationOverheadBytes +
-               (page_bytes != 0 ? page_bytes : static_cast<const Node*>(node)->totals.payload_bytes);
-    }
-
-    // --- Ownership --------------------------------------------------------------------------------------------------
-    static void unload(MapNode* node) {
-        if (node->is_leaf) {
-            delete static_cast<LeafBody*>(node->body);
-        } else if (auto* body = static_cast<InnerBody*>(node->body); body != nullptr) {
-            for (size_t i = 0; i < node->count; ++i) drop(body->children[i]);
-            delete body;
-        }
-        node->body = nullptr;
-    }
-    static void drop(MapNode* node) {
-        if (--node->references == 0) destroy(node);
-    }
-    static void destroy(MapNode* node) {
-        if (node->page != nullptr) node->page->cache->forget(node->page);
-        unload(node);
-        if (node->is_leaf) {
-            delete static_cast<Leaf*>(node);
-        } else {
-            delete static_cast<Inner*>(node);
-        }
-    }
     static void hold_path(const Cursor& at, std::vector<CowMap>* held) {
         held->resize(at.depth_);
         for (size_t level = 0; level < at.depth_; ++level) {
@@ -508,44 +394,6 @@ class CowMap {
             ++node->references;
             if (Node* before = std::exchange((*held)[level].root_, node)) drop(before);
         }
-    }
-    // Lets go of one node at or below this one; true when it was the last.
-    static bool shed(Node* node) {
-        if (node->references > 1 || node->is_leaf || node->body == nullptr) {
-            drop(node);
-            return true;
-        }
-        if (node->page != nullptr) node->page->cache->forget(node->page);
-        Inner* inner = as_inner(node);
-        if (shed(inner->children()[inner->count - 1])) --inner->count;
-        if (inner->count > 0) return false;
-        drop(inner);
-        return true;
-    }
-    static void unshare(Node** slot) {
-        Node* shared = *slot;
-        if (Page* page = loaded(shared)->page; page != nullptr) {
-            page->cache->note_change(*page);
-            if (shared->references == 1) page->cache->forget(page);
-        }
-        if (shared->references == 1) return;
-        if (shared->is_leaf) {
-            Leaf* copy = new Leaf;
-            copy->count = shared->count;
-            copy->totals = shared->totals;
-            std::copy_n(as_leaf(shared)->keys().begin(), shared->count, copy->keys().begin());
-            std::copy_n(as_leaf(shared)->values().begin(), shared->count, copy->values().begin());
-            *slot = copy;
-        } else {
-            Inner* copy = new Inner;
-            copy->count = shared->count;
-            copy->totals = shared->totals;
-            std::copy_n(as_inner(shared)->keys().begin() + 1, shared->count - 1, copy->keys().begin() + 1);
-            std::copy_n(as_inner(shared)->children().begin(), shared->count, copy->children().begin());
-            for (size_t i = 0; i < copy->count; ++i) ++copy->children()[i]->references;
-            *slot = copy;
-        }
-        --shared->references;
     }
 
     // --- Totals
@@ -559,7 +407,7 @@ class CowMap {
     static uint64_t payload_of([[maybe_unused]] const Item& item) {
         if constexpr (std::is_same_v<Item, std::string>) {
             return item.size();
-        } else if constexpr (kHasPayload<Item>) {
+        } else if constexpr (Nodes::template kHasPayload<Item>) {
             return item.payload_bytes();
         }
         return 0;

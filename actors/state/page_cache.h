@@ -115,8 +115,8 @@ class PageCache {
 
     // --- Memory
     uint64_t clean_bytes() const { return bytes_[Page::kUnwritten] + bytes_[Page::kProbation] + bytes_[Page::kMain]; }
-    // Evicts towards `bytes_max`, but no page that was used since `kept_attempt` began. Returns true if it stopped early
-    // to keep the turn short.
+    // Evicts towards `bytes_max`, but no page that was used since `kept_attempt` began. Returns true if it stopped
+    // early to keep the turn short.
     bool evict(uint64_t bytes_max, uint64_t kept_attempt = UINT64_MAX);
 
     uint64_t dirty_bytes = 0;  // An estimate. The owner adds the state's growth, and resets it.

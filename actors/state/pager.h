@@ -1,8 +1,8 @@
 // Moves the pages of one state machine between its PageCache and its database, through PORT_STATE.
 //
 // Reading: an operation runs in attempt(). If it misses, the pages are requested, and the operation must be run again
-// from its start once is_ready(). Writing: a copy of the state is stored in portions, either to make its nodes evictable
-// or as a checkpoint.
+// from its start once is_ready(). Writing: a copy of the state is stored in portions, either to make its nodes
+// evictable or as a checkpoint.
 #pragma once
 
 #include <deque>

@@ -10,14 +10,15 @@
 //      StatePiece, SnapshotRestored; ReadSection to SnapshotStore. UnfinishedWork to FileService, ChunksCollected to
 //      Repairer, GroupsChanged, GroupShape, GroupFigures and HandRows to GroupHost.
 //
-// With a paged state also: PageJob to PORT_STATE, CacheShare to and from ResourceMonitor, PagesInUse from SnapshotStore,
-// and to RaftNode StateDamaged, and an Applied without an index when only the size has changed.
+// With a paged state also: PageJob to PORT_STATE, CacheShare to and from ResourceMonitor, PagesInUse from
+// SnapshotStore, and to RaftNode StateDamaged, and an Applied without an index when only the size has changed.
 //
-// All of the same instance. Log and snapshots are the truth: pages count only once a snapshot refers to them. Never looks at a clock for what it
-// keeps: times come with the commands. A gap in the entries, an entry that cannot be decoded, or one that comes while a
-// snapshot is being restored breaks an invariant and stops the node. No turn grows with the size of the state or of a
-// batch: entries are applied a few at a time, in order with snapshots taken and restored, and questions are answered
-// in between; a snapshot is a copy that shares everything, is read and restored in pieces, and is let go in portions.
+// All of the same instance. Log and snapshots are the truth: pages count only once a snapshot refers to them. Never
+// looks at a clock for what it keeps: times come with the commands. A gap in the entries, an entry that cannot be
+// decoded, or one that comes while a snapshot is being restored breaks an invariant and stops the node. No turn grows
+// with the size of the state or of a batch: entries are applied a few at a time, in order with snapshots taken and
+// restored, and questions are answered in between; a snapshot is a copy that shares everything, is read and restored in
+// pieces, and is let go in portions.
 #pragma once
 
 #include <cstddef>

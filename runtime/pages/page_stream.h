@@ -14,8 +14,8 @@ std::string export_pages(PageDatabase& database, const PageRef& root, uint64_t o
 class PageImport {
  public:
     uint64_t offset() const { return offset_; }  // Of the next byte.
-    // Returns the new root once the stream of `source` is complete, verified and durable. After a PageFailure the import
-    // cannot continue.
+    // Returns the new root once the stream of `source` is complete, verified and durable. After a PageFailure the
+    // import cannot continue.
     std::optional<PageRef> add(PageDatabase& database, const PageRef& source, std::string_view bytes);
 
  private:
