@@ -65,7 +65,7 @@ class EtcdctlTest(AccessTest):
 
 class Etcdctl(EtcdctlTest):
     def test_commands(self):
-        self.nodes = serve_etcd_api(self.cluster(size=1, **{"etcd-api-quota": "2MiB"})).start()
+        self.nodes = serve_etcd_api(self.cluster(size=1, **{"etcd-api-quota": "2560KiB"})).start()
         gateway = self.gateway()
         self.ctl("endpoint", "health")
         self.assertIn("node-1,", self.ctl("member", "list"))
