@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import tempfile
 
+import make_paged_state
 import make_search_backup
 import surface
 import surface_services
@@ -186,6 +187,27 @@ class StoredData(CompatTest):
                     check_services(self, cli)
                 self.assert_writable(cli)
                 self.assertTrue(list(pathlib.Path(cluster.folder).glob("**/*.ldb")))
+                stop(cluster)
+
+    def test_pages_open_and_a_backup_with_identities_restores(self):
+        folder = unpacked(make_paged_state.NAME)
+        for is_restored in (False, True):
+            with self.subTest(is_restored=is_restored):
+                cluster = self.own(cluster_of(SANDSTORE, 1, s3=True, services=True))
+                if not is_restored:
+                    unpack(make_paged_state.NAME, "encrypted/.", cluster.folder)
+                cli = make_paged_state.start_with_keys(cluster, folder)
+                if is_restored:
+                    cli("backup", "restore", f"{folder}/backup", f"--encryption-key-file={folder}/master.key")
+                else:
+                    self.assertRegex(cluster.nodes[0].get("/metrics")[1], rb"state_page_reads_total [1-9]")
+                self.assert_files(cli)
+                self.assert_later_data(cli, s3_of(cluster))
+                self.assertIn(b"ada", cli("user", "list"))
+                check_services(self, cli, is_restored=is_restored)
+                served = s3_of(cluster).ok("GET", "served/a/b")
+                self.assertEqual((served.body, served.headers["x-amz-meta-kind"]), (b"file", "object"))
+                self.assert_all_writable(cli)
                 stop(cluster)
 
     def test_single_node_without_raft_opens(self):

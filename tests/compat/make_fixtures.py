@@ -157,6 +157,14 @@ def record_single(program, target):
         cluster.close()
 
 
+def trim_encrypted_segments(folder):
+    """The unused rest of a segment is encrypted zeros, which do not compress. A hole decrypts to the same zeros."""
+    for segment in pathlib.Path(folder).rglob("*.seg"):
+        size = segment.stat().st_size
+        os.truncate(segment, USED_SEGMENT_BYTES_MAX)
+        os.truncate(segment, size)
+
+
 def record_encrypted(release, program, target):
     """One node with encryption at rest and authentication, and an encrypted backup."""
     master_key, cluster_key = f"{target}/master.key", f"{target}/cluster.key"
@@ -181,11 +189,7 @@ def record_encrypted(release, program, target):
             cluster.nodes[0].kill()
         stop(cluster)
         keep_directories(cluster, f"{target}/encrypted")
-        # The unused rest of a segment is encrypted zeros, which do not compress. A hole decrypts to the same zeros.
-        for segment in pathlib.Path(target, "encrypted").rglob("*.seg"):
-            size = segment.stat().st_size
-            os.truncate(segment, USED_SEGMENT_BYTES_MAX)
-            os.truncate(segment, size)
+        trim_encrypted_segments(f"{target}/encrypted")
     finally:
         cluster.close()
 
