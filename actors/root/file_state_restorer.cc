@@ -567,7 +567,7 @@ StateRestorer::Problem FileStateRestorer::read_chunk_copies(StateDecoder& in) {
 
 StateRestorer::Problem FileStateRestorer::read_trailer(StateDecoder& in) {
     if (version_ != state_.format_version()) return "The format version does not match the contents";
-    if (!state_.namespace_.sum_usage()) return "The directory tree has a cycle or an orphan";
+    if (sums_usage_ && !state_.namespace_.sum_usage()) return "The directory tree has a cycle or an orphan";
     written_hash_ = in.number();
     has_trailer_ = true;
     return {};

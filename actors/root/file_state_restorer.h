@@ -18,6 +18,8 @@ class FileStateRestorer final : public StateRestorer {
  public:
     explicit FileStateRestorer(const pb::StartStateMachine& settings);
 
+    // Leaves the usage totals of directories invalid, and saves a pass over all inodes.
+    void skip_usage() { sums_usage_ = false; }
     FileState& state() { return state_; }  // After finish(): may be taken.
     std::unique_ptr<ReplicatedState> take() override { return std::make_unique<FileState>(std::move(state_)); }
 
@@ -64,6 +66,7 @@ class FileStateRestorer final : public StateRestorer {
 
     FileState state_;
     StateRecord last_ = StateRecord::kHeader;
+    bool sums_usage_ = true;
     bool has_header_ = false;
     bool has_trailer_ = false;
     uint64_t written_hash_ = 0;

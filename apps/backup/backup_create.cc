@@ -40,18 +40,23 @@ namespace sandstore {
 
 namespace {
 
+ClientStatus keep_alive(Client& client, HoldKeeper& hold) {
+    client.run_until([] { return true; }, 0);  // For the renewal of the hold.
+    return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : hold.keep();
+}
+
 // What a backup begins with. The hold is older than the namespace, so it keeps every chunk that the namespace or a
 // later row names.
 struct Snapshot {
     Snapshot(Client& client, HoldKeeper& hold)
-        : live(client), source({client, exported.state.files(), live, edits, omissions, [&client, &hold] {
-                                    client.run_until([] { return true; }, 0);  // For the renewal of the hold.
-                                    return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : hold.keep();
-                                }}) {}
+        : live(client),
+          source({client, exported, live, edits, omissions, [&client, &hold] { return keep_alive(client, hold); }}) {
+        exported.on_progress = [&client, &hold] { (void)keep_alive(client, hold); };
+    }
 
     // Call after `edits` has changed.
     void restart_walk() {
-        walk = std::make_unique<NamespaceWalk>(exported.state.files(), &edits);
+        walk = std::make_unique<NamespaceWalk>(exported, &edits);
         header.set_directories(walk->directories());
         header.set_files(walk->files());
         header.set_file_bytes(walk->file_bytes());
@@ -146,31 +151,32 @@ void count_new_chunk(const pb::BackupChunk& chunk, pb::BackupHeader* header) {
     header->set_new_chunk_bytes(header->new_chunk_bytes() + chunk.length());
 }
 
-// The chunks that are not in the directory yet; the others get their checksums.
-std::vector<size_t> missing_chunks(const BackupDirectory& directory, std::vector<pb::BackupChunk>* chunks,
+// Returns the numbers of the chunks that are not in the directory yet. In `checked` the others have their checksums.
+ScratchList<size_t> missing_chunks(const BackupDirectory& directory, const BackupChunks& chunks, BackupChunks* checked,
                                    Client& client, HoldKeeper& hold, ClientStatus* status) {
     constexpr size_t kLookUpEvery = 256;
-    std::vector<size_t> missing;
-    for (size_t i = 0; i < chunks->size() && status->ok(); ++i) {
-        directory.check_ahead(*chunks, i);
-        const std::string problem = directory.check_chunk(&(*chunks)[i], directory.may_have_torn_chunks());
+    ScratchList<size_t> missing;
+    *checked = {};
+    for (size_t i = 0, ahead = 0; i < chunks.size() && status->ok(); ++i) {
+        while (ahead < std::min(chunks.size(), i + BackupStorage::kReadsAheadMax))
+            directory.check_ahead(chunks[ahead++]);
+        pb::BackupChunk chunk = chunks[i];
+        const std::string problem = directory.check_chunk(&chunk, directory.may_have_torn_chunks());
+        checked->push_back(chunk);
         if (!problem.empty()) missing.push_back(i);
         if (!problem.empty() && problem != BackupDirectory::kMissing && !directory.may_have_torn_chunks()) {
-            backup_says(str_cat(directory.chunk_path((*chunks)[i]), ": ", problem, "; copying it again"));
+            backup_says(str_cat(directory.chunk_path(chunk), ": ", problem, "; copying it again"));
         }
-        if (i % kLookUpEvery != 0) continue;
-        client.run_until([] { return true; }, 0);
-        *status = interrupted() ? ClientStatus(pb::STATUS_UNAVAILABLE, "interrupted") : hold.keep();
+        if (i % kLookUpEvery == 0) *status = keep_alive(client, hold);
     }
     return missing;
 }
 
 ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper& hold, Snapshot& snapshot,
-                         std::vector<pb::BackupChunk>* chunks, const std::vector<size_t>& missing,
-                         std::set<uint64_t>* unreadable) {
+                         BackupChunks* chunks, const ScratchList<size_t>& missing, std::set<uint64_t>* unreadable) {
     constexpr size_t kFailuresShownMax = 20;
     uint64_t total = 0;
-    for (const size_t number : missing) total += (*chunks)[number].length();
+    for (size_t i = 0; i < missing.size(); ++i) total += (*chunks)[missing[i]].length();
     ProgressBar bar("copying", total);
     ChunkStream stream(client, hold, *snapshot.walk, missing);
     uint64_t done = 0;
@@ -183,9 +189,12 @@ ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper&
             unreadable->insert(number);
             continue;
         }
-        if (const int error = directory.write_chunk(&(*chunks)[number], *bytes); error != 0) {
+        pb::BackupChunk chunk = (*chunks)[number];
+        if (const int error = directory.write_chunk(&chunk, *bytes); error != 0) {
             return ClientStatus(pb::STATUS_EIO, str_cat(directory.path(), ": ", strerror(error)));
         }
+        chunks->set(number, chunk);
+        count_new_chunk(chunk, &snapshot.header);
         bar.update(done += bytes->size());
     }
     return {};
@@ -205,25 +214,22 @@ ClientStatus omit_unreadable_files(Snapshot& snapshot, const std::set<uint64_t>&
         const ClientStatus status = snapshot.omissions.add(paths.path_of(entry), std::string(kUnreadableData));
         if (!status.ok()) return status;
     }
-    snapshot.edits.omitted.merge(inodes);
+    for (const uint64_t inode : inodes) snapshot.edits.omitted.put(inode);
     return {};
 }
 
 // Copies the chunks of all readable files. `chunks` receives those of the walk, with their checksums.
 ClientStatus save_files(BackupDirectory& directory, Client& client, HoldKeeper& hold, Snapshot& snapshot,
-                        std::vector<pb::BackupChunk>* chunks) {
+                        BackupChunks* chunks) {
     // A round with failures leaves out at least one more file, and the next round finds the other chunks on disk.
     while (true) {
         snapshot.restart_walk();
-        *chunks = snapshot.walk->chunks();
         ClientStatus status;
-        const std::vector<size_t> missing = missing_chunks(directory, chunks, client, hold, &status);
+        const ScratchList<size_t> missing =
+            missing_chunks(directory, snapshot.walk->chunks(), chunks, client, hold, &status);
         std::set<uint64_t> unreadable;
         if (status.ok()) status = copy_chunks(directory, client, hold, snapshot, chunks, missing, &unreadable);
         if (!status.ok()) return status;
-        for (const size_t number : missing) {
-            if (!unreadable.contains(number)) count_new_chunk((*chunks)[number], &snapshot.header);
-        }
         if (unreadable.empty()) return {};
         if (const int error = directory.sync(); error != 0)
             return ClientStatus(pb::STATUS_EIO, str_cat(directory.path(), ": ", strerror(error)));
@@ -231,7 +237,7 @@ ClientStatus save_files(BackupDirectory& directory, Client& client, HoldKeeper& 
     }
 }
 
-bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const std::vector<pb::BackupChunk>& chunks,
+bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const BackupChunks& chunks,
                     std::string* error) {
     ManifestWriter manifest = directory.write_manifest(snapshot.header.backup_id());
     pb::BackupRecord record;
@@ -241,8 +247,8 @@ bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const 
         *record.mutable_entry() = table;
         manifest.add(record);
     }
-    for (const pb::BackupChunk& chunk : chunks) {
-        *record.mutable_chunk() = chunk;
+    for (size_t i = 0; i < chunks.size(); ++i) {
+        *record.mutable_chunk() = chunks[i];
         manifest.add(record);
     }
     while (snapshot.walk->next(record.mutable_entry())) manifest.add(record);
@@ -301,7 +307,7 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
     std::vector<pb::BackupChunk> table_chunks;
     std::vector<size_t> new_table_chunks;
-    std::vector<pb::BackupChunk> chunks;
+    BackupChunks chunks;
     status = save_tables(*directory, snapshot.source, &table_chunks, &new_table_chunks, &snapshot.tables);
     if (status.ok()) status = save_files(*directory, client, hold, snapshot, &chunks);
     hold.release();
@@ -316,10 +322,11 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     for (pb::BackupEntry& table : snapshot.tables) {
         for (pb::BackupExtent& extent : *table.mutable_extents()) extent.set_chunk(extent.chunk() + chunks.size());
     }
-    chunks.insert(chunks.end(), table_chunks.begin(), table_chunks.end());
+    for (const pb::BackupChunk& chunk : table_chunks) chunks.push_back(chunk);
     for (const size_t number : new_table_chunks) count_new_chunk(table_chunks[number], &snapshot.header);
     snapshot.header.set_chunks(chunks.size());
-    for (const pb::BackupChunk& chunk : chunks) {
+    snapshot.header.set_chunk_bytes(snapshot.walk->chunk_bytes());
+    for (const pb::BackupChunk& chunk : table_chunks) {
         snapshot.header.set_chunk_bytes(snapshot.header.chunk_bytes() + chunk.length());
     }
     // The manifest comes last: whatever it names is on the disk.
@@ -382,23 +389,23 @@ ClientStatus stream_file(const std::string& path, const pb::BackupEntry& entry, 
 
 ClientStatus stream_entries(Client& client, HoldKeeper& hold, Snapshot& snapshot, TarWriter& tar) {
     // In which order chunks are read: a chunk in several runs of a file is read once for each.
-    std::vector<size_t> order;
-    NamespaceWalk first(snapshot.exported.state.files(), &snapshot.edits);
+    ScratchList<size_t> order;
+    NamespaceWalk first(snapshot.exported, &snapshot.edits);
     pb::BackupEntry entry;
     while (first.next(&entry)) {
         for (const pb::BackupExtent& extent : entry.extents()) order.push_back(extent.chunk());
     }
-    ChunkStream stream(client, hold, *snapshot.walk, std::move(order));
+    ChunkStream stream(client, hold, *snapshot.walk, order);
     EntryChecker paths(snapshot.walk->chunks());
     ProgressBar bar("streaming", snapshot.header.file_bytes());
     uint64_t done = 0;
-    std::map<uint64_t, std::string> first_names;  // Of what has several.
+    ScratchMap<uint64_t> first_names;  // Of what has several.
     std::set<uint64_t> unreadable;
     std::set<uint64_t> sockets;
     while (snapshot.walk->next(&entry)) {
         (void)paths.check(entry);
         const std::string path = paths.path_of(entry).substr(1);
-        if (entry.has_other_names()) first_names[entry.inode()] = path;
+        if (entry.has_other_names()) first_names.put(entry.inode(), path);
         if (entry.type() == pb::FILE_TYPE_SOCKET) sockets.insert(entry.inode());
         ClientStatus status;
         if (entry.directory()) {

@@ -8,9 +8,9 @@
 #include <ctime>
 #include <sstream>
 #include <stdexcept>
-#include <unordered_set>
 
 #include "apps/backup/local_storage.h"
+#include "apps/backup/scratch_env.h"
 #include "runtime/crc32c.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
@@ -135,6 +135,7 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
         *error = str_cat(path, ": ", problem);
         return nullptr;
     }
+    encrypt_scratch_files(opened->cipher_);
     BackupStorage::Range mark;
     opened->was_unfinished_ = storage.read(kUnfinishedMark, 0, 1, &mark) != ENOENT;
     return opened;
@@ -249,9 +250,8 @@ uint64_t BackupDirectory::stored_bytes(const pb::BackupChunk& chunk) const {
     return kChunkHeaderBytes + 2 * added_bytes() + chunk.length();
 }
 
-void BackupDirectory::check_ahead(const std::vector<pb::BackupChunk>& chunks, size_t first) const {
-    for (size_t i = first; i < std::min(chunks.size(), first + BackupStorage::kReadsAheadMax); ++i)
-        storage_->read_ahead(chunk_file(chunks[i]), kChunkHeaderBytes + added_bytes());
+void BackupDirectory::check_ahead(const pb::BackupChunk& chunk) const {
+    storage_->read_ahead(chunk_file(chunk), kChunkHeaderBytes + added_bytes());
 }
 
 void BackupDirectory::read_ahead(const pb::BackupChunk& chunk) const {
@@ -283,16 +283,16 @@ bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* byte
 }
 
 bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes, std::string* error) {
-    std::unordered_set<std::string> needed;
+    ScratchMap<std::string> needed;
     for (const std::string& id : backup_ids()) {
-        std::vector<pb::BackupChunk> chunks;
+        BackupChunks chunks;
         const std::unique_ptr<ManifestReader> reader = read_manifest(id, error);
         if (reader == nullptr) return false;
         if (!reader->read_chunks(&chunks)) {
             *error = reader->problem();
             return false;
         }
-        for (const pb::BackupChunk& chunk : chunks) needed.insert(chunk_file(chunk));
+        for (size_t i = 0; i < chunks.size(); ++i) needed.put(chunk_file(chunks[i]));
     }
     int failed = storage_->list("chunks", [&](const std::string& name, uint64_t bytes) {
         const bool is_ours =

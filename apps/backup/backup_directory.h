@@ -56,9 +56,8 @@ class BackupDirectory {
     int write_chunk(pb::BackupChunk* chunk, const Payload& bytes);  // Fills in the checksum.
     // The bytes, verified against the manifest's checksum too. False: `problem` says why.
     bool read_chunk(const pb::BackupChunk& chunk, std::string* bytes, std::string* problem) const;
-    // Announces that check_chunk() will be called for `chunks[first]` and those that follow it.
-    void check_ahead(const std::vector<pb::BackupChunk>& chunks, size_t first) const;
-    void read_ahead(const pb::BackupChunk& chunk) const;  // Announces a read_chunk().
+    void check_ahead(const pb::BackupChunk& chunk) const;  // Announces a check_chunk().
+    void read_ahead(const pb::BackupChunk& chunk) const;   // Announces a read_chunk().
     // Removes every chunk that no manifest names. False: a manifest cannot be read, and nothing was removed.
     bool collect_garbage(uint64_t* removed, uint64_t* removed_bytes, std::string* error);
 
@@ -74,7 +73,7 @@ class BackupDirectory {
 
     std::string path_;
     std::string cluster_id_;
-    std::unique_ptr<BackupCipher> cipher_;
+    std::shared_ptr<const BackupCipher> cipher_;
     std::unique_ptr<BackupStorage> storage_;
     bool was_unfinished_ = false;
 };

@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <map>
 #include <set>
 
 #include "apps/backup/backup_directory.h"
@@ -90,7 +89,7 @@ class Verifier {
         std::string error;
         const std::unique_ptr<ManifestReader> manifest = directory_.read_manifest(id, &error);
         if (manifest == nullptr) return tell(id, error);
-        std::vector<pb::BackupChunk> chunks;
+        BackupChunks chunks;
         if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
         if (manifest->header().backup_id() != id || manifest->header().cluster_id() != directory_.cluster_id()) {
             return tell(id, "the manifest belongs to another backup");
@@ -133,34 +132,38 @@ class Verifier {
         return false;
     }
 
+    static std::string identity_of(const pb::BackupChunk& chunk) {
+        return big_endian(chunk.id().number()) + chunk.SerializeAsString();
+    }
+
     // Backups share chunks: each is read once.
-    std::set<uint64_t> damaged_chunks(const std::string& id, const std::vector<pb::BackupChunk>& chunks,
-                                      uint64_t total_bytes) {
+    std::set<uint64_t> damaged_chunks(const std::string& id, const BackupChunks& chunks, uint64_t total_bytes) {
         ProgressBar bar(id, total_bytes);
         std::set<uint64_t> damaged;
         uint64_t done = 0;
         for (size_t i = 0, ahead = 0; i < chunks.size() && !interrupted(); ++i) {
             for (; ahead < std::min(chunks.size(), i + BackupStorage::kReadsAheadMax); ++ahead) {
                 const pb::BackupChunk& next = chunks[ahead];
-                if (!known_.contains({directory_.chunk_path(next), next.crc32c()})) directory_.read_ahead(next);
+                if (!known_.contains(identity_of(next))) directory_.read_ahead(next);
             }
-            const std::string path = directory_.chunk_path(chunks[i]);
-            auto [known, added] = known_.try_emplace({path, chunks[i].crc32c()});
-            if (added) {
-                directory_.read_chunk(chunks[i], &buffer_, &known->second);
-                bytes_ += chunks[i].length();
+            const pb::BackupChunk chunk = chunks[i];
+            std::optional<std::string> problem = known_.find(identity_of(chunk));
+            if (!problem) {
+                directory_.read_chunk(chunk, &buffer_, &problem.emplace());
+                known_.put(identity_of(chunk), *problem);
+                bytes_ += chunk.length();
             }
-            if (!known->second.empty()) {
+            if (!problem->empty()) {
                 damaged.insert(i);
-                tell(id, str_cat(path, ": ", known->second));
+                tell(id, str_cat(directory_.chunk_path(chunk), ": ", *problem));
             }
-            bar.update(done += chunks[i].length());
+            bar.update(done += chunk.length());
         }
         return damaged;
     }
 
     const BackupDirectory& directory_;
-    std::map<std::pair<std::string, uint32_t>, std::string> known_;  // Path and checksum -> what is wrong.
+    ScratchMap<std::string> known_;  // identity_of() -> what is wrong.
     std::string buffer_;
     Json::Value problems_{Json::arrayValue};
     uint64_t bytes_ = 0;

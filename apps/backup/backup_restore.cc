@@ -8,7 +8,6 @@
 #include <cstring>
 #include <deque>
 #include <set>
-#include <unordered_map>
 
 #include "actors/objects/bucket_name.h"
 #include "apps/backup/backup_directory.h"
@@ -110,12 +109,12 @@ const FlagRule kIntoRule("into", {"an absolute path without . or .. components",
 // Chunks of a backup, verified; those used last are kept.
 class ChunkCache {
  public:
-    ChunkCache(const BackupDirectory& directory, const std::vector<pb::BackupChunk>& chunks)
-        : directory_(directory), chunks_(chunks) {}
+    ChunkCache(const BackupDirectory& directory, const BackupChunks& chunks) : directory_(directory), chunks_(chunks) {}
 
     // Announces an entry. In the same order, each is followed by skip() or by one get() for each of its extents.
     void expect(const pb::BackupEntry& entry) {
-        for (const pb::BackupExtent& extent : entry.extents()) expected_.push_back(extent.chunk());
+        for (const pb::BackupExtent& extent : entry.extents())
+            expected_.emplace_back(extent.chunk(), chunks_[extent.chunk()]);
     }
     void skip(const pb::BackupEntry& entry) {
         expected_.erase(expected_.begin(), expected_.begin() + entry.extents_size());
@@ -124,8 +123,8 @@ class ChunkCache {
     // Nothing: told why in `problem`.
     bool get(uint64_t number, Payload* bytes, std::string* problem) {
         for (size_t i = 0; i < std::min(expected_.size(), BackupStorage::kReadsAheadMax); ++i) {
-            const auto is_next = [&](const auto& kept) { return kept.first == expected_[i]; };
-            if (std::ranges::none_of(recent_, is_next)) directory_.read_ahead(chunks_[expected_[i]]);
+            const auto is_next = [&](const auto& kept) { return kept.first == expected_[i].first; };
+            if (std::ranges::none_of(recent_, is_next)) directory_.read_ahead(expected_[i].second);
         }
         expected_.pop_front();
         for (const auto& [known, kept] : recent_) {
@@ -148,9 +147,9 @@ class ChunkCache {
  private:
     static constexpr size_t kKept = 4;
     const BackupDirectory& directory_;
-    const std::vector<pb::BackupChunk>& chunks_;
+    const BackupChunks& chunks_;
     std::deque<std::pair<uint64_t, Payload>> recent_;
-    std::deque<uint64_t> expected_;
+    std::deque<std::pair<uint64_t, pb::BackupChunk>> expected_;
 };
 
 // Runs that go on in the next extent are written together, in pieces of 8 MiB.
@@ -229,7 +228,7 @@ struct OpenBackup {
     const BackupDirectory& directory;
     std::string id;
     std::unique_ptr<ManifestReader> manifest;
-    std::vector<pb::BackupChunk> chunks;
+    BackupChunks chunks;
 
     bool open(std::string* error) {
         manifest = directory.read_manifest(id, error);
@@ -381,24 +380,24 @@ class StreamEntries {
     std::string take(TarMember* member) {
         pb::BackupEntry& entry = member->entry;
         entry.set_inode(++last_);
-        if (entries_.empty() != member->path.empty())
+        if ((entries_.size() == 0) != member->path.empty())
             return "the root directory must be the first member, and only the first";
-        if (!entries_.empty()) {
+        if (entries_.size() != 0) {
             const size_t slash = member->path.rfind('/');
             const std::string parent = slash == std::string::npos ? "" : member->path.substr(0, slash);
             const auto found = directories_.find(parent);
-            if (found == directories_.end()) return "a member comes before its directory";
-            entry.set_parent(found->second);
+            if (!found) return "a member comes before its directory";
+            entry.set_parent(*found);
             entry.set_name(slash == std::string::npos ? member->path : member->path.substr(slash + 1));
         }
         if (entry.other_name()) {
             const auto first = files_.find(member->first_path);
-            if (first == files_.end()) return "a hard link comes before its target";
-            entry.set_inode(first->second);
+            if (!first) return "a hard link comes before its target";
+            entry.set_inode(*first);
         }
         if (std::string problem = checker_.check(entry); !problem.empty()) return problem;
-        if (!entry.directory() && !entry.other_name()) files_[member->path] = entry.inode();
-        if (entry.directory()) directories_[member->path] = entry.inode();
+        if (!entry.directory() && !entry.other_name()) files_.put(member->path, entry.inode());
+        if (entry.directory()) directories_.put(member->path, entry.inode());
         for (const DataRange& range : member->ranges) {
             pb::BackupExtent* extent = entry.add_extents();
             extent->set_offset(range.offset);
@@ -407,14 +406,14 @@ class StreamEntries {
         entries_.push_back(entry);
         return {};
     }
-    const std::vector<pb::BackupEntry>& all() const { return entries_; }
+    const ScratchList<pb::BackupEntry>& all() const { return entries_; }
     std::string path_of(const pb::BackupEntry& entry) const { return checker_.path_of(entry); }
 
  private:
-    std::unordered_map<std::string, uint64_t> directories_;
-    std::unordered_map<std::string, uint64_t> files_;
-    std::vector<pb::BackupEntry> entries_;
-    const std::vector<pb::BackupChunk> no_chunks_;  // A stream names none.
+    ScratchMap<std::string, uint64_t> directories_;
+    ScratchMap<std::string, uint64_t> files_;
+    ScratchList<pb::BackupEntry> entries_;
+    const BackupChunks no_chunks_;  // A stream names none.
     EntryChecker checker_{no_chunks_};
     uint64_t last_ = 0;
 };

@@ -217,7 +217,7 @@ Result<bool> BlobSelector::select(pb::BackupEntry* entry) {
     if (entry->parent() == 0) {
         root_ = entry->inode();
         above_ = *entry;
-        selected_.clear();
+        selected_ = {};
         entry->clear_copies();
         entry->clear_coding();
         return true;
@@ -241,7 +241,7 @@ Result<bool> BlobSelector::select(pb::BackupEntry* entry) {
         return ClientStatus(pb::STATUS_EINVAL, str_cat(one_line(entry->name()), " is a hard link to a file outside ",
                                                        "the bucket; restore the whole backup into a new cluster"));
     }
-    if (entry->directory() || entry->has_other_names()) selected_.insert(entry->inode());
+    if (entry->directory() || entry->has_other_names()) selected_.put(entry->inode());
     return true;
 }
 

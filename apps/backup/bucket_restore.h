@@ -7,9 +7,9 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <unordered_set>
 #include <utility>
 
+#include "apps/backup/scratch.h"
 #include "client/client.h"
 #include "messages/backup.pb.h"
 #include "messages/buckets.pb.h"
@@ -73,8 +73,8 @@ class BlobSelector {
 
     const std::map<std::string, std::string> names_;
     uint64_t root_ = 0;
-    pb::BackupEntry above_;                  // The root, then /.objects with what it inherits.
-    std::unordered_set<uint64_t> selected_;  // Directories, and files with several names.
+    pb::BackupEntry above_;          // The root, then /.objects with what it inherits.
+    ScratchMap<uint64_t> selected_;  // Directories, and files with several names.
 };
 
 }  // namespace sandstore

@@ -28,7 +28,7 @@ ClientStatus ChunkStream::learn_addresses() {
 
 // As the cluster has it now, with addresses: chunks move while a long backup runs.
 std::optional<pb::ChunkPlace> ChunkStream::current_place(size_t number) {
-    const pb::ChunkId& id = walk_.chunks()[number].id();
+    const pb::ChunkId id = walk_.chunks()[number].id();
     pb::Query query;
     pb::ChunksOfNode& chunks = *query.mutable_chunks_of_node();
     chunks.set_every_node(true);

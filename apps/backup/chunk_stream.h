@@ -21,9 +21,9 @@ class ChunkStream {
     static constexpr uint64_t kBytesAhead = 64ull << 20;
     static constexpr int kAttemptsMax = 3;
 
-    // `order`: numbers of the walk's chunks.
-    ChunkStream(Client& client, HoldKeeper& hold, const NamespaceWalk& walk, std::vector<size_t> order)
-        : client_(client), hold_(hold), walk_(walk), order_(std::move(order)) {}
+    // `order`: numbers of the walk's chunks. All arguments must outlive the stream.
+    ChunkStream(Client& client, HoldKeeper& hold, const NamespaceWalk& walk, const ScratchList<size_t>& order)
+        : client_(client), hold_(hold), walk_(walk), order_(order) {}
 
     // The next one. Unless the status is OK, it could not be had, and the following ones can still be asked for;
     // ESTALE: the hold was lost, EINTR as a message: interrupted.
@@ -49,7 +49,7 @@ class ChunkStream {
     Client& client_;
     HoldKeeper& hold_;
     const NamespaceWalk& walk_;
-    std::vector<size_t> order_;
+    const ScratchList<size_t>& order_;
     std::map<std::string, std::string> addresses_;
     std::set<std::string> unreachable_;  // Nodes that did not answer in all attempts for a chunk.
     std::deque<Fetch> under_way_;

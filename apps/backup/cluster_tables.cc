@@ -27,7 +27,7 @@ ClientStatus ClusterTables::begin() {
     names_ = table_names(*groups);
     for (const std::string& table : deleted_tables_) {
         std::erase(names_, table);
-        sources_.edits.omitted.insert(directory_of(table));
+        sources_.edits.omitted.put(directory_of(table));
     }
     for (auto bucket = buckets_.begin(); bucket != buckets_.end();) {
         bool is_saved = false;
@@ -124,10 +124,10 @@ ClientStatus ClusterTables::give(const std::string& name, const TableExport::Sin
     const ClientStatus status = TableExport(sources_.client, name, resolve).run(sink, rewind, sources_.between);
     if (status.code == pb::STATUS_ENOENT) {
         buckets_.erase(name);
-        sources_.edits.omitted.insert(directory_of(name));
+        sources_.edits.omitted.put(directory_of(name));
     }
     if (!status.ok()) return status;
-    saved_directories_.insert(directory_of(name));
+    saved_directories_.put(directory_of(name));
     return content.finish();
 }
 

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <map>
-#include <unordered_set>
 
 #include "apps/backup/object_content.h"
 #include "apps/backup/table_export.h"
@@ -43,7 +42,7 @@ class ClusterTables {
     std::vector<std::string> names_;
     std::map<std::string, pb::TableRow> buckets_;  // By the name of their table.
     std::vector<std::string> deleted_tables_;      // Of buckets whose deletion is in progress.
-    std::unordered_set<uint64_t> saved_directories_;
+    ScratchMap<uint64_t> saved_directories_;
     uint64_t leased_rows_ = 0;
     std::unique_ptr<IndexExport> indices_;
     bool lacks_unreachable_shards_ = false;

@@ -66,17 +66,17 @@ bool ManifestWriter::finish(std::string* error) {
 std::string EntryChecker::path_of(const pb::BackupEntry& entry) const {
     std::string path = entry.name();
     uint64_t at = entry.parent();
-    for (size_t depth = 0; depth <= directories_.size(); ++depth) {
+    for (size_t depth = 0; depth <= directory_count_; ++depth) {
         const auto found = directories_.find(at);
-        if (found == directories_.end() || found->second.parent == 0) break;
-        path = str_cat(found->second.name, "/", path);
-        at = found->second.parent;
+        if (!found || found->parent() == 0) break;
+        path = str_cat(found->name(), "/", path);
+        at = found->parent();
     }
     return str_cat("/", path);
 }
 
 std::string EntryChecker::check(const pb::BackupEntry& entry) {
-    const bool root = directories_.empty();
+    const bool root = directory_count_ == 0;
     const std::string& name = entry.name();
     if (entry.inode() == 0) return "an entry has no inode";
     if (root) {
@@ -96,16 +96,15 @@ std::string EntryChecker::check(const pb::BackupEntry& entry) {
         ++file_count_;
         return linked_.contains(entry.inode()) ? "" : "a hard link comes before its target";
     }
-    if (entry.has_other_names()) linked_.insert(entry.inode());
+    if (entry.has_other_names()) linked_.put(entry.inode());
     const bool is_link = entry.type() == pb::FILE_TYPE_SYMBOLIC_LINK;
     if (is_link != !entry.target().empty() || (is_link && entry.target().size() != entry.size())) {
         return "a symbolic link's target does not match its attributes";
     }
     if (entry.directory()) {
         if (entry.extents_size() > 0 || entry.size() > 0) return "a directory has content";
-        if (!directories_.try_emplace(entry.inode(), Directory{entry.parent(), name}).second) {
-            return "a directory appears twice";
-        }
+        if (directories_.contains(entry.inode())) return "a directory appears twice";
+        directories_.put(entry.inode(), entry);
         ++directory_count_;
         return {};
     }
@@ -201,7 +200,7 @@ bool ManifestReader::read_tables() {
     return false;
 }
 
-std::string ManifestReader::problem_with_tables(const std::vector<pb::BackupChunk>& chunks) const {
+std::string ManifestReader::problem_with_tables(const BackupChunks& chunks) const {
     std::string_view last;
     for (const pb::BackupEntry& table : tables_) {
         if (table.name() <= last || table.parent() != 0) return "tables are out of order";
@@ -247,8 +246,8 @@ bool ManifestReader::read_record(pb::BackupRecord* record) {
     return true;
 }
 
-bool ManifestReader::read_chunks(std::vector<pb::BackupChunk>* chunks) {
-    chunks->clear();
+bool ManifestReader::read_chunks(BackupChunks* chunks) {
+    *chunks = {};
     uint64_t chunk_bytes = 0;
     while (true) {
         if (!std::exchange(is_ahead_, false) && !read_record(&ahead_)) return false;
@@ -257,7 +256,7 @@ bool ManifestReader::read_chunks(std::vector<pb::BackupChunk>* chunks) {
             return fail("a chunk's length is out of bounds");
         }
         chunk_bytes += ahead_.chunk().length();
-        chunks->push_back(std::move(*ahead_.mutable_chunk()));
+        chunks->push_back(ahead_.chunk());
     }
     if (chunks->size() != header_.chunks() || chunk_bytes != header_.chunk_bytes()) {
         return fail("the chunks do not match the header");

@@ -4,12 +4,11 @@
 
 #include <cstdint>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
+#include "apps/backup/scratch.h"
 #include "apps/common/backup_cipher.h"
 #include "apps/common/backup_storage.h"
 #include "messages/backup.pb.h"
@@ -24,6 +23,8 @@ constexpr bool is_known_format(uint64_t format) {
 }
 inline constexpr char kManifestMagic[8] = {'S', 'A', 'N', 'D', 'B', 'K', 'U', 'P'};
 inline constexpr uint64_t kManifestRecordBytesMax = 64ull << 20;
+
+using BackupChunks = ScratchList<pb::BackupChunk>;
 
 class ManifestWriter {
  public:
@@ -47,7 +48,7 @@ class ManifestWriter {
 // What a manifest's namespace must satisfy, entry by entry in its order; gives a sentence when it does not.
 class EntryChecker {
  public:
-    explicit EntryChecker(const std::vector<pb::BackupChunk>& chunks) : chunks_(chunks) {}
+    explicit EntryChecker(const BackupChunks& chunks) : chunks_(chunks) {}
 
     std::string check(const pb::BackupEntry& entry);
     std::string finish(const pb::BackupHeader& header) const;  // After the last one.
@@ -55,13 +56,9 @@ class EntryChecker {
     std::string path_of(const pb::BackupEntry& entry) const;
 
  private:
-    struct Directory {
-        uint64_t parent = 0;
-        std::string name;
-    };
-    const std::vector<pb::BackupChunk>& chunks_;
-    std::unordered_map<uint64_t, Directory> directories_;
-    std::set<uint64_t> linked_;  // Inodes that have other names.
+    const BackupChunks& chunks_;
+    ScratchMap<uint64_t, pb::BackupEntry> directories_;
+    ScratchMap<uint64_t> linked_;  // Inodes that have other names.
     uint64_t directory_count_ = 0;
     uint64_t file_count_ = 0;
     uint64_t file_bytes_ = 0;
@@ -78,7 +75,7 @@ class ManifestReader {
     // pb::RowsRead.
     const std::vector<pb::BackupEntry>& tables() const { return tables_; }
     // All the chunks; to be called first. False: damaged, see problem().
-    bool read_chunks(std::vector<pb::BackupChunk>* chunks);
+    bool read_chunks(BackupChunks* chunks);
     // The next entry. False: at the end, or damaged when there is a problem().
     bool next(pb::BackupEntry* entry);
     const std::string& problem() const { return problem_; }
@@ -91,7 +88,7 @@ class ManifestReader {
     bool read_record(pb::BackupRecord* record);
     bool fail(std::string_view what);
     bool read_tables();
-    std::string problem_with_tables(const std::vector<pb::BackupChunk>& chunks) const;
+    std::string problem_with_tables(const BackupChunks& chunks) const;
 
     std::string path_;
     const BackupCipher* cipher_ = nullptr;

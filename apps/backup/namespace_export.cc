@@ -21,6 +21,10 @@ uint64_t now_us() {
     return SystemClock().monotonic_us();
 }
 
+std::string ordered_bytes(const ChunkKey& key) {
+    return big_endian(key.term) + big_endian(key.number);
+}
+
 // The state machine's settings stand in the header; a restorer must have the same.
 pb::StartStateMachine settings_in(std::string_view first_piece) {
     StateDecoder in(first_piece);
@@ -44,10 +48,12 @@ ClientStatus export_once(Client& client, ExportedNamespace* exported) {
         const Payload piece = reply.payload.flat();
         if (piece.empty()) return ClientStatus(pb::STATUS_CORRUPTED, "received an empty batch of metadata");
         if (restorer == nullptr) restorer = std::make_unique<FileStateRestorer>(settings_in(piece.flat_view()));
+        restorer->skip_usage();
         const bool good =
             restorer->read(piece.flat_view()) && (result.more() || restorer->finish(result.export_index()));
         if (!good)
             return ClientStatus(pb::STATUS_CORRUPTED, str_cat("cannot read the namespace: ", restorer->problem()));
+        exported->spill(restorer->state());
         if (!result.more()) {
             exported->state = std::move(restorer->state());
             exported->index = result.export_index();
@@ -86,7 +92,7 @@ ClientStatus HoldKeeper::take() {
 }
 
 ClientStatus HoldKeeper::keep() {
-    if (!shared_->lost.ok() || shared_->under_way) return shared_->lost;
+    if (hold_id_ == 0 || !shared_->lost.ok() || shared_->under_way) return shared_->lost;
     const uint64_t asked_us = now_us();
     if (asked_us - shared_->renewed_at_us < kRenewEveryUs) return {};
     pb::Mutation mutation;
@@ -131,9 +137,10 @@ ClientStatus export_namespace(Client& client, ExportedNamespace* exported) {
     return status;
 }
 
-NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits) : files_(files), edits_(edits) {
-    std::set<ChunkKey> used;
-    std::set<uint64_t> seen;  // Inodes with several names.
+NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits, std::function<void()> trim)
+    : files_(files), edits_(edits), trim_(std::move(trim)) {
+    ScratchMap<std::string> used;
+    ScratchMap<uint64_t> seen;  // Inodes with several names.
     uint64_t inode = kRootInode;
     uint64_t parent = 0;
     std::string name;
@@ -142,15 +149,19 @@ NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits) : f
         const Inode& found = files.inodes().at(inode);
         ++(found.is_directory() ? directories_ : file_count_);
         if (found.is_directory()) count_apart(inode);
-        if (!found.is_file() || (found.links > 1 && !seen.insert(inode).second)) continue;
+        if (!found.is_file() || (found.links > 1 && seen.contains(inode))) continue;
+        if (found.links > 1) seen.put(inode);
         file_bytes_ += found.stored_bytes;
         if (found.content == 0) continue;
         files.extents().for_each_in(found.content, 0, UINT64_MAX, [&](const FileExtent& extent) {
-            used.insert(extent.chunk);
+            used.put(ordered_bytes(extent.chunk));
             return true;
         });
     } while (step(&inode, &parent, &name));
-    for (const ChunkKey& key : used) {
+    used.for_each([&](const std::string& id, const std::string&) {
+        trim_();
+        const ChunkKey key{from_big_endian(id.substr(0, sizeof(uint64_t))),
+                           from_big_endian(id.substr(sizeof(uint64_t)))};
         pb::BackupChunk chunk;
         fill_chunk_id(key, chunk.mutable_id());
         if (InlineTable::holds(key)) {
@@ -165,9 +176,10 @@ NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits) : f
             chunk.set_length(known->length);
         }
         chunk_bytes_ += chunk.length();
-        chunk_numbers_.emplace(key, chunks_.size());
-        chunks_.push_back(std::move(chunk));
-    }
+        chunk_numbers_.put(id, chunks_.size());
+        chunks_.push_back(chunk);
+        return true;
+    });
     if (edits_ != nullptr) add_files();
 }
 
@@ -206,11 +218,12 @@ void NamespaceWalk::add_files() {
             added->set_chunk(chunks_.size());
             added->set_chunk_offset(is_inline ? 0 : extent.chunk_offset());
             added_chunks_[chunks_.size()] = &extent;
-            pb::BackupChunk& chunk = chunks_.emplace_back();
+            pb::BackupChunk chunk;
             *chunk.mutable_id() = extent.chunk().id();
             chunk.set_allocated_at_us(is_inline ? StateHasher(StateHasher::Kind::kInline).add(extent.data()).value()
                                                 : extent.chunk().allocated_at_us());
             chunk.set_length(is_inline ? extent.data().size() : extent.chunk_length());
+            chunks_.push_back(chunk);
             file_bytes_ += extent.length();
             chunk_bytes_ += chunk.length();
         }
@@ -236,6 +249,7 @@ pb::ChunkPlace NamespaceWalk::place_of(size_t chunk) const {
 }
 
 std::optional<Payload> NamespaceWalk::bytes_of(size_t chunk) const {
+    trim_();
     if (const auto added = added_chunks_.find(chunk); added != added_chunks_.end()) {
         if (added->second->data().empty()) return std::nullopt;
         return Payload::copy_of(added->second->data());
@@ -274,7 +288,8 @@ void NamespaceWalk::fill(uint64_t id, uint64_t parent, const std::string& name, 
     entry->set_parent(parent);
     entry->set_name(name);
     const bool has_names = !inode.is_directory() && inode.links > 1;
-    if (has_names && !linked_.insert(id).second) return entry->set_other_name(true);
+    if (has_names && linked_.contains(id)) return entry->set_other_name(true);
+    if (has_names) linked_.put(id);
     entry->set_has_other_names(has_names);
     entry->set_directory(inode.is_directory());
     entry->set_mode(inode.mode);
@@ -296,7 +311,7 @@ void NamespaceWalk::fill(uint64_t id, uint64_t parent, const std::string& name, 
         pb::BackupExtent* added = entry->add_extents();
         added->set_offset(extent.offset);
         added->set_length(extent.length);
-        added->set_chunk(chunk_numbers_.at(extent.chunk));
+        added->set_chunk(chunk_numbers_.at(ordered_bytes(extent.chunk)));
         added->set_chunk_offset(extent.chunk_offset);
         return true;
     });
@@ -304,10 +319,10 @@ void NamespaceWalk::fill(uint64_t id, uint64_t parent, const std::string& name, 
 
 bool NamespaceWalk::step(uint64_t* inode, uint64_t* parent, std::string* name) {
     while (!levels_.empty()) {
+        trim_();
         Level& level = levels_.back();
         uint64_t child = 0;
         files_.inodes().for_each_entry(level.directory, level.after, [&](const std::string& found, uint64_t id) {
-            if (files_.inodes().at(id).is_apart() || is_edited(level.directory, found, id)) return true;
             level.after = found;
             child = id;
             return false;
@@ -316,6 +331,7 @@ bool NamespaceWalk::step(uint64_t* inode, uint64_t* parent, std::string* name) {
             levels_.pop_back();
             continue;
         }
+        if (files_.inodes().at(child).is_apart() || is_edited(level.directory, level.after, child)) continue;
         *inode = child;
         *parent = level.directory;
         *name = level.after;

@@ -5,11 +5,11 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "actors/root/file_state.h"
+#include "apps/backup/exported_namespace.h"
+#include "apps/backup/manifest.h"
 #include "client/client.h"
 #include "messages/backup.pb.h"
 
@@ -47,10 +47,6 @@ class HoldKeeper {
 };
 
 // The whole state of the cluster's namespace, verified against its hash.
-struct ExportedNamespace {
-    FileState state;
-    uint64_t index = 0;
-};
 ClientStatus export_namespace(Client& client, ExportedNamespace* exported);
 
 // A file as the running cluster described it after the export.
@@ -61,7 +57,7 @@ struct AddedFile {
 
 // How a backup differs from the exported namespace.
 struct WalkEdits {
-    std::set<uint64_t> omitted;  // Inodes. A directory is left out with everything below it.
+    ScratchMap<uint64_t> omitted;  // Inodes. A directory is left out with everything below it.
     // By directory inode and name. Each replaces an exported entry of that name.
     std::map<std::pair<uint64_t, std::string>, AddedFile> added;
 };
@@ -70,13 +66,16 @@ struct WalkEdits {
 class NamespaceWalk {
  public:
     // Added files come last. `edits` may be null; otherwise it must outlive the walk and stay unchanged.
-    explicit NamespaceWalk(const Namespace& files, const WalkEdits* edits = nullptr);
+    explicit NamespaceWalk(
+        const Namespace& files, const WalkEdits* edits = nullptr, std::function<void()> trim = [] {});
+    NamespaceWalk(const ExportedNamespace& exported, const WalkEdits* edits)
+        : NamespaceWalk(exported.state.files(), edits, [&exported] { exported.trim(); }) {}
 
     // False at the end. Extents name chunks by their number in chunks().
     bool next(pb::BackupEntry* entry);
 
     // All the chunks that files use, in id order, without checksums.
-    const std::vector<pb::BackupChunk>& chunks() const { return chunks_; }
+    const BackupChunks& chunks() const { return chunks_; }
     pb::ChunkPlace place_of(size_t chunk) const;  // Without addresses.
     // Of content that stands in the namespace itself; nothing for a chunk of the nodes.
     std::optional<Payload> bytes_of(size_t chunk) const;
@@ -104,15 +103,16 @@ class NamespaceWalk {
 
     const Namespace& files_;
     const WalkEdits* edits_;
+    std::function<void()> trim_;
     std::vector<pb::BackupEntry> added_entries_;
     size_t added_given_ = 0;
     std::map<size_t, const pb::Extent*> added_chunks_;  // By their number in chunks_.
     uint64_t snapshots_ = 0;
     uint64_t trash_entries_ = 0;
-    std::vector<pb::BackupChunk> chunks_;
-    std::map<ChunkKey, uint64_t> chunk_numbers_;
+    BackupChunks chunks_;
+    ScratchMap<std::string, uint64_t> chunk_numbers_;
     std::vector<Level> levels_;
-    std::set<uint64_t> linked_;  // Inodes with several names that came already.
+    ScratchMap<uint64_t> linked_;  // Inodes with several names that came already.
     bool begun_ = false;
     uint64_t directories_ = 0;
     uint64_t file_count_ = 0;

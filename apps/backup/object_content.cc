@@ -72,6 +72,7 @@ ClientStatus LiveNamespace::answer(const pb::Query& query, pb::QueryResult* resu
         export_ = std::move(exported);
     }
     result->Clear();
+    export_->trim();
     export_->state.answer(query, result);
     return ClientStatus(result->status());
 }
@@ -93,13 +94,13 @@ Result<AddedFile> LiveNamespace::read(const std::string& path) {
 }
 
 ClientStatus omit_deleted_entries(const ContentSources& sources, uint64_t directory, const std::string& path,
-                                  const std::unordered_set<uint64_t>& used) {
+                                  const ScratchMap<uint64_t>& used) {
     ClientStatus status;
-    sources.snapshot.inodes().for_each_entry(directory, "", [&](const std::string& name, uint64_t inode) {
+    sources.snapshot.for_each_entry(directory, [&](const std::string& name, uint64_t inode) {
         if (used.contains(inode) || sources.edits.omitted.contains(inode)) return true;
         // Any other result keeps the entry: after a forced recovery it may be the only copy of an object.
         if (sources.live.read(str_cat(path, "/", name)).code() == pb::STATUS_ENOENT) {
-            sources.edits.omitted.insert(inode);
+            sources.edits.omitted.put(inode);
         }
         status = sources.between();
         return status.ok();
@@ -175,6 +176,7 @@ Result<std::vector<std::string>> ObjectContent::find_blobs(const Rows& rows) {
 
 Result<bool> ObjectContent::find_blob(const pb::ObjectPart& part) {
     if (directory_ == 0) return false;
+    sources_.snapshot.trim();
     const std::string name = to_hex(part.blob());
     const InodeTable& inodes = sources_.snapshot.inodes();
     uint64_t inode = inodes.find_entry(directory_, name);
@@ -189,7 +191,7 @@ Result<bool> ObjectContent::find_blob(const pb::ObjectPart& part) {
         sources_.edits.added[{directory_, name}] = std::move(file).take();
     }
     sources_.edits.omitted.erase(inode);
-    used_.insert(inode);
+    used_.put(inode);
     return true;
 }
 
@@ -210,11 +212,12 @@ Result<std::optional<ObjectContent::Rows>> ObjectContent::reread(const std::stri
 }
 
 void ObjectContent::discard_blob(std::string_view blob) {
+    sources_.snapshot.trim();
     const std::string name = to_hex(blob);
     sources_.edits.added.erase({directory_, name});
     sources_.omissions.remove(blob_path(name_, blob));
     if (const uint64_t inode = sources_.snapshot.inodes().find_entry(directory_, name); inode != 0) {
-        sources_.edits.omitted.insert(inode);
+        sources_.edits.omitted.put(inode);
     }
 }
 

@@ -12,7 +12,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <unordered_set>
 #include <vector>
 
 #include "apps/backup/namespace_export.h"
@@ -52,7 +51,7 @@ class LiveNamespace {
 // What all buckets of one backup share. The referenced objects must outlive its users.
 struct ContentSources {
     Client& client;
-    const Namespace& snapshot;
+    const ExportedNamespace& snapshot;
     LiveNamespace& live;
     WalkEdits& edits;
     Omissions& omissions;
@@ -61,7 +60,7 @@ struct ContentSources {
 
 // Leaves out the entries of `directory` that are not in `used` and no longer exist in the running cluster.
 ClientStatus omit_deleted_entries(const ContentSources& sources, uint64_t directory, const std::string& path,
-                                  const std::unordered_set<uint64_t>& used);
+                                  const ScratchMap<uint64_t>& used);
 
 class ObjectContent {
  public:
@@ -87,7 +86,7 @@ class ObjectContent {
     const std::string name_;
     const uint64_t directory_;
     Table table_;
-    std::unordered_set<uint64_t> used_;      // Inodes of the snapshot that rows name.
+    ScratchMap<uint64_t> used_;              // Inodes of the snapshot that rows name.
     std::optional<std::string> split_home_;  // The key whose rows continue from the previous batch.
 };
 

@@ -12,6 +12,23 @@
 
 namespace sandstore {
 
+namespace {
+
+Result<std::vector<pb::DirectoryEntry>> list_page(Client& client, const std::string& path,
+                                                  const std::string& after = "") {
+    constexpr uint32_t kPageEntries = 1000;
+    pb::Query query;
+    query.mutable_list_directory()->mutable_at()->set_path(path);
+    query.mutable_list_directory()->set_after(after);
+    query.mutable_list_directory()->set_limit(kPageEntries);
+    const Message reply = ask_cluster(client, message_of(std::move(query)));
+    if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
+    const auto& entries = reply->query_result().entries();
+    return std::vector<pb::DirectoryEntry>(entries.begin(), entries.end());
+}
+
+}  // namespace
+
 RestoreTarget::RestoreTarget(Client& client, std::string into, std::string backup_id)
     : client_(client), into_(tidy_path(into)) {
     const std::string parent = into_.substr(0, into_.rfind('/') + 1);
@@ -64,7 +81,7 @@ bool RestoreTarget::prepare() {
 }
 
 bool RestoreTarget::check_empty() {
-    const Result<std::vector<pb::DirectoryEntry>> entries = client_.list(into_);
+    const Result<std::vector<pb::DirectoryEntry>> entries = list_page(client_, into_);
     if (!entries.ok() && entries.code() == pb::STATUS_ENOENT && into_ != "/") return true;
     if (!entries.ok()) return fail(str_cat(into_, ": ", entries.text()));
     for (const pb::DirectoryEntry& entry : *entries) {
@@ -85,12 +102,12 @@ bool RestoreTarget::check_empty() {
 
 // What an earlier run has left.
 bool RestoreTarget::learn_existing() {
-    const Result<std::vector<pb::DirectoryEntry>> entries = client_.list(work_);
+    const Result<std::vector<pb::DirectoryEntry>> entries = list_page(client_, work_);
     if (!entries.ok()) return fail(str_cat(work_, ": ", entries.text()));
     if (entries->empty()) return true;
     existing_ = std::make_unique<ExportedNamespace>();
     if (ClientStatus status = export_namespace(client_, existing_.get()); !status.ok()) return fail(status.text());
-    comparer_ = std::make_unique<TreeComparer>(existing_->state.files(), work_inode_);
+    comparer_ = std::make_unique<TreeComparer>(*existing_, work_inode_);
     return true;
 }
 
@@ -151,7 +168,7 @@ bool RestoreTarget::finish_writing() {
 bool RestoreTarget::begin_comparing() {
     existing_ = std::make_unique<ExportedNamespace>();
     if (ClientStatus status = export_namespace(client_, existing_.get()); !status.ok()) return fail(status.text());
-    comparer_ = std::make_unique<TreeComparer>(existing_->state.files(), work_inode_);
+    comparer_ = std::make_unique<TreeComparer>(*existing_, work_inode_);
     return true;
 }
 
@@ -193,25 +210,25 @@ bool RestoreTarget::move_into_place(const pb::BackupEntry& root) {
 
 // Below /.objects an entry that exists is kept: a blob is written once, so the same name means the same content.
 bool RestoreTarget::merge(const std::string& from, const std::string& to) {
-    const Result<std::vector<pb::DirectoryEntry>> staged = client_.list(from);
-    if (!staged.ok()) return fail(str_cat(from, ": ", staged.text()));
-    const Result<std::vector<pb::DirectoryEntry>> listed = client_.list(to);
-    if (!listed.ok()) return fail(str_cat(to, ": ", listed.text()));
-    std::map<std::string_view, pb::FileType> existing;
-    for (const pb::DirectoryEntry& entry : *listed) existing[entry.name()] = entry.attributes().type();
-    for (const pb::DirectoryEntry& entry : *staged) {
-        const std::string source = join_path(from, entry.name());
-        const std::string path = join_path(to, entry.name());
-        const auto found = existing.find(entry.name());
-        const bool is_of_s3 = path == kBlobsDirectory || to != "/";
-        if (found == existing.end() || !is_of_s3 || found->second != entry.attributes().type()) {
-            const ClientStatus moved = client_.rename(source, path, true);
-            if (!moved.ok()) return fail(str_cat(path, ": ", moved.text()));
-        } else if (found->second == pb::FILE_TYPE_DIRECTORY) {
-            if (!merge(source, path) || !merge_settings(source, entry.attributes(), path)) return false;
+    for (std::string after;;) {
+        const Result<std::vector<pb::DirectoryEntry>> staged = list_page(client_, from, after);
+        if (!staged.ok()) return fail(str_cat(from, ": ", staged.text()));
+        if (staged->empty()) return true;
+        for (const pb::DirectoryEntry& entry : *staged) {
+            const std::string source = join_path(from, entry.name());
+            const std::string path = join_path(to, entry.name());
+            const bool is_of_s3 = path == kBlobsDirectory || to != "/";
+            const Result<pb::Attributes> found = client_.stat(path, false);
+            if (!found.ok() && found.code() != pb::STATUS_ENOENT) return fail(str_cat(path, ": ", found.text()));
+            if (!found.ok() || !is_of_s3 || found->type() != entry.attributes().type()) {
+                const ClientStatus moved = client_.rename(source, path, true);
+                if (!moved.ok()) return fail(str_cat(path, ": ", moved.text()));
+            } else if (found->type() == pb::FILE_TYPE_DIRECTORY) {
+                if (!merge(source, path) || !merge_settings(source, entry.attributes(), path)) return false;
+            }
         }
+        after = staged->back().name();
     }
-    return true;
 }
 
 // A directory that exists keeps its settings, and gets those that it lacks.

@@ -9,16 +9,17 @@
 namespace sandstore {
 
 uint64_t TreeComparer::find(const pb::BackupEntry& entry) {
+    exported_.trim();
     uint64_t inode = 0;
-    if (directories_.empty()) {
+    if (found_ == 0) {
         inode = root_inode_;
-    } else if (const auto parent = directories_.find(entry.parent()); parent != directories_.end()) {
-        inode = files_.inodes().find_entry(parent->second, entry.name());
+    } else if (const auto parent = directories_.find(entry.parent())) {
+        inode = files_.inodes().find_entry(*parent, entry.name());
     }
     if (inode == 0) return 0;
     if (files_.inodes().at(inode).is_directory() != entry.directory()) return 0;
-    if (entry.has_other_names()) linked_[entry.inode()] = inode;
-    if (entry.directory()) directories_[entry.inode()] = inode;
+    if (entry.has_other_names()) linked_.put(entry.inode(), inode);
+    if (entry.directory()) directories_.put(entry.inode(), inode);
     ++found_;
     return inode;
 }
@@ -30,8 +31,7 @@ std::string TreeComparer::difference(const pb::BackupEntry& entry, uint64_t id) 
         return str_cat(what, " is ", found, ", not ", wanted);
     };
     if (entry.other_name()) {
-        const auto first = linked_.find(entry.inode());
-        return first != linked_.end() && first->second == id ? "" : "it is not a hard link to the expected file";
+        return linked_.find(entry.inode()) == id ? "" : "it is not a hard link to the expected file";
     }
     if (inode.mode != entry.mode()) return differs("its mode", entry.mode(), inode.mode);
     if (inode.uid != entry.uid()) return differs("its owner", entry.uid(), inode.uid);
@@ -80,13 +80,12 @@ std::string TreeComparer::difference_as_posix(const pb::BackupEntry& entry, uint
 
 uint64_t TreeComparer::entries_beside() const {
     uint64_t below = 1;
-    std::vector<uint64_t> levels{root_inode_};
-    while (!levels.empty()) {
-        const uint64_t directory = levels.back();
-        levels.pop_back();
-        files_.inodes().for_each_entry(directory, "", [&](const std::string&, uint64_t child) {
+    ScratchList<uint64_t> directories;
+    directories.push_back(root_inode_);
+    for (size_t i = 0; i < directories.size(); ++i) {
+        exported_.for_each_entry(directories[i], [&](const std::string&, uint64_t child) {
             ++below;
-            if (files_.inodes().at(child).is_directory()) levels.push_back(child);
+            if (files_.inodes().at(child).is_directory()) directories.push_back(child);
             return true;
         });
     }

@@ -4,16 +4,16 @@
 
 #include <cstdint>
 #include <string>
-#include <unordered_map>
 
-#include "actors/fs/namespace.h"
+#include "apps/backup/exported_namespace.h"
 #include "messages/backup.pb.h"
 
 namespace sandstore {
 
 class TreeComparer {
  public:
-    TreeComparer(const Namespace& files, uint64_t root_inode) : files_(files), root_inode_(root_inode) {}
+    TreeComparer(const ExportedNamespace& exported, uint64_t root_inode)
+        : exported_(exported), files_(exported.state.files()), root_inode_(root_inode) {}
 
     // The inode in the cluster, 0 when there is none. Of every entry in turn, whatever becomes of it.
     uint64_t find(const pb::BackupEntry& entry);
@@ -26,10 +26,11 @@ class TreeComparer {
  private:
     std::string difference_as_posix(const pb::BackupEntry& entry, uint64_t inode) const;
 
+    const ExportedNamespace& exported_;
     const Namespace& files_;
     uint64_t root_inode_;
-    std::unordered_map<uint64_t, uint64_t> directories_;  // The backup's inode -> the cluster's.
-    std::unordered_map<uint64_t, uint64_t> linked_;       // Likewise, of what has other names.
+    ScratchMap<uint64_t, uint64_t> directories_;  // The backup's inode -> the cluster's.
+    ScratchMap<uint64_t, uint64_t> linked_;       // Likewise, of what has other names.
     uint64_t found_ = 0;
 };
 

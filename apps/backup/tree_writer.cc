@@ -164,21 +164,29 @@ void TreeWriter::wait_for_room() {
     });
 }
 
+std::shared_ptr<TreeWriter::Directory> TreeWriter::parent_of(const pb::BackupEntry& entry) const {
+    if (const auto found = shared_->unmade.find(entry.parent()); found != shared_->unmade.end()) return found->second;
+    return std::make_shared<Directory>(Directory{shared_->inodes.at(entry.parent()), {}, {}});
+}
+
 void TreeWriter::add_directory(const pb::BackupEntry& entry) {
     wait_for_room();
     if (!failure().ok()) return;
     const auto directory = std::make_shared<Directory>();
     directory->entry = entry;
-    const bool root = directories_.empty();
-    directories_[entry.inode()] = directory;
+    const bool root = directories_.size() == 0;
+    directories_.push_back(entry);
+    shared_->unmade[entry.inode()] = directory;
     const auto open = [shared = shared_.get(), directory](uint64_t inode) {
-        shared->set_storage(directory->entry, inode, [directory, inode] {
+        shared->set_storage(directory->entry, inode, [shared, directory, inode] {
+            shared->inodes.put(directory->entry.inode(), inode);
+            shared->unmade.erase(directory->entry.inode());
             directory->inode = inode;
             for (const auto& then : std::exchange(directory->waiting, {})) then();
         });
     };
     if (root) return open(root_inode_);
-    const std::shared_ptr<Directory> parent = directories_.at(entry.parent());
+    const std::shared_ptr<Directory> parent = parent_of(entry);
     const auto make = [shared = shared_.get(), directory, parent, open] {
         pb::Mutation mutation;
         pb::MakeDirectory& request = *mutation.mutable_make_directory();
@@ -198,7 +206,7 @@ void TreeWriter::add_directory(const pb::BackupEntry& entry) {
 void TreeWriter::add_node(const pb::BackupEntry& entry) {
     wait_for_room();
     if (!failure().ok()) return;
-    const std::shared_ptr<Directory> parent = directories_.at(entry.parent());
+    const std::shared_ptr<Directory> parent = parent_of(entry);
     const auto make = [shared = shared_.get(), entry, parent] {
         pb::Mutation mutation;
         pb::MakeNode& node = *mutation.mutable_make_node();
@@ -226,7 +234,7 @@ void TreeWriter::begin_file(const pb::BackupEntry& entry) {
     file_ = std::make_shared<File>();
     file_->entry = entry;
     file_->entry.clear_extents();
-    file_->directory = directories_.at(entry.parent());
+    file_->directory = parent_of(entry);
     const auto make = [shared = shared_.get(), file = file_] { shared->make_file(file); };
     if (file_->directory->inode != 0) return make();
     wait_for(*file_->directory, make);
@@ -268,23 +276,24 @@ void TreeWriter::settle() {
 
 ClientStatus TreeWriter::finish() {
     wait_until([this] { return shared_->operations == 0; });
-    for (const pb::BackupEntry& entry : names_) {
+    for (size_t i = 0; i < names_.size(); ++i) {
+        const pb::BackupEntry entry = names_[i];
         wait_for_room();
         if (!failure().ok()) break;
         pb::Mutation mutation;
-        mutation.mutable_link_file()->mutable_from()->set_inode(shared_->linked.at(entry.inode()));
-        *mutation.mutable_link_file()->mutable_to() = at_name(directories_.at(entry.parent())->inode, entry.name());
+        mutation.mutable_link_file()->mutable_from()->set_inode(shared_->inodes.at(entry.inode()));
+        *mutation.mutable_link_file()->mutable_to() = at_name(parent_of(entry)->inode, entry.name());
         shared_->send(message_of(std::move(mutation)), [shared = shared_.get(), entry](const Message& reply) {
             const ClientStatus status(status_of_reply(reply));
             if (!status.ok() && status.code != pb::STATUS_EEXIST) shared->fail(status, entry);
         });
     }
     wait_until([this] { return shared_->operations == 0; });
-    for (const auto& [id, directory] : directories_) {
+    for (size_t i = directories_.size(); i-- > 1;) {  // The caller sets the attributes of the root.
         wait_for_room();
         if (!failure().ok()) break;
-        if (directory->inode == root_inode_) continue;  // Whoever gave it gives it its attributes.
-        shared_->set_attributes(directory->entry, directory->inode);
+        const pb::BackupEntry entry = directories_[i];
+        shared_->set_attributes(entry, shared_->inodes.at(entry.inode()));
     }
     wait_until([this] { return shared_->operations == 0; });
     return failure();

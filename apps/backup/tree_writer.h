@@ -10,6 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "apps/backup/scratch.h"
 #include "client/client.h"
 #include "messages/backup.pb.h"
 
@@ -72,18 +73,21 @@ class TreeWriter {
         void finish_if_complete(const std::shared_ptr<File>& file);
         void set_attributes(const pb::BackupEntry& entry, uint64_t inode);
         void note(const pb::BackupEntry& entry, uint64_t inode) {
-            if (entry.has_other_names()) linked[entry.inode()] = inode;
+            if (entry.has_other_names()) inodes.put(entry.inode(), inode);
         }
-        std::unordered_map<uint64_t, uint64_t> linked;  // What has other names: the entry's inode -> the cluster's.
+        // Of directories and of files with several names: the entry's inode -> the cluster's.
+        ScratchMap<uint64_t, uint64_t> inodes;
+        std::unordered_map<uint64_t, std::shared_ptr<Directory>> unmade;  // By the entry's inode.
     };
 
+    std::shared_ptr<Directory> parent_of(const pb::BackupEntry& entry) const;
     void wait_for(Directory& directory, std::function<void()> then);
     void wait_for_room();
     bool wait_until(const std::function<bool()>& done);
 
     std::shared_ptr<Shared> shared_;
-    std::unordered_map<uint64_t, std::shared_ptr<Directory>> directories_;  // By the entry's inode.
-    std::vector<pb::BackupEntry> names_;
+    ScratchList<pb::BackupEntry> directories_;
+    ScratchList<pb::BackupEntry> names_;
     uint64_t root_inode_;
     std::shared_ptr<File> file_;
 };

@@ -12,7 +12,7 @@
 namespace sandstore {
 namespace {
 
-void check_entry(const pb::BackupEntry& entry, const std::vector<pb::BackupChunk>& chunks) {
+void check_entry(const pb::BackupEntry& entry, const BackupChunks& chunks) {
     SANDSTORE_CHECK(entry.name() != ".." && entry.name().find('/') == std::string::npos, "name=", entry.name());
     if (entry.other_name()) return;
     for (const pb::BackupExtent& extent : entry.extents()) {
@@ -29,7 +29,7 @@ void try_manifest(std::string_view bytes) {
     const std::unique_ptr<ManifestReader> reader = ManifestReader::open(*files, file.path(), &error);
     SANDSTORE_CHECK(reader != nullptr || !error.empty(), "a refusal without a reason");
     if (reader == nullptr) return;
-    std::vector<pb::BackupChunk> chunks;
+    BackupChunks chunks;
     if (!reader->read_chunks(&chunks)) {
         SANDSTORE_CHECK(!reader->problem().empty(), "a refusal without a reason");
         return;

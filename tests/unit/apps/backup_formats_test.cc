@@ -90,7 +90,7 @@ class BackupFormatsTest : public testing::Test {
         std::string error;
         const auto reader = ManifestReader::open(*files_, manifest(), &error);
         if (reader == nullptr) return error;
-        std::vector<pb::BackupChunk> chunks;
+        BackupChunks chunks;
         if (!reader->read_chunks(&chunks)) return reader->problem();
         pb::BackupEntry entry;
         entries_ = 0;
@@ -176,7 +176,7 @@ TEST_F(BackupFormatsTest, content_in_the_namespace_is_told_apart_from_that_of_an
         extent.set_data(bytes);
         pb::MutationResult result;
         EXPECT_TRUE(files.commit_extents(commit, {}, &result).ok());
-        return NamespaceWalk(files).chunks().at(0);
+        return NamespaceWalk(files).chunks()[0];
     };
     pb::BackupChunk first = chunk_with("hello");
     ASSERT_EQ(directory->write_chunk(&first, Payload(std::string("hello"))), 0);
@@ -248,7 +248,7 @@ TEST_F(BackupFormatsTest, tables_are_known_before_all_else_is_read) {
     ASSERT_EQ(reader->tables().size(), 2u);
     EXPECT_EQ(reader->tables()[1].name(), "jobs");
     EXPECT_EQ(reader->tables()[1].size(), 7u);
-    std::vector<pb::BackupChunk> chunks;
+    BackupChunks chunks;
     ASSERT_TRUE(reader->read_chunks(&chunks)) << reader->problem();
     pb::BackupEntry entry;
     int entries = 0;
@@ -265,7 +265,7 @@ TEST_F(BackupFormatsTest, a_table_that_names_other_chunks_than_there_are_is_refu
         std::string error;
         const std::unique_ptr<ManifestReader> reader = ManifestReader::open(*files_, manifest(), &error);
         ASSERT_NE(reader, nullptr) << error;
-        std::vector<pb::BackupChunk> chunks;
+        BackupChunks chunks;
         EXPECT_FALSE(reader->read_chunks(&chunks));
         EXPECT_NE(reader->problem().find("a table"), std::string::npos) << reader->problem();
     }

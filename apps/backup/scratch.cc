@@ -1,0 +1,73 @@
+#include "apps/backup/scratch.h"
+
+#include <leveldb/cache.h>
+#include <leveldb/db.h>
+#include <leveldb/env.h>
+
+#include <stdexcept>
+
+#include "apps/backup/scratch_env.h"
+
+namespace sandstore {
+namespace {
+
+constexpr size_t kScratchBufferBytes = size_t{2} << 20;
+constexpr size_t kScratchCacheBytes = size_t{1} << 20;
+constexpr int kScratchTablesOpenMax = 500;
+constexpr leveldb::ReadOptions kScratchRead = [] {
+    leveldb::ReadOptions options;
+    options.verify_checksums = true;
+    return options;
+}();
+
+void check_scratch(const leveldb::Status& status) {
+    if (!status.ok()) throw std::runtime_error("cannot read a temporary file: " + status.ToString());
+}
+
+}  // namespace
+
+struct ScratchStore::Database {
+    Database() {
+        leveldb::Options options;
+        options.env = env.get();
+        options.block_cache = cache.get();
+        options.create_if_missing = options.paranoid_checks = true;
+        options.write_buffer_size = kScratchBufferBytes;
+        options.max_open_files = kScratchTablesOpenMax;
+        leveldb::DB* opened = nullptr;
+        check_scratch(leveldb::DB::Open(options, "", &opened));
+        db.reset(opened);
+    }
+
+    std::unique_ptr<leveldb::Env> env = make_scratch_env();
+    std::unique_ptr<leveldb::Cache> cache{leveldb::NewLRUCache(kScratchCacheBytes)};
+    std::unique_ptr<leveldb::DB> db;
+};
+
+std::optional<std::string> ScratchStore::find(const std::string& key) const {
+    if (database_ == nullptr) return std::nullopt;
+    std::string value;
+    const leveldb::Status status = database_->db->Get(kScratchRead, key, &value);
+    if (status.IsNotFound()) return std::nullopt;
+    check_scratch(status);
+    return value;
+}
+
+void ScratchStore::put(const std::string& key, const std::string& value) {
+    if (database_ == nullptr) database_ = std::make_shared<Database>();
+    check_scratch(database_->db->Put({}, key, value));
+}
+
+void ScratchStore::erase(const std::string& key) {
+    if (database_ != nullptr) check_scratch(database_->db->Delete({}, key));
+}
+
+void ScratchStore::for_each(const std::function<bool(const std::string&, const std::string&)>& visit) const {
+    if (database_ == nullptr) return;
+    const std::unique_ptr<leveldb::Iterator> at(database_->db->NewIterator(kScratchRead));
+    at->SeekToFirst();
+    while (at->Valid() && visit(at->key().ToString(), at->value().ToString())) at->Next();
+    check_scratch(at->status());
+}
+
+}  // namespace sandstore
