@@ -118,6 +118,7 @@ uint64_t InodeTable::find_entry(uint64_t directory, std::string_view name) const
 void InodeTable::prefetch_children(uint64_t directory, std::string_view after, size_t count) const {
     for_each_entry(directory, after, [&](const std::string&, uint64_t child) {
         inodes_.prefetch(child);
+        wishes_.prefetch(child);
         return --count > 0;
     });
 }

@@ -6,6 +6,7 @@
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "actors/fs/prefetch.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
@@ -85,6 +86,19 @@ void Namespace::reclaim(size_t extents_max) {
     }
     const uint64_t kept_us = std::min(clock_us_, chunk_commit_window_us_);
     chunks_.forget_collected(clock_us_ - kept_us, kCollectedForgottenPerCommand);
+    prefetch_by([&] {
+        size_t before = 0;
+        for (auto at = detached_.begin(); at.valid() && before < extents_max; at.next()) {
+            const ExtentTable::Runs& runs = at.value().runs;
+            prefetch_by([&] {
+                size_t left = extents_max - before;
+                for (auto run = runs.begin(); run.valid() && left > 0; run.next(), --left) {
+                    prefetch_chunk(*this, run.value().chunk);
+                }
+            });
+            before += runs.size();
+        }
+    });
     for (size_t i = 0; i < extents_max && !detached_.empty(); ++i) {
         ++extents_moved_;
         const uint64_t id = detached_.begin().key();

@@ -3,6 +3,7 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "actors/fs/prefetch.h"
 
 namespace sandstore {
 
@@ -44,7 +45,9 @@ void Namespace::expire_clients(uint64_t clock_us) {
 
 // What nobody can have open any more goes the way of all that was removed.
 void Namespace::forget_removed_files(size_t files_max) {
-    for (const uint64_t inode : open_files_.take_unused(files_max)) remove_inode(inode);
+    const std::vector<uint64_t> unused = open_files_.take_unused(files_max);
+    for (const uint64_t inode : unused) prefetch_file(*this, inode);
+    for (const uint64_t inode : unused) remove_inode(inode);
     locks_.drop_ended(kLocksEndedPerCommand);
 }
 

@@ -73,6 +73,13 @@ Outcome Namespace::list_directory(const pb::ListDirectory& query, pb::QueryResul
     const size_t wanted = query.limit() == 0 ? kDirectoryEntriesDefault : query.limit();
     const size_t limit = std::min(wanted, kDirectoryEntriesPerAnswerMax);
     inodes_.prefetch_children(inode, query.after(), limit + 1);
+    if (!attributes_.empty()) {
+        size_t left = limit;
+        inodes_.for_each_entry(inode, query.after(), [&](const std::string&, uint64_t child) {
+            attributes_.values().prefetch(EntryView{child, ""});
+            return --left > 0;
+        });
+    }
     inodes_.for_each_entry(inode, query.after(), [&](const std::string& name, uint64_t child) {
         if (inodes_.at(child).is_apart()) return true;
         if (static_cast<size_t>(result->entries_size()) >= limit) {

@@ -8,6 +8,7 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "actors/fs/prefetch.h"
 #include "runtime/check.h"
 #include "runtime/names.h"
 #include "runtime/planted.h"
@@ -77,6 +78,7 @@ Outcome Namespace::remove_tree(const pb::RemoveTree& request, const Occasion& wh
 // From the leaves up.
 void Namespace::take_removed_apart(size_t names_max) {
     if (removed_trees_ == 0) return;
+    prefetch_tree(*this, usage_, removed_trees_, names_max);
     const bool noted = inodes_.note(false);
     const Occasion unnoticed;
     uint64_t directory = removed_trees_;

@@ -138,12 +138,20 @@ size_t ChunkTable::collect_unused(uint64_t index, uint64_t clock_us, size_t chun
                                   std::vector<ChunkKey>* collected) {
     size_t taken = 0;
     uint32_t parts_left = 0;  // Of the stripe at hand: one entry released them, so they are neighbours.
+    uint64_t prefetched_since = 0;
     for (; !unused_.empty() && unused_.begin().key().since <= index; ++taken) {
         const Unused first = unused_.begin().key();
         if (taken >= chunks_max && parts_left == 0) break;
         const Chunk chunk = *chunks_.find(first.key);
         // The clock never goes back: those behind it were released later.
         if (chunk.released_at_us + kReleasedKeptUs > clock_us) break;
+        if (prefetched_since != first.since) {  // The chunks that one entry released are due together.
+            prefetched_since = first.since;
+            auto at = unused_.begin();
+            for (size_t i = taken; i < chunks_max && at.valid() && at.key().since == first.since; ++i, at.next()) {
+                chunks_.prefetch(at.key().key);
+            }
+        }
         if (const Stripes::Cursor stripe = stripe_of(first.key); stripe.valid()) {
             parts_left = stripe.value().parts;
             erase_stripe(ChunkKey(stripe.key()));
