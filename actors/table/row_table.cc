@@ -256,6 +256,9 @@ void RowTable::prolong(uint64_t id, uint64_t ends_us) {
 }
 
 void RowTable::end_lease(uint64_t id, uint64_t version) {
+    for (auto at = leased_.lower_bound(Leased{id, ""}); at.valid() && at.key().lease == id; at.next()) {
+        rows_.prefetch(at.key().key);
+    }
     next_change_ = 0;
     while (true) {
         const auto leased = leased_.lower_bound(Leased{id, ""});
@@ -280,6 +283,8 @@ void RowTable::end_leases(uint64_t version, uint64_t clock_us, size_t leases_max
 
 RowTable RowTable::cut(const std::string& at) {
     SANDSTORE_CHECK(at > from_ && has(at), "a cut outside the range");
+    // Cache misses come first, while there are no changes to repeat.
+    for (auto row = leased_.begin(); row.valid(); row.next()) leases_.prefetch(row.key().lease);
     const Rows taken = rows_.extract(at, std::string(kKeyBytesMax + 1, '\xff'));  // Up to behind any key.
     RowTable other(*this);
     other.rows_ = taken;
