@@ -11,6 +11,9 @@ using List = pb::ReadObjects::List;
 constexpr size_t kRowsLookedAtMax = 10'000;
 constexpr size_t kBytesLookedAtMax = size_t{8} << 20;
 constexpr size_t kAnswerBytesMax = size_t{1} << 20;
+// A skip over a common prefix or old versions can miss the cache, which repeats the listing. Where it ends depends on
+// the skip before, so it cannot be read ahead.
+constexpr size_t kSkipsMax = 100;
 
 // Beside the current rows, where those count.
 RowKind rows_for(List::Kind kind) {
@@ -39,7 +42,7 @@ class Listing {
         for (; !is_over_ && at_.valid() && is_before(at_.key(), end) && is_before(at_.key(), rows_.to()); ++steps) {
             const bool is_full = static_cast<uint32_t>(result_->entries_size()) >= list_.limit();
             if (is_full || steps >= kRowsLookedAtMax || read_bytes_ > kBytesLookedAtMax ||
-                answer_bytes_ > kAnswerBytesMax) {
+                answer_bytes_ > kAnswerBytesMax || skips_ >= kSkipsMax) {
                 result_->set_next(std::string(at_.key().view()));
                 return steps;
             }
@@ -79,6 +82,7 @@ class Listing {
             if (list_.kind() != List::CURRENT && list_.kind() != List::VERSIONS) return at_.next();
         } else if (kind != wanted_) {
             const bool is_earlier = static_cast<uint8_t>(kind) < static_cast<uint8_t>(wanted_);
+            if (list_.kind() == List::CURRENT) ++skips_;
             return seek(is_earlier ? row_of(home_of(row), wanted_) : behind_home(home_of(row)));
         }
         const std::string_view value = at_.value().unpack().value;
@@ -92,6 +96,7 @@ class Listing {
         if (const size_t length = common_prefix(entry->key(), list_.prefix(), list_.delimiter()).size(); length != 0) {
             entry->mutable_key()->resize(length);
             entry->set_is_prefix(true);
+            ++skips_;
             seek(behind_prefix(entry->key()));
             is_over_ = sought_.empty();
             return;
@@ -124,6 +129,7 @@ class Listing {
     std::string sought_;
     bool is_over_ = false;
     pb::ObjectVersion object_;  // One for all rows: it keeps its memory.
+    size_t skips_ = 0;
     size_t read_bytes_ = 0;
     size_t answer_bytes_ = 0;
 };

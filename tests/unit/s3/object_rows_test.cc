@@ -101,6 +101,21 @@ TEST_F(ObjectRows, a_listing_seeks_past_common_prefixes_and_old_versions) {
     EXPECT_EQ(looked_at, 3u);
 }
 
+TEST_F(ObjectRows, one_response_skips_a_bounded_number_of_prefixes_or_version_lists) {
+    RowTable rows;
+    for (int i = 2000; i < 2400; ++i) take(&rows, put_of(str_cat(i / 2, "/a")));
+    for (const char* delimiter : {"/", ""}) {
+        pb::ReadObjects query;
+        query.mutable_list()->set_delimiter(delimiter);
+        query.mutable_list()->set_limit(1000);
+        pb::ObjectsRead page;
+        uint64_t looked_at = 0;
+        ASSERT_TRUE(read_objects(query, rows, &page, &looked_at).ok());
+        EXPECT_EQ(page.entries_size(), 100);
+        EXPECT_EQ(page.next(), row_of("1100/a"));
+    }
+}
+
 TEST_F(ObjectRows, a_seal_goes_with_the_keys_through_a_merge_and_a_split) {
     RowTable lower;
     RowTable upper = lower.cut("m");
