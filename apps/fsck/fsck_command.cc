@@ -61,8 +61,12 @@ struct Outcome {
     ObjectReport objects;
     IndexReport indices;
     ProtectionReport protection;
+    std::vector<std::string> damaged_state;
 
-    bool any() const { return report.any() || objects.any() || !indices.findings.empty() || protection.weakened > 0; }
+    bool any() const {
+        return report.any() || objects.any() || !indices.findings.empty() || protection.weakened > 0 ||
+               !damaged_state.empty();
+    }
     bool complete() const {
         const bool has_protection = protection.status.ok() || protection.status.code == pb::STATUS_EOPNOTSUPP;
         return report.complete() && objects.unchecked.empty() && indices.unchecked.empty() && has_protection;
@@ -213,6 +217,7 @@ void print(const Outcome& outcome) {
     std::printf("%s\n", summary(report, outcome.protection.weakened).c_str());
     print_objects(outcome.objects);
     print_indices(outcome.indices, kShownMax);
+    for (const std::string& damage : outcome.damaged_state) std::puts(one_line(damage).c_str());
     for (const auto& [node, why] : report.silent) {
         std::fprintf(stderr, "sandstore fsck: %s was not checked: %s\n", node.c_str(), one_line(why).c_str());
     }
@@ -229,6 +234,8 @@ void print_json(const Outcome& outcome) {
     json["s3"] = json_of_objects(outcome.objects);
     json["search"] = json_of_indices(outcome.indices);
     json["protection"] = json_of_protection(outcome.protection);
+    json["damaged_state"] = Json::Value(Json::arrayValue);
+    for (const std::string& damage : outcome.damaged_state) json["damaged_state"].append(damage);
     json["problem"] = report.problem;
     for (size_t i = 0; i < kChunkFaults; ++i) {
         json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);
@@ -292,6 +299,9 @@ int fsck_command(int argc, char** argv) {
         outcome.objects = look_at_objects(outcome);
         outcome.indices = look_at_indices(client_options_from_flags(), FLAGS_drop_orphaned_shards);
     }
+    // A replica may have been rebuilt during the check. If no node responds, the earlier status stands.
+    if (!cluster.damaged_state().empty()) (void)cluster.look();
+    outcome.damaged_state = cluster.damaged_state();
     if (FLAGS_json) {
         print_json(outcome);
     } else {

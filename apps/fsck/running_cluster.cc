@@ -11,6 +11,26 @@
 #include "services/status/status_json.h"
 
 namespace sandstore {
+namespace {
+
+std::vector<std::string> damaged_state_of(const pb::ClusterStatus& status) {
+    std::vector<std::string> found;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (const std::string& why = node.raft().state_damage(); !why.empty()) {
+            found.push_back(str_cat("file metadata: damaged on ", node.id(), " (", why, ")"));
+        }
+        for (const pb::ReplicasHere::Set& set : node.groups().replicas().unsound()) {
+            if (set.condition() != pb::REPLICA_DAMAGED) continue;
+            for (const uint32_t group : set.groups()) {
+                found.push_back(str_cat("Raft group ", group, ": damaged on ", node.id(),
+                                        "; `sandstore cluster groups` shows its table"));
+            }
+        }
+    }
+    return found;
+}
+
+}  // namespace
 
 std::string RunningCluster::look() {
     std::string error;
@@ -26,6 +46,7 @@ std::string RunningCluster::look() {
     homes_ = std::max<size_t>(pool_size(staying_nodes(configuration), kDataPool), 1);
     for (const pb::NodeStatus& node : status->nodes()) addresses_[node.id()] = node.address();
     leader_ = status->leader_id();
+    damaged_state_ = damaged_state_of(*status);
     exposure_ = informed->copies_report().exposure();
     if (const std::string shortage = node_shortage(*status); !shortage.empty()) {
         str_append(&exposure_, exposure_.empty() ? "" : "; ", shortage, "; only the remaining nodes are checked");

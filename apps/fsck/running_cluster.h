@@ -24,6 +24,8 @@ class RunningCluster final : public FsckCluster {
     size_t homes() const { return homes_; }  // Data nodes that are not draining.
     // A sentence about data that has too few nodes or is not spread over failure domains; empty if there is none.
     const std::string& exposure() const { return exposure_; }
+    // A sentence for each replica whose node has found its state damaged on disk.
+    const std::vector<std::string>& damaged_state() const { return damaged_state_; }
 
     std::vector<Message> ask(std::vector<Question> questions) override;
     void pause(uint64_t microseconds) override { calls_.pause(microseconds); }
@@ -39,6 +41,7 @@ class RunningCluster final : public FsckCluster {
     std::vector<std::string> members_;
     size_t homes_ = 0;
     std::string exposure_;
+    std::vector<std::string> damaged_state_;
     std::map<std::string, std::string> addresses_;  // By node.
     std::string leader_;
 };

@@ -1,6 +1,7 @@
 """Damage on a disk is found by the scrub, told by fsck, and mended from another node."""
 import json
 import os
+import pathlib
 
 import harness
 import volumes
@@ -48,6 +49,21 @@ class Scrub(ClusterTest):
         code, report = self.fsck(cluster, "--repair")
         self.assertEqual((code, report["in_order"]), (0, True), report)
         self.assertEqual(cluster.cat("/albums/photo"), content)
+
+    def test_fsck_reports_a_table_with_damaged_pages(self):
+        cluster = self.cluster(size=1, **{"state-cache": 0}).start()
+        node = cluster.await_ready()
+        self.assertEqual(cluster.sandstore("kv", "put", "key", "v" * 100_000).returncode, 0)
+
+        def is_reported():
+            for file in pathlib.Path(node.data_dir).glob("group-*/snapshots/pages-*/*.ldb"):
+                file.write_bytes(b"")
+            cluster.sandstore("kv", "get", "key")
+            return b"damaged" in node.get("/health")[1]
+        wait_until("the node finds the damage", is_reported)
+        code, report = self.fsck(cluster)
+        self.assertEqual(code, 1, report)
+        self.assertIn("damaged on node-1", report["damaged_state"][0])
 
     def missing(self, cluster):
         code, report = self.fsck(cluster)
