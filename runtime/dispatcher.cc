@@ -151,7 +151,10 @@ class Dispatcher::ContextOfTurn final : public Context {
         dispatcher_.logger_.write(level, now_us, to_string(Address(cell_.spec.address)), text, fields);
     }
     MetricsRegistry& metrics() override {
-        return cell_.spec.address.instance == 0 ? dispatcher_.metrics_ : *dispatcher_.metrics_of_groups_;
+        // State machines have only counters, which add up over all groups.
+        const bool is_exported =
+            cell_.spec.address.instance == 0 || cell_.spec.address.actor == pb::ACTOR_STATE_MACHINE;
+        return is_exported ? dispatcher_.metrics_ : *dispatcher_.metrics_of_groups_;
     }
 
  private:

@@ -65,6 +65,13 @@ class Scrub(ClusterTest):
         self.assertEqual(code, 1, report)
         self.assertIn("damaged on node-1", report["damaged_state"][0])
 
+    def test_page_metrics_include_tables(self):
+        cluster = self.cluster(size=1, **{"state-cache": 0}).start()
+        node = cluster.await_ready()
+        self.assertEqual(cluster.sandstore("kv", "put", "key", "v" * 100_000).returncode, 0)
+        wait_until("the value is counted",
+                   lambda: harness.lines_with(node.get("/metrics")[1].decode(), r"page_written_bytes_total \d{6}"))
+
     def missing(self, cluster):
         code, report = self.fsck(cluster)
         return report if code == 1 and report["missing"] == 1 else None
