@@ -51,11 +51,12 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	http.HandleFunc("POST /{service}/{method}", func(out http.ResponseWriter, in *http.Request) {
+	routes := http.NewServeMux() // grpc-go registers conflicting paths in the default one.
+	routes.HandleFunc("POST /{service}/{method}", func(out http.ResponseWriter, in *http.Request) {
 		if err := forward(server, out, in); err != io.EOF {
 			failure := status.Convert(err)
 			json.NewEncoder(out).Encode(map[string]any{"code": failure.Code(), "error": failure.Message()})
 		}
 	})
-	log.Fatal(http.ListenAndServe(os.Args[1], nil))
+	log.Fatal(http.ListenAndServe(os.Args[1], routes))
 }
