@@ -84,7 +84,9 @@ Task<pb::KeyspaceResult> KeyspaceClient::read(pb::ReadKeyspace request, bool all
                               answer.callback());
         Message reply = co_await answer;
         const pb::KeyspaceResult& result = reply->query_result().keyspace();
+        // The client may have its revision from another node, which is ahead of this replica.
         if (result.revision() >= revision_seen_ && result.term() >= term_seen_ &&
+            result.refusal() != pb::KeyspaceResult::FUTURE_REVISION &&
             result.refusal() != pb::KeyspaceResult::NOT_OPEN && reply->has_query_result()) {
             note(result);
             co_return std::move(*reply->mutable_query_result()->mutable_keyspace());

@@ -58,11 +58,18 @@ class EtcdApi(AccessTest):
             self.check_refusals(gateways[0])
             self.check_large_requests(gateways[0], gateways[1])
             self.check_progress(gateways[2])
+            self.check_reads_at_a_new_revision(gateways)
             events = expiry.next()["events"]
             events += expiry.next()["events"] if len(events) == 1 else []
             self.assertEqual([event.get("type") for event in events], [None, "DELETE"])
         self.check_failover(gateways)
         self.check_restore(gateways[0])
+
+    def check_reads_at_a_new_revision(self, gateways):
+        for turn in range(60):  # As clientv3's STM does.
+            revision = gateways[turn % 3].put("stm", str(turn))
+            found = gateways[(turn + 1) % 3].get("stm", revision=revision, serializable=True)
+            self.assertEqual(found["value"], b64(str(turn)))
 
     def check_refusals(self, gateway):
         key = {"key": b64("k")}
