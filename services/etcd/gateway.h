@@ -17,6 +17,7 @@
 #include "services/access/gatekeeper.h"
 #include "services/etcd/keyspace_client.h"
 #include "services/etcd/member_list.h"
+#include "services/etcd/watch_budget.h"
 #include "services/etcd/watch_hub.h"
 
 namespace sandstore::etcd {
@@ -48,6 +49,7 @@ struct Shared {
     uint64_t calls = 0;
     const AsyncClock& clock;
     LoopShare rendering;
+    WatchBudget watch_budget;
 };
 
 // The HttpDoor that calls it must be destroyed first, and the router last.

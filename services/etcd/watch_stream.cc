@@ -262,7 +262,9 @@ class WatchStream {
         MemoryReservation memory(MemoryUse::kEtcdRequests);
         const size_t bytes_max = call_.is_grpc() && watch.request.fragment() ? kFragmentBytes : kRevisionBytesMax;
         bool is_fragment = false;
-        do {
+        WatchBudget::Claim claim(shared_.watch_budget);
+        pb::ReadKeyspace::Events first_unsent = query;
+        for (bool is_whole = false; !is_whole;) {
             if (!add_recent(watch, &query, &events)) {
                 pb::KeyspaceResult page = co_await read_page(watch, query);
                 if (page.refusal() == pb::KeyspaceResult::COMPACTED)
@@ -271,7 +273,19 @@ class WatchStream {
             }
             watch.continues = true;
             memory.resize(events.bytes());
-            const bool is_whole = query.from_event() == 0;
+            is_whole = query.from_event() == 0;
+            // Watches that each kept part of a revision while they waited could leave no memory to read the rest.
+            const size_t needed =
+                is_whole || events.bytes() == 0 ? events.bytes() : std::max(events.bytes(), bytes_max);
+            if (!claim.try_grow_to(needed)) {
+                events.finish(Etcd::WatchResponse::default_instance());  // Discards them.
+                memory.resize(0);
+                query = first_unsent;
+                is_whole = false;
+                co_await claim.wait_for(shared_.clock, needed);
+                if (watch.place.failure) throw Error(*watch.place.failure);
+                continue;
+            }
             if (is_whole ? events.bytes() == 0 && !is_fragment : events.bytes() < bytes_max) continue;
             const bool is_allowed = co_await may_read(watch.place.span());
             if (!is_allowed) co_return co_await end_watch(at, 0, kPermissionDenied, is_fragment);
@@ -282,8 +296,11 @@ class WatchStream {
             response.set_fragment(is_fragment);
             watch.last_sent_us = shared_.dispatcher.now_us();
             memory.resize(0);
+            claim.shrink_to(events.bytes());
             co_await call_.send(events.finish(response));
-        } while (query.from_event() != 0);
+            claim.shrink_to(0);
+            first_unsent = query;
+        }
         if (watch.place.failure) throw Error(*watch.place.failure);
         shared_.watches.catch_up(&watch.place, query.from_revision());
         if (watch.place.is_behind) watch.place.wake();

@@ -44,6 +44,30 @@ class EtcdApi(AccessTest):
         self.assertEqual(response[1]["error"], response[1]["message"])
         self.assertIn(text, f"{response[1]['error']} {response[1].get('reason')}")
 
+    def test_watches_of_a_large_revision_do_not_fill_the_buffers(self):
+        self.nodes = serve_etcd_api(self.cluster(size=1, **{"memory-limit": "256MiB"})).start()
+        gateway = self.gateway(self.nodes.nodes[0]).await_healthy()
+        keys = [f"wide/{number:02}" for number in range(36)]
+        for key in keys:
+            gateway.put(key, "v" * 100_000)
+        request = {"create_request": {**prefix("wide/"), "prev_kv": True}}
+        watches = [self.enterContext(gateway.watch(request)) for _ in range(16)]
+        small = self.enterContext(gateway.watch({"create_request": {"key": b64("small")}}))
+        self.assertTrue(all(watch.next()["created"] for watch in (*watches, small)))
+        gateway.ok("kv/deleterange", prefix("wide/"))
+        for _ in range(30):  # The other watches are not read yet.
+            gateway.put("small", "v")
+            self.assertEqual(small.next()["events"][0]["kv"], gateway.get("small"))
+
+        def deleted_keys(watch):
+            seen = []
+            while len(seen) < len(keys):
+                seen += [event["prev_kv"]["key"] for event in watch.next()["events"]]
+            return seen
+        with concurrent.futures.ThreadPoolExecutor(len(watches)) as pool:
+            for seen in pool.map(deleted_keys, watches):
+                self.assertEqual(seen, list(map(b64, keys)))
+
     # --- One cluster of three nodes without authentication
 
     def test_a_cluster_serves_clients_through_failures_and_a_restore(self):
