@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -230,6 +231,18 @@ std::string why_not_directory(Client& client, const std::string& path, bool is_r
     return S_ISDIR(facts.st_mode) ? "" : strerror(ENOTDIR);
 }
 
+// Takes results of resolved_directory(). A copy never reaches the snapshots or the trash of its destination, because
+// listings omit them. An ordinary directory can have the same name.
+bool directories_overlap(Client& client, const std::string& from, const std::string& to) {
+    if (to.starts_with(from)) return true;
+    if (!from.starts_with(to)) return false;
+    const std::string name = from.substr(to.size(), from.find('/', to.size()) - to.size());
+    if (name != ".snapshots" && name != ".trash") return true;
+    const Result<std::vector<pb::DirectoryEntry>> listed = client.list(to);
+    return !listed.ok() ||
+           std::ranges::any_of(*listed, [&name](const pb::DirectoryEntry& entry) { return entry.name() == name; });
+}
+
 }  // namespace
 
 void sync_directories(Client& client, const std::vector<std::string>& paths, bool copies_all, FsErrors& errors) {
@@ -247,7 +260,7 @@ void sync_directories(Client& client, const std::vector<std::string>& paths, boo
         const Result<std::string> real_to = resolved_directory(client, to);
         if (!real_from.ok()) return errors.say(from, real_from.status());
         if (!real_to.ok()) return errors.say(to, real_to.status());
-        if (real_to->starts_with(*real_from) || real_from->starts_with(*real_to))
+        if (directories_overlap(client, *real_from, *real_to))
             return errors.say(paths[1], "the source and the destination overlap");
     }
     const std::unique_ptr<Tree> local = local_tree();

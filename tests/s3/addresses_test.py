@@ -48,6 +48,14 @@ class Addresses(ToolsTest):
         self.do("sync", "--delete", "s3://lake", "s3://bucket")
         self.assertEqual(self.names("s3://bucket"), sorted(FILES))
 
+    def test_sync_rolls_a_directory_back_to_its_snapshot(self):
+        self.do("cp", "-r", "source", ":/d")
+        self.do("fs", "snapshot", "/d", "old")
+        self.do("fs", "mv", "/d/deep", "/d/keep/.snapshots")
+        self.refused("overlap", self.root, "sync", "--delete", ":/d/keep/.snapshots/er", ":/d/keep")
+        self.do("sync", "--delete", ":/d/.snapshots/old", ":/d")
+        self.assertEqual([self.names(":/d"), self.names(":/d/.snapshots/old")], [sorted(FILES)] * 2)
+
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
         os.utime("other/a b+ü", (1, 1))
