@@ -15,6 +15,7 @@
 #include "apps/fs/cluster_copy.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/fs/fs_transfer.h"
+#include "apps/fs/mounted_path.h"
 #include "apps/fs/replacement.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/fs/tree_sync.h"
@@ -255,9 +256,11 @@ void sync_directories(Client& client, const std::vector<std::string>& paths, boo
     if (!problem.empty()) return errors.say(paths[0], problem);
     problem = why_not_directory(client, to, into_cluster, &exists);
     if (!problem.empty() && exists) return errors.say(paths[1], problem);
-    if (from_cluster && into_cluster) {
-        const Result<std::string> real_from = resolved_directory(client, from);
-        const Result<std::string> real_to = resolved_directory(client, to);
+    const std::string cluster_from = from_cluster ? from : cluster_path_of_mounted(client, from);
+    const std::string cluster_to = into_cluster ? to : cluster_path_of_mounted(client, to);
+    if (!cluster_from.empty() && !cluster_to.empty()) {
+        const Result<std::string> real_from = resolved_directory(client, cluster_from);
+        const Result<std::string> real_to = resolved_directory(client, cluster_to);
         if (!real_from.ok()) return errors.say(from, real_from.status());
         if (!real_to.ok()) return errors.say(to, real_to.status());
         if (directories_overlap(client, *real_from, *real_to))

@@ -10,6 +10,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/fs/address_commands.h"
 #include "apps/fs/fs_transfer.h"
+#include "apps/fs/mounted_path.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/s3/s3_commands.h"
 #include "apps/s3/transfer.h"
@@ -160,9 +161,11 @@ struct Ends {
 
     // S3 does not say which directory a bucket serves, so an overlap cannot be ruled out.
     void check_safe_to_delete() const {
-        if (from.is_local() || to.is_local() || from.bucket == to.bucket) return;
+        const auto is_outside = [](const Place& end) { return end.is_local() && !is_on_sandstore_mount(end.path); };
+        const auto has_files = [](const Place& end) { return end.endpoint == nullptr || end.serves_directory(); };
+        if (is_outside(from) || is_outside(to) || from.bucket == to.bucket) return;
         try {
-            if (!(from.cluster || from.serves_directory()) || !(to.cluster || to.serves_directory())) return;
+            if (!has_files(from) || !has_files(to)) return;
         } catch (const Refused& refused) {
             // Moving objects between buckets does not require the permission to list them.
             if (from.cluster || to.cluster || refused.code != kAccessDenied.http) throw;
@@ -193,7 +196,8 @@ bool means_tree(const Place& place) {
 void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
     const bool is_tree = means_tree(Place::parse(given[0], &endpoint));
     Ends ends(endpoint, given, is_tree);
-    if (moves) ends.check_safe_to_delete();
+    // A file on a mount that is moved onto itself counts as changed, so it is not deleted.
+    if (moves && !ends.from.is_local() && !ends.to.is_local()) ends.check_safe_to_delete();
     if (is_tree) return ends.copy(chosen_in(ends.from, false), moves);
     if (filter_from_flags().skips(base_name(ends.from.path))) return;
     const Place& from = ends.from;

@@ -3,11 +3,13 @@ import contextlib
 import itertools
 import os
 import pathlib
+import unittest
 
 from tools_kit import ToolsTest
 
 # isort: split
 from harness import free_port, main
+from mount_test import can_mount, unmount
 
 FILES = {"a b+ü": b"text", "empty": b"", "deep/er/long": os.urandom(70_000), "deep/x.tmp": b"1", "keep/it": b"2"}
 ROOTS = ("./", ":/", "s3://bucket/")
@@ -55,6 +57,25 @@ class Addresses(ToolsTest):
         self.refused("overlap", self.root, "sync", "--delete", ":/d/keep/.snapshots/er", ":/d/keep")
         self.do("sync", "--delete", ":/d/.snapshots/old", ":/d")
         self.assertEqual([self.names(":/d"), self.names(":/d/.snapshots/old")], [sorted(FILES)] * 2)
+
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_no_command_deletes_its_source_through_a_mount(self):
+        self.do("cp", "-r", "source", ":/lake")
+        self.do("s3", "mb", "s3://lake", "--directory=/lake")
+        os.mkdir("mnt")
+        self.do("mount", "mnt", "--subdir=/lake/deep")
+        self.addCleanup(unmount, os.path.abspath("mnt"))
+        self.refused("not deleted", self.root, "s3", "mv", "-r", "mnt", "s3://lake/deep")
+        self.refused("not deleted", self.root, "s3", "mv", "-r", "s3://lake/deep", "mnt")
+        self.do("sync", "--delete", "mnt", ":/copy")
+        self.do("sync", "--delete", "mnt", "s3://bucket")
+        self.do("sync", "--dry-run", ":/lake/deep/er", "mnt/new/")
+        for why, command in [("overlap", "sync --delete mnt :/lake"), ("overlap", "cp -r :/lake mnt/in/side"),
+                             ("overlap", "fs sync --delete :/lake/deep/er mnt"),
+                             ("same files", "sync --delete mnt s3://lake"),
+                             ("same files", "s3 sync --delete s3://lake/deep/er mnt")]:
+            self.refused(why, self.root, *command.split())
+        self.assertEqual(self.names(":/lake"), sorted(FILES))
 
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
