@@ -8,6 +8,7 @@
 
 #include "apps/s3/cluster_files.h"
 #include "apps/s3/verify.h"
+#include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -17,6 +18,12 @@ std::string key_in(const Element& page, std::string text) {
     if (page["EncodingType"].text != "url") return text;
     std::ranges::replace(text, '+', ' ');
     return url_decode(text);
+}
+
+Reply list_first_key(const Place& directory) {
+    const std::string prefix = directory.as_directory().path;
+    const Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "1"}, {"prefix", prefix}}};
+    return directory.call_bucket(ask);
 }
 
 }  // namespace
@@ -58,11 +65,16 @@ bool Place::overlaps(const Place& other) const {
 
 bool Place::serves_directory() const {
     try {
-        return call_bucket({"HEAD"}).headers["x-sandstore-bucket-type"] == "directory";
+        return call_bucket({"HEAD"}).headers[kBucketTypeHeader] == "directory";
     } catch (const Refused& refused) {
+        if (refused.code == kAccessDenied.http) return lists_files();  // A policy may allow only this prefix.
         if (refused.code != kNoSuchBucket.http) throw;
         return false;  // The next request reports it, with the error code that a HEAD response lacks.
     }
+}
+
+bool Place::lists_files() const {
+    return list_first_key(*this).headers[kBucketTypeHeader] == "directory";
 }
 
 void Place::list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const {
@@ -133,9 +145,7 @@ std::optional<Entry> Place::find() const {
 bool Place::is_directory() const {
     if (endpoint == nullptr) return cluster ? cluster->is_directory(path) : std::filesystem::is_directory(path);
     if (path.empty()) return true;
-    const Ask ask{"GET",
-                  {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "1"}, {"prefix", as_directory().path}}};
-    const Element page = call_bucket(ask).xml("ListBucketResult");
+    const Element page = list_first_key(*this).xml("ListBucketResult");
     return !page.all("Contents").empty() || page["IsTruncated"].is_true();
 }
 

@@ -37,6 +37,7 @@ struct Place {
     Place below(const std::string& name) const;  // Throws for a key that is no path within this directory.
     bool overlaps(const Place& other) const;     // Of directories: one is within the other.
     bool serves_directory() const;               // Of a bucket: its objects are files of its cluster.
+    bool lists_files() const;                    // The same, from a listing of this prefix. Throws if that is denied.
     Reply call(const Ask& ask) const { return endpoint->call(bucket, path, ask); }
     Reply call_bucket(const Ask& ask) const { return endpoint->call(bucket, "", ask); }
 

@@ -2,6 +2,7 @@
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
@@ -135,7 +136,7 @@ Task<> create_bucket(Call& call) {
 }
 
 Task<> head_bucket(Call& call) {
-    if (call.bucket->is_directory()) call.add_header("x-sandstore-bucket-type", "directory");
+    if (call.bucket->is_directory()) call.add_header(kBucketTypeHeader, "directory");
     call.add_header("x-amz-bucket-region", call.options.region);
     return call.answer(kOk);
 }

@@ -4,6 +4,7 @@
 #include "services/s3/content.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/cluster_header.h"
+#include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
 
 namespace sandstore::s3 {
@@ -130,6 +131,7 @@ Task<> list_objects(Call& call) {
     const Request& request = call.request;
     if (request.headers.contains(kClusterHeader) && call.options.incarnation)
         call.add_header(kClusterHeader, cluster_header_value(call.options.incarnation()));
+    if (call.bucket->is_directory()) call.add_header(kBucketTypeHeader, "directory");
     if (const std::string_view type = request.parameter("list-type"); !type.empty())
         number_argument("list-type", type, 1, 2);
     const bool is_first_version = request.parameter("list-type") != "2";

@@ -1,6 +1,7 @@
 """cp, sync, ls and rm behave alike for local paths, :/PATH and s3://, and commands find the cluster by --servers."""
 import contextlib
 import itertools
+import json
 import os
 import pathlib
 import unittest
@@ -33,6 +34,18 @@ class Addresses(ToolsTest):
 
     def read(self, address):
         return pathlib.Path(address).read_bytes() if address.startswith("./") else self.do("cp", address, "-")
+
+    def lake_user(self, *statements):
+        """Serves /lake, and returns a user who owns its files and has only these S3 permissions."""
+        allowed = [{"Effect": "Allow", "Resource": "*", **statement} for statement in statements]
+        policy = json.dumps({"Version": "2012-10-17", "Statement": allowed})
+        self.do("policy", "add", "lake", "-", input=policy.encode())
+        ada = self.user("ada", "--uid=1000", "--exports=/lake:rw", "--policies=lake")
+        self.do("fs", "mkdir", "/lake")
+        self.do("fs", "chown", "1000:1000", "/lake")
+        self.do("s3", "mb", "s3://lake", "--directory=/lake")
+        self.ok(ada, "cp", "-r", "source", ":/lake")
+        return ada
 
     def chunks(self):
         return int(self.do("fs", "df").split()[-2])
@@ -76,6 +89,14 @@ class Addresses(ToolsTest):
                              ("same files", "s3 sync --delete s3://lake/deep/er mnt")]:
             self.refused(why, self.root, *command.split())
         self.assertEqual(self.names(":/lake"), sorted(FILES))
+
+    def test_sync_needs_to_list_only_its_prefix(self):
+        ada = self.lake_user({"Action": "s3:*Object"},
+                             {"Action": "s3:ListBucket", "Condition": {"StringLike": {"s3:prefix": "deep/*"}}})
+        self.ok(ada, "sync", ":/lake", "s3://bucket/deep")
+        self.ok(ada, "sync", "--delete", ":/lake/keep", "s3://bucket/deep")
+        self.assertEqual(self.names("s3://bucket"), ["deep/it"])
+        self.refused("same files", ada, "sync", "--delete", ":/lake/deep/er", "s3://lake/deep")
 
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
