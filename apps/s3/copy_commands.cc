@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdio>
 #include <filesystem>
+#include <set>
 
 #include "apps/common/remote_path.h"
 #include "apps/fs/address_commands.h"
@@ -253,6 +254,27 @@ void subtract_current(const Ends& ends, Entries* wanted, Entries* there) {
     }
 }
 
+// A directory bucket's listing omits the content of unreadable directories, so the `missing` files may exist.
+void demand_readable_parents(const Place& source, const Entries& missing) {
+    if (source.endpoint == nullptr) return;
+    std::set<std::string> distinct;
+    for (const auto& [name, entry] : missing) {
+        for (size_t slash = name.find('/'); slash != std::string::npos; slash = name.find('/', slash + 1))
+            distinct.insert(name.substr(0, slash + 1));
+    }
+    if (distinct.empty() || !source.lists_files()) return;
+    const std::vector<std::string> parents(distinct.begin(), distinct.end());
+    in_parallel(parents.size(), FLAGS_parallel, [&](size_t i) {
+        const Place parent = source.below(parents[i]);
+        try {
+            parent.lists_files();
+        } catch (const Refused& refused) {
+            throw std::runtime_error(one_line(
+                str_cat("cannot list ", parent.text(), ", so nothing was deleted (see --exclude): ", refused.what())));
+        }
+    });
+}
+
 void sync(Endpoint& endpoint, const Arguments& given) {
     const Ends ends(endpoint, given, true);
     if (FLAGS_sync_delete) ends.check_safe_to_delete();
@@ -264,7 +286,9 @@ void sync(Endpoint& endpoint, const Arguments& given) {
     subtract_current(ends, &wanted, &there);
     ends.copy(wanted, false);
     std::erase_if(there, [](const auto& entry) { return entry.second.is_prefix; });
-    if (FLAGS_sync_delete) remove_each(ends.to, std::move(there));
+    if (!FLAGS_sync_delete) return;
+    demand_readable_parents(ends.from, there);
+    remove_each(ends.to, std::move(there));
 }
 
 void remove_objects(Endpoint& endpoint, const Arguments& given) {

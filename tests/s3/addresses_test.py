@@ -98,6 +98,15 @@ class Addresses(ToolsTest):
         self.assertEqual(self.names("s3://bucket"), ["deep/it"])
         self.refused("same files", ada, "sync", "--delete", ":/lake/deep/er", "s3://lake/deep")
 
+    def test_sync_keeps_the_copy_of_an_unreadable_directory(self):
+        ada = self.lake_user({"Action": "s3:*"})
+        self.do("fs", "chmod", "100", "/lake/deep")
+        self.refused("cannot list s3://lake/deep/", ada, "sync", "--delete", "s3://lake", "source")
+        self.assertEqual(self.names("source"), sorted(FILES))
+        self.do("rm", "-r", ":/lake/keep")
+        self.ok(ada, "sync", "--delete", "--exclude=deep", "s3://lake", "source")
+        self.assertEqual(self.names("source"), sorted(FILES.keys() - {"keep/it"}))
+
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
         os.utime("other/a b+ü", (1, 1))
