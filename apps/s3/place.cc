@@ -116,10 +116,12 @@ Entries Place::walk() const {
 Entry Place::look(Fields* headers) const {
     if (cluster) return cluster->look(path);
     if (endpoint != nullptr) {
-        Fields found = call({"HEAD"}).headers;
+        Fields found = call({"HEAD", {}, {{kInodeHeader, "?"}}}).headers;
         if (headers != nullptr) *headers = found;
-        return {number_argument("Content-Length", found["content-length"], 0, INT64_MAX),
-                parse_http_time(found["last-modified"]).value_or(0), found["etag"]};
+        return {.size = number_argument("Content-Length", found["content-length"], 0, INT64_MAX),
+                .modified_us = parse_http_time(found["last-modified"]).value_or(0),
+                .etag = found["etag"],
+                .inode = whole_number(found[kInodeHeader]).value_or(0)};
     }
     struct stat facts {};
     if (!is_stream() && ::stat(path.c_str(), &facts) != 0) throw std::system_error(errno, std::generic_category());

@@ -5,6 +5,7 @@
 #include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/byte_range.h"
+#include "services/s3/protocol/directory_headers.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -65,6 +66,8 @@ void add_attributes(Call& call) {
         call.add_header("x-amz-object-lock-mode", pb::Retention::Mode_Name(object.retention().mode()));
         call.add_header("x-amz-object-lock-retain-until-date", xml_time(object.retention().until_us()));
     }
+    if (object.has_file() && call.request.headers.contains(kInodeHeader))
+        call.add_header(kInodeHeader, object.file().inode());
     add_encryption_headers(call);
     add_expiry_header(call, object);
 }

@@ -107,6 +107,14 @@ class Addresses(ToolsTest):
         self.ok(ada, "sync", "--delete", "--exclude=deep", "s3://lake", "source")
         self.assertEqual(self.names("source"), sorted(FILES.keys() - {"keep/it"}))
 
+    def test_a_user_who_cannot_list_does_not_lose_a_file_by_moving_it_onto_itself(self):
+        ada = self.lake_user({"Action": "s3:*Object"})
+        self.do("s3", "mb", "s3://deep", "--directory=/lake/deep")
+        for _ in range(5):  # Within one second, the copy has the ETag and the time of its source.
+            self.refused("not deleted", ada, "s3", "mv", "s3://deep/x.tmp", "s3://lake/deep/x.tmp")
+        self.ok(ada, "s3", "mv", "s3://deep/x.tmp", "s3://lake/moved")
+        self.assertEqual(self.read(":/lake/moved"), b"1")
+
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
         os.utime("other/a b+ü", (1, 1))

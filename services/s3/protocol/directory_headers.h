@@ -6,4 +6,8 @@ namespace sandstore::s3 {
 // Has the value "directory" in responses to HeadBucket and ListObjects.
 inline constexpr const char* kBucketTypeHeader = "x-sandstore-bucket-type";
 
+// A client that sends this header with HeadObject or GetObject gets it back with the file's inode number. Unlike the
+// ETag, that changes when `s3 mv` has copied a file onto itself through another bucket.
+inline constexpr const char* kInodeHeader = "x-sandstore-inode";
+
 }  // namespace sandstore::s3
