@@ -58,9 +58,9 @@ class CowMap : CowNodes<Key, Value, Tally> {
     using Leaf = typename Nodes::Leaf;
     using Inner = typename Nodes::Inner;
     using Nodes::kPayloads, Nodes::kLeafBytes, Nodes::kChildren, Nodes::kLeafPayloadBytes, Nodes::kLeafEntriesToSplit,
-        Nodes::kReadAheadLeaves, Nodes::kDepthMax, Nodes::kAllocationOverheadBytes;
+        Nodes::kDepthMax, Nodes::kAllocationOverheadBytes;
     using Nodes::loaded, Nodes::as_leaf, Nodes::as_inner, Nodes::is_full, Nodes::capacity, Nodes::request,
-        Nodes::persist_node, Nodes::drop, Nodes::shed, Nodes::unshare;
+        Nodes::read_ahead, Nodes::persist_node, Nodes::drop, Nodes::shed, Nodes::unshare;
 
  public:
     // A place in a map. Good until that map changes or its cache evicts; changes to its copies do not matter.
@@ -72,7 +72,8 @@ class CowMap : CowNodes<Key, Value, Tally> {
         void next() {
             ++path_[depth_ - 1].second;
             to_next_leaf();
-            if (leaf().first->body == nullptr) read_ahead();
+            if (leaf().first->body == nullptr && depth_ > 1)
+                read_ahead(as_inner(path_[depth_ - 2].first), path_[depth_ - 2].second);
         }
         // Also from behind the last one. At the first one: invalid, and of no more use.
         void previous() {
@@ -114,13 +115,6 @@ class CowMap : CowNodes<Key, Value, Tally> {
             ++path_[level - 1].second;
             depth_ = level;
             descend([](const Node*) { return 0; });
-        }
-        void read_ahead() const {
-            if (depth_ < 2) return;
-            const auto& [parent, at] = path_[depth_ - 2];
-            for (size_t i = at; i < std::min<size_t>(parent->count, at + kReadAheadLeaves); ++i) {
-                request(as_inner(parent)->children()[i]);
-            }
         }
 
         std::array<Step, kDepthMax> path_;
@@ -639,6 +633,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         if (child->count == 0) {
             drop(inner->children()[at]);
             remove_child(inner, at);
+            read_ahead(inner, at);  // Queues and intervals are erased in key order.
         } else if (at + 1 < inner->count) {
             merge(inner, at);
         } else if (at > 0) {

@@ -24,7 +24,7 @@ struct CowNodes {
     // A leaf is read and written whole, so it also splits at this much payload, if it has enough entries.
     static constexpr size_t kLeafPayloadBytes = 4096;
     static constexpr size_t kLeafEntriesToSplit = 4;
-    static constexpr size_t kReadAheadLeaves = 16;
+    static constexpr size_t kReadAheadLeaves = 32;
     static constexpr size_t kDepthMax = 24;
     static constexpr uint64_t kAllocationOverheadBytes = 24;
 
@@ -75,6 +75,12 @@ struct CowNodes {
     // --- Pages ------------------------------------------------------------------------------------------------------
     static void request(const Node* node) {
         if (node->page != nullptr) node->page->cache->prefetch(node->page);
+    }
+    static void read_ahead(const Inner* parent, size_t first) {
+        if (first == parent->count || parent->children()[first]->body != nullptr) return;
+        for (size_t i = first; i < std::min<size_t>(parent->count, first + kReadAheadLeaves); ++i) {
+            if (const Node* child = parent->children()[i]; child->is_leaf) request(child);
+        }
     }
     // What a parent's page says about a node.
     template <typename Archive>

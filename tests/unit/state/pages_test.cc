@@ -146,6 +146,20 @@ TEST_F(Pages, a_scan_leaves_pages_that_are_in_use_in_the_cache) {
     EXPECT_EQ(reads_, 0U);
 }
 
+TEST_F(Pages, erasing_in_key_order_reads_ahead) {
+    fill(5000);
+    checkpoint();
+    complete([] {}, 0);
+    uint64_t attempts = 0;
+    const auto erase = [&] {
+        ++attempts;
+        for (uint64_t key = 0; key < 2000; ++key) map_.erase(key);
+    };
+    complete(erase, 0);
+    EXPECT_EQ(map_.size(), 3000U);
+    EXPECT_LT(attempts, reads_ / 5);
+}
+
 TEST_F(Pages, collection_keeps_all_checkpoints_and_frees_the_rest) {
     fill(10'000);
     const pb::Checkpoint older = checkpoint();
