@@ -41,8 +41,7 @@ class FileObjectChange {
     static constexpr uint32_t kUmask = 022;
     static constexpr uint32_t kNewFileMode = 0666;
     static constexpr uint32_t kAccessBits = 0777;
-    // Objects leave a part of these limits to the clients of the file system.
-    static constexpr uint64_t kObjectAttributeBytesMax = kAttributeBytesMax / 8 * 7;
+    // Objects leave a part of this limit to the clients of the file system.
     static constexpr size_t kObjectLeasesMax = kLeasesMax / 4 * 3;
 
     Outcome bind() {
@@ -80,17 +79,12 @@ class FileObjectChange {
 
     // --- Attributes
 
-    Outcome check_fits(const Attributes& attributes) const {
-        uint64_t bytes = 0;
+    static Outcome check_fits(const Attributes& attributes) {
         for (const auto& [name, value] : attributes) {
             if (name.size() > kNameBytesMax || value.size() > kAttributeValueBytesMax) return pb::STATUS_E2BIG;
-            bytes += name.size() + value.size();
         }
         if (attributes.size() > kAttributesPerInodeMax / 2) return pb::STATUS_E2BIG;
-        if (files_.attributes_.bytes() + bytes <= kObjectAttributeBytesMax) return {};
-        return {pb::STATUS_ENOSPC,
-                "no space left for extended attributes (limit 224 MiB), which hold the metadata of objects in "
-                "directory buckets"};
+        return {};
     }
 
     void replace_attributes(uint64_t id, const Attributes& attributes) {

@@ -91,11 +91,13 @@ inline constexpr int kLinksFollowedMax = 40;
 inline constexpr uint32_t kFileLinksMax = 65'000;
 inline constexpr size_t kLinkTargetBytesMax = 4095;
 inline constexpr uint32_t kRestNanosecondsMax = 999;  // Of a time, beyond its microseconds.
-// Extended attributes: their names have at most kNameBytesMax. Of one inode, and of all together: they take memory on
-// every node.
+// Extended attributes: their names have at most kNameBytesMax. Of one inode, and of all together by the feature level:
+// below 13 they take memory on every node.
 inline constexpr size_t kAttributeValueBytesMax = size_t{64} << 10;
 inline constexpr size_t kAttributesPerInodeMax = 256;
-inline constexpr uint64_t kAttributeBytesMax = uint64_t{256} << 20;
+constexpr uint64_t attribute_bytes_max(uint32_t level) {
+    return level < 13 ? uint64_t{256} << 20 : UINT64_MAX;
+}
 
 // Clients that have files open, and how long one counts that is not heard of; files of one KeepFiles, and of all
 // clients.

@@ -41,7 +41,7 @@ Outcome Namespace::make_node(const pb::MakeNode& request, const Occasion& when, 
     if (place.wants_directory) return pb::STATUS_ENOENT;
     if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
     if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
-    if (attributes_.bytes() + request.target().size() > kAttributeBytesMax) {
+    if (attributes_.bytes() + request.target().size() > attribute_bytes_max(when.level)) {
         return {pb::STATUS_ENOSPC, kAttributesFull};
     }
     const TreeAmount amount{request.target().size(), 1};
@@ -163,8 +163,9 @@ Outcome Namespace::set_extended_attribute(const pb::SetExtendedAttribute& reques
         size_t count = 0;
         attributes_.for_each(id,
                              [&](const std::string&, const std::string&) { return ++count <= kAttributesPerInodeMax; });
-        const bool full = (before == nullptr && count >= kAttributesPerInodeMax) ||
-                          attributes_.bytes() + request.name().size() + request.value().size() > kAttributeBytesMax;
+        const bool full =
+            (before == nullptr && count >= kAttributesPerInodeMax) ||
+            attributes_.bytes() + request.name().size() + request.value().size() > attribute_bytes_max(when.level);
         if (full) return {pb::STATUS_ENOSPC, kAttributesFull};
         if (request.name() == AttributeTable::kAccessAcl || request.name() == AttributeTable::kDefaultAcl) {
             if (is_link) return pb::STATUS_EOPNOTSUPP;

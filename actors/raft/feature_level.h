@@ -32,7 +32,8 @@
 //           The configuration records the expected number of nodes, and candidates for a vote.
 //           New search indices record their analysis version.
 //      13   Replicas may keep their state in a database, and send it to each other as a page stream.
-//      13   Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
+//           Extended attributes have no total limit.
+//           Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
 //           The etcd keyspace has format 2: indexed history, a quota, large requests, and batched keepalives.
 //           An upload can start with the content of another file (LeaseFile.copy_of).
 //

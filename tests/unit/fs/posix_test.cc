@@ -163,6 +163,20 @@ TEST_F(Posix, two_names_change_places) {
 
 // --- Attributes ------------------------------------------------------------------------------------------------------
 
+TEST_F(Posix, extended_attributes_have_a_total_limit_only_while_the_state_must_fit_in_memory) {
+    level_ = 12;
+    const std::string value(kAttributeValueBytesMax, 'v');
+    std::string path;
+    int files = 0;
+    do {
+        path = "/" + std::to_string(++files);
+        ASSERT_EQ(create(path), pb::STATUS_OK);
+    } while (files < 5000 && set_attribute(path, "user.a", value) == pb::STATUS_OK);
+    EXPECT_EQ(files, 4096);
+    level_ = 13;
+    EXPECT_EQ(set_attribute(path, "user.a", value), pb::STATUS_OK);
+}
+
 TEST_F(Posix, extended_attributes) {
     ASSERT_EQ(create("/file"), pb::STATUS_OK);
     EXPECT_FALSE(stat("/file").extended());
