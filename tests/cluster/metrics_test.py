@@ -28,6 +28,7 @@ MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
                  "sandstore_s3_request_duration_seconds", "sandstore_s3_body_bytes_total", "sandstore_s3_swept_total",
                  "sandstore_etcd_api_request_duration_seconds", "sandstore_etcd_api_watch_streams",
                  "sandstore_search_request_duration_seconds",
+                 "sandstore_state_page_reads_total", "sandstore_state_page_written_bytes_total",  # Once paged.
                  "sandstore_replicas_differing",  # After an hour.
                  "sandstore_chunk_memory_used_bytes",  # Of builds that keep chunks in memory.
                  "sandstore_chunk_disk_bytes", "sandstore_chunk_disk_free_bytes"}  # Of nodes with --chunk-dirs.

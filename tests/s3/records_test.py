@@ -52,7 +52,7 @@ class Records(AccessTest):
             return wait_until(f"fs {words} succeeds", attempt).stdout
 
         def copy_file(who):
-            with_short_timeout(who, "cp", "/large", "/copy")
+            with_short_timeout(who, "cp", "--acknowledge=all", "/large", "/copy")  # It then shares no chunks.
             return self.ok(self.root, "fs", "cat", "/copy") == large
 
         def upload(who):
