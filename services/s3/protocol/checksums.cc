@@ -3,58 +3,28 @@
 #include <isa-l/crc.h>
 #include <openssl/evp.h>
 
-#include <array>
-#include <bit>
-#include <cstring>
-
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/text/base64.h"
 #include "services/crypto/crypto.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
+#include "services/s3/protocol/crc64.h"
 #include "services/s3/protocol/error_fields.h"
 
 namespace sandstore::s3 {
 namespace {
 
-constexpr uint64_t kNvme = 0x9A6C9329AC4BC9B5;
 constexpr size_t kMd5Bytes = 16;
 constexpr ChecksumNames kKinds[] = {
     {pb::CHECKSUM_CRC32, "CRC32", "x-amz-checksum-crc32", "ChecksumCRC32", 4, 0xEDB88320},
     {pb::CHECKSUM_CRC32C, "CRC32C", "x-amz-checksum-crc32c", "ChecksumCRC32C", 4, 0x82F63B78},
-    {pb::CHECKSUM_CRC64NVME, "CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8, kNvme},
+    {pb::CHECKSUM_CRC64NVME, "CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8, kNvmePolynomial},
     {pb::CHECKSUM_SHA1, "SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", 20, 0},
     {pb::CHECKSUM_SHA256, "SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", 32, 0},
     {pb::CHECKSUM_SHA512, "SHA512", "x-amz-checksum-sha512", "ChecksumSHA512", 64, 0},
     {pb::CHECKSUM_MD5, "MD5", "x-amz-checksum-md5", "ChecksumMD5", kMd5Bytes, 0},
 };
-
-uint64_t times_x(uint64_t value, uint64_t polynomial) {
-    return value >> 1 ^ ((value & 1) != 0 ? polynomial : 0);
-}
-
-// isa-l 2.30 does not have this polynomial. Slicing by eight (Kounavis and Berry 2005).
-uint64_t crc64_nvme(std::string_view bytes, uint64_t crc) {
-    static_assert(std::endian::native == std::endian::little);
-    static const auto kTables = [] {
-        std::array<std::array<uint64_t, 256>, 8> tables{};
-        for (uint64_t byte = 0; byte < 256; ++byte) {
-            uint64_t value = byte;
-            for (int bit = 0; bit < 64; ++bit) tables[bit / 8][byte] = value = times_x(value, kNvme);
-        }
-        return tables;
-    }();
-    crc = ~crc;
-    for (uint64_t word = 0; bytes.size() >= sizeof(word); bytes.remove_prefix(sizeof(word))) {
-        std::memcpy(&word, bytes.data(), sizeof(word));
-        word ^= std::exchange(crc, 0);
-#pragma GCC unroll 8
-        for (int i = 0; i < 8; ++i) crc ^= kTables[7 - i][word >> 8 * i & 255];
-    }
-    for (const unsigned char byte : bytes) crc = crc >> 8 ^ kTables[0][(crc ^ byte) & 255];
-    return ~crc;
-}
 
 // Polynomials modulo that of a CRC: crc(ab) = crc(a) * x^(bits of b) + crc(b).
 struct CrcRing {
