@@ -105,8 +105,12 @@ VolumeStore::Group VolumeStore::next_group(Context& context) {
     volume.end = group.end;
     volume.in_flight.insert(group.begin);
     const uint64_t ahead = std::min(kZeroedAheadBytes, options_.volume_bytes / 8);
+    const bool is_concurrent = group.puts.size() > 1 || writes_in_flight_ > 0;
+    if (is_concurrent && group.end - group.begin >= group.puts.size() * kStreamedChunkBytes)
+        volume.busy_to = group.end + ahead;
     // One that failed before is tried with nothing beside it.
-    if (!group.puts.front().alone && group.end - group.begin <= kSmallGroupBytes && group.end > volume.zeroed_to) {
+    if (!group.puts.front().alone && group.end - group.begin <= kSmallGroupBytes &&
+        group.end > std::max(volume.zeroed_to, volume.busy_to)) {
         const uint64_t room_to = std::min(group.end + ahead, options_.volume_bytes);
         // Should the disk give no answer, the next record begins there.
         volume.zeroed_to = group.zeroed_to = std::max(room_to - room_to % kRecordAlignment, group.end);

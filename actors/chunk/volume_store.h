@@ -37,6 +37,8 @@ class VolumeStore {
     // takes a fraction of the time.
     static constexpr uint64_t kSmallGroupBytes = 256 * 1024;
     static constexpr uint64_t kZeroedAheadBytes = 4 << 20;
+    // Concurrent chunks of this size are bound by bandwidth, which zeros would halve.
+    static constexpr uint64_t kStreamedChunkBytes = 32 << 10;
     static constexpr uint64_t kIndexEveryBytes = 32 << 20;  // Of a volume, at most, are not covered by its index.
     static constexpr size_t kIndexEveryEntries = 4096;
     static constexpr uint64_t kIndexRoomBytes = 16 * 1024;      // At first, and as much as what may go needs,
@@ -116,6 +118,7 @@ class VolumeStore {
         bool sealed = false;                // Nothing is appended any more.
         uint64_t end = kVolumeHeaderBytes;  // The next record goes here.
         uint64_t zeroed_to = 0;
+        uint64_t busy_to = 0;          // Groups that end before this offset write no zeros.
         uint64_t live_bytes = 0;       // Of records that the index has,
         uint64_t live = 0;             // and their number.
         uint64_t returned_bytes = 0;   // Of garbage: where there are holes now.

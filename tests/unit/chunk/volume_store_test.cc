@@ -67,6 +67,30 @@ TEST_F(VolumeTest, are_filled_one_after_the_other_and_a_long_chunk_has_one_for_i
     expect_chunks(numbers(1, 30), 100'000);
 }
 
+TEST_F(VolumeTest, concurrent_chunks_are_not_written_as_zeros_first) {
+    volume_bytes = 64 << 20;
+    start();
+    const auto zeros_for = [&, number = uint64_t{0}](int together) mutable {
+        uint64_t zeros = 0;
+        for (int count = 1; count <= 200; ++count) {
+            const std::string data = sample_bytes(65'536, ++number);
+            send_put(put_of({1, number}, data), data, {"node-2", pb::ACTOR_CHUNKS});
+            if (count % together != 0) continue;
+            while (const std::optional<Message> asked = kit->try_take(pb::Envelope::kDiskRequest)) {
+                for (const auto& operation : (*asked)->disk_request().operations()) zeros += operation.zero().length();
+                answer_disk(*asked);
+            }
+        }
+        return zeros;
+    };
+    EXPECT_GT(zeros_for(1), 10U << 20);
+    EXPECT_LT(zeros_for(4), 1U << 20);
+    EXPECT_GT(zeros_for(1), 6U << 20);
+    disk.cut_power(MemoryDisk::Unsynced::kLost);
+    start();
+    expect_chunks(numbers(1, 600), 65'536);
+}
+
 TEST_F(VolumeTest, the_open_one_goes_on_being_filled_after_a_restart) {
     for (uint64_t number = 1; number <= 10; number++) {
         store_some(number, number, 1'000);
