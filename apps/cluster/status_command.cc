@@ -72,7 +72,8 @@ const CommandSpec& health_spec() {
             {"Node", {"config", "http", "servers", "maintenance", "delay=health_delay", "wait=health_wait"}})},
         .notes =
             "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
-            "Inside a node's container no flags are needed. Elsewhere, every node of --servers must be ready.",
+            "Inside a node's container no flags are needed. With --servers, every listed node must be ready.\n"
+            "SANDSTORE_SERVERS counts only if no node responds on this machine.",
         .command_line_only = {"delay", "wait"},
         .read_config = read_config_file,
         .not_in_config = {"http", "servers", "maintenance", "delay", "wait"},
@@ -274,7 +275,7 @@ bool means_local_node() {
 
 HttpAnswer check_health(const std::string& address) {
     const std::string servers = flag_source("servers");
-    if (servers == "command line" || (servers != "default" && !means_local_node())) return check_servers(false);
+    if (servers == "command line") return check_servers(false);
     HttpAnswer answer;
     if (const std::string alias = http_address_alias(process_environment()); !alias.empty())
         answer = ask_for_health(alias);
@@ -285,7 +286,7 @@ HttpAnswer check_health(const std::string& address) {
         if (!server.empty()) answer = ask_for_health(local_http_address(server));
     }
     if (answer.code != 0 || means_local_node()) return answer;
-    const HttpAnswer guessed = check_servers(true);
+    const HttpAnswer guessed = check_servers(servers == "default");
     return guessed.code == 0 ? answer : guessed;
 }
 
