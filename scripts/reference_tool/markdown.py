@@ -12,7 +12,6 @@ TABLE_ROWS_MAX = 20
 # Headings of the shared groups, by the name of a group's first flag. Where different flags have the same name, the
 # first heading goes to the one that more commands take. A group without a heading is listed under each command.
 SHARED_HEADINGS = {
-    "access-key": ["Access key flags"],
     "actor": ["Trace filter flags"],
     "encryption": ["Encryption mode flags"],
     "encryption-key": ["Encryption key flags"],

@@ -279,14 +279,14 @@ TEST(SnapshotStore, an_unknown_version_is_refused) {
     std::string bytes = remote_snapshot(10).bytes;
     const size_t header_bytes = snapshot_header_bytes(bytes).value_or(0);
     ASSERT_GT(header_bytes, 0u);
-    put_integer(bytes.data() + 8, kSnapshotFormatVersion + 1);
+    put_integer(bytes.data() + 8, kCheckpointFormatVersion + 1);
     const std::string_view view = bytes;
     put_integer(bytes.data() + 16, crc32c(view.substr(20, header_bytes - 20), crc32c(view.substr(0, 16))));
     SimDisk disk(1);
     disk.set_contents(file_of(10), bytes);
     SnapshotBench store(&disk);
     store.start();
-    EXPECT_NE(store.reason().find("format version 2"), std::string::npos) << store.reason();
+    EXPECT_NE(store.reason().find("format version 3"), std::string::npos) << store.reason();
     EXPECT_TRUE(disk.exists(file_of(10)));
 }
 
