@@ -264,9 +264,10 @@ void StateMachine::on_checkpoint_opened(const Message& message, Context& context
     const Payload payload = message.payload.flat();
     std::string_view pages = payload.flat_view();
     const std::optional<PageView> head = parse_page(root_of(checkpoint), take_frame(&pages));
-    if (!head) {
+    const bool is_salvaged = status.code() == pb::STATUS_CORRUPTED;
+    is_alone_ = restoring_->meta.configuration().voters_size() < 2;
+    if (!head || (is_salvaged && !is_alone_)) {
         is_stuck_ = is_discarded_ = true;
-        is_alone_ = restoring_->meta.configuration().voters_size() < 2;
         note_damage(checkpoint.database(),
                     status.message().empty() ? "its first page does not match its checksum" : status.message(),
                     context);
@@ -281,6 +282,7 @@ void StateMachine::on_checkpoint_opened(const Message& message, Context& context
         return end_restoring(pb::STATUS_CORRUPTED, "Its first page has an unknown format or another index", context);
     }
     use_restored(std::move(state), std::move(pager), context);
+    if (is_salvaged) note_damage(checkpoint.database(), status.message(), context);
 }
 
 // Exports and snapshots of the previous state must restart.

@@ -78,6 +78,8 @@ PageDatabase::Use PageDatabase::open(bool create) {
             options.max_file_size = kUnlimitedBytes;
             status = leveldb::DB::Open(options, folder_, &opened);
         }
+        is_unopenable_ = !status.ok() && !status.IsIOError();
+        if (status.ok()) salvage_.reset();
         check(status);
         db_.reset(opened);
     }
@@ -96,6 +98,13 @@ PageView PageDatabase::get(const PageRef& ref, std::string* bytes) {
     std::optional<PageView> page = parse_page(ref, *bytes);
     if (!page) throw PageFailure{pb::STATUS_CORRUPTED, str_cat(folder_, ": checksum mismatch in page ", ref.id)};
     return std::move(*page);
+}
+
+std::optional<std::string> PageDatabase::salvage(uint64_t id) {
+    const std::lock_guard lock(mutex_);
+    if (!is_unopenable_) return std::nullopt;
+    if (!salvage_) salvage_.emplace(&env_, folder_);
+    return salvage_->get(page_key(id));
 }
 
 uint64_t PageDatabase::next_id() {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "runtime/disk/page_format.h"
-#include "runtime/pages/disk_env.h"
+#include "runtime/pages/page_salvage.h"
 
 namespace leveldb {
 class DB;
@@ -35,6 +35,8 @@ class PageDatabase {
     std::string get(uint64_t id);
     // Also verifies the page. The view points into `bytes`.
     PageView get(const PageRef& ref, std::string* bytes);
+    // After any function has found the database too damaged to open: what is left of a page. Otherwise nothing.
+    std::optional<std::string> salvage(uint64_t id);
     uint64_t next_id();
     // Intervals run from `first` to before `end`. Returns the first ids, up to pages of about `bytes_max` in all.
     std::vector<uint64_t> list(uint64_t first, uint64_t end, uint64_t bytes_max);
@@ -58,6 +60,8 @@ class PageDatabase {
     const std::string folder_;
     std::shared_mutex mutex_;  // Held exclusively to open and close.
     std::unique_ptr<leveldb::DB> db_;
+    bool is_unopenable_ = false;
+    std::optional<PageSalvage> salvage_;
     uint64_t commits_ = 0;
 };
 

@@ -20,11 +20,12 @@ std::string read_pages(PageDatabase& database, const pb::PageJob& job, pb::PageJ
     std::string payload;
     for (const uint64_t id : job.pages()) {
         try {
+            if (job.kind() == pb::PageJob::OPEN) done->set_next_page(database.next_id());
             append_frame(database.get(id), &payload);
         } catch (const PageFailure& failure) {
             if (failure.code != pb::STATUS_CORRUPTED) throw;
             *done->mutable_status() = make_status(failure.code, failure.why);
-            append_frame("", &payload);
+            append_frame(database.salvage(id).value_or(""), &payload);
         }
     }
     return payload;
@@ -61,8 +62,6 @@ std::string PageStore::run(const pb::PageJob& job, std::string_view payload, pb:
     const auto pages = [&] { return database(job.group(), job.database()); };
     switch (job.kind()) {
         case pb::PageJob::OPEN:
-            done->set_next_page(pages()->next_id());
-            [[fallthrough]];
         case pb::PageJob::READ:
             return read_pages(*pages(), job, done);
         case pb::PageJob::EXPORT:

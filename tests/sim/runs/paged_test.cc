@@ -205,6 +205,21 @@ TEST(PagedState, a_single_node_serves_what_damage_has_left) {
     EXPECT_EQ(read("").rows().rows_size(), 1000);
 }
 
+TEST(PagedState, a_single_node_loses_no_rows_with_its_manifest) {
+    PagedCluster paged(1, 7);
+    paged.write_random(20);
+    paged.cluster.runtime().run_for(20 * kSecond);
+    paged.cluster.kill("node-1");
+    for (const std::string& file : paged.files("node-1", "MANIFEST")) paged.cluster.disk("node-1").flip_bit(file, 1);
+    paged.cluster.start("node-1");
+    paged.write_random(2);
+    paged.expect_model();
+    EXPECT_NE(paged.raft("node-1").core()->repair_index(), 0U);
+    paged.cluster.power_cut("node-1");
+    paged.cluster.start("node-1");
+    paged.expect_model();
+}
+
 TEST(PagedState, a_dropped_table_leaves_no_files) {
     PagedCluster paged(3, 6);
     paged.write_random(10);
