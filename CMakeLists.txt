@@ -91,7 +91,7 @@ if(SANDSTORE_CLIENT_ONLY)
 endif()
 
 find_package(ZLIB REQUIRED)
-find_library(LEVELDB_LIBRARY leveldb REQUIRED)
+find_library(LEVELDB_LIBRARY NAMES libleveldb.a leveldb REQUIRED)  # See page_database.cc.
 find_library(SNAPPY_LIBRARY snappy REQUIRED)  # LevelDB refers to it.
 include(scripts/cmake/search-engine.cmake)
 

@@ -3,7 +3,16 @@
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
+#include "runtime/crc32c.h"
 #include "runtime/text.h"
+
+// Debian builds LevelDB with only a table-driven CRC32C, which is the largest cost of reading and writing a page. The
+// linker prefers this definition to the one in the static library. A shared LevelDB keeps its own.
+namespace leveldb::crc32c {
+[[gnu::weak]] uint32_t Extend(uint32_t crc, const char* bytes, size_t length) {
+    return sandstore::crc32c({bytes, length}, crc);
+}
+}  // namespace leveldb::crc32c
 
 namespace sandstore {
 namespace {
