@@ -18,6 +18,7 @@ std::string blob_path(std::string_view table, std::string_view blob) {
 }
 
 std::string row_of(std::string_view key) {
+    if (key.find('\0') == key.npos && key.find('\1') == key.npos) return std::string(key);
     std::string row;
     row.reserve(key.size());
     for (const char byte : key) {

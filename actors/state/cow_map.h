@@ -60,7 +60,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
     using Nodes::kPayloads, Nodes::kLeafBytes, Nodes::kChildren, Nodes::kLeafPayloadBytes, Nodes::kLeafEntriesToSplit,
         Nodes::kDepthMax, Nodes::kAllocationOverheadBytes;
     using Nodes::loaded, Nodes::as_leaf, Nodes::as_inner, Nodes::is_full, Nodes::capacity, Nodes::request,
-        Nodes::read_ahead, Nodes::persist_node, Nodes::drop, Nodes::shed, Nodes::unshare;
+        Nodes::read_ahead, Nodes::separator, Nodes::persist_node, Nodes::drop, Nodes::shed, Nodes::unshare;
 
  public:
     // A place in a map. Good until that map changes or its cache evicts; changes to its copies do not matter.
@@ -474,7 +474,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         } else {
             put(leaf, at, key, value);
         }
-        *made = {right, right->keys()[0]};
+        *made = {right, separator(leaf, right->keys()[0])};
         return true;
     }
 
@@ -514,7 +514,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         unshare(&inner->children()[at]);
         if (at + 1 < inner->count && goes_to_the_next(inner->children()[at], inner->children()[at + 1], *key)) {
             unshare(&inner->children()[at + 1]);
-            inner->keys()[at + 1] = *key;
+            inner->keys()[at + 1] = separator(as_leaf(inner->children()[at]), *key);
             put(as_leaf(inner->children()[at + 1]), 0, key, value);
             add(inner, one);
             return true;

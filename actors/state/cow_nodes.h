@@ -70,6 +70,14 @@ struct CowNodes {
         return leaf->count == kLeafEntries ||
                (leaf->count >= kLeafEntriesToSplit && leaf->totals.payload_bytes >= kLeafPayloadBytes);
     }
+    // A key above those of the leaf and not above `next`. Short ones keep inner pages small.
+    static Key separator([[maybe_unused]] const Leaf* leaf, const Key& next) {
+        if constexpr (requires { next.shortest_above(next); }) {
+            return next.shortest_above(leaf->keys()[leaf->count - 1]);
+        } else {
+            return next;
+        }
+    }
     static size_t capacity(const Node* node) { return node->is_leaf ? kLeafEntries : kChildren; }
 
     // --- Pages ------------------------------------------------------------------------------------------------------

@@ -14,6 +14,11 @@ SharedBytes::SharedBytes(std::string_view bytes, std::string_view more) {
     std::ranges::copy(more, std::ranges::copy(bytes, memory + sizeof(Head)).out);
 }
 
+SharedBytes SharedBytes::shortest_above(std::string_view lower) const {
+    const size_t length = static_cast<size_t>(std::ranges::mismatch(lower, view()).in1 - lower.begin()) + 1;
+    return length < view().size() ? SharedBytes(view().substr(0, length)) : *this;
+}
+
 void SharedBytes::let_go() {
     if (--head_->references == 0)
         std::allocator<char>().deallocate(reinterpret_cast<char*>(head_), sizeof(Head) + head_->size);

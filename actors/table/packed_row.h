@@ -35,6 +35,7 @@ class SharedBytes {
                                 : std::string_view(reinterpret_cast<char*>(head_ + 1), head_->size);
     }
     size_t payload_bytes() const { return view().size(); }
+    SharedBytes shortest_above(std::string_view lower) const;  // The shortest prefix that sorts after `lower`.
     template <typename Archive>
     void persist(Archive& archive) {
         [[maybe_unused]] const std::string_view bytes = archive.text(view());
