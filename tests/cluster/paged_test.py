@@ -1,10 +1,11 @@
 """Replicated state on disk, with real nodes: more data than memory, and the operations on it."""
+import os
 import pathlib
 import shutil
 import signal
 
 import harness
-from harness import BINARY_DIR, ClusterTest, run, wait_until
+from harness import BINARY_DIR, SANDSTORE, ClusterTest, clean_environment, run, wait_until
 
 THOUSANDS = {"rows": 60, "files": 20}
 SMALL = {"state-memory": "4MiB"}
@@ -85,6 +86,28 @@ class PagedState(ClusterTest):
         self.command(cluster, "kv", "del", "--table=scale", "0", "g")
         cluster.fs("rm", "-r", "/scale")
         wait_until("the space is free", lambda: disk_bytes() < full_bytes / 5)
+
+    def test_backups_keep_a_large_namespace_in_temporary_files(self):
+        source, target = (self.cluster(size=1, **SMALL, **{"inline-size": "64KiB"}).start() for _ in range(2))
+        folder = pathlib.Path(source.folder)
+        files = {str(number): os.urandom(60_000) for number in range(700)}
+        (folder / "tree").mkdir()
+        for name, content in files.items():
+            (folder / "tree" / name).write_bytes(content)
+        (folder / "key").write_text(os.urandom(16).hex())
+        for cluster in (source, target):
+            cluster.await_ready()
+        source.fs("sync", f"{folder}/tree", ":/tree")
+        for cluster, action in ((source, "create"), (target, "restore")):
+            self.command(cluster, "backup", action, f"{folder}/backup", f"--encryption-key-file={folder}/key")
+        target.fs("sync", ":/tree", f"{folder}/copy")
+        self.assertTrue({file.name: file.read_bytes() for file in (folder / "copy").iterdir()} == files)
+
+        streamed = run([SANDSTORE, "backup", "create", "-"],
+                       env=clean_environment(SANDSTORE_SERVERS=source.servers(), TMPDIR=f"{folder}/missing"))
+        self.assertEqual(streamed.returncode, 0, streamed.stderr)
+        self.assertIn(b"memory is used instead", streamed.stderr)
+        self.assertIn(files["0"], streamed.stdout)
 
     def test_a_single_node_names_the_damage_and_serves_the_rest(self):
         cluster = self.filled(self.cluster(size=1, **SMALL))
