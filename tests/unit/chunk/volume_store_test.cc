@@ -70,7 +70,7 @@ TEST_F(VolumeTest, are_filled_one_after_the_other_and_a_long_chunk_has_one_for_i
 TEST_F(VolumeTest, concurrent_chunks_are_not_written_as_zeros_first) {
     volume_bytes = 64 << 20;
     start();
-    const auto zeros_for = [&, number = uint64_t{0}](int together) mutable {
+    auto zeros_for = [&, number = uint64_t{0}](int together) mutable {
         uint64_t zeros = 0;
         for (int count = 1; count <= 200; ++count) {
             const std::string data = sample_bytes(65'536, ++number);
