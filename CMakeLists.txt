@@ -92,6 +92,7 @@ endif()
 
 find_package(ZLIB REQUIRED)
 find_library(LEVELDB_LIBRARY NAMES libleveldb.a leveldb REQUIRED)  # See page_database.cc.
+find_library(JEMALLOC_LIBRARY NAMES jemalloc_pic jemalloc REQUIRED)
 find_library(SNAPPY_LIBRARY snappy REQUIRED)  # LevelDB refers to it.
 include(scripts/cmake/search-engine.cmake)
 

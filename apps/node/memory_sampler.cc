@@ -1,17 +1,22 @@
 #include "apps/node/memory_sampler.h"
 
 #include <fcntl.h>
-#include <malloc.h>
+#include <jemalloc/jemalloc.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <sstream>
 #include <stdexcept>
 
-#include "apps/node/memory_limit.h"
+#include "runtime/text.h"
+
+#pragma weak mallctl  // Sanitizers and unit tests have another allocator.
+
+// Freed memory serves only its own arena, so there are few (kArenas). The buffers of whole chunks are reused like any
+// other. Huge pages would keep freed memory resident.
+const char* malloc_conf = "narenas:2,oversize_threshold:0,thp:never";
 
 namespace sandstore {
 namespace {
@@ -23,10 +28,22 @@ constexpr uint64_t kTrimEveryUs = 5'000'000;  // A trim locks each arena for a w
 constexpr uint64_t kSmallNodeBytes = NodeMemory::kSmallLimitBytes;
 constexpr uint64_t kStackAndCodeBytes = uint64_t{16} << 20;  // The part of the program's file that is in use.
 
-// Otherwise each arena keeps its own peak, and together they can exceed the limit.
+constexpr int kArenas = 2;
+constexpr ssize_t kShortDecayMs = 50;
+
+// By default, freed pages go back to the system over ten seconds, and together they can exceed the limit.
 void return_freed_memory() {
-    mallopt(M_TRIM_THRESHOLD, 2 << 20);
-    mallopt(M_MMAP_THRESHOLD, 256 << 10);
+    if (mallctl == nullptr) return;
+    ssize_t decay_ms = kShortDecayMs;
+    mallctl("arenas.dirty_decay_ms", nullptr, nullptr, &decay_ms, sizeof(decay_ms));
+    for (int arena = 0; arena < kArenas; ++arena)
+        mallctl(str_cat("arena.", arena, ".dirty_decay_ms").c_str(), nullptr, nullptr, &decay_ms, sizeof(decay_ms));
+}
+
+int purge_heap() {
+    return_freed_memory();
+    if (mallctl == nullptr) return 0;
+    return mallctl(str_cat("arena.", MALLCTL_ARENAS_ALL, ".purge").c_str(), nullptr, nullptr, nullptr, 0);
 }
 
 void export_memory_account(MetricsRegistry& metrics) {
@@ -51,19 +68,9 @@ void export_memory_account(MetricsRegistry& metrics) {
 
 }  // namespace
 
-// Giving hundreds of megabytes back to the system in one go, as after a snapshot, would hold up the loop for
-// milliseconds. Setting one of the thresholds ends glibc's own adjustment of both, so both are set.
 void configure_allocator(uint64_t state_bytes) {
-    mallopt(M_TRIM_THRESHOLD, 1 << 30);
-    mallopt(M_MMAP_THRESHOLD, 32 << 20);
-    // Fast bins are merged again before every larger allocation, which costs more than they save.
-    mallopt(M_MXFAST, 0);
-    // Freed memory serves only its own arena. By default each thread has one, which keeps that thread's peak.
-    if (std::getenv("MALLOC_ARENA_MAX") == nullptr)
-        mallopt(M_ARENA_MAX, static_cast<int>(std::max(2U, usable_cpus() / 2)));
     if (node_memory().limit() > kSmallNodeBytes && (state_bytes == 0 || state_bytes > kSmallNodeBytes / 8 * 3)) return;
     return_freed_memory();
-    mallopt(M_ARENA_MAX, 2);
 }
 
 MemorySampler::MemorySampler(event_base* base, MetricsRegistry& metrics)
@@ -118,8 +125,7 @@ void MemorySampler::trim_heap() {
     const bool is_running = trim_.valid() && trim_.wait_for(std::chrono::seconds(0)) == std::future_status::timeout;
     if (is_running || since_trim_us_ < (node_memory().is_short() ? kUrgentTrimEveryUs : kTrimEveryUs)) return;
     since_trim_us_ = 0;
-    return_freed_memory();
-    trim_ = std::async(std::launch::async | std::launch::deferred, malloc_trim, 0);
+    trim_ = std::async(std::launch::async | std::launch::deferred, purge_heap);
 }
 
 }  // namespace sandstore

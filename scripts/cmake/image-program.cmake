@@ -22,7 +22,7 @@ list(APPEND ours sandstore_no_tls_flags sandstore_messages)
 add_dependencies(sandstore_image ${ours})
 list(TRANSFORM ours REPLACE ".+" "$<TARGET_FILE:\\0>")
 set(theirs ${libraries}/lib/libjsoncpp.a ${libraries}/lib/libisal.a ${libraries}/lib/libyaml-cpp.a -lprotobuf
-           -lgflags -levent -lz -lleveldb -lsnappy)
+           -lgflags -levent -lz -lleveldb -lsnappy -ljemalloc_pic)
 if(SELECTED_PARTS MATCHES "search")
     pkg_check_modules(RE2 QUIET re2)  # Newer versions need Abseil.
     list(APPEND theirs -lre2 ${RE2_STATIC_LIBRARIES} -lstemmer -lutf8proc -lzstd)

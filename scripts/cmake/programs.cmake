@@ -98,6 +98,9 @@ std::vector<std::pair<std::string, std::string>> build_modules() {
     sandstore_hot_objects(hot_objects sandstore_main ${modules})
     add_executable(sandstore${suffix} ${hot_objects} $<TARGET_OBJECTS:build_facts${suffix}>)
     target_link_libraries(sandstore${suffix} PRIVATE sandstore_main ${modules})
+    if(NOT SANDSTORE_SANITIZE)
+        target_link_libraries(sandstore${suffix} PRIVATE ${JEMALLOC_LIBRARY})
+    endif()
 
     add_executable(smoke${suffix} $<TARGET_OBJECTS:build_facts${suffix}>)
     sandstore_modules_of(modules ${prefix} COMMUNICATOR)
