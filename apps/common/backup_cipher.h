@@ -10,6 +10,7 @@
 
 namespace sandstore {
 
+// Thread-safe.
 class BackupCipher {
  public:
     static constexpr size_t kAddedBytes = 28;

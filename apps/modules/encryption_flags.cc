@@ -64,13 +64,19 @@ class SealedBackups final : public BackupCipher {
     explicit SealedBackups(std::string_view key) : keys_(key) {}
 
     std::string seal(std::string_view place, std::string_view bytes) const override {
-        return sandstore::seal(keys_.sign(place), place, bytes);
+        return sandstore::seal(key_of(place), place, bytes);
     }
     std::optional<std::string> open(std::string_view place, std::string sealed) const override {
-        return unseal(keys_.sign(place), place, std::move(sealed));
+        return unseal(key_of(place), place, std::move(sealed));
     }
 
  private:
+    std::string key_of(std::string_view place) const {
+        const std::lock_guard lock(mutex_);
+        return keys_.sign(place);
+    }
+
+    mutable std::mutex mutex_;
     mutable Signer keys_;
 };
 
