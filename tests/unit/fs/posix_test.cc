@@ -165,16 +165,17 @@ TEST_F(Posix, two_names_change_places) {
 
 TEST_F(Posix, extended_attributes_have_a_total_limit_only_while_the_state_must_fit_in_memory) {
     level_ = 12;
-    const std::string value(kAttributeValueBytesMax, 'v');
-    std::string path;
-    int files = 0;
+    for (int file = 0; file < 20; ++file) ASSERT_EQ(create("/" + std::to_string(file)), pb::STATUS_OK);
+    pb::SetExtendedAttribute request;
+    request.set_value(std::string(kAttributeValueBytesMax, 'v'));
+    int count = 0;
     do {
-        path = "/" + std::to_string(++files);
-        ASSERT_EQ(create(path), pb::STATUS_OK);
-    } while (files < 5000 && set_attribute(path, "user.a", value) == pb::STATUS_OK);
-    EXPECT_EQ(files, 4096);
+        *request.mutable_at() = at("/" + std::to_string(++count % 20));
+        request.set_name("user." + std::to_string(count));
+    } while (files_.set_extended_attribute(request, next_moment()).ok());
+    EXPECT_EQ(count, 4096);
     level_ = 13;
-    EXPECT_EQ(set_attribute(path, "user.a", value), pb::STATUS_OK);
+    EXPECT_TRUE(files_.set_extended_attribute(request, next_moment()).ok());
 }
 
 TEST_F(Posix, extended_attributes) {
