@@ -35,7 +35,7 @@ class PageDatabase {
     std::string get(uint64_t id);
     // Also verifies the page. The view points into `bytes`.
     PageView get(const PageRef& ref, std::string* bytes);
-    // After any function has found the database too damaged to open: what is left of a page. Otherwise nothing.
+    // After a read has failed with CORRUPTED: what is left of the page. The caller must verify its checksum.
     std::optional<std::string> salvage(uint64_t id);
     uint64_t next_id();
     // Intervals run from `first` to before `end`. Returns the first ids, up to pages of about `bytes_max` in all.
