@@ -38,7 +38,7 @@ std::string value_of(uint64_t item) {
 template <typename Value>
 Value checked(Result<Value> result) {
     SANDSTORE_CHECK(result.ok(), result.status().text());
-    return std::move(*result);
+    return std::move(result).take();
 }
 
 void fill_rows(Table& table, uint64_t block) {

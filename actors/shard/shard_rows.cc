@@ -4,18 +4,13 @@
 #include <utility>
 
 #include "runtime/check.h"
+#include "runtime/hex.h"
 
 namespace sandstore {
 namespace {
 
 constexpr size_t kNumberBytes = 8;
 constexpr size_t kBatchHeaderBytes = kNumberBytes + 1;
-
-std::string big_endian(uint64_t number) {
-    std::string bytes(kNumberBytes, '\0');
-    for (size_t at = kNumberBytes; at-- > 0; number >>= 8) bytes[at] = static_cast<char>(number);
-    return bytes;
-}
 
 uint64_t number_at(std::string_view bytes, size_t position) {
     uint64_t number = 0;

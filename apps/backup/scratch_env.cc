@@ -167,7 +167,7 @@ class ScratchEnv final : public leveldb::EnvWrapper {
             descriptor_ = ::mkostemp(path.data(), O_CLOEXEC);
             if (descriptor_ >= 0) ::unlink(path.c_str());
         }
-        if (const int error = descriptor_ < 0 ? errno : write_all(descriptor_, stored); error != 0) {
+        if (const int error = descriptor_ < 0 ? errno : write_all(descriptor_, stored); descriptor_ < 0 || error != 0) {
             static std::atomic_flag has_warned;
             if (has_warned.test_and_set()) return;
             return backup_says(str_cat("warning: cannot write a temporary file in ", folder, " (", strerror(error),

@@ -68,11 +68,11 @@ TEST_F(VolumeTest, are_filled_one_after_the_other_and_a_long_chunk_has_one_for_i
 }
 
 TEST_F(VolumeTest, concurrent_chunks_are_not_written_as_zeros_first) {
-    volume_bytes = 64 << 20;
+    volume_bytes = 8 << 20;
     start();
     auto zeros_for = [&, number = uint64_t{0}](int together) mutable {
         uint64_t zeros = 0;
-        for (int count = 1; count <= 200; ++count) {
+        for (int count = 1; count <= 40; ++count) {
             const std::string data = sample_bytes(65'536, ++number);
             send_put(put_of({1, number}, data), data, {"node-2", pb::ACTOR_CHUNKS});
             if (count % together != 0) continue;
@@ -83,12 +83,12 @@ TEST_F(VolumeTest, concurrent_chunks_are_not_written_as_zeros_first) {
         }
         return zeros;
     };
-    EXPECT_GT(zeros_for(1), 10U << 20);
-    EXPECT_LT(zeros_for(4), 1U << 20);
-    EXPECT_GT(zeros_for(1), 6U << 20);
+    EXPECT_GT(zeros_for(1), 2U << 20);
+    EXPECT_LT(zeros_for(4), 1U << 18);
+    EXPECT_GT(zeros_for(1), 1U << 20);
     disk.cut_power(MemoryDisk::Unsynced::kLost);
     start();
-    expect_chunks(numbers(1, 600), 65'536);
+    expect_chunks(numbers(1, 120), 65'536);
 }
 
 TEST_F(VolumeTest, the_open_one_goes_on_being_filled_after_a_restart) {

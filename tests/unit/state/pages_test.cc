@@ -66,9 +66,8 @@ class Pages : public testing::Test {
     }
     // As the state machine does it.
     void complete(const std::function<void()>& operation, uint64_t cache_bytes) {
-        for (uint64_t first = 0;;) {
+        for (const uint64_t first = cache_.begin_attempt(0, true);;) {
             const uint64_t attempt = cache_.begin_attempt(first, true);
-            if (first == 0) first = attempt;
             const Map before = map_;
             try {
                 operation();
