@@ -10,8 +10,7 @@
 namespace sandstore {
 
 // Pages `state` out, and returns how often `operation(copy_of_state)` runs until it no longer misses the cache.
-// No other
-// copy of `state` may exist.
+// No other copy of `state` may exist.
 template <typename State, typename Operation>
 size_t cold_attempts(State state, const Operation& operation) {
     PageCache cache;

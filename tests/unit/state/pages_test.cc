@@ -67,6 +67,7 @@ class Pages : public testing::Test {
     // As the state machine does it.
     void complete(const std::function<void()>& operation, uint64_t cache_bytes) {
         for (const uint64_t first = cache_.begin_attempt(0, true);;) {
+            // NOLINTNEXTLINE(clang-analyzer-deadcode.DeadStores): the analyzer does not follow exceptions.
             const uint64_t attempt = cache_.begin_attempt(first, true);
             const Map before = map_;
             try {
