@@ -4,19 +4,21 @@ import os
 import re
 import statistics
 import subprocess
+import tempfile
 import time
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import harness
 import moosefs
+import turns
 
 FILE_BYTES = 4096
 WRITER_COUNTS = (1, 8)
-TREE_FILES = 300
-TREE_DIRECTORIES = 2
+TREE_FILES = 1000
+TREE_DIRECTORIES = 10
 LISTED_FILES = 3000  # More than the kernel gets with one call.
 REQUEST_COUNT = re.compile(
     r'^sandstore_request_duration_seconds_count\{api="(?:files|chunks)",op="(\w+)",code="(\w+)"\} (\d+)', re.MULTILINE)
@@ -24,10 +26,23 @@ REQUEST_COUNT = re.compile(
 BACKGROUND_REQUESTS = {"watch_changes", "chunk_audit", "replicate"}
 
 
+class MountError(Exception):
+    """`sandstore mount` failed."""
+
+
 @dataclass(frozen=True)
 class Mount:
     path: Path
-    remount: Callable[[], None]  # Empties the caches of the kernel and of the mount process.
+    remount: Callable[..., None]  # Empties the caches of the kernel and of the mount process. Takes mount flags.
+
+
+@dataclass(frozen=True)
+class Tool:
+    title: str
+    command: list[str]  # Lacks its last argument, the target directory.
+    files: int
+    existing_target: str = ""  # Empty: each round gets a new directory.
+    async_close: bool = False
 
 
 def write_files(directory: Path, seconds: float) -> float:
@@ -65,8 +80,7 @@ def compare_writes(ours: Path, theirs: Path | None, rounds: int, seconds: float)
         if theirs is None:
             cells += ["-", "-"]
         else:
-            ratios = [one / other for one, other in zip(rates[ours], rates[theirs], strict=True)]
-            cells.append(f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
+            cells.append(turns.ratio(rates[ours], rates[theirs]))
         print(f"| {writers} process{'es' if writers > 1 else ''} | {' | '.join(cells)} |", flush=True)
 
 
@@ -86,41 +100,66 @@ def make_tree(top: Path, content: bytes) -> None:
         (directory / f"file-{number}").write_bytes(content)
 
 
-def files_per_second(command: list[str], directory: Path, files: int) -> float:
-    began = time.monotonic()
-    subprocess.run([*command, str(directory)], check=True, stdout=subprocess.DEVNULL)
-    return files / (time.monotonic() - began)
+def sync_tree(target: Path) -> None:
+    """Syncs each directory of a copy of make_tree's tree. The names are known, so no listing is timed."""
+    for directory in [*(target / f"directory-{number}" for number in range(TREE_DIRECTORIES)), target]:
+        descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+        os.fsync(descriptor)
+        os.close(descriptor)
 
 
-def compare_tools(ours: Mount, theirs: Mount | None, metrics_urls: list[str], scratch: Path) -> None:
+def compare_tool(tool: Tool, mounts: list[Mount], metrics_urls: list[str], rounds: int) -> None:
+    """Prints one row. The first mount is Sandstore's."""
+    requests: Counter[str] = Counter()
+
+    def files_per_second(mount: Mount, _round: int) -> float:
+        is_async = tool.async_close and mount is mounts[0]
+        mount.remount(*(["-o", "async-close"] if is_async else []))
+        target = mount.path / (tool.existing_target or tempfile.mkdtemp(dir=mount.path))
+        before = requests_served(metrics_urls)
+        began = time.monotonic()
+        subprocess.run([*tool.command, str(target)], check=True, stdout=subprocess.DEVNULL)
+        if is_async:
+            sync_tree(target)
+        elapsed = time.monotonic() - began
+        if mount is mounts[0]:
+            requests.update(requests_served(metrics_urls) - before)
+        return tool.files / elapsed
+
+    ours, *peers = turns.measure(mounts, rounds, files_per_second)
+    compared = f"{turns.spread(peers[0])} | {turns.ratio(ours, peers[0])}" if peers else "- | -"
+    files = tool.files * rounds
+    details = ", ".join(f"{operation} {count / files:.2f}" for operation, count in requests.most_common()
+                        if count * 100 >= files)
+    total = f"{requests.total() / files:.3f}" + (f" ({details})" if details else "")
+    print(f"| {tool.title} | {turns.spread(ours)} | {compared} | {total} |", flush=True)
+
+
+def compare_tools(ours: Mount, theirs: Mount | None, metrics_urls: list[str], scratch: Path, rounds: int) -> None:
     make_tree(scratch / "empty", b"")
     make_tree(scratch / "small", os.urandom(1000))
     archive = str(scratch / "empty.tar")
-    subprocess.run(["tar", "cf", archive, "-C", str(scratch), "empty"], check=True)
+    subprocess.run(["tar", "cf", archive, "-C", str(scratch / "empty"), "."], check=True)
     mounts = [ours] if theirs is None else [ours, theirs]
     for mount in mounts:
-        (mount.path / "tar").mkdir()
-        (mount.path / "rsync").mkdir()
         (mount.path / "du").mkdir()
         for number in range(LISTED_FILES):
             os.mknod(mount.path / "du" / f"file-{number}")
-    print("\n| on a fresh mount | Sandstore | MooseFS | ratio | Sandstore's round trips per file |")
+    tools = [Tool(f"tar of {TREE_FILES:,} empty files", ["tar", "xf", archive, "-C"], TREE_FILES),
+             Tool(f"`rsync -a` of {TREE_FILES:,} files of 1,000 bytes", ["rsync", "-a", f"{scratch}/small/"],
+                  TREE_FILES)]
+    try:
+        ours.remount("-o", "async-close")
+        tools += [replace(tool, title=f"{tool.title}, `-o async-close`", async_close=True) for tool in tools]
+    except MountError as error:  # Earlier releases lack the option.
+        print(f"\n`-o async-close` is left out: {error}")
+    # Comes last, so that later parts of bench/mount find a mount with default options.
+    tools.append(Tool(f"`du` of a directory of {LISTED_FILES:,} files", ["du", "-s"], LISTED_FILES, "du"))
+    print("\n| on a fresh mount: median (range) | Sandstore files/s | MooseFS files/s | ratio "
+          "| Sandstore's round trips per file |")
     print("|---|---:|---:|---:|---|", flush=True)
-    for name, command, files in (
-            (f"tar of {TREE_FILES} empty files", ["tar", "xf", archive, "-C"], TREE_FILES),
-            (f"`rsync -a` of {TREE_FILES} files of 1,000 bytes", ["rsync", "-a", str(scratch / "small")], TREE_FILES),
-            (f"`du` of a directory of {LISTED_FILES:,} files", ["du", "-s"], LISTED_FILES)):
-        for mount in mounts:
-            mount.remount()
-        before = requests_served(metrics_urls)
-        rate = files_per_second(command, ours.path / command[0], files)
-        requests = requests_served(metrics_urls) - before
-        other = None if theirs is None else files_per_second(command, theirs.path / command[0], files)
-        compared = "- | -" if other is None else f"{other:.0f} files/s | {rate / other:.2f}"
-        details = ", ".join(f"{operation} {count / files:.2f}" for operation, count in requests.most_common()
-                            if count * 100 >= files)
-        total = f"{requests.total() / files:.3f}" + (f" ({details})" if details else "")
-        print(f"| {name} | {rate:.0f} files/s | {compared} | {total} |", flush=True)
+    for tool in tools:
+        compare_tool(tool, mounts, metrics_urls, rounds)
 
 
 def compare(ours: Mount, metrics_urls: list[str], scratch: Path, rounds: int, seconds: float) -> None:
@@ -140,6 +179,6 @@ def compare(ours: Mount, metrics_urls: list[str], scratch: Path, rounds: int, se
             theirs = Mount(peer.mnt, remount_peer)
         if rounds > 0:
             compare_writes(ours.path, None if theirs is None else theirs.path, rounds, seconds)
-        compare_tools(ours, theirs, metrics_urls, scratch)
+        compare_tools(ours, theirs, metrics_urls, scratch, max(rounds, 1))
     finally:
         peer.close()
