@@ -67,6 +67,14 @@ void ClientActor::receive(Message message, Context& context) {
                                                      std::move(*request->mutable_client_read_chunk()));
                 },
                 context);
+        case pb::Envelope::kAllocateChunks:
+            return on_request(
+                std::move(message),
+                [](uint64_t id, ReplyTo asker, uint64_t until_us, Message& request) {
+                    return make_allocate_operation(id, std::move(asker), until_us,
+                                                   std::move(*request->mutable_allocate_chunks()));
+                },
+                context);
         case pb::Envelope::kClusterStatusRequest:
             return on_request(
                 std::move(message),
@@ -199,6 +207,9 @@ void ClientActor::refuse(const Message& request, pb::Status status, Context& con
             break;
         case pb::Envelope::kClientReadChunk:
             *reply->mutable_client_read_chunk_reply()->mutable_status() = std::move(status);
+            break;
+        case pb::Envelope::kAllocateChunks:
+            *reply->mutable_allocate_chunks_reply()->mutable_status() = std::move(status);
             break;
         default:
             *reply->mutable_cluster_status()->mutable_status() = std::move(status);

@@ -125,6 +125,8 @@ std::unique_ptr<Operation> make_mutation_operation(uint64_t id, ReplyTo asker, u
 std::unique_ptr<Operation> make_query_operation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::Query query);
 std::unique_ptr<Operation> make_status_operation(uint64_t id, ReplyTo asker, uint64_t until_us,
                                                  pb::ClusterStatusRequest request);
+std::unique_ptr<Operation> make_allocate_operation(uint64_t id, ReplyTo asker, uint64_t until_us,
+                                                   pb::AllocateChunks request);
 std::unique_ptr<Operation> make_write_operation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::ClientWrite write,
                                                 Payload bytes);
 // What follows a write that was told of a crowded stripe: answers with the reply, whatever becomes of the extents.

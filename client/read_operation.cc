@@ -112,6 +112,10 @@ void ReadOperation::start(Work& work) {
         *query.mutable_stat()->mutable_at() = read_.at();
         return call_reader(tag(Step::kStat), std::move(query), work);
     }
+    if (read_.has_hint()) {
+        if (take_extents(read_.hint(), work)) fetch_more(work);
+        return;
+    }
     window_ = ExtentCache::window_of(read_);
     const uint64_t now_us = work.context.now_us();
     const uint64_t age_us = std::min(read_.max_age_ms(), now_us / 1000) * 1000;

@@ -99,6 +99,23 @@ class QueryOperation final : public Operation {
     pb::Query query_;
 };
 
+class AllocateOperation final : public Operation {
+ public:
+    AllocateOperation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::AllocateChunks request)
+        : Operation(id, std::move(asker), until_us), request_(std::move(request)) {}
+
+    void start(Work& work) override { call_leader(0, message_of(std::move(request_)), work); }
+
+    void on_call_ended(CallEnd end, Work& work) override {
+        pb::AllocateChunksReply reply = std::move(*end.reply->mutable_allocate_chunks_reply());
+        *reply.mutable_status() = std::move(end.status);
+        answer(message_of(std::move(reply)), work);
+    }
+
+ private:
+    pb::AllocateChunks request_;
+};
+
 class StatusOperation final : public Operation {
  public:
     StatusOperation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::ClusterStatusRequest request)
@@ -137,6 +154,11 @@ std::unique_ptr<Operation> make_mutation_operation(uint64_t id, ReplyTo asker, u
 
 std::unique_ptr<Operation> make_query_operation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::Query query) {
     return std::make_unique<QueryOperation>(id, std::move(asker), until_us, std::move(query));
+}
+
+std::unique_ptr<Operation> make_allocate_operation(uint64_t id, ReplyTo asker, uint64_t until_us,
+                                                   pb::AllocateChunks request) {
+    return std::make_unique<AllocateOperation>(id, std::move(asker), until_us, std::move(request));
 }
 
 std::unique_ptr<Operation> make_status_operation(uint64_t id, ReplyTo asker, uint64_t until_us,

@@ -74,6 +74,7 @@ class WriteOperation final : public Operation {
     }
 
     void store_in_chunks(Work& work);
+    void store_uncommitted(Work& work);
     void split(uint64_t chunk_bytes_max);
     void allocate(size_t first, Work& work, uint64_t delay_us = 0);
     size_t allocated_with(size_t first) const;
@@ -144,6 +145,8 @@ void WriteOperation::start(Work& work) {
         call_leader(tag(Step::kStat), message_of(std::move(query)), work);
     } else if (bytes_.empty()) {
         commit(work);
+    } else if (write_.has_uncommitted()) {
+        store_uncommitted(work);
     } else if (write_.acknowledge() != pb::ACKNOWLEDGE_ALL &&  // The log has it on a majority only.
                work.mutations.inline_limit().takes(bytes_.size(), work.context.now_us())) {
         in_log_ = true;
@@ -157,6 +160,17 @@ void WriteOperation::store_in_chunks(Work& work) {
     in_log_ = false;
     split(work.chunk_bytes_max);
     allocate(0, work);
+}
+
+void WriteOperation::store_uncommitted(Work& work) {
+    if (!place_is_usable(write_.uncommitted().place()))
+        return fail(make_status(pb::STATUS_INVALID_ARGUMENT, "the chunk's placement is invalid"), work);
+    Piece& piece = pieces_.emplace_back();
+    piece.length = bytes_.size();
+    piece.checksums = chunk_checksums(bytes_);
+    piece.place = write_.uncommitted().place();
+    piece.part_bytes = write_.uncommitted().part_bytes();
+    store(0, work);
 }
 
 // At multiples of the chunk size in the file, so that rewriting a whole aligned run replaces whole chunks. Chunks are
@@ -341,6 +355,7 @@ void WriteOperation::on_stored(size_t index, CallEnd end, Work& work) {
         }
         end.status = make_status(pb::STATUS_UNAVAILABLE, "too few replicas stored the data");
     }
+    if (write_.uncommitted().fixed()) return fail(std::move(end.status), work);
     const std::string why = str_cat(piece.place.addresses(0), ": ", end.status.message());
     // A node that refused says more than one that cannot be reached.
     if (last_error_.empty() || end.reply->body_case() != pb::Envelope::kRequestFailed) last_error_ = why;
@@ -440,6 +455,11 @@ void WriteOperation::add_extents(uint64_t offset, uint64_t begin, uint64_t lengt
 }
 
 void WriteOperation::commit(Work& work) {
+    if (write_.has_uncommitted() && !pieces_.empty()) {
+        pb::ClientWriteReply reply;
+        *reply.mutable_place() = std::move(pieces_.front().place);
+        return finish(std::move(reply), work);
+    }
     waits_for_turn_ = !work.streams.is_first(write_.stream(), id());
     if (waits_for_turn_) return;
     if (work.streams.has_failed(write_.stream())) {
@@ -458,6 +478,10 @@ void WriteOperation::commit(Work& work) {
     if (write_.has_mode() && !created_apart_) commit.set_mode(write_.mode());
     if (write_.has_then()) *commit.mutable_then() = write_.then();
     if (write_.has_object()) *commit.mutable_object() = write_.object();
+    if (write_.has_delegation()) *mutation.mutable_delegation() = write_.delegation();
+    if (write_.has_deferred()) *commit.mutable_deferred() = write_.deferred();
+    if (write_.deferred().uid() != 0) mutation.set_uid(write_.deferred().uid());
+    if (write_.deferred().gid() != 0) mutation.set_gid(write_.deferred().gid());
     if (write_.ranges().empty()) {
         add_extents(0, 0, bytes_.size(), &commit);
     } else {
@@ -532,6 +556,7 @@ void WriteOperation::on_committed(CallEnd end, Work& work) {
     *reply.mutable_status() = result.status();
     *reply.mutable_attributes() = result.attributes();
     reply.set_offset(write_.append() ? result.offset() : write_.offset());
+    if (result.has_delegation()) *reply.mutable_delegation() = result.delegation();
     if (result.has_crowded() && given_back_.empty()) {
         work.streams.end(write_.stream(), id(), true);
         return put_extents_together(write_.at(), result.crowded(), std::move(reply), work);

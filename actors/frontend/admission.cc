@@ -41,6 +41,7 @@ Effect effect_of(const pb::ChangeObject& step) {
         case pb::ChangeObject::kRenew:
         case pb::ChangeObject::kRelease:
         case pb::ChangeObject::kForget:
+        case pb::ChangeObject::kForgetRows:
         case pb::ChangeObject::kNameVersion:
         case pb::ChangeObject::kSeal:  // The first step of deleting a bucket.
             return Effect::kFrees;
@@ -177,6 +178,8 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
         case pb::Mutation::kChangeFileObject:
             return mutation.change_file_object().has_change() ? effect_of(mutation.change_file_object().change())
                                                               : Effect::kFrees;
+        case pb::Mutation::kChangeBlobs:  // Objects refer to the blobs that are registered.
+            return mutation.change_blobs().has_written() ? Effect::kGrows : Effect::kFrees;
         case pb::Mutation::kChangeObject:
             return effect_of(mutation.change_object());
         case pb::Mutation::kChangeKeyspace:
@@ -282,6 +285,11 @@ Admission::Claim Admission::add_limits(uint32_t feature_level, pb::Command* comm
     if (mutation.has_change_rows() || mutation.has_lease_rows() || mutation.has_change_keyspace() ||
         mutation.has_change_shard_rows()) {
         command->set_history_bytes_max(limits_.history_bytes_max());
+    }
+    if (limits_.memory().full() && mutation.has_change_blobs())
+        command->mutable_mutation()->mutable_change_blobs()->clear_opened();
+    if (limits_.disk_low() || limits_.memory().full() || is_nearly_full(limits_.memory())) {
+        if (mutation.has_delegation()) command->mutable_mutation()->mutable_delegation()->clear_wants_directory();
     }
     const bool needs_memory = !limits_.memory().has_cache_bytes() || limits_.disk_low();
     const bool copies =

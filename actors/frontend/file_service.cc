@@ -335,7 +335,12 @@ bool FileService::names_earlier_chunks(const pb::Mutation& mutation) const {
         const bool is_single = extent.chunk().copies() == 1 && !planted("single-copies-not-counted");
         return extent.has_chunk() && (key_of(extent.chunk().id()) < earlier_ || is_single);
     };
+    const auto is_earlier_blob = [this](const pb::StoredBlob& stored) {
+        return !stored.chunks().empty() && key_of(stored.chunks(0).id()) < earlier_;
+    };
     return std::ranges::any_of(mutation.commit_extents().extents(), is_earlier) ||
+           std::ranges::any_of(mutation.change_blobs().registered(), is_earlier_blob) ||
+           is_earlier_blob(mutation.change_blobs().written()) ||
            (mutation.has_replace_extents() && is_earlier(mutation.replace_extents().extent()));
 }
 

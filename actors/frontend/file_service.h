@@ -137,6 +137,7 @@ class FileService final : public Actor {
     uint32_t usable_level() const;
     Outcome check_allocated(const pb::Mutation& mutation) const;
     bool names_earlier_chunks(const pb::Mutation& mutation) const;
+    bool waits_for_grant(const pb::Conflict& conflict, const Origin& origin, Context& context);
     void members_changed() { earlier_ = {allocation_term_, next_number_}; }
     // The cluster clock: file_service_clock.cc.
     uint64_t cluster_clock_us(const Context& context) const;

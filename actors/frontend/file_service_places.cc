@@ -85,10 +85,12 @@ uint64_t FileService::allocation_time_us(Context& context) const {
 // more than its parity. Otherwise the request is refused, and the file keeps its replicas.
 void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& request, Context& context) {
     if (!is_leader()) return refuse(origin, not_leader(role_.leader_id()), context);
+    // A gateway names its file. It stores replicas instead, so its client library must not repeat the request.
+    const pb::StatusCode refusal = request.path().empty() ? pb::STATUS_UNAVAILABLE : pb::STATUS_ENOSPC;
     const uint32_t parts = request.count();
     const uint32_t parity = request.coding().parity();
     const std::string obstacle = placement_.stripe_obstacle(parts - parity, parity, Placement::Among::kWritable);
-    if (!obstacle.empty()) return refuse(origin, pb::STATUS_UNAVAILABLE, obstacle, context);
+    if (!obstacle.empty()) return refuse(origin, refusal, obstacle, context);
     const uint64_t part_bytes = std::min(request.chunk_bytes(), settings_.chunk_bytes_max());
     const Placement::Wish wish{parts, part_bytes, {}, pb::ACKNOWLEDGE_ALL, parity};
     pb::ChunkPlace nodes;
@@ -98,8 +100,7 @@ void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& req
     const Placement::Choice choice = placement_.choose(
         wish, [&context] { return context.random(); }, &nodes, &why);
     if (choice != Placement::Choice::kMade) {
-        return refuse(origin, pb::STATUS_UNAVAILABLE,
-                      str_cat("a stripe of ", parts, " fragments cannot be placed: ", why), context);
+        return refuse(origin, refusal, str_cat("a stripe of ", parts, " fragments cannot be placed: ", why), context);
     }
     pb::AllocateChunksReply reply;
     for (uint32_t i = 0; i < parts; ++i) {

@@ -5,6 +5,9 @@
 #include "actors/frontend/file_operations.h"
 #include "actors/frontend/file_service.h"
 #include "actors/fs/file_coding.h"
+#include "actors/log/record.h"
+#include "actors/objects/stored_blob.h"
+#include "actors/root/grant_conflicts.h"
 #include "runtime/crc32c.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -88,7 +91,35 @@ void FileService::answer_inline_read(const pb::QueryResult& result, const Origin
 
 // --- Answers
 
+// Refuses the query, which the client repeats, unless the grant's lease is over. The state cannot tell that while no
+// entry advances its clock.
+bool FileService::waits_for_grant(const pb::Conflict& conflict, const Origin& origin, Context& context) {
+    if (!is_leader()) {
+        refuse(origin, not_leader(role_.leader_id()), context);
+        return true;
+    }
+    if (is_clock_unknown()) {
+        ask_for_clock(context);
+    } else if (cluster_clock_us(context) >= conflict.until_us()) {
+        return false;
+    } else if (conflict.has_recall()) {
+        pb::Command recall;
+        *recall.mutable_mutation()->mutable_recall() = conflict.recall();
+        pb::Propose propose;
+        propose.set_on_full_disk(true);
+        context.ask(pb::ACTOR_RAFT, message_of(propose, Payload(command(std::move(recall), context))),
+                    kDefaultTimeoutUs);
+    }
+    refuse(origin, pb::STATUS_RESOURCE_EXHAUSTED, kGrantConflict, context);
+    return true;
+}
+
 void FileService::answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context) {
+    if (result->has_conflict() && waits_for_grant(result->conflict(), pending.origin, context)) return;
+    result->clear_conflict();
+    if (feature_level_ < kBlobBlocksLevel) result->clear_coding();
+    if (pending.query.chunks_of_node().only_blocks())
+        result->set_recovered(feature_level_ >= kBlobBlocksLevel && role_.term() >= kTermsOfALife);
     for (pb::Extent& extent : *result->mutable_extents()) {
         fill_addresses(extent.mutable_chunk());
         if (extent.data().empty()) continue;

@@ -19,6 +19,7 @@ inline constexpr uint64_t kStateFormatVersionOfLevel5 = 7;
 inline constexpr uint64_t kStateFormatVersionOfLevel6 = 8;
 inline constexpr uint64_t kStateFormatVersionWithMerges = 9;
 inline constexpr uint64_t kStateFormatVersionWithIdentities = 10;
+inline constexpr uint64_t kStateFormatVersionWithGrants = 11;
 
 // In the order in which they come. Lists are sorted by their ids.
 enum class StateRecord : uint8_t {
@@ -52,6 +53,7 @@ enum class StateRecord : uint8_t {
     kWaitingLock = 31,
     kGroup = 32,     // Of version 8, whose header has two more fields; of version 9 with two more of its own.
     kIdentity = 33,  // Of version 10, whose header has one more field.
+    kGrant = 34,     // Of version 11.
 };
 
 // What else there is to say of a group.
@@ -91,6 +93,7 @@ constexpr int order_of(StateRecord kind) {
         case StateRecord::kWaitingLock:
         case StateRecord::kGroup:
         case StateRecord::kIdentity:
+        case StateRecord::kGrant:
             return 180 + static_cast<int>(kind) - static_cast<int>(StateRecord::kAttribute);
         case StateRecord::kTrailer:
             return 200;

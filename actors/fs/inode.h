@@ -147,6 +147,8 @@ class InodeTable {
     uint64_t add(const Inode& inode);  // Its id: the first one is 1.
     Inode remove(uint64_t id);         // As it was.
     Edit edit(uint64_t id) { return Edit(this, id); }
+    // Returns the first of `count` ids that add() will not give out. restore() adds their inodes.
+    uint64_t reserve_ids(uint64_t count) { return std::exchange(next_id_, next_id_ + count); }
 
     // As somebody set it; 0: nobody did. Goes with the inode, which must be there.
     uint32_t copies_of(uint64_t id) const { return copies_in(wish_of(id)); }

@@ -39,6 +39,7 @@ inline constexpr uint32_t kOwnCopiesMax = 5;
 inline constexpr uint32_t kCodedDataMin = 2;
 inline constexpr uint32_t kCodedDataMax = 8;
 inline constexpr uint32_t kCodedParityMax = 4;
+inline constexpr uint64_t kCodedPartBytesMin = uint64_t{64} << 10;  // Shorter content stays replicated.
 // Extents that are coded together.
 inline constexpr int kCodedExtentsMax = 64;
 // Content that comes in the log instead of in a chunk: of one extent, and of all files together. It takes memory on
@@ -106,6 +107,11 @@ inline constexpr uint64_t kOpenFilesClientUs = 60'000'000;
 inline constexpr int kFilesKeptPerCommandMax = 10'000;
 inline constexpr size_t kLocksMax = 100'000;
 inline constexpr size_t kWaitingLocksMax = 1024;
+// The lease of a delegation. A dead mount blocks its directories this long, which is less than the clients' timeouts.
+inline constexpr uint64_t kDelegationUs = 8'000'000;
+inline constexpr uint32_t kDelegationLevel = 13;
+inline constexpr uint64_t kDelegatedDepthMax = 32;
+inline constexpr size_t kDeferredFilesMax = 1024;  // That one mount has created and not committed.
 // Removed files that one answer tells a client of.
 inline constexpr size_t kRemovedPerAnswerMax = 10'000;
 

@@ -172,7 +172,8 @@ uint64_t Namespace::add_child(uint64_t parent, std::string_view name, InodeKind 
     }
     const bool has_acl = kind != InodeKind::kSymbolicLink && attributes_.find(parent, AttributeTable::kDefaultAcl);
     inode.mode = static_cast<uint16_t>(has_acl || kind == InodeKind::kSymbolicLink ? mode : mode & ~when.umask);
-    const uint64_t id = inodes_.add(inode);
+    const uint64_t id = when.new_inode != 0 ? when.new_inode : inodes_.reserve_ids(1);
+    inodes_.restore(id, inode);
     if (has_acl) inherit_acl(parent, id, directory, mode);
     add_name(parent, name, id, when, counted);
     return id;

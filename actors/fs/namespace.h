@@ -150,6 +150,7 @@ class Namespace {
     uint32_t copies_at(const pb::At& at, uint32_t default_copies = 0) const;
     // The same, but missing directories on the way count as if they had been created.
     uint32_t copies_for_new(const pb::At& at, uint32_t default_copies) const;
+    pb::Coding coding_for_new(const pb::At& directory) const;  // Empty if its files are not erasure-coded.
     // Fills in one page of pb::Mismatches for a ReadExtents or ChunksOfNode query (namespace_protection.cc).
     Outcome find_mismatches(const pb::Query& query, pb::QueryResult* result) const;
     bool has_own_copies() const { return !inodes_.wishes().empty(); }
@@ -204,6 +205,9 @@ class Namespace {
     friend class StorageGuard;  // Likewise.
     friend class ServedTree;    // These two serve directories as buckets (actors/directory_bucket/).
     friend class FileObjectChange;
+    friend class BlobRegistry;  // These three manage delegations and blocks (actors/root/grant_table.h).
+    friend class GrantConflicts;
+    friend class FileState;
 
     // The session of a read lease that a write in place ends.
     static constexpr uint64_t kObjectReader = UINT64_MAX;
@@ -397,6 +401,9 @@ class Namespace {
     void tell_directory(uint64_t id, const Occasion& when, pb::MutationResult* result) const;
     uint32_t copies_of_first_chunk(const Inode& file) const;
     FileCoding coding_at(uint64_t directory) const;
+    // Writes extents of unknown chunks to a file, whose size stays. With `data_fragments` they form a stripe. Returns
+    // whether they need more replicas than they were given.
+    bool add_new_chunks(uint64_t id, RequestedExtents extents, uint32_t data_fragments, const Occasion& when);
     bool add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query, uint32_t default_copies,
                     uint64_t* offset, uint32_t* looked_at, pb::QueryResult* result) const;
     void fill_jobs(pb::QueryResult* result) const;

@@ -15,6 +15,17 @@ FileCoding Namespace::coding_at(uint64_t directory) const {
     return inodes_.coding_of(directory);
 }
 
+pb::Coding Namespace::coding_for_new(const pb::At& directory) const {
+    pb::Coding found;
+    uint64_t id = 0;
+    if (!has_own_copies() || !locate_existing(directory, &id).ok() || !inodes_.at(id).is_directory()) return found;
+    if (const FileCoding coding = coding_at(id); is_coded(coding)) {
+        found.set_data(coding.data);
+        found.set_parity(coding.parity);
+    }
+    return found;
+}
+
 void Namespace::ranges_to_code(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const {
     result->set_clock_us(clock_us_);
     if (!has_own_copies()) return;
@@ -137,7 +148,7 @@ bool Namespace::add_ranges(uint64_t id, const FileCoding& coding, const pb::Rang
 Outcome Namespace::code_range(const pb::CodeRange& request, const Occasion& when) {
     const Inode* inode = inodes_.find(request.inode());
     if (inode == nullptr || inode->is_directory()) return pb::STATUS_ENOENT;
-    Content content = content_of(*inode);
+    const Content content = content_of(*inode);
     const bool same = are_the_extents(content, request.offset(), request.length(), request.digest());
     if (!same && !planted("stale-range-coded")) {
         return {pb::STATUS_ESTALE, "the file has changed since it was read"};
@@ -156,17 +167,25 @@ Outcome Namespace::code_range(const pb::CodeRange& request, const Occasion& when
         part.set_length(std::min(request.part_bytes(), request.length() - std::min(before, request.length())));
     }
     if (Outcome outcome = check_chunks(parts, when); !outcome.ok()) return outcome;
-    for (const pb::Extent& part : parts) chunks_.insert(key_of(part.chunk().id()), facts_of(part));
-    chunks_.add_stripe(key_of(request.parts(0).id()), {request.data(), static_cast<uint32_t>(parts.size())});
-    for (const pb::Extent& part : parts) {
-        if (part.length() > 0) add_extent(request.inode(), 0, part, &content);
-    }
-    // The file may have been linked or moved since the Coder read it.
-    parts.DeleteSubrange(static_cast<int>(request.data()), parts.size() - static_cast<int>(request.data()));
-    protect_extents(request.inode(), parts, when);
-    auto edit = inodes_.edit(request.inode());
-    store(content, edit);
+    add_new_chunks(request.inode(), std::move(parts), request.data(), when);
     return {};
+}
+
+bool Namespace::add_new_chunks(uint64_t id, RequestedExtents extents, uint32_t data_fragments, const Occasion& when) {
+    Content content = content_of(inodes_.at(id));
+    for (const pb::Extent& extent : extents) chunks_.insert(key_of(extent.chunk().id()), facts_of(extent));
+    if (const int data = static_cast<int>(data_fragments); data != 0) {
+        chunks_.add_stripe(key_of(extents[0].chunk().id()), {data_fragments, static_cast<uint32_t>(extents.size())});
+        extents.DeleteSubrange(data, extents.size() - data);
+    }
+    for (const pb::Extent& extent : extents) {
+        if (extent.length() > 0) add_extent(id, 0, extent, &content);
+    }
+    // The file may have been linked or moved since the chunks were placed.
+    const bool is_raised = protect_extents(id, extents, when);
+    auto edit = inodes_.edit(id);
+    store(content, edit);
+    return is_raised;
 }
 
 }  // namespace sandstore

@@ -3,6 +3,7 @@
 
 #include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
+#include "actors/objects/stored_blob.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -25,7 +26,10 @@ Outcome check(const Request& request, const Occasion& when) {
     const uint32_t part = request.put_part().part().number();
     const pb::ObjectVersion& object = request.put().object();
     const bool is_too_new = request.has_name_version() || (object.upload() == 0 && object.parts_size() > 1);
-    const bool is_wrong = request.step_case() == Request::STEP_NOT_SET ||
+    const bool is_other_blob =
+        request.put().has_unregistered() && (when.level < kBlobBlocksLevel || object.parts_size() != 1 ||
+                                             object.parts(0).blob() != request.put().unregistered().blob());
+    const bool is_wrong = is_other_blob || request.step_case() == Request::STEP_NOT_SET ||
                           (request.has_put_part() && (part == 0 || part > kPartsMax)) ||
                           (request.has_reserve() && request.reserve().size() != kBlobIdBytes) ||
                           (is_too_new && when.level < kBucketQuotaLevel) || !request.begin_upload().parts().empty();
@@ -68,6 +72,7 @@ class Step {
 
     pb::ObjectRefusal put(const Request::Put& put) {
         pb::ObjectVersion object = put.object();
+        object.clear_unregistered();
         if (object.upload() != 0 && !key_.upload(object.upload())) return pb::REFUSAL_NO_SUCH_UPLOAD;
         const std::optional<Found> current = key_.find(kCurrentVersion);
         const bool exists = current && !current->object.marker();
@@ -79,6 +84,8 @@ class Step {
         if (named != 0 && !is_still_newest(named, current)) return pb::REFUSAL_OVERTAKEN;
         if (object.upload() != 0) {
             if (const pb::ObjectRefusal refusal = end_upload(object.upload(), object)) return refusal;
+        } else if (put.has_unregistered()) {
+            if (!add_unregistered(put.unregistered())) return pb::REFUSAL_NOT_RESERVED;
         } else if (!claim_all(object)) {
             return pb::REFUSAL_NOT_RESERVED;
         }
@@ -279,6 +286,14 @@ class Step {
         return true;
     }
 
+    // Closing the block of another gateway begins with a seal.
+    bool add_unregistered(pb::StoredBlob stored) {
+        if (stored.epoch() < rows_->merging().epoch && !planted("closed-block-not-fenced")) return false;
+        stored.set_row_version(rows_->version_at(when_.index));
+        write(row_of(home_, RowKind::kUnregistered, stored.blob()), stored);
+        return true;
+    }
+
     // Claims all blobs of the object or none.
     bool claim_all(const pb::ObjectVersion& object) {
         if (object.parts_size() == 1) return claim(object.parts(0).blob());
@@ -352,6 +367,22 @@ Outcome take_batch(const Request& request, const Occasion& when, RowTable* rows,
     return {};
 }
 
+Outcome forget_rows(const Request::ForgetRows& request, const Occasion& when, RowTable* rows) {
+    if (request.rows_size() > kBlobsPerEntryMax) return {pb::STATUS_EINVAL, "too many rows in one request (limit 256)"};
+    for (const std::string& row : request.rows()) rows->rows().prefetch(row);
+    for (const std::string& row : request.rows()) {
+        const KeyRows key(*rows, std::string(home_of(row)));
+        if (!key.check_place().ok()) continue;
+        if (kind_of(row) == RowKind::kLoose) {
+            const auto loose = key.loose(std::string_view(row).substr(row_of(key.home(), RowKind::kLoose).size()));
+            if (loose && !loose->reserved()) rows->remove_unwatched(row, when.index);
+        } else if (kind_of(row) == RowKind::kUnregistered) {
+            rows->remove_unwatched(row, when.index);
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 Outcome change_object(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
@@ -361,6 +392,10 @@ Outcome change_object(const Request& request, const Occasion& when, RowTable* ro
         rows->raise_epoch(request.epoch());
         result->set_next(rows->to());
         return {};
+    }
+    if (request.has_forget_rows()) {
+        result->set_next(rows->to());
+        return forget_rows(request.forget_rows(), when, rows);
     }
     if (Outcome outcome = check(request, when); !outcome.ok()) return outcome;
     const auto apply = [&] {

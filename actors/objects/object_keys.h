@@ -5,6 +5,7 @@
 //   KEY 0 'b' BLOB             a blob that is part of nothing              pb::LooseBlob
 //   KEY 0 'n'                  which noncurrent version is the null one    pb::ObjectVersion, its sequence alone
 //   KEY 0 'p' UPLOAD NUMBER    a part                                      pb::ObjectPart
+//   KEY 0 'r' BLOB             a blob that awaits its registration         pb::StoredBlob
 //   KEY 0 'u' UPLOAD           an upload                                   pb::ObjectVersion
 //   KEY 0 'v' ~SEQUENCE        a noncurrent version, the newest first      pb::ObjectVersion
 //
@@ -50,7 +51,15 @@ inline constexpr std::string_view kBlobsDirectory = "/.objects";
 std::string blob_directory(std::string_view table);
 std::string blob_path(std::string_view table, std::string_view blob);
 
-enum class RowKind : char { kCurrent = 0, kLoose = 'b', kNull = 'n', kPart = 'p', kUpload = 'u', kVersion = 'v' };
+enum class RowKind : char {
+    kCurrent = 0,
+    kLoose = 'b',
+    kNull = 'n',
+    kPart = 'p',
+    kUnregistered = 'r',
+    kUpload = 'u',
+    kVersion = 'v'
+};
 
 std::string row_of(std::string_view key);  // Of the current version: the "home" of the others.
 std::string row_of(std::string_view home, RowKind kind, std::string_view rest = "");

@@ -19,6 +19,7 @@ constexpr size_t kSkipsMax = 100;
 RowKind rows_for(List::Kind kind) {
     if (kind == List::VERSIONS) return RowKind::kVersion;
     if (kind == List::UPLOADS) return RowKind::kUpload;
+    if (kind == List::UNREGISTERED) return RowKind::kUnregistered;
     return kind == List::LOOSE ? RowKind::kLoose : RowKind::kCurrent;
 }
 
@@ -66,7 +67,9 @@ class Listing {
         return row_of(from, RowKind::kVersion, behind - 1);
     }
 
-    bool is_of_pending() const { return wanted_ == RowKind::kLoose || wanted_ == RowKind::kUpload; }
+    bool is_of_pending() const {
+        return wanted_ == RowKind::kLoose || wanted_ == RowKind::kUnregistered || wanted_ == RowKind::kUpload;
+    }
 
     void seek(std::string row) {
         sought_ = std::move(row);
@@ -87,6 +90,13 @@ class Listing {
         }
         const std::string_view value = at_.value().unpack().value;
         read_bytes_ += value.size();
+        if (kind == RowKind::kUnregistered) {
+            pb::ObjectEntry* entry = result_->add_entries();
+            entry->set_key(object_key_of(row));
+            entry->set_blob(std::string(row.substr(row_of(home_of(row), kind).size())));
+            if (!parse(value, entry->mutable_unregistered())) entry->clear_unregistered();
+            return at_.next();
+        }
         pb::LooseBlob loose;
         const bool is_read = kind == RowKind::kLoose ? parse(value, &loose) : parse(value, &object_);
         if (!is_read || (object_.marker() && list_.kind() == List::CURRENT)) return at_.next();
@@ -134,6 +144,15 @@ class Listing {
     size_t answer_bytes_ = 0;
 };
 
+// An earlier release's backup copies these rows too. In another cluster, the same chunk ids have other content.
+void add_hint(const RowTable& rows, const KeyRows& key, pb::ObjectVersion* object) {
+    if (object->parts_size() != 1) return;
+    const PackedRow* row = rows.rows().find(row_of(key.home(), RowKind::kUnregistered, object->parts(0).blob()));
+    if (row == nullptr) return;
+    const bool is_read = parse(row->unpack().value, object->mutable_unregistered());
+    if (!is_read || object->unregistered().row_version() != row->unpack().version) object->clear_unregistered();
+}
+
 Outcome read_batch(const pb::ReadObjects::Batch& batch, const RowTable& rows, pb::ObjectsRead* result) {
     if (batch.keys_size() > kBatchKeysMax) return {pb::STATUS_EINVAL, "a batch may contain at most 100 keys"};
     size_t bytes = 0;
@@ -146,6 +165,7 @@ Outcome read_batch(const pb::ReadObjects::Batch& batch, const RowTable& rows, pb
         }
         auto found = key.find(kCurrentVersion);
         if (!found || found->object.marker()) continue;
+        add_hint(rows, key, &found->object);
         bytes += found->object.ByteSizeLong();
         if (bytes > kAnswerBytesMax) return {pb::STATUS_EFBIG, "the objects of a batch may total at most 1 MiB"};
         *entry->mutable_object() = std::move(found->object);
@@ -226,6 +246,7 @@ Outcome read_objects(const pb::ReadObjects& query, const RowTable& rows, pb::Obj
     if (query.has_parts())
         key.read_parts(query.parts().after(), std::min(query.parts().limit(), kPartsMax), &found->object);
     if (query.get().without_data()) found->object.clear_data();
+    add_hint(rows, key, &found->object);
     *looked_at += static_cast<uint64_t>(found->object.parts_size());
     *result->mutable_object() = std::move(found->object);
     return {};

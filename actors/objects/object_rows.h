@@ -6,6 +6,8 @@
 //   reserve -> [reserved] -> put_part -> [part] -> put -> [version] -> overwritten, removed -> [garbage] -> forget
 //                   '---------- release ----'---- abort ----------------------------------------^
 //
+// A blob of a block skips the reservation, and has a second row until it is registered (stored_blob.h).
+//
 // Garbage never becomes anything else. So no clock and no crash makes anybody delete a blob that is in use.
 #pragma once
 

@@ -8,6 +8,7 @@
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
+#include "runtime/planted.h"
 #include "runtime/redundancy.h"
 #include "runtime/text.h"
 
@@ -179,6 +180,7 @@ void Mover::on_earlier_chunks(Context& context) {
 void Mover::begin_anew(uint64_t delay_us, Context& context) {
     drop_round(context);
     next_intact_max_ = 1;
+    changed_index_ = 0;
     rests_until_us_ = settled_inputs_ = 0;
     plan_.reset();
     if (!started_) return;
@@ -241,6 +243,7 @@ void Mover::on_read_index_reply(const Message& message, Context& context) {
     const pb::ReadIndexReply& reply = message->read_index_reply();
     if (reply.status().code() != pb::STATUS_OK) return fail_round("read index", reply.status(), context);
     round_->index = reply.index();
+    if (changed_index_ == 0) changed_index_ = reply.index();
     know_nodes(*round_, context);
     ask_page(context);
 }
@@ -289,7 +292,7 @@ void Mover::end_round(Context& context) {
     Round& round = *round_;
     pb::CopiesReport& report = round.report;
     report.set_rounds(report_.rounds() + 1);
-    report.set_current(!count_again_);
+    report.set_current(!count_again_ && !round.misses_blobs);
     report.set_copies(round.nodes.copies);
     report.set_configuration_index(configuration_.index());
     // New files need the default too, unless the cluster has roles and no files, and so may be meant for search alone.
@@ -314,7 +317,8 @@ void Mover::end_round(Context& context) {
     // A node that is connected but did not respond is probably still starting, and cannot be stopped until it is
     // counted.
     const bool lacks_list = round.nodes.answering != up_;
-    const bool urgent = lacks_list || report.fewer() > 0 || leaving || job_ || !report.problem().empty();
+    const bool urgent =
+        lacks_list || round.misses_blobs || report.fewer() > 0 || leaving || job_ || !report.problem().empty();
     const bool more = round.changed > 0 || count_again_ || round.least_left > 0 || plan_;
     const uint64_t next_us = more ? kSoonUs : urgent ? kRetryUs : settings_.interval_ms() * 1000;
     const uint64_t took_us = context.now_us() - round.began_us;
@@ -322,6 +326,7 @@ void Mover::end_round(Context& context) {
     // Replicas that are missing because their node is down, or that exist nowhere, do not return through counting.
     const bool has_failed = !report.problem().empty() && report.none() == 0;
     settled_inputs_ = more || leaving || job_ || has_failed || report.copies_to_make() > 0 ? 0 : round.inputs;
+    if (round.misses_blobs) settled_inputs_ = 0;
     recount_at_us_ = context.now_us() + kRecountUs;
     next_intact_max_ = std::max<size_t>(round.least_left, 1);
     counted_ = std::move(round.nodes);
@@ -366,6 +371,9 @@ void Mover::on_query_result(const Message& message, Context& context) {
             return plan_round(settings_.interval_ms() * 1000, context);
         }
         has_losses_ = false;
+        round.misses_blobs = std::ranges::any_of(result.blocks(), [this](const pb::BlobBlock& block) {
+            return block.index() <= changed_index_ && !planted("drain-misses-unregistered-blob");
+        });
         settled_inputs_ = 0;
         // All are on this page, which puts them in their order.
         if (!result.more()) round.intact_max = SIZE_MAX;

@@ -102,12 +102,13 @@ class Mover final : public Actor {
         uint64_t index = 0;
         CopyHomes nodes;
         uint64_t began_us = 0;
-        uint64_t inputs = 0;     // fingerprint() at the first page.
-        size_t intact_max = 1;   // Chunks with more intact copies are left for later.
-        size_t least_left = 0;   // The least of those that were left; 0: none was.
-        bool balancing = false;  // It follows a plan,
-        uint64_t balanced = 0;   // and began to move so many chunks.
-        ChunkKey after;          // Everything up to here has been looked at.
+        uint64_t inputs = 0;        // fingerprint() at the first page.
+        bool misses_blobs = false;  // A block from before the last change among the nodes is still open.
+        size_t intact_max = 1;      // Chunks with more intact copies are left for later.
+        size_t least_left = 0;      // The least of those that were left; 0: none was.
+        bool balancing = false;     // It follows a plan,
+        uint64_t balanced = 0;      // and began to move so many chunks.
+        ChunkKey after;             // Everything up to here has been looked at.
         std::map<ChunkKey, Chunk> page;
         ChunkKey last;
         bool done = false;                        // The page is the last one.
@@ -226,6 +227,7 @@ class Mover final : public Actor {
     CopyHomes counted_;            // The nodes as the last complete round knew them.
     uint64_t rests_until_us_ = 0;  // Nothing was to be done then.
     bool count_again_ = false;     // The round at hand may have missed chunks that came into use, or copies that went.
+    uint64_t changed_index_ = 0;   // The read index of the first round after the last change among the nodes.
     uint64_t settled_inputs_ = 0;  // Round::inputs of the last count, if it left nothing to do; otherwise 0.
     uint64_t recount_at_us_ = 0;   // When such a count is repeated anyway.
     bool has_losses_ = false;      // A node has found a chunk damaged or missing since the last count began.

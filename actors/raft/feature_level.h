@@ -32,6 +32,7 @@
 //           The configuration records the expected number of nodes, and candidates for a vote.
 //           New search indices record their analysis version.
 //      13   Replicas may keep their state in a database, and send it to each other as a page stream.
+//           Mounts get delegations of directories, and gateways register blobs after the object is committed.
 //           Extended attributes have no total limit.
 //           Directory buckets: ChangeFileObject, and its extended attributes. Every write raises a file's change time.
 //           The etcd keyspace has format 2: indexed history, a quota, large requests, and batched keepalives.

@@ -5,8 +5,10 @@
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/permissions.h"
+#include "actors/root/blob_registry.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
+#include "actors/root/grant_conflicts.h"
 #include "actors/root/storage_guard.h"
 #include "actors/root/validate.h"
 #include "actors/state/change_feed.h"
@@ -56,6 +58,7 @@ void FileState::pass_time() {
     namespace_.expire_holds(clock_us_);
     namespace_.expire_leases(clock_us_);
     namespace_.expire_clients(clock_us_);
+    grants_.expire(clock_us_);
     groups_.remove_gone(applied_index_, clock_us_);
 }
 
@@ -71,9 +74,11 @@ void FileState::end_session(uint64_t session) {
 }
 
 uint64_t FileState::work_due_us() const {
-    const uint64_t files_us = namespace_.work_due_us();
-    const uint64_t groups_us = groups_.work_due_us();
-    return files_us == 0 || groups_us == 0 ? files_us + groups_us : std::min(files_us, groups_us);
+    uint64_t first_us = 0;
+    for (const uint64_t due_us : {namespace_.work_due_us(), groups_.work_due_us(), grants_.due_us()}) {
+        if (due_us != 0 && (first_us == 0 || due_us < first_us)) first_us = due_us;
+    }
+    return first_us;
 }
 
 // --- What commands do ------------------------------------------------------------------------------------------------
@@ -89,6 +94,8 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
         namespace_.move_chunks(mutation.move_chunks(), result);
     } else if (mutation.has_code_range()) {
         fill_status(namespace_.code_range(mutation.code_range(), when), result->mutable_status());
+    } else if (mutation.has_recall()) {
+        recall(mutation.recall());
     } else if (mutation.has_change_group()) {
         fill_status(groups_.change(mutation.change_group(), when.index, result), result->mutable_status());
     } else if (mutation.has_split_group()) {
@@ -106,6 +113,15 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
 }
 
 Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_change_blobs()) {
+        if (is_checked(mutation) || mutation.storage_access() == pb::STORAGE_ACCESS_GUARDED) return pb::STATUS_EPERM;
+        return BlobRegistry(&namespace_, &grants_, when, result).apply(mutation.change_blobs());
+    }
+    return mutation.has_delegation() ? perform_for_mount(mutation, when, result)
+                                     : perform_checked(mutation, when, result);
+}
+
+Outcome FileState::perform_checked(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
     if (mutation.fenced() && !planted("lost-lock-not-fenced")) {
         if (Outcome outcome = namespace_.check_registered(when.session); !outcome.ok()) return outcome;
     }
@@ -210,6 +226,8 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeFileObject:
+        case pb::Mutation::kChangeBlobs:
+        case pb::Mutation::kRecall:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kLeaseRows:
@@ -253,11 +271,15 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 if (query.chunks_of_node().has_mismatches_from()) {
                     outcome = namespace_.find_mismatches(query, result);
                 } else {
-                    namespace_.chunks_of_node(query.chunks_of_node(), result);
+                    if (!query.chunks_of_node().only_blocks())
+                        namespace_.chunks_of_node(query.chunks_of_node(), result);
+                    add_open_blocks(grants_, query.chunks_of_node(), result);
                 }
                 break;
             case pb::Query::kCopiesAt:
                 result->set_copies(namespace_.copies_for_new(query.copies_at().at(), query.default_copies()));
+                if (pb::Coding coding = namespace_.coding_for_new(query.copies_at().at()); coding.data() != 0)
+                    *result->mutable_coding() = std::move(coding);
                 break;
             case pb::Query::kRangesToCode:
                 namespace_.ranges_to_code(query.ranges_to_code(), query.default_copies(), result);
@@ -297,9 +319,13 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 break;
         }
     }
+    if (auto conflict = GrantConflicts(namespace_, grants_, query.holder()).of(query, outcome.code)) {
+        *result->mutable_conflict() = std::move(*conflict);
+    }
     if (query.has_stat() && query.has_with_changes()) {
         namespace_.watch_changes(query.with_changes(), applied_index_, result);
     }
+    if (result->has_changes()) fill_recalled(query.holder(), result->mutable_changes());
     fill_status(outcome, result->mutable_status());
     return kWorkOfCommand + static_cast<uint64_t>(result->entries_size() + result->extents_size() +
                                                   result->chunks_size() + result->objects().entries_size());
@@ -335,6 +361,7 @@ void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities*
 }
 
 uint64_t FileState::format_version() const {
+    if (!grants_.empty()) return kStateFormatVersionWithGrants;
     if (identities_.version() != 0) return kStateFormatVersionWithIdentities;
     if (groups_.has_merged()) return kStateFormatVersionWithMerges;
     return groups_.epoch() == 0 ? namespace_.format_version() : kStateFormatVersionOfLevel6;
@@ -345,19 +372,27 @@ std::unique_ptr<ReplicatedState> FileState::copy() const {
 }
 
 void FileState::persist(PageEncoder& archive) {
-    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
+    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_, grants_);
 }
 
 void FileState::persist(PageDecoder& archive) {
     archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
+    if (archive.version() >= 2) archive(grants_);
 }
 
 void FileState::persist(NodeLister& archive) {
-    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
+    archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_, grants_);
 }
 
 std::unique_ptr<StateWriter> FileState::freeze() const {
     return std::make_unique<FileStateWriter>(*this);
+}
+
+// Without the grants, the `backup` commands of earlier releases can read it.
+std::unique_ptr<StateWriter> FileState::freeze_for_export() const {
+    FileState exported = *this;
+    exported.grants_ = {};
+    return exported.freeze();
 }
 
 std::unique_ptr<StateRestorer> FileState::restorer(const pb::StartStateMachine& settings) const {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "actors/fs/namespace.h"
+#include "actors/root/grant_table.h"
 #include "actors/root/group_table.h"
 #include "actors/root/identity_table.h"
 #include "actors/state/sessioned_state.h"
@@ -39,6 +40,7 @@ class FileState final : public SessionedState {
     std::vector<StateChange> take_changes() override { return namespace_.take_changes(); }
     void conceal(const pb::Query& query, pb::Changes* changes) const override;
     std::unique_ptr<StateWriter> freeze() const override;
+    std::unique_ptr<StateWriter> freeze_for_export() const override;
     std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const override;
     std::unique_ptr<ReplicatedState> copy() const override;
     void persist(PageEncoder& archive) override;
@@ -46,7 +48,7 @@ class FileState final : public SessionedState {
     void persist(NodeLister& archive) override;
     bool discard(size_t* nodes) override {
         return namespace_.discard(nodes) && sessions_.discard(nodes) && groups_.discard(nodes) &&
-               identities_.discard(nodes);
+               identities_.discard(nodes) && grants_.discard(nodes);
     }
     uint64_t groups_epoch() const override { return groups_.epoch(); }
     void fill_groups(google::protobuf::RepeatedPtrField<pb::Group>* groups) const override { groups_.fill(groups); }
@@ -56,6 +58,7 @@ class FileState final : public SessionedState {
     bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
 
     const Namespace& files() const { return namespace_; }
+    const GrantTable& grants() const { return grants_; }
     uint64_t format_version() const;  // Of its snapshots (file_state_format.h).
 
  private:
@@ -69,18 +72,33 @@ class FileState final : public SessionedState {
     Outcome check(const pb::Mutation& mutation) const override;
     bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
     Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
+    Outcome perform_checked(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     Outcome perform_guarded(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     Outcome perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
     void read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const;
     void end_session(uint64_t session) override;
-    uint64_t tables_hash() const override { return namespace_.hash() + groups_.hash() + identities_.hash(); }
-    uint64_t walk_tables_hash() const override {
-        return namespace_.walk_hash() + groups_.walk_hash() + identities_.walk_hash();
+    uint64_t tables_hash() const override {
+        return namespace_.hash() + groups_.hash() + identities_.hash() + grants_.hash();
     }
+    uint64_t walk_tables_hash() const override {
+        return namespace_.walk_hash() + groups_.walk_hash() + identities_.walk_hash() + grants_.walk_hash();
+    }
+
+    // file_state_delegations.cc
+    Outcome check_turn(const pb::Mutation& mutation) override;
+    void recall(const pb::Recall& request);
+    void fill_recalled(uint64_t holder, pb::Changes* changes) const;
+    Outcome perform_for_mount(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
+    bool may_delegate(uint64_t directory, uint64_t holder, const Occasion& when) const;
+    void take_back(uint64_t holder, const pb::KeepFiles& request);
+    void reserve_inodes(uint64_t holder, pb::DelegationGrant* grant);
+    Outcome create_deferred(const pb::Mutation& mutation, Occasion when, pb::MutationResult* result);
+    Outcome commit_deferred(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
 
     Namespace namespace_;
     GroupTable groups_;
     IdentityTable identities_;
+    GrantTable grants_;
     uint64_t moved_before_ = 0;  // The entry under way. Not part of the state.
 };
 

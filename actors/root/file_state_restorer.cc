@@ -43,13 +43,14 @@ std::string FileStateRestorer::check_whole(uint64_t index) {
 // --- The order of records --------------------------------------------------------------------------------------------
 
 StateRestorer::Problem FileStateRestorer::begin_record(StateRecord kind) {
-    if (kind < StateRecord::kHeader || kind > StateRecord::kIdentity) return "Unknown record type";
+    if (kind < StateRecord::kHeader || kind > StateRecord::kGrant) return "Unknown record type";
     const bool is_later = (kind > StateRecord::kTrailer && version_ == kStateFormatVersion) ||
                           (kind > StateRecord::kUnusedChunk && version_ < kStateFormatVersionWithHolds) ||
                           (kind > StateRecord::kCollectedChunk && version_ < kStateFormatVersionOfLevel3) ||
                           (kind > StateRecord::kStripe && version_ < kStateFormatVersionOfLevel4) ||
                           (kind > StateRecord::kWaitingLock && version_ < kStateFormatVersionOfLevel6) ||
-                          (kind > StateRecord::kGroup && version_ < kStateFormatVersionWithIdentities);
+                          (kind > StateRecord::kGroup && version_ < kStateFormatVersionWithIdentities) ||
+                          (kind > StateRecord::kIdentity && version_ < kStateFormatVersionWithGrants);
     if (is_later) return "A record belongs to a later format version";
     if (has_header_ == (kind == StateRecord::kHeader)) return "The header is missing or misplaced";
     if (has_trailer_) return "There is data after the trailer";
@@ -125,6 +126,8 @@ StateRestorer::Problem FileStateRestorer::read_fields(StateRecord kind, StateDec
             return read_group(in);
         case StateRecord::kIdentity:
             return read_identity(in);
+        case StateRecord::kGrant:
+            return read_grant(in);
         case StateRecord::kTrailer:
             return read_trailer(in);
     }
@@ -135,7 +138,7 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     has_header_ = true;
     version_ = in.number();
     if (version_ != kStateFormatVersion && version_ != kStateFormatVersionOfLevel0 &&
-        (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithIdentities)) {
+        (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithGrants)) {
         return "It was written by a newer version of Sandstore";
     }
     if (version_ != kStateFormatVersion) state_.namespace_.level_0_ = version_ == kStateFormatVersionOfLevel0;
@@ -160,7 +163,8 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     }
     if (version_ >= kStateFormatVersionWithIdentities) {
         const uint64_t changed = in.number();
-        if (changed == 0 || changed > state_.applied_index_) return "The identity table is newer than the snapshot";
+        if ((changed == 0 && version_ < kStateFormatVersionWithGrants) || changed > state_.applied_index_)
+            return "The identity table is newer than the snapshot";
         state_.identities_.restore_version(changed);
     }
     state_.namespace_.clock_us_ = state_.clock_us_;

@@ -56,6 +56,7 @@ class FileStateRestorer final : public StateRestorer {
     Problem read_waiting_lock(StateDecoder& in);
     Problem read_group(StateDecoder& in);
     Problem read_identity(StateDecoder& in);
+    Problem read_grant(StateDecoder& in);
     Problem read_lock_fields(StateDecoder& in, LockTable::Lock* lock) const;
     Problem read_trailer(StateDecoder& in);
 
@@ -117,6 +118,7 @@ class FileStateRestorer final : public StateRestorer {
     OpenFiles::Use last_use_;
     LockTable::Key last_lock_;
     uint64_t last_waiting_ = 0;
+    std::pair<uint64_t, uint64_t> last_grant_;  // Kind and id.
 };
 
 }  // namespace sandstore

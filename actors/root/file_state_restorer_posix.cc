@@ -1,6 +1,7 @@
 // Records of version 6: what feature level 4 brought.
 #include "actors/fs/limits.h"
 #include "actors/fs/posix_acl.h"
+#include "actors/objects/object_keys.h"
 #include "actors/root/file_state_restorer.h"
 #include "runtime/names.h"
 
@@ -175,6 +176,18 @@ StateRestorer::Problem FileStateRestorer::read_identity(StateDecoder& in) {
     const std::string json(in.text(IdentityTable::kRecordBytesMax));
     if (in.damaged()) return "A record is truncated";
     if (!state_.identities_.restore(path, json)) return "Identities are out of order, or too many";
+    return {};
+}
+
+StateRestorer::Problem FileStateRestorer::read_grant(StateDecoder& in) {
+    const uint64_t kind = in.number();
+    const uint64_t id = in.number();
+    GrantTable::Grant grant{in.number(), in.number(), in.number(), std::string(in.text(GroupTable::kNameBytesMax))};
+    if (in.damaged()) return "A record is truncated";
+    if (kind >= GrantTable::kKinds || std::pair(kind, id) <= last_grant_) return "Grants are out of order";
+    if (kind == GrantTable::kBlock && !is_bucket_table(grant.table)) return "A block belongs to no bucket";
+    last_grant_ = {kind, id};
+    state_.grants_.set(static_cast<GrantTable::Kind>(kind), id, std::move(grant));
     return {};
 }
 

@@ -59,6 +59,8 @@ void FileStateWriter::write_record() {
             return write_group();
         case Stage::kIdentities:
             return write_identity();
+        case Stage::kGrants:
+            return write_grant();
         case Stage::kTrailer:
             return write_trailer();
         case Stage::kDone:
@@ -110,6 +112,7 @@ void FileStateWriter::write_header() {
     waiting_ = files.locks_.waiting().begin();
     group_ = state_.groups_.groups().begin();
     identity_ = state_.identities_.records().begin();
+    grant_ = state_.grants_.all(grant_kind_).begin();
     stage_ = Stage::kReplicaLists;
 }
 
@@ -494,7 +497,7 @@ void FileStateWriter::write_group() {
 
 void FileStateWriter::write_identity() {
     if (!identity_.valid()) {
-        stage_ = Stage::kTrailer;
+        stage_ = state_.grants_.empty() ? Stage::kTrailer : Stage::kGrants;
         return;
     }
     out_.kind(StateRecord::kIdentity);
@@ -504,13 +507,36 @@ void FileStateWriter::write_identity() {
     identity_.next();
 }
 
+void FileStateWriter::write_grant() {
+    if (!grant_.valid()) {
+        grant_kind_ = static_cast<GrantTable::Kind>(grant_kind_ + 1);
+        if (grant_kind_ == GrantTable::kKinds) {
+            stage_ = Stage::kTrailer;
+        } else {
+            grant_ = state_.grants_.all(grant_kind_).begin();
+        }
+        return;
+    }
+    const GrantTable::Grant& grant = grant_.value();
+    out_.kind(StateRecord::kGrant);
+    out_.number(grant_kind_);
+    out_.number(grant_.key());
+    out_.number(grant.holder);
+    out_.number(grant.ends_us);
+    out_.number(grant.value);
+    out_.text(grant.table);
+    rehashed_ += GrantTable::hash_of(grant_kind_, grant_.key(), grant);
+    grant_.next();
+}
+
 void FileStateWriter::write_trailer() {
     out_.kind(StateRecord::kTrailer);
     out_.number(state_.hash());
     // Holds, leases and jobs have no running hash to compare with.
     const Namespace& files = state_.namespace_;
     const uint64_t running = files.inodes_.hash() + files.chunks_.hash() + files.extents_hash_ + files.inline_.hash() +
-                             files.posix_hash() + state_.groups_.sum_ + state_.identities_.hash_;
+                             files.posix_hash() + state_.groups_.sum_ + state_.identities_.hash_ +
+                             state_.grants_.hash();
     is_corrupt_ = rehashed_ != running || sessions_.rehashed() != state_.sessions_.hash();
     stage_ = Stage::kDone;
 }

@@ -46,6 +46,7 @@ class FileStateWriter final : public StateWriter {
         kWaitingLocks,
         kGroups,
         kIdentities,
+        kGrants,
         kTrailer,
         kDone
     };
@@ -78,6 +79,7 @@ class FileStateWriter final : public StateWriter {
     void write_waiting_lock();
     void write_group();
     void write_identity();
+    void write_grant();
     void write_lock_fields(const LockTable::Lock& lock);
     void write_trailer();
 
@@ -114,6 +116,8 @@ class FileStateWriter final : public StateWriter {
     CowMap<uint64_t, LockTable::Waiting>::Bookmark waiting_;
     GroupTable::Groups::Bookmark group_;
     IdentityTable::Records::Bookmark identity_;
+    GrantTable::Kind grant_kind_ = GrantTable::kDelegation;
+    GrantTable::Grants::Bookmark grant_;
 };
 
 }  // namespace sandstore

@@ -10,6 +10,7 @@
 #include "actors/fs/protection.h"
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
+#include "actors/objects/stored_blob.h"
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
 #include "runtime/names.h"
@@ -128,6 +129,12 @@ Outcome check_commit(const pb::CommitExtents& commit) {
     if (commit.extents_size() > kExtentsPerCommandMax) {
         return {pb::STATUS_EINVAL, "too many extents in one request (limit 1024)"};
     }
+    if (commit.has_deferred()) {
+        if (!commit.create() || commit.has_object() || commit.at().inode() == 0)
+            return {pb::STATUS_EINVAL, "a deferred create must name a directory's inode and create a file in it"};
+        const Outcome file = first_failure(check_name(commit.at().path()), check_mode(commit.deferred().mode()));
+        if (!file.ok()) return file;
+    }
     if (commit.has_mode()) {
         if (!commit.create()) return {pb::STATUS_EINVAL, "a commit may have a mode only if it may create the file"};
         if (Outcome mode = check_mode(commit.mode()); !mode.ok()) return mode;
@@ -165,6 +172,31 @@ Outcome check_coded(const pb::CodeRange& request) {
         }
     }
     return {};
+}
+
+Outcome check_stored(const pb::StoredBlob& stored) {
+    const auto extents = extents_of(stored);
+    if (stored.blob().size() != kBlobIdBytes || extents.empty() || (stored.data_fragments() == 0 && extents.size() > 1))
+        return {pb::STATUS_EINVAL, "a blob must have an id of 16 bytes, and one chunk or one stripe"};
+    if (stored.data_fragments() == 0) return check_extent(extents[0]);
+    pb::CodeRange range;
+    range.set_offset(stored.offset());
+    range.set_length(stored.length());
+    range.set_data(stored.data_fragments());
+    range.set_part_bytes(extents[0].chunk_length());
+    *range.mutable_parts() = stored.chunks();
+    return check_coded(range);
+}
+
+Outcome check_blobs(const pb::ChangeBlobs& request) {
+    if (!is_bucket_table(request.table()) || request.table().size() > GroupTable::kNameBytesMax)
+        return {pb::STATUS_EINVAL, "the table does not belong to a bucket"};
+    if (request.registered_size() + request.removed_size() > kBlobsPerEntryMax)
+        return {pb::STATUS_INVALID_ARGUMENT, "too many blobs in one request (limit 256)"};
+    for (const pb::StoredBlob& stored : request.registered()) {
+        if (Outcome outcome = check_stored(stored); !outcome.ok()) return outcome;
+    }
+    return request.has_written() ? check_stored(request.written()) : Outcome();
 }
 
 Outcome check_abandoned(const pb::AbandonChunks& request) {
@@ -256,6 +288,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
                 return {pb::STATUS_INVALID_ARGUMENT, "a hold may last at most one day"};
             }
             return {};
+        case pb::Mutation::kChangeBlobs:
+            return check_blobs(mutation.change_blobs());
+        case pb::Mutation::kRecall:
         case pb::Mutation::kReleaseHold:
         case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kEndLease:
@@ -285,7 +320,8 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kChangeRange:
             return check_range(mutation.change_range());
         case pb::Mutation::kKeepFiles:
-            if (mutation.keep_files().opened_size() + mutation.keep_files().closed_size() > kFilesKeptPerCommandMax) {
+            if (mutation.keep_files().returned_size() > kFilesKeptPerCommandMax ||
+                mutation.keep_files().opened_size() + mutation.keep_files().closed_size() > kFilesKeptPerCommandMax) {
                 return {pb::STATUS_INVALID_ARGUMENT, "too many files in one request (limit 10000)"};
             }
             return {};
@@ -323,6 +359,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
+    const pb::ChangeObject& step = mutation.change_object();
+    if (mutation.has_change_blobs() || step.has_forget_rows() || step.put().has_unregistered()) return kBlobBlocksLevel;
     const pb::MakeTable& table = mutation.make_table();
     if (mutation.has_change_shard_rows() || mutation.has_place_shards() || table.has_shard() ||
         !table.witnesses().empty() || is_search_table(table.name()) ||
@@ -363,7 +402,8 @@ uint32_t level_needed(const pb::Mutation& mutation) {
 bool is_of_the_cluster(const pb::Mutation& mutation) {
     return mutation.has_move_chunks() || mutation.has_code_range() || mutation.has_change_group() ||
            mutation.has_split_group() || mutation.has_divide_rows() || mutation.has_merge_group() ||
-           mutation.has_close_rows() || mutation.has_take_rows() || mutation.has_change_identities();
+           mutation.has_close_rows() || mutation.has_take_rows() || mutation.has_change_identities() ||
+           mutation.has_recall();
 }
 
 static Outcome check_caller(const pb::Caller& caller) {
@@ -378,6 +418,8 @@ Outcome check_mutation(const pb::Mutation& mutation) {
         return {pb::STATUS_INVALID_ARGUMENT, "open_session must be sent without a session"};
     }
     if (Outcome outcome = check_operation(mutation); !outcome.ok()) return outcome;
+    if ((mutation.has_delegation() || mutation.commit_extents().has_deferred()) && mutation.delegation().holder() == 0)
+        return {pb::STATUS_INVALID_ARGUMENT, "a delegation must name its holder"};
     if (is_of_the_cluster(mutation)) {
         if (mutation.session_id() == 0) return {};
         return {pb::STATUS_INVALID_ARGUMENT, "cluster-internal operations must be sent without a session"};

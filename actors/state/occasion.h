@@ -22,6 +22,7 @@ struct Occasion {
     uint64_t memory_room_bytes = UINT64_MAX;
     bool inline_full = false;
     uint32_t default_copies = 0;  // See pb::Command. 0 below feature level 12.
+    uint64_t new_inode = 0;       // Not 0: the reserved number of the file that is created.
 };
 
 }  // namespace sandstore

@@ -15,7 +15,7 @@
 
 namespace sandstore {
 
-inline constexpr uint8_t kPagedFormatVersion = 1;
+inline constexpr uint8_t kPagedFormatVersion = 2;  // Version 1 has no GrantTable.
 
 namespace page_codec {
 

@@ -121,6 +121,7 @@ std::string SessionedState::carry_out(const pb::Command& command, uint64_t index
     when.history_bytes_max = command.history_bytes_max();
     if (command.has_memory_room_bytes()) when.memory_room_bytes = command.memory_room_bytes();
     when.inline_full = command.inline_full();
+    if (Outcome outcome = check_turn(mutation); !outcome.ok()) return result_of(outcome);
     return apply_in_session(mutation, when);
 }
 
@@ -155,6 +156,10 @@ std::string SessionedState::apply_in_session(const pb::Mutation& mutation, const
     if (!outcome.ok() && is_at_level_0()) fill_status(outcome.code, result.mutable_status());
     sessions_.remember(mutation.session_id(), mutation.sequence(), outcome.ok() ? bytes : result.SerializeAsString());
     return bytes;
+}
+
+std::unique_ptr<StateWriter> ReplicatedState::freeze_for_export() const {
+    return freeze();
 }
 
 std::unique_ptr<StateWriter> SessionedState::freeze_given() const {

@@ -40,6 +40,8 @@ class SessionedState : public ReplicatedState {
     virtual Outcome check(const pb::Mutation& mutation) const = 0;  // Of what does not depend on the state.
     // Of the cluster itself. False: the mutation belongs to a session.
     virtual bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
+    // A refusal from here is not remembered, so the client can repeat the mutation under the same sequence number.
+    virtual Outcome check_turn(const pb::Mutation&) { return {}; }
     virtual Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) = 0;
     virtual void end_session(uint64_t) {}
     virtual uint64_t tables_hash() const = 0;

@@ -41,7 +41,8 @@ class StateHasher {
         kGroup,
         kRowRange,
         kRowMerge,
-        kIdentity
+        kIdentity,
+        kGrant
     };
 
     explicit StateHasher(Kind kind) : hash_(mix64(static_cast<uint64_t>(kind))) {}

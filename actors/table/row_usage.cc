@@ -74,7 +74,7 @@ RowUsage usage_of_row(std::string_view key, std::string_view value) {
     const char kind = end == std::string_view::npos || end + 1 == key.size() ? '\0' : key[end + 1];
     FieldScanner fields(value);
     RowUsage usage;
-    usage.pending_rows = kind == 'b' || kind == 'u' ? 1 : 0;
+    usage.pending_rows = kind == 'b' || kind == 'r' || kind == 'u' ? 1 : 0;
     if (kind == '\0' || kind == 'v') {
         if (fields.number(pb::ObjectVersion::kMarkerFieldNumber) != 0) return usage;
         usage.objects = 1;

@@ -77,8 +77,6 @@ constexpr uint64_t kPagedFromBytes = 32 << 20;  // A smaller state is quick to w
 constexpr uint32_t kFileRequestsMax = 8'192;
 constexpr uint64_t kPartBytes = 1 << 20;
 constexpr uint64_t kChunkStatsIntervalMs = 2'000;
-// The least size of a stripe's fragment.
-constexpr uint64_t kCodedPartBytesMin = 64 * 1024;
 constexpr timeval kLookInterval = {2, 0};
 
 struct EventFree {

@@ -142,6 +142,9 @@ Need need_of(const pb::Query& query) {
         case pb::Query::kWatchChanges:
             return looks("fs:Read");
         case pb::Query::kChunksOfNode:
+            if (const pb::ChunksOfNode& asked = query.chunks_of_node();
+                asked.only_blocks() && !asked.has_mismatches_from())
+                return {{{"cluster:Backup"}, {"cluster:GetChunks"}}, false, true};
             return looks("cluster:GetChunks");
         case pb::Query::kExportState:
             return looks("cluster:Backup");
