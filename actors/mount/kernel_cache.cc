@@ -133,6 +133,12 @@ bool KernelCache::has_no_extended_attributes(uint64_t inode) const {
     return found != nodes_.end() && found->second.is_plain && everything_ <= sent_;
 }
 
+bool KernelCache::may_be_directory(uint64_t inode) const {
+    const auto found = nodes_.find(inode);
+    return found == nodes_.end() || found->second.type == pb::FILE_TYPE_DIRECTORY ||
+           found->second.type == pb::FILE_TYPE_NONE;
+}
+
 void KernelCache::note_extended_attributes(uint64_t inode, bool may_have_some) {
     if (const auto found = nodes_.find(inode); found != nodes_.end()) found->second.is_plain = !may_have_some;
 }

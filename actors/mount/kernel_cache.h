@@ -59,6 +59,7 @@ class KernelCache {
     uint64_t inode_at(const EntryName& name) const;  // 0: the entry is not cached.
     uint64_t size_of(uint64_t inode) const;          // As the kernel was last given it; 0 if the inode is unknown.
     bool has_no_extended_attributes(uint64_t inode) const;
+    bool may_be_directory(uint64_t inode) const;
     void note_extended_attributes(uint64_t inode, bool may_have_some);
     // Returns attributes without links for a known directory that no longer exists, and nothing for other inodes.
     std::optional<pb::Attributes> removed_directory(uint64_t inode) const;

@@ -135,6 +135,10 @@ void MountActor::on_drain(const Message& message, Context& context) {
 void MountActor::ask(Message request, Then then, Context& context, uint64_t timeout_us) {
     const uint64_t until_us = timeout_us == 0 ? settings_.timeout_us() : timeout_us;
     const bool is_for_view = place_in_view(request.envelope()).has_value();
+    if (holder_ != 0 && !is_for_view) {
+        if (request->has_mutation()) request->mutable_mutation()->mutable_delegation()->set_holder(holder_);
+        if (request->has_query()) request->mutable_query()->set_holder(holder_);
+    }
     const RequestId id =
         context.ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request), until_us);
     pending_.emplace(id, std::move(then));
@@ -183,6 +187,11 @@ void MountActor::on_kernel_call(Message message, Context& context) {
                     request.thread(), request.handle(),  changes_.now(), context.now_us(), request.operation_case()};
     calls_.emplace(call.number, call);
     next_call_ = std::max(next_call_, call.number + 1);
+    if (delegations_.empty() || !intercept(call, message, context)) dispatch(call, std::move(message), context);
+}
+
+void MountActor::dispatch(const Call& call, Message message, Context& context) {
+    pb::KernelCall& request = *message->mutable_kernel_call();
     switch (request.operation_case()) {
         case pb::KernelCall::kChange:
             return change(call, std::move(*request.mutable_change()), context);

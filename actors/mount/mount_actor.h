@@ -20,6 +20,7 @@
 // mount_attributes.cc changes of names and attributes        mount_stores.cc   storing writes in the cluster
 // mount_open.cc       open, create and close                 mount_locks.cc    locks and their loss
 // mount_listing.cc    directories and holes                  mount_watch.cc    registration and invalidation
+// mount_delegations.cc delegated directories                 mount_deferred.cc files that are created in them
 #pragma once
 
 #include <cstdint>
@@ -33,6 +34,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/mount/delegation.h"
 #include "actors/mount/held_locks.h"
 #include "actors/mount/kernel_cache.h"
 #include "actors/mount/open_file.h"
@@ -146,6 +148,7 @@ class MountActor final : public Actor {
     // --- mount_actor.cc
     void on_start_mount(const Message& message, Context& context);
     void on_kernel_call(Message message, Context& context);
+    void dispatch(const Call& call, Message message, Context& context);
     void on_reply(Message message, Context& context);
     void on_drain(const Message& message, Context& context);
     void ask(Message request, Then then, Context& context, uint64_t timeout_us = 0);
@@ -165,6 +168,7 @@ class MountActor final : public Actor {
     // Runs `then` when all changes up to the answer have been taken in, with a call whose `known` says so.
     void stat(const Call& call, const pb::At& at, ThenStat then, Context& context);
     void look_up(const Call& call, const pb::At& at, Context& context);
+    void answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context);
     void get_attributes(const Call& call, const pb::At& at, Context& context);
     // Fills in the reply, and notes that the kernel has the attributes, and with a name the entry.
     void give_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
@@ -202,6 +206,34 @@ class MountActor final : public Actor {
     void drop_handle(uint64_t handle, Context& context);
     File* find_file(uint64_t inode);
     Handle* find_handle(const Call& call, uint64_t handle, Context& context);
+
+    // --- mount_delegations.cc
+    Delegation* held_delegation(uint64_t directory, const Context& context);  // Null unless it may be relied on.
+    bool wants_inode_numbers(const Context& context);
+    void ask_for_delegation(pb::Mutation* mutation, Context& context);
+    void take_delegation(const Call& call, const pb::Mutation& mutation, const pb::MutationResult& result,
+                         Context& context);
+    void renew_delegation(const pb::DelegationGrant& grant, uint64_t asked_us, const Context& context);
+    void end_delegation(uint64_t directory);
+    void end_all_delegations();
+    void disown_directory(uint64_t directory);
+    bool is_known_missing(const EntryName& name, const Context& context);
+    void tend_delegations(Context& context);
+    void add_returned(pb::KeepFiles* request) const;
+    void on_returned(const pb::KeepFiles& request, const pb::Status& status);
+
+    // --- mount_deferred.cc. The first three return false if the call must take the ordinary way.
+    bool create_deferred(const Call& call, const pb::OpenFile& request, Context& context);
+    bool close_deferred(uint64_t inode, Context& context);
+    bool rename_deferred(const Call& call, const pb::Rename& rename, Context& context);
+    void note_deferred_name(const EntryName& name, uint64_t inode, uint64_t added, const Context& context);
+    void add_deferred_at(const pb::At& at, std::vector<uint64_t>* inodes);
+    std::vector<uint64_t> deferred_before(const pb::KernelCall& request);
+    bool changes_directory(const pb::Mutation& mutation) const;
+    bool intercept(const Call& call, Message& message, Context& context);
+    void hasten_create(uint64_t inode, Context& context);
+    void add_create(File& file, pb::ClientWrite* request, const Context& context);
+    std::vector<Next> on_create_ended(uint64_t inode, const Message& reply, Context& context);
 
     // --- mount_reads.cc
     void read(const Call& call, const pb::ReadFile& request, Context& context);
@@ -358,6 +390,20 @@ class MountActor final : public Actor {
     std::set<uint64_t> to_keep_;     // The cluster has yet to be told of these,
     std::set<uint64_t> to_release_;  // and that these are no longer needed.
 
+    uint64_t holder_ = 0;  // DelegationRequest.holder; 0 until the first request.
+    std::map<uint64_t, Delegation> delegations_;
+    std::set<uint64_t> own_directories_;  // Created by this mount, and not known to be used by others.
+    std::set<uint64_t> followed_links_;   // The symbolic links whose targets the kernel has cached.
+    uint64_t delegations_granted_ = 0;
+    uint64_t delegations_caught_up_ = 0;  // The changes that preceded this many grants are known.
+    bool is_tending_delegations_ = false;
+    std::deque<uint64_t> inode_numbers_;  // Reserved and unused.
+    uint64_t inode_numbers_us_ = 0;       // When the last of them arrived.
+    uint64_t inode_request_ends_us_ = 0;  // No more are requested until then.
+    size_t deferred_count_ = 0;
+    uint64_t last_deferred_ = 0;
+    std::map<uint64_t, pb::Status> directory_errors_;  // Of files whose close did not wait, for fsync of the directory.
+
     std::map<uint64_t, FileLocks> locks_;
     std::map<uint64_t, LockStep> waits_;  // By the cluster's number.
 };
@@ -369,6 +415,8 @@ bool is_temporary(const pb::Status& status);
 bool is_walk_step(const MountCall& call);
 pb::At at_inode(uint64_t inode);
 EntryName name_of(const pb::At& at);
+uint64_t inode_changed_by(const pb::Mutation& mutation);  // 0: it changes only names.
+std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation);
 pb::Status lost_lock_status();
 
 }  // namespace sandstore

@@ -9,21 +9,6 @@ namespace sandstore {
 
 namespace {
 
-// What a mutation changes of an open file must not be undone by what was written before.
-uint64_t inode_changed_by(const pb::Mutation& mutation) {
-    const auto inode_of = [](const pb::At& at) { return at.path().empty() ? at.inode() : 0; };
-    switch (mutation.operation_case()) {
-        case pb::Mutation::kSetAttributes:
-            return inode_of(mutation.set_attributes().at());
-        case pb::Mutation::kChangeRange:
-            return inode_of(mutation.change_range().at());
-        case pb::Mutation::kSetExtendedAttribute:
-            return inode_of(mutation.set_extended_attribute().at());
-        default:
-            return 0;
-    }
-}
-
 // What is set with a time, an owner or a mode, as programs do that copy files.
 bool is_plain(const pb::SetAttributes& set) {
     return !set.has_size() && !set.has_copies() && !set.has_coding() && !set.access_time_now() &&
@@ -65,6 +50,27 @@ const pb::At* entry_made_by(const pb::Mutation& mutation) {
     }
 }
 
+bool changes_content(const pb::Mutation& mutation) {
+    return mutation.set_attributes().has_size() || mutation.has_change_range();
+}
+
+}  // namespace
+
+// What a mutation changes of an open file must not be undone by what was written before.
+uint64_t inode_changed_by(const pb::Mutation& mutation) {
+    const auto inode_of = [](const pb::At& at) { return at.path().empty() ? at.inode() : 0; };
+    switch (mutation.operation_case()) {
+        case pb::Mutation::kSetAttributes:
+            return inode_of(mutation.set_attributes().at());
+        case pb::Mutation::kChangeRange:
+            return inode_of(mutation.change_range().at());
+        case pb::Mutation::kSetExtendedAttribute:
+            return inode_of(mutation.set_extended_attribute().at());
+        default:
+            return 0;
+    }
+}
+
 std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
     if (const pb::At* made = entry_made_by(mutation)) return {name_of(*made)};
     if (mutation.has_remove_file()) return {name_of(mutation.remove_file().at())};
@@ -72,12 +78,6 @@ std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
     if (mutation.has_rename()) return {name_of(mutation.rename().from()), name_of(mutation.rename().to())};
     return {};
 }
-
-bool changes_content(const pb::Mutation& mutation) {
-    return mutation.set_attributes().has_size() || mutation.has_change_range();
-}
-
-}  // namespace
 
 // --- Changes of names and attributes --------------------------------------------------------------------------------
 
@@ -123,6 +123,11 @@ void MountActor::send_change(const Call& call, pb::Mutation mutation, Then then,
     }
     fenced_stores_ += mutation.fenced() ? 1 : 0;
     if (mutation.set_attributes().has_size()) begin_truncation(inode_changed_by(mutation));
+    for (const EntryName& name : entries_changed_by(mutation)) {
+        if (const auto held = delegations_.find(name.first); held != delegations_.end())
+            held->second.add_name(name.second);
+    }
+    ask_for_delegation(&mutation, context);
     Call sent = call;
     sent.known = changes_.now();
     Message request = message_of(mutation);
@@ -157,6 +162,7 @@ void MountActor::on_changed(const Call& call, const pb::Mutation& mutation, cons
         return send_invalidations(context);
     }
     if (status.code() != pb::STATUS_OK) return;
+    if (mutation.delegation().wants_directory()) take_delegation(call, mutation, result, context);
     takes_attributes_ = takes_attributes_ || result.has_directory();
     if (const pb::Attributes* before = cached_attributes(inode, context)) {
         may_set_owner_ = may_set_owner_ || (result.has_attributes() && before->uid() != result.attributes().uid() &&
@@ -230,6 +236,10 @@ void MountActor::note_own_change(uint64_t inode) {
 void MountActor::cache_attributes(const pb::Attributes& attributes, Context& context) {
     kernel_.note_extended_attributes(attributes.inode(), attributes.extended());
     if (settings_.remember_ms() == 0) return;
+    // The cluster's attributes of a directory lack the deferred files.
+    if (const auto held = delegations_.find(attributes.inode());
+        held != delegations_.end() && !held->second.deferred.empty())
+        return;
     if (attributes_.size() >= kRememberedMax) attributes_.clear();
     attributes_[attributes.inode()] = {attributes, context.now_us() + settings_.remember_ms() * 1000};
 }
@@ -272,11 +282,14 @@ bool MountActor::foretell(const Call& call, uint64_t inode, Context& context) {
     const File& file = files_.at(inode);
     const pb::Attributes* cached = cached_attributes(inode, context);
     const auto has_attributes = [](const auto& store) { return store.second.request.has_then(); };
-    if (cached == nullptr || !file.then || std::ranges::any_of(file.stores, has_attributes)) return false;
+    if (cached == nullptr || (!file.then && !file.deferred) || std::ranges::any_of(file.stores, has_attributes))
+        return false;
     pb::KernelReply reply;
     pb::Attributes& attributes = *reply.mutable_attributes() = *cached;
-    apply(*file.then, &attributes);
-    attributes.set_change_time_us(std::max(attributes.change_time_us(), context.wall_us()));
+    if (file.then) {
+        apply(*file.then, &attributes);
+        attributes.set_change_time_us(std::max(attributes.change_time_us(), context.wall_us()));
+    }
     attributes.set_size(std::max(attributes.size(), file.written_end));
     answer(call, std::move(reply), context);
     return true;

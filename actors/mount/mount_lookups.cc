@@ -13,6 +13,7 @@ void MountActor::question(const Call& call, pb::Query query, Context& context) {
         const pb::At& at = query.stat().at();
         return at.path().empty() ? get_attributes(call, at, context) : look_up(call, at, context);
     }
+    if (query.has_read_link()) followed_links_.insert(query.read_link().at().inode());
     const auto answered = [this, call](Message result, Context& turn) {
         pb::KernelReply reply;
         *reply.mutable_status() = status_of_answer(result);
@@ -29,7 +30,7 @@ bool MountActor::answer_from_memory(const Call& call, const pb::Query& query, Co
         if (!query.stat().at().path().empty()) return false;
         if (const File* file = find_file(inode); file != nullptr && !file->is_clean()) {
             // Storing bytes sets the modification time, unless one goes along with them.
-            const bool is_known = file->then && (file->then->has_modify_time_us() || file->written_end == 0);
+            const bool is_known = (file->then && file->then->has_modify_time_us()) || file->written_end == 0;
             return is_known && foretell(call, inode, context);
         }
         const pb::Attributes* cached = cached_attributes(inode, context);
@@ -50,13 +51,14 @@ void MountActor::stat(const Call& call, const pb::At& at, ThenStat then, Context
     query.mutable_with_changes()->set_after_index(seen_index_);
     Call sent = call;
     sent.known = changes_.now();
-    const auto answered = [this, sent, after_index = seen_index_, then = std::move(then)](const Message& reply,
-                                                                                          Context& turn) {
+    const auto answered = [this, sent, after_index = seen_index_, granted = delegations_granted_,
+                           then = std::move(then)](const Message& reply, Context& turn) {
         Call current = sent;
         const bool is_ignored = sent.kind == pb::KernelCall::kOpen && planted("open-without-catching-up");
         if (reply->query_result().has_changes() && !is_ignored) {
             const pb::Changes& changes = reply->query_result().changes();
             hear(after_index, changes, turn);
+            delegations_caught_up_ = std::max(delegations_caught_up_, granted);
             if (changes.index() >= seen_index_) current.known.remote = changes_.now().remote;
         }
         then(current, reply, turn);
@@ -66,20 +68,15 @@ void MountActor::stat(const Call& call, const pb::At& at, ThenStat then, Context
 
 // The kernel is never told to cache that a name is missing: only the cluster knows that it still is.
 void MountActor::look_up(const Call& call, const pb::At& at, Context& context) {
-    finding_.insert(call.number);
     const bool had_entry = kernel_.inode_at(name_of(at)) != 0;
+    if (is_known_missing(name_of(at), context)) return answer_missing(call, name_of(at), had_entry, context);
+    finding_.insert(call.number);
     const auto found = [this, had_entry, name = name_of(at)](const Call& asked, const Message& reply, Context& turn) {
         if (has_ended(asked)) return;
         const pb::Status status = status_of_answer(reply);
         const bool is_in_view = (name.first & kViewInode) != 0;
         if (status.code() == pb::STATUS_ENOENT || (status.code() == pb::STATUS_ESTALE && !is_in_view)) {
-            if (changes_.is_unchanged(name, asked.known)) kernel_.remove_entry(name);
-            const bool repeats = settings_.remember_ms() > 0 && !planted("stale-path-used") &&
-                                 kernel_.must_repeat_failed_lookup(asked.thread, name, had_entry, asked.since_us);
-            pb::KernelReply missing;
-            *missing.mutable_status() = make_status(repeats ? pb::STATUS_ESTALE : pb::STATUS_ENOENT);
-            if (planted("missing-name-cached")) missing.set_remember_ms(settings_.remember_ms());
-            return answer(asked, std::move(missing), turn);
+            return answer_missing(asked, name, had_entry, turn);
         }
         if (status.code() != pb::STATUS_OK) return answer(asked, status, turn);
         const pb::Attributes& attributes = reply->query_result().attributes();
@@ -99,10 +96,22 @@ void MountActor::look_up(const Call& call, const pb::At& at, Context& context) {
     stat(call, at, found, context);
 }
 
+void MountActor::answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context) {
+    if (changes_.is_unchanged(name, call.known)) kernel_.remove_entry(name);
+    const bool repeats = settings_.remember_ms() > 0 && !planted("stale-path-used") &&
+                         kernel_.must_repeat_failed_lookup(call.thread, name, had_entry, call.since_us);
+    pb::KernelReply missing;
+    *missing.mutable_status() = make_status(repeats ? pb::STATUS_ESTALE : pb::STATUS_ENOENT);
+    if (planted("missing-name-cached")) missing.set_remember_ms(settings_.remember_ms());
+    answer(call, std::move(missing), context);
+}
+
 void MountActor::get_attributes(const Call& call, const pb::At& at, Context& context) {
     const auto found = [this, inode = at.inode()](const Call& asked, const Message& reply, Context& turn) {
         const pb::Status status = status_of_answer(reply);
         if (status.code() == pb::STATUS_OK) {
+            if (delegations_.contains(inode) && changes_.is_unchanged(inode, asked.known))
+                cache_attributes(reply->query_result().attributes(), turn);
             return answer_attributes(asked, reply->query_result().attributes(), nullptr, turn);
         }
         // A removed directory can still be open, or be a working directory.

@@ -66,6 +66,10 @@ uint64_t MountActor::make_handle(uint64_t inode, bool writes, Context& context) 
 void MountActor::drop_handle(uint64_t handle, Context& context) {
     const uint64_t inode = handles_.at(handle).inode;
     File& file = files_.at(inode);
+    if (file.handles == 1 && file.deferred && file.deferred->is_closed) {
+        file.deferred->waiters.emplace_back([this, handle](Context& turn) { drop_handle(handle, turn); });
+        return;
+    }
     if (file.handles == 1 && !file.is_clean()) {
         return after_stored(
             inode, [this, handle](Context& turn) { drop_handle(handle, turn); }, context);
@@ -86,6 +90,7 @@ void MountActor::drop_handle(uint64_t handle, Context& context) {
 // --- Opening ---------------------------------------------------------------------------------------------------------
 
 void MountActor::open(const Call& call, const pb::OpenFile& request, Context& context) {
+    if (request.has_create() && create_deferred(call, request, context)) return;
     if (request.has_create()) return create(call, request, context);
     const uint64_t handle = request.directory() ? 0 : make_handle(request.inode(), request.write(), context);
     const auto found = [this, handle, request](const Call& asked, const Message& reply, Context& turn) {

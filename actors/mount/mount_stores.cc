@@ -37,6 +37,9 @@ bool may_store_next_piece(const OpenFile& file) {
 }
 
 bool has_store_due(OpenFile& file) {
+    if (file.deferred) {
+        return file.stores.empty() && (file.deferred->is_due || !file.waiters.empty() || !file.fits_first_store());
+    }
     if (file.stores.size() >= MountActor::kStoresInParallel) return false;
     if (has_next_piece(file)) return may_store_next_piece(file);
     const bool wants_all = file.stores_all || !file.waiters.empty();
@@ -151,9 +154,17 @@ void MountActor::form_store(uint64_t inode, File& file, Context& context) {
     File::Store store;
     *store.request.mutable_at() = at_inode(inode);
     store.errors_before = file.error.count;
-    if (!file.ready.empty()) take_pieces(file, &store);
-    store.is_alone = store.request.append();
-    take_attributes(file, &store);
+    bool takes_content = true;
+    if (file.deferred) {
+        takes_content = file.deferred->attempts == 0 && file.fits_first_store() &&
+                        (file.deferred->is_closed || !file.waiters.empty());
+        file.stores_all = file.stores_all || takes_content;
+        if (takes_content) has_next_piece(file);
+        add_create(file, &store.request, context);
+    }
+    if (takes_content && !file.ready.empty()) take_pieces(file, &store);
+    store.is_alone = store.request.append() || file.deferred;
+    if (takes_content) take_attributes(file, &store);
     ++store_count_;
     storing_bytes_ += store.bytes.size();
     file.stores.emplace(id, std::move(store));
@@ -169,7 +180,7 @@ void MountActor::send_store(uint64_t inode, uint64_t id, Context& context) {
     store.request.set_fenced(needs_fence(inode));
     fenced_stores_ += store.request.fenced() ? 1 : 0;
     Message request = message_of(store.request, store.bytes);
-    if (store.bytes.empty()) {
+    if (store.bytes.empty() && !store.request.has_deferred()) {
         pb::Mutation mutation;
         *mutation.mutable_set_attributes() = store.request.then();
         *mutation.mutable_set_attributes()->mutable_at() = at_inode(inode);
@@ -177,7 +188,8 @@ void MountActor::send_store(uint64_t inode, uint64_t id, Context& context) {
         request = message_of(std::move(mutation));
     }
     // An append must not be applied twice, so the client library repeats it under one sequence number for any time.
-    uint64_t timeout_us = store.request.append() ? kNoTimeoutUs : kStoreTimeoutUs;
+    // A late copy of a create could undo later writes.
+    uint64_t timeout_us = store.request.append() || store.request.has_deferred() ? kNoTimeoutUs : kStoreTimeoutUs;
     if (planted("append-repeated") || planted("outage-drops-writes")) timeout_us = settings_.timeout_us();
     const auto stored = [this, inode, id, known = changes_.now()](const Message& reply, Context& turn) {
         on_stored(inode, id, known, reply, turn);
@@ -198,6 +210,8 @@ void MountActor::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment kn
     const bool gives_up = planted("outage-drops-writes") || planted("overload-drops-writes");
     const bool is_repeatable = !store.request.append() || planted("append-repeated");
     const bool may_retry = (is_refused || (is_temporary(status) && is_repeatable)) && !gives_up;
+    std::vector<Next> after_create;
+    if (file.deferred && !may_retry) after_create = on_create_ended(inode, reply, context);
     if (status.code() == pb::STATUS_OK) {
         progress_us_ = context.now_us();
         const pb::Attributes& attributes = reply->has_client_write_reply() ? reply->client_write_reply().attributes()
@@ -229,6 +243,7 @@ void MountActor::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment kn
         }
     }
     continue_storing(inode, context);
+    for (const Next& next : after_create) next(context);
 }
 
 void MountActor::end_store(File& file, uint64_t id) {

@@ -71,9 +71,11 @@ void MountActor::keep_files(Context& context) {
         keep.add_closed(*at++);
     }
     if (static_cast<size_t>(keep.opened_size()) == to_keep_.size()) keep.set_seen_index(acknowledged_index_);
+    add_returned(&keep);
     const auto kept = [this, request = keep, registration = registration_, waiters = std::exchange(after_kept_, {})](
                           const Message& reply, Context& turn) {
         keeping_ = false;
+        on_returned(request, status_of_answer(reply));
         if (registration == registration_) on_kept(request, reply, turn);
         if (is_registered_ && status_of_answer(reply).code() == pb::STATUS_OK) {
             for (const Next& next : waiters) next(turn);
@@ -125,6 +127,7 @@ void MountActor::on_kept(const pb::KeepFiles& request, const Message& reply, Con
 void MountActor::release_if_unused(uint64_t inode, Context& context) {
     if (kernel_.knows(inode)) return;
     attributes_.erase(inode);
+    followed_links_.erase(inode);
     if (kept_.erase(inode) == 0) return;
     to_keep_.erase(inode);
     to_release_.insert(inode);
@@ -133,6 +136,7 @@ void MountActor::release_if_unused(uint64_t inode, Context& context) {
 
 void MountActor::lose_registration(Context& context) {
     if (!std::exchange(is_registered_, false)) return;
+    inode_numbers_.clear();
     ++registration_;
     context.warn("The cluster has ended this mount's lease; its locks and unlinked open files are lost");
     std::vector<uint64_t> locked;
@@ -176,6 +180,8 @@ void MountActor::hear(uint64_t after_index, const pb::Changes& changes, Context&
     if (after_index == 0) changes_.add_everything();
     seen_index_ = changes.index();
     if (is_log_shorter) removals_.clear();
+    if (is_log_shorter) inode_numbers_.clear();
+    for (const uint64_t directory : changes.recalled()) disown_directory(directory);
     if (has_gap && !planted("missed-changes-ignored")) invalidate_everything(context);
     for (const pb::Changes::Change& change : changes.changes()) {
         if (change.concealed()) {
@@ -209,6 +215,7 @@ void MountActor::invalidate(uint64_t inode, Context& context) {
 
 void MountActor::invalidate(const EntryName& name, Context& context) {
     changes_.add(name, By::kOthers);
+    disown_directory(name.first);
     const uint64_t directory = kernel_.invalidate_entry(name);
     if (directory == 0) return;
     moved_.emplace_back(directory, name);
@@ -218,6 +225,7 @@ void MountActor::invalidate(const EntryName& name, Context& context) {
 void MountActor::invalidate_everything(Context& context) {
     changes_.add_everything();
     attributes_.clear();
+    end_all_delegations();
     kernel_.invalidate_everything();
     for (auto& [inode, file] : files_) {
         forget_ahead(file);

@@ -161,7 +161,10 @@ void MountActor::fail_writes(uint64_t inode, const pb::Status& status, Context& 
 
 // As on Linux, each open file description gets an error once.
 void MountActor::sync(const Call& call, uint64_t handle, Context& context) {
-    if (listings_.contains(handle)) return answer(call, pb::Status(), context);  // Names are stored when they are made.
+    if (const auto listing = listings_.find(handle); listing != listings_.end()) {  // Its deferred files are committed.
+        const auto error = directory_errors_.extract(listing->second.inode);
+        return answer(call, error ? error.mapped() : pb::Status(), context);
+    }
     const Handle* found = find_handle(call, handle, context);
     if (found == nullptr) return;
     const auto stored = [this, call, handle](Context& turn) {
@@ -183,6 +186,7 @@ void MountActor::flush(const Call& call, const pb::FlushFile& request, Context& 
     const Handle* handle = find_handle(call, request.handle(), context);
     if (handle == nullptr) return;
     const uint64_t inode = handle->inode;
+    if (close_deferred(inode, context)) return answer(call, pb::Status(), context);
     const auto report = [this, call, number = request.handle()](Context& turn) {
         if (has_ended(call)) return;
         Handle& closed = handles_.at(number);

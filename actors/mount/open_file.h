@@ -60,6 +60,18 @@ struct OpenFile {
         bool is_alone = false;       // No other store of the file is in flight with it.
         bool extends = false;        // It may grow the file, so it must not commit after an earlier one has failed.
     };
+    // The cluster does not have the file yet. Its first store creates it.
+    struct Deferred {
+        EntryName name;
+        pb::DeferredCreate request;
+        uint64_t number = 0;  // Reserved in `written`.
+        uint64_t since_us = 0;
+        uint64_t sent_us = 0;
+        unsigned attempts = 0;  // Stores. Only the first may have content or attributes.
+        bool is_due = false;
+        bool is_closed = false;  // A close has returned without waiting.
+        std::vector<std::function<void(Context&)>> waiters;
+    };
     struct Read {
         MountCall call;
         uint64_t offset = 0;
@@ -68,7 +80,10 @@ struct OpenFile {
 
     bool is_clean() const { return written.oldest_number() == UINT64_MAX; }
     bool has_unsent_bytes() const { return !ready.empty() || !written.empty(); }
+    // Other clients may be waiting for the store that creates the file, so that store must be short.
+    bool fits_first_store() const { return written_end <= (1U << 20) && ready.size() + written.piece_count() <= 1; }
 
+    std::optional<Deferred> deferred;
     uint64_t handles = 0;
     uint64_t first_handle = 0;  // Tells this record from those of the file's earlier opens.
     bool is_new = false;        // This mount created it and has not closed it since.

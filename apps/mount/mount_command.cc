@@ -32,6 +32,8 @@ DEFINE_string(cache_time, "60s",
               "how long directory entries and attributes are cached, unless another client changes them");
 DEFINE_string(cache_write, "64MiB", "size of the write-back cache; writers block when it is full");
 DEFINE_string(cache_read, "8MiB", "read-ahead size for sequential reads");
+DEFINE_bool(async_close, false,
+            "let close return before a small file in a new directory is stored; only fsync then guarantees durability");
 DEFINE_string(mount_http_listen, "", "listen address (host:port) for /metrics; empty: no listener");
 DEFINE_string(mount_log_dir, "", "directory for mount.log when running in the background; empty: no log file");
 
@@ -53,7 +55,7 @@ CommandSpec mount_spec() {
     spec.groups = {{"Mount",
                     {"options=mount_options", "sloppy=mount_sloppy", "foreground", "log_dir=mount_log_dir", "log_level",
                      "log_format"}},
-                   {"Caches", {"cache_time", "cache_write", "cache_read"}},
+                   {"Caches", {"cache_time", "cache_write", "cache_read", "async_close"}},
                    {"Files", {"subdir", "trash"}},
                    {"Diagnostics", {"http_listen=mount_http_listen"}},
                    with_security({"Cluster", {"servers", "timeout"}})};
@@ -167,6 +169,7 @@ int mount_command(int argc, char** argv) {
     settings.log.directory = FLAGS_mount_log_dir;
     settings.log.to_stdout = FLAGS_foreground;
     settings.trash_us = trash_us_from_flags();
+    settings.async_close = FLAGS_async_close;
     settings.http_listen = FLAGS_mount_http_listen;
     settings.record = record;
     const std::string problem = FLAGS_foreground ? run_mount(settings, [] {}) : run_in_background(settings);

@@ -126,6 +126,7 @@ class Mounted {
         start.set_ahead_bytes(settings_.ahead_bytes);
         start.set_read_only(settings_.read_only);
         start.set_trash_us(settings_.trash_us);
+        start.set_async_close(settings_.async_close);
         start.set_no_access_times(settings_.no_access_times);
         const uint64_t until_us = runtime_.dispatcher().now_us() + settings_.timeout_us;
         pb::Status status;

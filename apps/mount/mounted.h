@@ -27,7 +27,8 @@ struct MountSettings {
     std::optional<uint32_t> gid;
     bool read_only = false;
     bool no_access_times = false;
-    uint64_t trash_us = 0;    // How long what is removed is kept.
+    uint64_t trash_us = 0;  // How long what is removed is kept.
+    bool async_close = false;
     std::string http_listen;  // For metrics; empty: nobody asks.
     // Begins to record what the actors do; null without that, and with a sentence when it cannot.
     std::function<std::unique_ptr<Recording>(Dispatcher&, std::string*)> record;

@@ -36,6 +36,7 @@ SimOptions mount_options(uint64_t seed) {
     SimOptions options;
     options.snapshot_log_bytes = 8 * 1024;
     options.inline_bytes = seed % 2 == 0 ? 4096 : 0;
+    options.pages_state = seed % 3 == 0;
     options.election_min_ms = 600;  // Fewer heartbeats during the long stalls.
     options.election_max_ms = 1000;
     options.heartbeat_ms = 150;
@@ -44,15 +45,15 @@ SimOptions mount_options(uint64_t seed) {
 
 }  // namespace
 
-MountRun::MountRun(uint64_t seed) : random_(seed, 77), cluster_(3, seed, mount_options(seed)) {
+MountRun::MountRun(uint64_t seed, bool async_close) : random_(seed, 77), cluster_(3, seed, mount_options(seed)) {
     cluster_.start_all();
     const auto is_ready = [this] {
         const std::string leader = cluster_.leader();
         return !leader.empty() && cluster_.core_of(leader)->configuration().feature_level() >= kFencingLevel;
     };
     require(cluster_.runtime().run_until(is_ready, 60 * kSecond), "the cluster does not start");
-    one_ = std::make_unique<SimKernel>(cluster_, "client-1", seed);
-    two_ = std::make_unique<SimKernel>(cluster_, "client-2", seed + 1);
+    one_ = std::make_unique<SimKernel>(cluster_, "client-1", seed, async_close);
+    two_ = std::make_unique<SimKernel>(cluster_, "client-2", seed + 1, async_close);
     cluster_.add_client("client-3");
     require_ok(one_->make_directory("d", 0777), "mkdir");
 }
@@ -73,6 +74,9 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::refused_write,
                                               &MountRun::mapped_page,
                                               &MountRun::outage,
+                                              &MountRun::recalled_file,
+                                              &MountRun::recalled_file,
+                                              &MountRun::silent_holder,
                                               &MountRun::fragmented_file};
     try {
         for (int i = 0; i < scenarios; ++i) {
@@ -303,6 +307,73 @@ void MountRun::created_while_opening() {
     two_->close(file);
 }
 
+// --- Delegations -----------------------------------------------------------------------------------------------------
+
+// Returns a directory that the first mount holds, unless an election has delayed the grant.
+std::string MountRun::new_directory() {
+    std::string directory = new_name();
+    require_ok(one_->make_directory(directory), "mkdir");
+    require_ok(one_->make_directory(directory += "/new"), "mkdir");
+    put(*one_, directory + "/first", "first");
+    return directory;
+}
+
+// A file exists for everybody once its open has returned, and has its content once its close has.
+void MountRun::recalled_file() {
+    const std::string directory = new_directory();
+    std::string path = directory + "/file";
+    const File file = must_open(*one_, path, kCreateToWrite);
+    const std::string text = random_text();
+    require_ok(one_->write(file, 0, text), "write");
+    const bool is_closed = random_.below(2) == 0;
+    if (is_closed) require_ok(one_->close(file), "close");
+    if (random_.below(3) == 0) {
+        require_ok(one_->rename(path, path + ".renamed"), "renaming a new file");
+        path += ".renamed";
+    }
+    std::string seen = path;
+    if (random_.below(2) == 0) {
+        pb::Mutation mutation;
+        const std::string above = directory.substr(0, directory.find('/'));
+        mutation.mutable_snapshot_directory()->mutable_at()->set_path(above);
+        mutation.mutable_snapshot_directory()->set_name("now");
+        require_ok(cluster_.call("client-3", message_of(std::move(mutation)))->mutation_result().status().code(),
+                   "snapshot");
+        seen.insert(above.size(), "/.snapshots/now");
+    }
+    const File other = two_->open(seen, 0);
+    require(other.error == pb::STATUS_OK, seen == path ? "a lookup missed a new file" : "a snapshot missed a new file");
+    require(!is_closed || two_->read(other).bytes == text, "close-to-open: a new file lacks its content");
+    two_->close(other);
+    if (!is_closed) require_ok(one_->close(file), "close");
+    require(stored(path) == text, "a recalled file lost its content");
+}
+
+void MountRun::silent_holder() {
+    const std::string directory = new_directory();
+    const File contested = must_open(*one_, directory + "/contested", kCreateToWrite);
+    const File kept = must_open(*one_, directory + "/kept", kCreateToWrite);
+    for (const File& file : {contested, kept}) require_ok(one_->write(file, 0, "stale"), "write");
+    const bool is_paused = random_.below(2) == 0;
+    is_paused ? cluster_.runtime().pause_node(one_->id()) : cut_off(*one_, true);
+    const File winner = must_open(*two_, directory + "/contested", kCreateToWrite);
+    require_ok(two_->write(winner, 0, "fresh"), "write");
+    require_ok(two_->close(winner), "close");
+    put(*two_, directory + "/later", "later");
+    if (is_paused) cluster_.runtime().resume_node(one_->id());
+    const File later = one_->open(directory + "/later", 0);
+    require(later.error != pb::STATUS_ENOENT, "a mount answered from an expired delegation");
+    cluster_.network().heal();
+    if (later.error == pb::STATUS_OK) one_->close(later);
+    const pb::StatusCode code = one_->close(contested);
+    if (winner.inode != contested.inode) {
+        require(stored(directory + "/contested") == "fresh", "a silent mount overwrote another client's file");
+        require(code == pb::STATUS_EIO, str_cat("closing a lost file gave ", pb::StatusCode_Name(code)));
+    }
+    require_ok(one_->close(kept), "closing a file from before the silence");
+    require(stored(directory + "/kept") == "stale", "a file from before the silence was lost");
+}
+
 // --- Locks -----------------------------------------------------------------------------------------------------------
 
 // Both mounts keep the file open, poll it, and update it under a lock without fsync.
@@ -459,7 +530,7 @@ void MountRun::refused_write() {
 
 // Shorter than the lease, longer than the timeout.
 void MountRun::outage() {
-    const std::string path = new_name();
+    const std::string path = new_directory() + "/file";
     const File file = must_open(*one_, path, kCreateToWrite | (random_.below(2) == 0 ? SimKernel::kAppend : 0U));
     std::string accepted;
     const auto record = [&](uint64_t seconds) {
@@ -470,7 +541,7 @@ void MountRun::outage() {
             cluster_.runtime().run_for(kSecond);
         }
     };
-    record(2);
+    record(2 * random_.below(2));
     cut_off(*one_, random_.below(2) == 0);
     record(SimKernel::kTimeoutUs / kSecond + 2 + random_.below(10));
     cluster_.network().heal();

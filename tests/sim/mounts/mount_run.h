@@ -18,7 +18,7 @@ class MountRun {
  public:
     using Scenario = void (MountRun::*)();
 
-    explicit MountRun(uint64_t seed);
+    explicit MountRun(uint64_t seed, bool async_close = false);
 
     // Each returns the first violation, or an empty string.
     std::string run(int scenarios, Scenario only = nullptr);
@@ -39,12 +39,15 @@ class MountRun {
     void outage();
     void mapped_page();
     void fragmented_file();
+    void recalled_file();
+    void silent_holder();
 
  private:
     using File = SimKernel::File;
 
     void change_tree(SimKernel& kernel, const std::string& path);
     void disturb();
+    std::string new_directory();
     void pass_some_time();
     void cut_off(const SimKernel& kernel, bool requests_too);
     std::string new_name();

@@ -23,7 +23,7 @@ uint64_t number_from_environment(const char* name, uint64_t otherwise) {
 TEST(SimMounts, keep_their_guarantees_under_faults) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20); ++seed) {
-        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed), "") << "seed " << seed;
+        EXPECT_EQ(MountRun(seed, seed % 5 == 0).run(kScenariosPerSeed), "") << "seed " << seed;
     }
 }
 
@@ -80,6 +80,11 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"abandoned-lock-kept", &MountRun::locks_end, "still held"},
     {"lock-wait-ignores-signal", &MountRun::locks_end, "never answered"},
     {"lost-lock-not-fenced", &MountRun::lost_lock, "a write under a lost lock was stored"},
+    {"lookup-misses-recall", &MountRun::recalled_file, "a lookup missed a new file"},
+    {"ancestor-misses-recall", &MountRun::recalled_file, "a snapshot missed a new file"},
+    {"own-call-overtakes-create", &MountRun::recalled_file, "renaming a new file"},
+    {"dead-mount-not-fenced", &MountRun::silent_holder, "a silent mount overwrote"},
+    {"delegation-outlives-lease", &MountRun::silent_holder, "an expired delegation"},
     {"lost-lock-unnoticed", &MountRun::lost_lock, "a write under a lost lock was stored"},
 };
 

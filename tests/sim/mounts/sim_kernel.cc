@@ -25,7 +25,7 @@ void fill_at(const std::pair<uint64_t, std::string>& name, pb::At* at) {
 
 }  // namespace
 
-SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed)
+SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close)
     : cluster_(cluster), id_(std::move(id)), random_(seed, 79) {
     inodes_[kKernelRoot].references = 1;
     pb::StartMount start;
@@ -33,6 +33,7 @@ SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed)
     start.set_remember_ms(60'000);
     start.set_write_bytes_max(1 << 20);
     start.set_ahead_bytes(1 << 20);
+    start.set_async_close(async_close);
     cluster_.add_mount(id_, start, this);
 }
 

@@ -51,7 +51,7 @@ class SimKernel final : public Port {
     };
     using Pending = std::shared_ptr<PendingCall>;
 
-    SimKernel(SimCluster& cluster, std::string id, uint64_t seed);
+    SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close);
     const std::string& id() const { return id_; }
     void handle(Message message) override;
 

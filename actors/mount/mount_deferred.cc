@@ -1,0 +1,254 @@
+// Files that the mount creates in delegated directories, and commits later together with their content. Such a file
+// counts as not stored, so whatever waits for its writes also waits for its creation.
+#include <algorithm>
+
+#include "actors/fs/limits.h"
+#include "actors/mount/mount_actor.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint32_t kPermissionBits = 0777;
+
+}  // namespace
+
+// --- Calls that need no request
+
+bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
+    const EntryName name = name_of(request.create().at());
+    Delegation* delegation = held_delegation(name.first, context);
+    if (delegation == nullptr || delegation->may_have(name.second) || name.second.size() > kNameBytesMax ||
+        call.uid != delegation->caller_uid || call.gid != delegation->caller_gid || inode_numbers_.empty() ||
+        deferred_count_ >= kDeferredFilesMax || (request.create().mode() & ~kPermissionBits) != 0) {
+        return false;
+    }
+    const uint64_t inode = last_deferred_ = inode_numbers_.front();
+    inode_numbers_.pop_front();
+    File::Deferred deferred;
+    deferred.name = name;
+    deferred.since_us = context.now_us();
+    deferred.request.set_inode(inode);
+    deferred.request.set_mode(request.create().mode() & ~call.umask);
+    deferred.request.set_uid(call.uid);
+    deferred.request.set_gid(call.gid);
+    deferred.request.set_time_us(context.wall_us());
+
+    pb::Attributes attributes;
+    attributes.set_inode(inode);
+    attributes.set_type(pb::FILE_TYPE_REGULAR);
+    attributes.set_mode(deferred.request.mode());
+    attributes.set_uid(delegation->owner_uid);
+    attributes.set_gid(delegation->owner_gid);
+    attributes.set_links(1);
+    attributes.set_birth_time_us(deferred.request.time_us());
+    attributes.set_access_time_us(deferred.request.time_us());
+    attributes.set_modify_time_us(deferred.request.time_us());
+    attributes.set_change_time_us(deferred.request.time_us());
+
+    note_deferred_name(name, inode, 1, context);
+    Call current = call;
+    current.known = changes_.now();
+    finish_open(current, make_handle(inode, true, context), attributes, name, context);
+    cache_attributes(attributes, context);
+    File& file = files_.at(inode);
+    file.is_new = true;
+    deferred.number = file.written.reserve();
+    file.deferred = std::move(deferred);
+    ++deferred_count_;
+    note_dirty(inode, context);
+    return true;
+}
+
+void MountActor::note_deferred_name(const EntryName& name, uint64_t inode, uint64_t added, const Context& context) {
+    Delegation& delegation = delegations_.at(name.first);
+    delegation.add_name(name.second);
+    delegation.deferred.emplace(name.second, inode);
+    changes_.add(name, By::kThisMount);
+    changes_.add(name.first, By::kThisMount);
+    const auto cached = attributes_.find(name.first);
+    if (cached == attributes_.end()) return;
+    pb::Attributes& directory = cached->second.attributes;
+    directory.set_size(directory.size() + added);
+    if (added == 0) return;
+    directory.set_change_time_us(std::max(directory.change_time_us(), context.wall_us()));
+    directory.set_modify_time_us(directory.change_time_us());
+    directory.clear_modify_time_rest_ns();
+}
+
+// Other clients wait for the file only until it exists, so all of it must fit into its first commit.
+bool MountActor::close_deferred(uint64_t inode, Context& context) {
+    File& file = files_.at(inode);
+    if (!settings_.async_close() || !file.deferred || file.deferred->attempts > 0 || !file.fits_first_store() ||
+        held_delegation(file.deferred->name.first, context) == nullptr) {
+        return false;
+    }
+    file.deferred->is_closed = true;
+    end_append(inode, context);
+    if (file.written_end == 0 || file.deferred->attempts > 0) return true;
+    if (!file.then) {
+        file.then.emplace();
+        file.then_number = file.written.reserve();
+    }
+    if (!file.then->has_modify_time_us()) file.then->set_modify_time_us(context.wall_us());
+    return true;
+}
+
+bool MountActor::rename_deferred(const Call& call, const pb::Rename& rename, Context& context) {
+    const EntryName from = name_of(rename.from());
+    const EntryName to = name_of(rename.to());
+    Delegation* delegation = held_delegation(from.first, context);
+    if (!settings_.async_close() || rename.exchange() || delegation == nullptr || to.first != from.first ||
+        to.second.size() > kNameBytesMax || delegation->may_have(to.second)) {
+        return false;
+    }
+    const auto found = delegation->deferred.find(from.second);
+    if (found == delegation->deferred.end() || files_.at(found->second).deferred->attempts > 0) return false;
+    const uint64_t inode = found->second;
+    delegation->deferred.erase(found);
+    files_.at(inode).deferred->name = to;
+    changes_.add(from, By::kThisMount);
+    note_deferred_name(to, inode, 0, context);
+    kernel_.end_walk(call.thread);
+    kernel_.move_entry(from, to);
+    answer(call, pb::Status(), context);
+    return true;
+}
+
+// --- Calls that the cluster can answer only once it has these files
+
+void MountActor::add_deferred_at(const pb::At& at, std::vector<uint64_t>* inodes) {
+    if (const File* file = find_file(at.inode()); file != nullptr && file->deferred) inodes->push_back(at.inode());
+    const auto delegation = delegations_.find(at.inode());
+    if (delegation == delegations_.end()) return;
+    const std::map<std::string, uint64_t>& deferred = delegation->second.deferred;
+    if (const auto found = deferred.find(at.path()); found != deferred.end()) inodes->push_back(found->second);
+    if (!at.path().empty()) return;
+    for (const auto& [name, inode] : deferred) inodes->push_back(inode);
+}
+
+std::vector<uint64_t> MountActor::deferred_before(const pb::KernelCall& request) {
+    std::vector<uint64_t> inodes;
+    const auto add_handle = [&](uint64_t handle) {
+        if (const auto found = listings_.find(handle); found != listings_.end())
+            add_deferred_at(at_inode(found->second.inode), &inodes);
+        if (const auto found = handles_.find(handle); found != handles_.end() && !request.has_sync())
+            add_deferred_at(at_inode(found->second.inode), &inodes);
+    };
+    const pb::Query& query = request.question();
+    if (query.has_stat()) {
+        if (find_file(query.stat().at().inode()) == nullptr) add_deferred_at(query.stat().at(), &inodes);
+    } else if (request.has_question() || (request.has_change() && changes_directory(request.change()))) {
+        for (const auto& [directory, delegation] : delegations_) add_deferred_at(at_inode(directory), &inodes);
+    } else if (request.has_change()) {
+        for (const EntryName& name : entries_changed_by(request.change())) {
+            pb::At at = at_inode(name.first);
+            at.set_path(name.second);
+            add_deferred_at(at, &inodes);
+        }
+    } else if (request.open().has_create()) {
+        add_deferred_at(request.open().create().at(), &inodes);
+    } else if (request.has_lock()) {
+        add_deferred_at(at_inode(request.lock().lock().inode()), &inodes);
+    } else if (request.has_list() || request.has_sync() || request.has_read()) {
+        add_handle(request.list().handle() | request.sync().handle() | request.read().handle());
+    }
+    return inodes;
+}
+
+// Such a change can decide whether a create below the directory is allowed, and what it does.
+bool MountActor::changes_directory(const pb::Mutation& mutation) const {
+    if (mutation.has_rename()) {
+        const uint64_t replaced = kernel_.inode_at(name_of(mutation.rename().to()));
+        return kernel_.may_be_directory(kernel_.inode_at(name_of(mutation.rename().from()))) ||
+               (replaced != 0 && kernel_.may_be_directory(replaced));
+    }
+    const uint64_t inode = inode_changed_by(mutation);
+    return mutation.has_remove_directory() || (inode != 0 && kernel_.may_be_directory(inode));
+}
+
+// Returns false if the call is to be dispatched now.
+bool MountActor::intercept(const Call& call, Message& message, Context& context) {
+    const pb::KernelCall& request = message->kernel_call();
+    const pb::Mutation& change = request.change();
+    if (request.has_change() && changes_directory(change)) {
+        const pb::SetAttributes& set = change.set_attributes();
+        if (change.has_rename() || change.set_extended_attribute().name().starts_with("sandstore."))
+            end_all_delegations();
+        if (change.has_remove_directory()) disown_directory(kernel_.inode_at(name_of(change.remove_directory().at())));
+        if (change.has_set_extended_attribute() || set.has_mode() || set.has_uid() || set.has_gid())
+            end_delegation(inode_changed_by(change));
+    }
+    if (deferred_count_ == 0) return false;
+    if (request.has_question() && answer_from_memory(call, request.question(), context)) return true;
+    if (change.has_rename() && rename_deferred(call, change.rename(), context)) return true;
+    const std::vector<uint64_t> inodes = deferred_before(request);
+    if (inodes.empty() || planted("own-call-overtakes-create")) return false;
+    stall(call, context);
+    const auto waiting = std::make_shared<std::pair<size_t, Message>>(inodes.size(), std::move(message));
+    const Next created = [this, call, waiting](Context& turn) {
+        if (--waiting->first > 0 || has_ended(call)) return;
+        if (!interrupted_.contains(call.number)) stalled_.erase(call.number);
+        Call later = call;
+        later.known = changes_.now();
+        dispatch(later, std::move(waiting->second), turn);
+    };
+    for (const uint64_t inode : inodes) {
+        files_.at(inode).deferred->waiters.push_back(created);
+        hasten_create(inode, context);
+    }
+    return true;
+}
+
+// --- The first commit
+
+void MountActor::hasten_create(uint64_t inode, Context& context) {
+    if (!std::exchange(files_.at(inode).deferred->is_due, true)) store(inode, context);
+}
+
+void MountActor::add_create(File& file, pb::ClientWrite* request, const Context& context) {
+    File::Deferred& deferred = *file.deferred;
+    ++deferred.attempts;
+    deferred.is_due = true;
+    deferred.sent_us = context.now_us();
+    request->mutable_at()->set_inode(deferred.name.first);
+    request->mutable_at()->set_path(deferred.name.second);
+    request->mutable_at()->set_no_follow(true);
+    request->set_create(true);
+    *request->mutable_deferred() = deferred.request;
+    request->mutable_delegation()->set_holder(holder_);
+    request->mutable_delegation()->set_wants_inodes(wants_inode_numbers(context));
+}
+
+// Returns what is to run once the store has ended. If content was refused, the file is created without it.
+std::vector<MountActor::Next> MountActor::on_create_ended(uint64_t inode, const Message& reply, Context& context) {
+    File& file = files_.at(inode);
+    const pb::Status status = status_of_answer(reply);
+    const EntryName name = file.deferred->name;
+    if (reply->client_write_reply().delegation().directory() == name.first) {
+        renew_delegation(reply->client_write_reply().delegation(), file.deferred->sent_us, context);
+    } else {
+        end_delegation(name.first);
+    }
+    if (status.code() != pb::STATUS_OK) {
+        if (file.deferred->is_closed && directory_errors_.size() < kRememberedMax)
+            directory_errors_[name.first] = status;
+        if (file.deferred->attempts == 1) return {};
+        context.warn("Cannot create a file",
+                     {{"directory", name.first}, {"name", name.second}, {"why", status.message()}});
+        if (file.then) file.written.stored(file.then_number);
+        file.then.reset();
+        inode_numbers_.clear();
+        invalidate(name, context);
+        invalidate(name.first, context);
+    }
+    changes_.add(name.first, By::kThisMount);
+    delegations_.at(name.first).deferred.erase(name.second);
+    --deferred_count_;
+    file.written.stored(file.deferred->number);
+    std::vector<Next> waiters = std::move(file.deferred->waiters);
+    file.deferred.reset();
+    return waiters;
+}
+
+}  // namespace sandstore

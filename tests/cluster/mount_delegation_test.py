@@ -1,0 +1,84 @@
+"""Files in delegated directories under a real kernel. Silent mounts are tested in tests/sim/mounts."""
+import errno
+import os
+import re
+from pathlib import Path
+
+# isort: split
+from harness import main
+from mount_test import MountTest, checked, unmount
+
+FILES = 200
+
+
+def tree_of(top):
+    return {path.relative_to(top): (path.stat().st_mode, path.stat().st_mtime_ns, path.is_file() and path.read_bytes())
+            for path in Path(top).rglob("*")}
+
+
+class Delegations(MountTest):
+    def setUp(self):
+        self.nodes = self.cluster(size=1).start()
+        self.nodes.await_ready()
+        self.plain = Path(self.mount(self.nodes, "plain", "-o", "noatime"))
+        self.eager = Path(self.mount(self.nodes, "eager", "-o", "async-close,noatime"))
+        self.source = Path(self.nodes.folder, "source")
+        for number in range(FILES):
+            file = self.source / str(number % 2) / str(number)
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_bytes(os.urandom(number % 4 * 2000))
+            file.chmod(0o400 + number % 64)
+
+    def entries(self):
+        return int(re.search(rb"\nsandstore_raft_last_index\S* (\d+)", self.nodes.nodes[0].get("/metrics")[1])[1])
+
+    def test_a_new_file_takes_one_entry(self):
+        archive = f"{self.nodes.folder}/tree.tar"
+        checked("tar", "cf", archive, "--format=posix", "-C", str(self.source), ".")
+        tar, rsync = ["tar", "xpf", archive, "-C"], ["rsync", "-a", f"{self.source}/"]
+        for name, writer, reader, command in (("a", self.plain, self.eager, tar), ("b", self.eager, self.plain, tar),
+                                              ("c", self.eager, self.plain, rsync)):
+            with self.subTest(mount=writer.name, command=command[0]):
+                before = self.entries()
+                (writer / name).mkdir()
+                checked(*command, str(writer / name))
+                self.assertEqual(tree_of(reader / name), tree_of(self.source))
+                self.assertLess(self.entries() - before, 1.5 * FILES)
+
+    def test_other_clients_meet_a_file_that_is_still_open(self):
+        def refused(number, call, *arguments):
+            with self.assertRaises(OSError) as raised:
+                call(*arguments)
+            self.assertEqual(raised.exception.errno, number)
+
+        for mount in (self.plain, self.eager):
+            for number, check in enumerate((
+                    lambda path: self.assertEqual(os.listdir(path), ["file"]),
+                    lambda path: refused(errno.EEXIST, os.open, path / "file", os.O_CREAT | os.O_EXCL),
+                    lambda path: refused(errno.ENOTEMPTY, os.rmdir, path),
+                    lambda path: os.link(path / "file", path / "link"),
+                    lambda path: self.assertIn(b"file", self.nodes.fs("ls", f"/{path.name}")))):
+                name = f"{mount.name}-{number}"
+                (self.plain / name).mkdir()
+                with self.subTest(name), open(self.plain / name / "file", "wb", buffering=0) as file:
+                    file.write(b"content")
+                    check(mount / name)
+                self.assertEqual(self.nodes.cat(f"/{name}/file"), b"content")
+
+    def test_fsync_of_the_directory_and_unmounting_store_closed_files(self):
+        for name in ("synced", "unmounted"):
+            (self.eager / name).mkdir()
+            directory = os.open(self.eager / name, os.O_RDONLY)
+            before = self.entries()
+            for number in range(20):
+                (self.eager / name / str(number)).write_bytes(b"content")
+            if name == "synced":
+                os.fsync(directory)
+                self.assertGreaterEqual(self.entries(), before + 20)
+            os.close(directory)
+        unmount(str(self.eager))
+        self.assertEqual([file.read_bytes() for file in self.plain.glob("*/*")], [b"content"] * 40)
+
+
+if __name__ == "__main__":
+    main()
