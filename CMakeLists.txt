@@ -102,7 +102,7 @@ sandstore_library(net/grpc USES net/http_stream LINK PkgConfig::NGHTTP2 NEEDS op
 sandstore_library(services/policy USES runtime/json)
 sandstore_library(services/status COLD USES net/http_stream LINK jsoncpp_lib ZLIB::ZLIB)
 sandstore_library(services/cluster USES runtime/async actors/table)
-sandstore_library(services/objects USES actors/objects services/cluster services/policy)
+sandstore_library(services/objects USES actors/objects actors/stripe services/cluster services/policy)
 sandstore_library(services/crypto USES net/tls actors/chunk NEEDS openssl)
 sandstore_library(services/access USES actors/keyspace actors/root services/crypto services/policy NEEDS openssl)
 sandstore_library(services/http USES net/http_stream services/access NEEDS openssl)

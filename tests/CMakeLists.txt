@@ -332,7 +332,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             roles tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
-                directory directory_model operations protocol)
+                blocks directory directory_model operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
         if(SELECTED_SEARCH STREQUAL "on")
@@ -357,7 +357,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
             recover recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve timing
-            top transfer volumes
+            mount_delegation top transfer volumes
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()

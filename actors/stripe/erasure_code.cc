@@ -48,6 +48,20 @@ std::vector<std::string> parity_of(const std::vector<std::string_view>& data, ui
     return combine(data, Matrix(all.begin() + static_cast<ptrdiff_t>(size_t{parts} * parts), all.end()));
 }
 
+std::vector<Payload> fragments_of(const Payload& bytes, uint32_t data, uint32_t parity) {
+    const size_t length = (bytes.size() + data - 1) / data;
+    Payload padded = bytes;
+    if (length * data > bytes.size()) padded.append(Payload(std::string(length * data - bytes.size(), '\0')));
+    std::vector<Payload> fragments;
+    fragments.reserve(data + parity);
+    std::vector<std::string_view> views;
+    for (uint32_t i = 0; i < data; ++i) {
+        views.push_back(fragments.emplace_back(padded.slice(i * length, length).flat()).flat_view());
+    }
+    for (std::string& fragment : parity_of(views, parity)) fragments.emplace_back(std::move(fragment));
+    return fragments;
+}
+
 std::string rebuild_part(uint32_t part, uint32_t data, uint32_t parts,
                          const std::map<uint32_t, std::string_view>& known) {
     SANDSTORE_CHECK(known.size() == data && part < parts && known.rbegin()->first < parts, "part=", part);

@@ -68,22 +68,10 @@ void StripeService::on_source(uint64_t number, uint32_t index, const Message& me
 
 void StripeService::put_parts(uint64_t number, Context& context) {
     Write& write = writes_.at(number);
-    std::string bytes;
-    for (const Payload& source : write.sources) {
-        for (const Payload::Piece& piece : source.pieces()) bytes += piece.bytes;
-    }
-    write.sources.clear();
-    const uint32_t data = write.request.data();
-    const uint64_t length = part_bytes(bytes.size(), data);
-    bytes.resize(length * data);  // The last part is filled up with zeros.
-    const Payload whole(std::move(bytes));
-    std::vector<std::string_view> cut;
-    for (uint32_t i = 0; i < data; ++i) {
-        write.parts.push_back(whole.slice(i * length, length));
-        cut.push_back(write.parts.back().flat_view());
-    }
+    Payload bytes;
+    for (Payload& source : std::exchange(write.sources, {})) bytes.append(std::move(source));
     const auto parts = static_cast<uint32_t>(write.request.parts_size());
-    for (std::string& parity : parity_of(cut, parts - data)) write.parts.emplace_back(std::move(parity));
+    write.parts = fragments_of(bytes, write.request.data(), parts - write.request.data());
     write.outstanding = parts;
     for (uint32_t i = 0; i < parts; ++i) {
         pb::ChunkPut put;

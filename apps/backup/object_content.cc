@@ -5,6 +5,7 @@
 
 #include "actors/objects/bucket_name.h"
 #include "actors/objects/object_keys.h"
+#include "apps/common/await_registration.h"
 #include "client/calls.h"
 #include "runtime/hex.h"
 #include "runtime/message_of.h"
@@ -67,6 +68,7 @@ ClientStatus LiveNamespace::answer(const pb::Query& query, pb::QueryResult* resu
         uses_exports_ = true;
     }
     if (export_ == nullptr) {
+        if (ClientStatus status = await_registration(client_); !status.ok()) return status;
         auto exported = std::make_unique<ExportedNamespace>();
         if (ClientStatus status = export_namespace(client_, exported.get()); !status.ok()) return status;
         export_ = std::move(exported);
@@ -127,7 +129,7 @@ ClientStatus ObjectContent::resolve(pb::RowsRead* batch, bool ends_inside_key) {
         const bool may_reread = !began_earlier && !split_home_ && bytes < kResolvedBatchBytesMax;
         if (ClientStatus status = resolve_key(&rows, may_reread); !status.ok()) return status;
         for (pb::TableRow& row : rows) {
-            if (kind_of(row.key()) == RowKind::kLoose) continue;
+            if (kind_of(row.key()) == RowKind::kLoose || kind_of(row.key()) == RowKind::kUnregistered) continue;
             bytes += row.key().size() + row.value().size();
             *resolved.add_rows() = std::move(row);
         }

@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <optional>
 
+#include "apps/common/await_registration.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/fsck/chunk_check.h"
@@ -110,7 +111,10 @@ Outcome look(RunningCluster& cluster, uint64_t settle_min_us) {
         bar->update(done);
     };
     Outcome outcome;
+    Client client(client_options_from_flags());
+    const ClientStatus registered = await_registration(client);
     outcome.report = ChunkCheck(cluster, options).run();
+    if (!registered.ok() && outcome.report.problem.empty()) outcome.report.problem = registered.text();
     bar.reset();
     std::set<ChunkKey> hit;
     for (const ChunkFinding& finding : outcome.report.findings) {

@@ -15,6 +15,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 #include "services/api/cluster_api.h"
+#include "services/objects/blob_registration.h"
 #include "services/objects/sweeper.h"
 #include "services/s3/gateway.h"
 #include "services/status/http_server.h"
@@ -171,6 +172,7 @@ struct Doors {
 
     HttpServer& http;
     s3::ObjectStore store;
+    Task<> block_closer = s3::keep_closing_abandoned_blocks(store.router());
     s3::Gateway gateway;
     MinioRoutes minio_routes{gateway};
     std::optional<HttpDoor> s3_door;

@@ -11,10 +11,13 @@ void fail(ErrorCode code, std::string_view message, std::string_view details, st
     throw Error(error);
 }
 
+// Nodes of all releases begin this refusal with the same words. It ends when an operator raises the level.
+bool needs_higher_level(std::string_view message) {
+    return message.starts_with("this operation requires a higher feature level");
+}
+
 void demand(const pb::Status& status) {
-    // Nodes of all releases begin this refusal with the same words. It ends when an operator raises the level.
-    if (status.code() == pb::STATUS_INVALID_ARGUMENT &&
-        status.message().starts_with("this operation requires a higher feature level")) {
+    if (status.code() == pb::STATUS_INVALID_ARGUMENT && needs_higher_level(status.message())) {
         fail(kUnavailable, status.message());
     }
     switch (status.code()) {

@@ -37,5 +37,7 @@ struct Error : std::runtime_error {
 [[noreturn]] void fail(ErrorCode code, std::string_view message, std::string_view details = "",
                        std::string_view headers = "");
 void demand(const pb::Status& status);  // Throws unless it is OK.
+// Whether this is the message of a request that was refused for the feature level.
+bool needs_higher_level(std::string_view message);
 
 }  // namespace sandstore::cluster

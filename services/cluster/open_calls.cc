@@ -62,6 +62,7 @@ const pb::Status& status_of(const Message& reply) {
     if (reply->has_shard_reply()) return reply->shard_reply().status();
     if (reply->has_client_read_reply()) return reply->client_read_reply().status();
     if (reply->has_client_write_reply()) return reply->client_write_reply().status();
+    if (reply->has_allocate_chunks_reply()) return reply->allocate_chunks_reply().status();
     if (reply->has_cluster_status()) return reply->cluster_status().status();
     if (reply->has_membership_changed()) return reply->membership_changed().status();
     if (reply->has_status_reply()) return reply->status_reply().status();

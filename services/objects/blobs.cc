@@ -1,6 +1,8 @@
 #include "services/objects/blobs.h"
 
+#include "actors/fs/limits.h"
 #include "runtime/text.h"
+#include "services/objects/chunk_writer.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -72,13 +74,13 @@ Task<> BlobWriter::make_room() {
             co_return;
         }
     }
-    co_await store_piece();
+    co_await store_piece(false);
 }
 
 // Stores the bytes from `chunk_begin_` on as one chunk, which replaces any temporary ones.
 Task<> BlobWriter::store_chunk() {
     if (stored_ == chunk_begin_) {
-        co_await store_piece();
+        co_await store_piece(true);
         chunk_begin_ = stored_;
         co_return;
     }
@@ -94,22 +96,27 @@ Task<> BlobWriter::store_chunk() {
     if (reply.payload.size() != stored_ - chunk_begin_) co_await fail_without_file();
     stored_ += piece_.size();
     reply.payload.append(Payload(std::exchange(piece_, {})));
-    co_await write_at(chunk_begin_, std::move(reply.payload), WriteMemory::Grant());
+    co_await write_at(chunk_begin_, std::move(reply.payload), WriteMemory::Grant(), true);
     chunk_begin_ = stored_;
 }
 
-Task<> BlobWriter::store_piece() {
+Task<> BlobWriter::store_piece(bool is_whole_chunk) {
     const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
     co_await await_stored();
     co_await reservation_.keep();
     const uint64_t offset = std::exchange(stored_, size());
-    storing_.emplace(write_at(offset, Payload(std::exchange(piece_, {})), std::move(grant_)));
+    storing_.emplace(write_at(offset, Payload(std::exchange(piece_, {})), std::move(grant_), is_whole_chunk));
 }
 
-Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant) {
+Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant, bool is_whole_chunk) {
     // A coroutine's parameters live until its task is destroyed, which a slow client can delay.
     const WriteMemory::Grant held = std::move(grant);
     const WriteMemory::Grant storing = store_.write_memory().note_storing(held);
+    Payload content = std::exchange(bytes, {});
+    if (is_whole_chunk) {
+        const bool is_written = co_await write_stripe(offset, content);
+        if (is_written) co_return;
+    }
     Message request;
     pb::ClientWrite& write = *request->mutable_client_write();
     write.mutable_at()->set_path(reservation_.path());
@@ -119,9 +126,42 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
         write.set_create(true);
         write.set_mode(kBlobMode);
     }
-    request.payload = std::exchange(bytes, {});
+    request.payload = std::move(content);
     const Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
     if (status_of(reply).code() != pb::STATUS_OK) co_await fail_without_file();
+}
+
+// Returns false if the bytes are to be replicated. The Coder then encodes them later, if the bucket asks for that.
+Task<bool> BlobWriter::write_stripe(uint64_t offset, Payload bytes) {
+    if (bucket_->is_directory() || bytes.size() < kCodedDataMin * kCodedPartBytesMin) co_return false;
+    Router& router = store_.router();
+    if (!coding_) {
+        Message query;
+        query->mutable_query()->mutable_copies_at()->mutable_at()->set_path(blob_directory(bucket_->table()));
+        const Message reply = co_await router.ask_root(std::move(query));
+        coding_ = reply->query_result().coding();
+    }
+    ChunkWriter writer(router, bucket_->table());
+    std::optional<pb::StoredBlob> stored = co_await writer.store_stripe(std::move(bytes), *coding_);
+    if (!stored) {
+        coding_->Clear();
+        co_return false;
+    }
+    stored->set_blob(id());
+    stored->set_offset(offset);
+    Message request;
+    request->mutable_mutation()->mutable_change_blobs()->set_table(bucket_->table());
+    *request->mutable_mutation()->mutable_change_blobs()->mutable_written() = *stored;
+    const Message reply = co_await router.ask_group(pb::Group::default_instance(), std::move(request));
+    const pb::StatusCode code = status_of(reply).code();
+    if (code == pb::STATUS_OK) {
+        has_file_ = true;
+        co_return true;
+    }
+    if (code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED) cluster::demand(status_of(reply));
+    std::vector<pb::ChunkPlace> refused(stored->chunks().begin(), stored->chunks().end());
+    co_await abandon_chunks(router, std::move(refused));
+    co_return false;
 }
 
 Task<> BlobWriter::await_stored() {
@@ -136,14 +176,17 @@ Task<> BlobWriter::fail_without_file() {
     fail(kInternalError, str_cat(reservation_.path(), " or its directory was removed"));
 }
 
+// Sets the object's size, and its content if that fits its row. What a client's key encrypts is bound to its blob.
+bool BlobWriter::takes_inline(pb::ObjectVersion* object) {
+    object->set_size(size());
+    if (stored_ != 0 || !object->key_check().empty() || size() > store_.inline_bytes_max(bucket_, key_)) return false;
+    object->set_data(piece_);
+    return true;
+}
+
 Task<> BlobWriter::attach(pb::ChangeObject* step) {
     pb::ObjectVersion* object = step->has_put() ? step->mutable_put()->mutable_object() : nullptr;
-    if (object != nullptr) object->set_size(size());
-    // What a client's key encrypts is bound to its blob.
-    if (object != nullptr && stored_ == 0 && object->key_check().empty() &&
-        size() <= store_.inline_bytes_max(bucket_, key_)) {
-        object->set_data(piece_);
-    } else if (size() != 0) {
+    if ((object == nullptr || !takes_inline(object)) && size() != 0) {
         pb::ObjectPart* part = object != nullptr ? object->add_parts() : step->mutable_put_part()->mutable_part();
         co_await store_as(part);
     }
@@ -179,14 +222,34 @@ Task<pb::ObjectChanged> BlobWriter::put_as_file(pb::ChangeObject step) {
 
 Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
     if (bucket_->is_directory() && step.has_put() && stored_ == 0) co_return co_await put_as_file(std::move(step));
-    co_await attach(&step);
-    pb::ObjectChanged changed = co_await store_.change(bucket_, key_, step);
-    if (changed.refusal() == pb::REFUSAL_INLINE_FULL) {
-        co_await move_to_blob(&step);
-        changed = co_await store_.change(bucket_, key_, std::move(step));
+    std::optional<pb::ObjectChanged> changed;
+    if (step.has_put() && stored_ == 0 && step.put().object().key_check().empty()) {
+        pb::ObjectVersion* object = step.mutable_put()->mutable_object();
+        if (takes_inline(object)) changed = co_await store_.change(bucket_, key_, step);
+        if (!changed || changed->refusal() == pb::REFUSAL_INLINE_FULL) {
+            object->clear_data();
+            changed = co_await put_in_block(step);
+        }
+        if (!changed) co_await store_as(object->add_parts());
+    } else {
+        co_await attach(&step);
     }
-    demand(changed.refusal());
+    if (!changed) changed = co_await store_.change(bucket_, key_, std::move(step));
+    demand(changed->refusal());
     note_committed();
+    co_return std::move(*changed);
+}
+
+Task<std::optional<pb::ObjectChanged>> BlobWriter::put_in_block(const pb::ChangeObject& step) {
+    const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
+    const Payload content(std::exchange(piece_, {}));
+    std::optional<pb::ObjectChanged> changed = co_await store_.blocks().put(bucket_, key_, step, content, acknowledge_);
+    if (changed) {
+        stored_ = content.size();
+        grant_ = {};
+    } else {
+        piece_ = content.to_string();
+    }
     co_return changed;
 }
 
@@ -259,6 +322,9 @@ Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_
         pb::ClientRead& wanted = *request->mutable_client_read();
         wanted.mutable_at()->set_path(path);
         if (is_file) file_.address(&wanted);
+        // Outside a node, a chunk is read with a ticket, which only comes with its extent.
+        if (object_.has_unregistered() && !store_.router().world().is_outside)
+            *wanted.mutable_hint() = hint_for(store_.router().world(), object_.unregistered());
         wanted.set_offset(offset);
         wanted.set_length(length);
         wanted.set_stale(level_ == pb::CONSISTENCY_ONE);

@@ -3,12 +3,11 @@
 // Who may delete it when, its row says (actors/objects/object_rows.h).
 #pragma once
 
+#include "actors/objects/stored_blob.h"
 #include "services/objects/file_version.h"
 #include "services/objects/object_store.h"
 
 namespace sandstore::s3 {
-
-inline constexpr uint32_t kBlobMode = 0600;
 
 // The id of a new blob, and its reservation in the key's range. Destruction releases a blob that was not committed.
 class BlobReservation {
@@ -38,6 +37,7 @@ class BlobWriter {
  public:
     BlobWriter(ObjectStore& store, BucketPointer bucket, std::string key, pb::Acknowledge acknowledge);
 
+    // Of a part, or an object that the client's key encrypts. Other objects may get a blob of a block (blob_blocks.h).
     const std::string& id() const { return reservation_.id(); }
     // A hint at the final size, so that a short blob takes less memory than a whole chunk.
     void expect_size(uint64_t bytes) { expected_bytes_ = bytes; }
@@ -54,10 +54,13 @@ class BlobWriter {
  private:
     Task<> store_as(pb::ObjectPart* part);
     Task<pb::ObjectChanged> put_as_file(pb::ChangeObject step);
+    bool takes_inline(pb::ObjectVersion* object);
+    Task<std::optional<pb::ObjectChanged>> put_in_block(const pb::ChangeObject& step);
     Task<> make_room();
     Task<> store_chunk();
-    Task<> store_piece();
-    Task<> write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant);
+    Task<> store_piece(bool is_whole_chunk);
+    Task<> write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant, bool is_whole_chunk);
+    Task<bool> write_stripe(uint64_t offset, Payload bytes);
     Task<> await_stored();
     Task<> fail_without_file();
 
@@ -73,6 +76,7 @@ class BlobWriter {
     uint64_t stored_ = 0;
     uint64_t chunk_begin_ = 0;  // The bytes from here to `stored_` are in temporary chunks.
     bool has_file_ = false;
+    std::optional<pb::Coding> coding_;  // Once it is needed. Empty: chunks are replicated.
     std::optional<Task<>> storing_;
 };
 

@@ -51,11 +51,23 @@ uint64_t ObjectStore::inline_bytes_max(const BucketPointer& bucket, const std::s
 
 // --- Changing
 
+Task<> seal_ranges(Router& router, std::string table, uint64_t epoch) {
+    std::string row;
+    do {
+        Message request;
+        pb::ChangeObject& seal = *request->mutable_mutation()->mutable_change_object();
+        seal.set_seal(true);
+        seal.set_epoch(epoch);
+        seal.set_key(row);
+        const Message reply = co_await ask_bucket(router, table, row, std::move(request));
+        row = reply->mutation_result().object().next();
+    } while (!row.empty());
+}
+
 Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::ChangeObject& step) {
     Message request;
     *request->mutable_mutation()->mutable_change_object() = step;
-    std::string row = step.has_seal() ? step.key() : row_of(step.key());
-    const Message reply = co_await ask_bucket(router_, bucket.table(), std::move(row), std::move(request));
+    const Message reply = co_await ask_bucket(router_, bucket.table(), row_of(step.key()), std::move(request));
     co_return reply->mutation_result().object();
 }
 
@@ -132,13 +144,7 @@ Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
     for (int attempt = 0; attempt < kAttempts; ++attempt) {
         bucket = co_await buckets_.reread(bucket);
         co_await demand_empty(bucket);  // Writers are not disturbed for nothing.
-        pb::ChangeObject seal;
-        seal.set_seal(true);
-        seal.set_epoch(bucket->settings.epoch() + 1);
-        do {
-            const pb::ObjectChanged sealed = co_await send(*bucket, seal);
-            seal.set_key(sealed.next());
-        } while (!seal.key().empty());
+        co_await seal_ranges(router_, bucket->table(), bucket->settings.epoch() + 1);
         co_await demand_empty(bucket);
         co_await bucket.confirm();
         pb::Bucket deleted = bucket->settings;

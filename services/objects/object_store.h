@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/objects/object_keys.h"
+#include "services/objects/blob_blocks.h"
 #include "services/objects/blob_cache.h"
 #include "services/objects/bucket_quota.h"
 #include "services/objects/buckets.h"
@@ -24,6 +25,9 @@ struct StoreOptions {
     uint64_t abandon_delay_us = 900'000'000;  // A blob whose writer is not heard of for so long is given up.
     uint64_t day_us = 86'400'000'000;         // Of lifecycle rules.
 };
+
+// Makes all ranges of a bucket refuse the steps and the blocks of earlier epochs. Throws Error.
+Task<> seal_ranges(Router& router, std::string table, uint64_t epoch);
 
 class ObjectStore {
  public:
@@ -44,6 +48,7 @@ class ObjectStore {
     BucketQuotas& quotas() { return quotas_; }
     DirectoryStore& directories() { return directories_; }
     WriteMemory& write_memory() { return write_memory_; }
+    BlobBlocks& blocks() { return blocks_; }
     BlobCache& cache() { return cache_; }
 
     // Epoch, versioning and default retention are filled in, as the bucket has them now. Throws
@@ -101,6 +106,7 @@ class ObjectStore {
     size_t transfers_ = 0;
     uint64_t read_buffer_bytes_ = 0;  // What they hold of StoreOptions::transfer_memory_bytes.
     uint64_t puts_ = 0;
+    BlobBlocks blocks_{*this};
     Errands errands_;
 };
 

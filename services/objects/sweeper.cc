@@ -1,8 +1,10 @@
 #include "services/objects/sweeper.h"
 
+#include "actors/objects/stored_blob.h"
 #include "runtime/crc32c.h"
 #include "runtime/job_report.h"
 #include "runtime/metrics.h"
+#include "services/objects/blob_registration.h"
 #include "services/objects/lifecycle.h"
 
 namespace sandstore::s3 {
@@ -21,9 +23,13 @@ class Sweep {
     // All members support the root group's level; a range's own log reaches it with a delay.
     Task<> learn_level() {
         const pb::ClusterStatus own = co_await store_.router().status(true);
-        names_tags_ = std::ranges::any_of(own.nodes(), [](const pb::NodeStatus& node) {
-            return node.raft().configuration().feature_level() >= kTagsLevel;
-        });
+        for (const pb::NodeStatus& node : own.nodes())
+            level_ = std::max(level_, node.raft().configuration().feature_level());
+    }
+
+    // A gateway that fails after closing a block leaves its rows behind.
+    Task<> register_leftovers() {
+        if (level_ >= kBlobBlocksLevel) co_await register_all_blobs(store_.router(), bucket_->table());
     }
 
     Task<> through(List::Kind kind) {
@@ -41,6 +47,7 @@ class Sweep {
                 steps.push_back(kind == List::LOOSE ? reclaim(entry) : expire(entry, kind == List::UPLOADS));
             }
             for (const Task<>& step : steps) co_await step;
+            co_await remove_garbage();
         } while (!page.next().empty());
     }
 
@@ -64,7 +71,7 @@ class Sweep {
             remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
             remove.set_if_sequence(object.sequence());
             remove.set_not_before_us(expiry.at_us);
-            if (names_tags_) *remove.mutable_if_tags()->mutable_tags() = object.tags();
+            if (level_ >= kTagsLevel) *remove.mutable_if_tags()->mutable_tags() = object.tags();
         }
         const pb::ObjectChanged changed = co_await store_.change(bucket_, entry.key(), std::move(step));
         if (changed.refusal() == pb::REFUSAL_NONE) count(is_upload ? "upload" : "version");
@@ -82,6 +89,11 @@ class Sweep {
             // However short the delay is: a write that was under way may yet make the file.
             const bool may_come_again =
                 store_.router().wall_us() < entry.loose().since_us() + 2 * store_.router().world().timeout_us;
+            if (level_ >= kBlobBlocksLevel) {
+                garbage_.add_removed(entry.blob());
+                if (!may_come_again) forgotten_.push_back(row_of(row_of(entry.key()), RowKind::kLoose, entry.blob()));
+                co_return;
+            }
             Message removal;
             removal->mutable_mutation()->mutable_remove_file()->mutable_at()->set_path(
                 blob_path(bucket_->table(), entry.blob()));
@@ -93,18 +105,29 @@ class Sweep {
         co_await store_.change(bucket_, entry.key(), std::move(step));
     }
 
-    void count(const char* what) {
+    Task<> remove_garbage() {
+        if (garbage_.removed().empty()) co_return;
+        pb::ChangeBlobs garbage = std::exchange(garbage_, {});
+        std::vector<std::string> rows = std::exchange(forgotten_, {});
+        const pb::MutationResult result = co_await change_blobs(store_.router(), bucket_->table(), std::move(garbage));
+        count("blob", result.removed_blobs());
+        co_await forget_rows(store_.router(), bucket_->table(), std::move(rows));
+    }
+
+    void count(const char* what, uint64_t items = 1) {
         MetricsRegistry& metrics = store_.router().world().dispatcher.metrics();
         metrics
             .counter("sandstore_s3_swept_total",
                      "Items removed by this node's background sweep (lifecycle rules and garbage collection).",
                      {{"what", what}})
-            .add();
+            .add(items);
     }
 
     ObjectStore& store_;
     BucketPointer bucket_;
-    bool names_tags_ = false;
+    uint32_t level_ = 0;
+    pb::ChangeBlobs garbage_;             // Of the current page,
+    std::vector<std::string> forgotten_;  // and the rows that go with it.
     bool has_loose_blobs_ = false;
     std::string key_;     // Of the entry before,
     uint64_t newer_ = 0;  // and its noncurrent versions so far.
@@ -139,10 +162,11 @@ Task<> sweep(ObjectStore& store, BucketPointer bucket, bool* has_loose_blobs) {
         co_return;
     }
     Sweep sweep(store, bucket);
+    co_await sweep.learn_level();
+    co_await sweep.register_leftovers();
     co_await sweep.through(List::LOOSE);
     if (has_loose_blobs != nullptr) *has_loose_blobs = sweep.has_loose_blobs();
     if (!bucket->settings.lifecycle().empty()) {
-        co_await sweep.learn_level();
         if (!bucket->is_directory()) co_await sweep.through(List::VERSIONS);
         co_await sweep.through(List::UPLOADS);
     }

@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "services/objects/blob_registration.h"
 #include "services/objects/shared_blob.h"
 #include "services/s3/long_operation.h"
 
@@ -24,6 +25,7 @@ class SharedCopy {
     // Returns false, without changing `step`, if the bytes have to be rewritten.
     Task<bool> attach(pb::ChangeObject* step) {
         if (!is_possible()) co_return false;
+        co_await register_blob_of(call_.store.router(), *source_.bucket, object_);
         rule_ = co_await read_sharing_rule(call_.store.router(), source_.bucket, call_.bucket);
         bool keeps_parts = step->has_put() && object_.parts_count() != 0 && object_.size() > kRehashedBytesMax &&
                            kind_ == object_.checksum_kind() && has_digests_of_parts();

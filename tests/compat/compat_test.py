@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import tempfile
 
+import make_grants
 import make_paged_state
 import make_search_backup
 import surface
@@ -209,6 +210,13 @@ class StoredData(CompatTest):
                 self.assertEqual((served.body, served.headers["x-amz-meta-kind"]), (b"file", "object"))
                 self.assert_all_writable(cli)
                 stop(cluster)
+
+    def test_blobs_of_an_open_block_are_registered(self):
+        for variant in make_grants.VARIANTS:
+            with self.subTest(variant):
+                cluster = start(self.cluster_from(make_grants.NAME, variant, 1, s3=True))
+                self.assertIn(b"4 objects in 1 bucket, no problems", Cli(SANDSTORE, cluster)("fsck"))
+                self.assertEqual({path: s3_of(cluster).get(path) for path in make_grants.OBJECTS}, make_grants.OBJECTS)
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:

@@ -13,6 +13,7 @@
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/objects/anti_entropy.h"
+#include "services/objects/blob_registration.h"
 #include "services/objects/blobs.h"
 #include "services/objects/sweeper.h"
 #include "tests/sim/sim_cluster.h"
@@ -93,6 +94,7 @@ class ObjectsRun {
         explicit Gateway(World world) : store(std::move(world), kOptions), sweeper(keep_sweeping(store)) {}
         ObjectStore store;
         Task<> sweeper;
+        Task<> block_closer = keep_closing_abandoned_blocks(store.router());
         std::vector<Task<>> clients;
     };
 
