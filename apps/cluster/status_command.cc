@@ -13,6 +13,7 @@
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/demo_socket.h"
+#include "apps/common/optional_variables.h"
 #include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
@@ -314,7 +315,11 @@ int status_command(int argc, char** argv) {
 }
 
 int health_command(int argc, char** argv) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, health_spec());
+    const auto needs_servers = [] {
+        return !means_local_node() && ask_for_health(local_http_address(FLAGS_http)).code == 0;
+    };
+    const ParsedCommandLine parsed = parse_with_optional_variables(
+        argc, argv, health_spec(), {"SANDSTORE_SERVERS", "SANDSTORE_ADDR"}, needs_servers);
     if (parsed.exit_code) return finish(parsed);
     if (flag_source("servers") == "command line") {
         if (flag_source("http") == "command line") return usage_error(health_spec(), "give either --http or --servers");

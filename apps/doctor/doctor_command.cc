@@ -20,6 +20,7 @@
 #include "apps/common/common_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
+#include "apps/common/optional_variables.h"
 #include "apps/common/security_flags.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
@@ -463,7 +464,12 @@ int doctor_command(int argc, char** argv) {
         "unnamed temporary file in the data directory, to measure the disk. Without --node-id, --peers, --masters and\n"
         "--etcd-endpoints, it checks the nodes of the cluster at --servers, if one responds.\n"
         "Exit status: 0 no check failed, 1 a check failed, 2 usage error.\n";
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    const auto needs_servers = [] {
+        return FLAGS_node_id.empty() && FLAGS_masters.empty() && flag_value("peers").empty() &&
+               flag_source("etcd_endpoints") == "default";
+    };
+    const ParsedCommandLine parsed =
+        parse_with_optional_variables(argc, argv, spec, {"SANDSTORE_SERVERS", "SANDSTORE_ADDR"}, needs_servers);
     if (parsed.exit_code) return finish(parsed);
     apply_variable_aliases(spec);
     catch_interrupts();

@@ -8,6 +8,7 @@
 
 #include "apps/common/client_flags.h"
 #include "apps/common/key_flags.h"
+#include "apps/common/optional_variables.h"
 #include "apps/common/subcommands.h"
 #include "apps/s3/local_service.h"
 #include "apps/terminal/units.h"
@@ -286,7 +287,9 @@ int run_command(CommandSpec spec, int argc, char** argv, const std::function<voi
     // Set for `sandstore fs`, these would have a command delete what it was only to show.
     spec.command_line_only = {"force", "delete", "recursive", "bytes", "objects"};
     spec.command_line_only.emplace_back("dry_run");
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    const auto needs_servers = [] { return configured_endpoint().url.empty(); };
+    const ParsedCommandLine parsed = parse_with_optional_variables(
+        argc, argv, spec, {"SANDSTORE_SERVERS", "SANDSTORE_ADDR", "SANDSTORE_TIMEOUT", "SANDSTORE_TLS"}, needs_servers);
     if (parsed.exit_code) return finish(parsed);
     signal(SIGPIPE, SIG_IGN);
     try {

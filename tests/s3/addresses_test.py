@@ -115,6 +115,16 @@ class Addresses(ToolsTest):
         self.ok(ada, "s3", "mv", "s3://deep/x.tmp", "s3://lake/moved")
         self.assertEqual(self.read(":/lake/moved"), b"1")
 
+    def test_a_malformed_variable_matters_only_where_it_is_used(self):
+        node = self.nodes.nodes[0]
+        malformed = {**self.root, "SANDSTORE_SERVERS": "tcp://127.0.0.1:x", "SANDSTORE_TIMEOUT": "soon"}
+        self.ok(malformed, "health", f"--http=127.0.0.1:{node.http_port}")
+        self.ok(malformed, "s3", "ls", f"--endpoint-url=http://127.0.0.1:{self.s3_port}", "--region=north-1")
+        doctor = self.ask(malformed, "doctor", f"--peers=node-1={node.address}", "--data-dir=source",
+                          f"--listen={node.address}", f"--http-listen=127.0.0.1:{node.http_port}")
+        self.assertIn(doctor.returncode, (0, 1), doctor.stderr)
+        self.refused("bad value.*SANDSTORE_SERVERS", malformed, "s3", "ls")
+
     def test_every_combination(self):
         write_tree("other", {"a b+ü": b"TEXT", "new": b"3"})
         os.utime("other/a b+ü", (1, 1))
