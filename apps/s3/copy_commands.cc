@@ -6,7 +6,9 @@
 #include <atomic>
 #include <cstdio>
 #include <filesystem>
+#include <mutex>
 #include <set>
+#include <utility>
 
 #include "apps/common/remote_path.h"
 #include "apps/fs/address_commands.h"
@@ -96,14 +98,42 @@ void for_each(const Entries& entries, const Step& step) {
 }
 
 // `markers`: also the empty objects that stand for directories.
-Entries chosen_in(const Place& directory, bool markers) {
-    Entries entries = directory.walk();
+Entries chosen_in(const Place& directory, bool markers, bool* is_directory_bucket = nullptr) {
+    Entries entries = directory.walk(is_directory_bucket);
     const PathFilter filter = filter_from_flags(!follows_aws_cli());
     std::erase_if(entries, [&](const auto& entry) {
         const bool is_marker = entry.second.size == 0 && (entry.first.empty() || entry.first.ends_with('/'));
         return (is_marker && !markers) || filter.skips(entry.first);
     });
     return entries;
+}
+
+// A directory bucket omits unreadable directories from a recursive listing. Only their parents' listings show them.
+void demand_readable_tree(const Place& top) {
+    const PathFilter filter = filter_from_flags(!follows_aws_cli());
+    std::mutex mutex;
+    std::vector<std::string> next_level = {top.path};
+    std::atomic<bool> is_complete = true;
+    const auto add = [&](const std::string& key, const Entry& entry) {
+        if (!entry.is_prefix || filter.prunes(key.substr(top.path.size()))) return;
+        const std::lock_guard lock(mutex);
+        next_level.push_back(key);
+    };
+    while (!next_level.empty()) {
+        const std::vector<std::string> level = std::exchange(next_level, {});
+        in_parallel(level.size(), FLAGS_parallel, [&](size_t i) {
+            const Place directory{top.endpoint, top.bucket, level[i]};
+            try {
+                directory.list(false, add);
+            } catch (const Refused& refused) {
+                if (refused.code != kAccessDenied.http) throw;
+                is_complete = false;
+                const std::string line = str_cat("failed: cannot list ", directory.text(), ": ", refused.what());
+                std::fprintf(stderr, "%s\n", one_line(line).c_str());
+            }
+        });
+    }
+    if (!is_complete) throw std::runtime_error("unreadable directories were not copied; use --exclude to skip them");
 }
 
 void demand_no_filter() {
@@ -199,7 +229,12 @@ void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
     Ends ends(endpoint, given, is_tree);
     // A file on a mount that is moved onto itself counts as changed, so it is not deleted.
     if (moves && !ends.from.is_local() && !ends.to.is_local()) ends.check_safe_to_delete();
-    if (is_tree) return ends.copy(chosen_in(ends.from, false), moves);
+    if (is_tree) {
+        bool is_directory_bucket = false;
+        ends.copy(chosen_in(ends.from, false, &is_directory_bucket), moves);
+        if (is_directory_bucket) demand_readable_tree(ends.from);
+        return;
+    }
     if (filter_from_flags().skips(base_name(ends.from.path))) return;
     const Place& from = ends.from;
     Place& to = ends.to;
@@ -278,13 +313,15 @@ void demand_readable_parents(const Place& source, const Entries& missing) {
 void sync(Endpoint& endpoint, const Arguments& given) {
     const Ends ends(endpoint, given, true);
     if (FLAGS_sync_delete) ends.check_safe_to_delete();
-    Entries wanted = chosen_in(ends.from, false);
+    bool is_directory_bucket = false;
+    Entries wanted = chosen_in(ends.from, false, &is_directory_bucket);
     Entries there = ends.to.endpoint != nullptr || ends.to.is_directory() ? chosen_in(ends.to, false) : Entries();
     if (FLAGS_sync_delete && wanted.empty() && !there.empty())
         throw std::runtime_error(
             "the source is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
     subtract_current(ends, &wanted, &there);
     ends.copy(wanted, false);
+    if (is_directory_bucket) demand_readable_tree(ends.from);
     std::erase_if(there, [](const auto& entry) { return entry.second.is_prefix; });
     if (!FLAGS_sync_delete) return;
     demand_readable_parents(ends.from, there);
@@ -357,7 +394,8 @@ Entries prepare_target(const Place& to) {
 void migrate(Endpoint& target, const Arguments&) {
     Endpoint source(source_from_flags());
     const Ends ends(remote_place(FLAGS_migrate_from, source), remote_place(FLAGS_migrate_to, target), true);
-    Entries wanted = chosen_in(ends.from, true);
+    bool is_directory_bucket = false;
+    Entries wanted = chosen_in(ends.from, true, &is_directory_bucket);
     if (ends.to.path.empty() && wanted.contains("") && wanted[""].size == 0) wanted.erase("");
     const Entries there = prepare_target(ends.to);
     std::atomic<uint64_t> copied = 0, bytes = 0;
@@ -386,6 +424,7 @@ void migrate(Endpoint& target, const Arguments&) {
         bytes += entry.size;
         return str_cat("copy: ", from.text(), " to ", to.text());
     });
+    if (is_directory_bucket) demand_readable_tree(ends.from);
     std::puts(str_cat(copied.load(), " objects (", format_bytes(bytes),
                       is_dry_run() ? ") would be copied, " : ") copied and verified, ", wanted.size() - copied,
                       " already present")

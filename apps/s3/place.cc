@@ -77,7 +77,7 @@ bool Place::lists_files() const {
     return list_first_key(*this).headers[kBucketTypeHeader] == "directory";
 }
 
-void Place::list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const {
+bool Place::list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const {
     Ask ask{"GET", {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", path}}};
     if (!recursive) ask.query.emplace("delimiter", "/");
     const auto give = [&](const std::string& key, const Entry& entry) {
@@ -85,7 +85,8 @@ void Place::list(bool recursive, const std::function<void(const std::string& key
         each(key, entry);
     };
     while (true) {
-        const Element page = call_bucket(ask).xml("ListBucketResult");
+        Reply reply = call_bucket(ask);
+        const Element page = reply.xml("ListBucketResult");
         for (const Element* one : page.all("CommonPrefixes"))
             give(key_in(page, one->needed("Prefix").text), {.is_prefix = true});
         for (const Element* one : page.all("Contents")) {
@@ -93,16 +94,18 @@ void Place::list(bool recursive, const std::function<void(const std::string& key
                  {number_argument("Size", one->needed("Size").text, 0, INT64_MAX),
                   parse_xml_time((*one)["LastModified"].text).value_or(0), (*one)["ETag"].text});
         }
-        if (!page["IsTruncated"].is_true()) return;
+        if (!page["IsTruncated"].is_true()) return reply.headers[kBucketTypeHeader] == "directory";
         ask.query["continuation-token"] = page.needed("NextContinuationToken").text;
     }
 }
 
-Entries Place::walk() const {
+Entries Place::walk(bool* is_directory_bucket) const {
     if (cluster) return cluster->walk(path);
     Entries entries;
     if (endpoint != nullptr) {
-        list(true, [&](const std::string& key, const Entry& entry) { entries[key.substr(path.size())] = entry; });
+        const bool has_files =
+            list(true, [&](const std::string& key, const Entry& entry) { entries[key.substr(path.size())] = entry; });
+        if (is_directory_bucket != nullptr) *is_directory_bucket = has_files;
         return entries;
     }
     for (const auto& found : std::filesystem::recursive_directory_iterator(path)) {

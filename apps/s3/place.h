@@ -41,9 +41,10 @@ struct Place {
     Reply call(const Ask& ask) const { return endpoint->call(bucket, path, ask); }
     Reply call_bucket(const Ask& ask) const { return endpoint->call(bucket, "", ask); }
 
-    // All that begins so, by whole keys, page by page.
-    void list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const;
-    Entries walk() const;  // Of a directory, by what follows its name. A link to a directory is_prefix.
+    // All that begins so, by whole keys, page by page. Returns true in a directory bucket.
+    bool list(bool recursive, const std::function<void(const std::string& key, const Entry&)>& each) const;
+    // Of a directory, by what follows its name. A link to a directory is_prefix. Only a bucket sets the argument.
+    Entries walk(bool* is_directory_bucket = nullptr) const;
     Entry look(Fields* headers = nullptr) const;
     std::optional<Entry> find() const;          // Of an object: look(), or nothing if it does not exist.
     bool is_directory() const;                  // In a bucket: it is the whole bucket, or a key is below it.

@@ -101,6 +101,10 @@ class Addresses(ToolsTest):
     def test_sync_keeps_the_copy_of_an_unreadable_directory(self):
         ada = self.lake_user({"Action": "s3:*"})
         self.do("fs", "chmod", "100", "/lake/deep")
+        for command in ("cp -r s3://lake copy", "sync s3://lake copy", "s3 cp -r s3://lake s3://bucket",
+                        "migrate --from=s3://lake --to=s3://bucket"):
+            self.refused("cannot list s3://lake/deep/", ada, *command.split())
+        self.assertEqual(self.names("copy"), sorted(name for name in FILES if not name.startswith("deep/")))
         self.refused("cannot list s3://lake/deep/", ada, "sync", "--delete", "s3://lake", "source")
         self.assertEqual(self.names("source"), sorted(FILES))
         self.do("rm", "-r", ":/lake/keep")
