@@ -143,8 +143,9 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
             end.status = make_status(pb::STATUS_UNAVAILABLE,
                                      "the session expired while a request was unanswered, so the outcome is unknown");
         }
-        // A gate knows nothing of what became of an earlier attempt.
-        if (end.status.code() == pb::STATUS_EACCES && end.reply->has_request_failed() && end.outcome_unknown) {
+        // Neither a gate nor a damaged replica knows what becomes of an earlier attempt.
+        const bool is_denied = end.status.code() == pb::STATUS_EACCES && end.reply->has_request_failed();
+        if ((is_denied || end.status.code() == pb::STATUS_EIO) && end.outcome_unknown) {
             end.status = make_status(
                 pb::STATUS_UNAVAILABLE,
                 str_cat(kOutcomeUnknown,

@@ -213,11 +213,14 @@ void StateMachine::on_page_reply(const Message& message, Context& context) {
 void StateMachine::note_damage(uint64_t database, std::string_view why, Context& context) {
     damage_ = why;
     retry_later(context);
-    if (std::exchange(damaged_database_, database) == database) return;
-    pb::StateDamaged damaged;
-    damaged.set_why(damage_);
-    damaged.set_database(database);
-    context.send({pb::ACTOR_RAFT, context.self().instance}, message_of(std::move(damaged)));
+    const auto notify = [&](uint64_t named_database) {
+        pb::StateDamaged damaged;
+        damaged.set_why(damage_);
+        damaged.set_database(named_database);
+        context.send({pb::ACTOR_RAFT, context.self().instance}, message_of(std::move(damaged)));
+    };
+    if (std::exchange(damaged_database_, database) != database) notify(database);
+    if (is_stuck_ && is_alone_) notify(0);  // RaftNode then refuses writes until the next Applied.
 }
 
 void StateMachine::refuse_for_damage(const Held& request, Context& context) {

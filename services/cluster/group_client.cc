@@ -26,7 +26,8 @@ void explain_outcome(const Message& reply, const Retries& retries, pb::Status* s
     const pb::StatusCode code = status->code();
     if (!retries.is_outcome_unknown) {
         if (code == pb::STATUS_DEADLINE_EXCEEDED) status->set_message("nothing was changed: " + status->message());
-    } else if (reply->has_request_failed() || code == pb::STATUS_SESSION_EXPIRED || code == pb::STATUS_ENOSPC) {
+    } else if (reply->has_request_failed() || code == pb::STATUS_SESSION_EXPIRED || code == pb::STATUS_ENOSPC ||
+               code == pb::STATUS_EIO) {
         if (code != pb::STATUS_DEADLINE_EXCEEDED) status->set_code(pb::STATUS_UNAVAILABLE);
         status->set_message("the outcome is unknown: " + status->message());
     }

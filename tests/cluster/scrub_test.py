@@ -65,6 +65,21 @@ class Scrub(ClusterTest):
         self.assertEqual(code, 1, report)
         self.assertIn("damaged on node-1", report["damaged_state"][0])
 
+    def test_writes_that_reach_damaged_pages_name_the_damage(self):
+        cluster = self.cluster(size=1, **{"state-cache": 0}).start()
+        node = cluster.await_ready()
+
+        def write():
+            return cluster.sandstore("kv", "put", "key", "v" * 100_000).stderr
+
+        def damage_and_write():
+            for file in pathlib.Path(node.data_dir).glob("group-*/snapshots/pages-*/*.ldb"):
+                file.write_bytes(b"")
+            return write()
+        self.assertIn(b"is damaged on this node", wait_until("a write fails", damage_and_write))
+        self.assertRegex(write(), b"Input/output error.*no further writes")
+        cluster.put("/file", b"other groups still work")
+
     def test_page_metrics_include_tables(self):
         cluster = self.cluster(size=1, **{"state-cache": 0}).start()
         node = cluster.await_ready()
