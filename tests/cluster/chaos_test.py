@@ -354,12 +354,15 @@ class Runs(unittest.TestCase):
         self.assertEqual([event["left"] for event in self.events("healed")], [[]], said)
         self.assertEqual(self.nodes(), [], "nothing runs on")
 
+    @harness.long_running
     def test_sigint_in_the_middle_of_a_pause_leaves_nothing_stopped(self):
         self.interrupted(signal.SIGINT, "pause", "--seed=5")
 
+    @harness.long_running
     def test_sigterm_in_the_middle_of_a_partition_leaves_nothing_cut(self):
         self.interrupted(signal.SIGTERM, "partition", "--seed=5")
 
+    @harness.long_running
     def test_an_error_in_the_middle_of_a_fault_heals_too_and_is_told(self):
         os.environ["CHAOS_TEST"] = self.folder.name
         self.addCleanup(os.environ.pop, "CHAOS_TEST", None)

@@ -148,6 +148,7 @@ class Differential(ClusterTest):
                 file.write("kept")
             os.symlink("kept", f"{out}/link")
 
+    @harness.long_running
     def test_generated_arguments(self):
         for seed in range(SEED, SEED + ROUNDS):
             commands = Commands(seed)

@@ -159,6 +159,7 @@ class Encryption(ClusterTest):
         self.assertEqual(load.failures() + load.problems(), [])
         self.check(cluster)
 
+    @harness.long_running
     def test_it_is_turned_on_node_by_node_and_costs_no_client_an_operation(self):
         cluster = self.cluster().start()
         cluster.await_ready()

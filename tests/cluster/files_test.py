@@ -294,10 +294,12 @@ class Files(ClusterTest):
         self.assertStored(local, "/f")
         return said
 
+    @harness.long_running
     def test_a_put_that_was_stopped_for_longer_than_the_cluster_waits_begins_again(self):
         said = self.put_stopped("the upload was given up", lambda empty: self.counts() == empty)
         self.assertIn(b"restarting it", said)
 
+    @harness.long_running
     def test_a_put_that_was_stopped_for_longer_than_its_timeout_goes_on(self):
         since = time.monotonic()
         said = self.put_stopped("time passes", lambda _: time.monotonic() > since + 30, "--timeout=10s")

@@ -184,6 +184,7 @@ class Programs(MountTest):
         self.assertEqual(checked(os.path.join(project, "program")), b"190\n")
         self.assertIn(b"up to date", checked("make", "-C", project))
 
+    @long_running
     def test_archives_come_back_as_they_were(self):
         cluster, mounted = self.mounted_cluster()
         tree = os.path.join(cluster.folder, "tree")
@@ -203,6 +204,7 @@ class Programs(MountTest):
         self.assertEqual(os.stat(os.path.join(synced, "guides", "mount.md")).st_nlink, 2)
         self.assertEqual(checked("rsync", "-aHXi", "--checksum", tree + "/", synced), b"", "nothing is left to be done")
 
+    @long_running
     def test_written_blocks_are_read_back(self):
         _, mounted = self.mounted_cluster()
         checked("fio", "--name=verify", f"--directory={mounted}", "--size=32m", "--bsrange=512-256k", "--rw=randrw",
@@ -321,6 +323,7 @@ class Together(MountTest):
             with open(paths[1], "rb") as file:
                 self.assertEqual(file.read(), b"200", lock.__name__)
 
+    @long_running
     def test_a_mailbox_that_both_deliver_to_has_all_messages(self):
         def locked(path):
             box = mailbox.mbox(path)
@@ -347,6 +350,7 @@ class Together(MountTest):
         delivered = sorted((message["From"], message.get_payload().strip()) for message in mailbox.mbox(paths[0]))
         self.assertEqual(delivered, sorted((str(who), f"Message {n}") for who in (0, 1) for n in range(25)))
 
+    @long_running
     def test_the_locks_of_a_killed_client_end(self):
         one, two = self.paths("file")
         held = os.open(one, os.O_CREAT | os.O_RDWR)
@@ -472,6 +476,7 @@ class Trouble(MountTest):
         self.assertEqual(run([SANDSTORE, "umount", mounted], env=clean_environment()).returncode, 0)
         wait_until("all of it is there", lambda: len(cluster.cat("/file")) == 20 * MIB)
 
+    @long_running
     def test_long_paths_many_names_and_large_holes(self):
         _, mounted = self.mounted_cluster()
         directory = os.open(mounted, os.O_RDONLY)

@@ -104,6 +104,7 @@ class Page(ClusterTest):
         code, body = http_get(f"{self.origin(self.leader)}/history")
         return min(len(node["samples"]) for node in json.loads(body)["nodes"]) if code == 200 else 0
 
+    @harness.long_running
     def test_a_killed_node_a_lost_majority_and_a_lost_page_are_said_plainly(self):
         load = self.load("--duration=300s")
         self.open(self.followers[0])
@@ -150,6 +151,7 @@ class Page(ClusterTest):
         body = json.loads(http_get(f"{self.origin(node)}/history?seconds=600")[1])
         return next(len(one["samples"]) for one in body["nodes"] if one["id"] == node.node_id)
 
+    @harness.long_running
     def test_it_fits_a_phone_and_both_colour_schemes_and_explains_its_words(self):
         browser = self.browser
         self.open(self.leader)
@@ -221,6 +223,7 @@ class Page(ClusterTest):
                     return (Math.max(...both) + 0.05) / (Math.min(...both) + 0.05) < 4.5;
                 }).map((one) => `${one.className}: ${one.innerText}`);""")
 
+    @harness.long_running
     def test_it_shows_garbage_scrub_drain_and_a_disk_that_is_lost(self):
         poorer, emptied = self.followers
         disks = [f"{self.nodes.folder}/disk{number}" for number in (1, 2)]

@@ -63,6 +63,7 @@ class PagedState(ClusterTest):
         self.command(cluster, "cluster", "recover-tables", "--force")
         load(cluster, "verify")
 
+    @harness.long_running
     def test_pages_are_encrypted_survive_key_rotation_and_return_their_space(self):
         cluster = self.filled(self.cluster(size=1, **SMALL))
         node = cluster.nodes[0]
@@ -87,6 +88,7 @@ class PagedState(ClusterTest):
         cluster.fs("rm", "-r", "/scale")
         wait_until("the space is free", lambda: disk_bytes() < full_bytes / 5)
 
+    @harness.long_running
     def test_backups_keep_a_large_namespace_in_temporary_files(self):
         source, target = (self.cluster(size=1, **SMALL, **{"inline-size": "64KiB"}).start() for _ in range(2))
         folder = pathlib.Path(source.folder)

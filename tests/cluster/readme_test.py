@@ -179,6 +179,7 @@ class Readme(Reader):
         for command in checked:
             self.follow(command)
 
+    @harness.long_running
     def test_tour_works_with_tls_and_authentication(self):
         self.settings = re.search(r"^  (\. \S+) +# servers and keys", self.make_run("--secure"), re.MULTILINE)[1]
         self.type_in(self.settings)
@@ -212,6 +213,7 @@ class InNodeEnvironment(Reader):
 
 
 class Testing(Reader):
+    @harness.long_running
     def test_commands_of_the_page_work(self):
         address = f"127.0.0.1:{free_port()}"
         self.open_shell(SOURCE_DIR, PATH=f"{BINARY_DIR}:{os.environ['PATH']}", LISTEN_ADDR=address,

@@ -59,6 +59,7 @@ class Rolling(ClusterTest):
         self.roll(cluster, loads, SANDSTORE)
         self.check(cluster, loads)
 
+    @harness.long_running
     def test_an_upgrade_and_a_downgrade_node_by_node_cost_no_client_an_operation(self):
         self.assertNotEqual(version_of(SANDSTORE), version_of(SANDSTORE_NEXT))
         cluster, loads = self.loaded_cluster()

@@ -60,6 +60,7 @@ class Scaling(ClusterTest):
         self.assertEqual(smoke.returncode, 0, smoke.stdout.decode() + smoke.stderr.decode())
         self.assertIn(b"SMOKE OK", smoke.stdout)
 
+    @harness.long_running
     def test_from_three_to_five_and_back_under_load(self):
         cluster = self.cluster().start()
         cluster.await_leader()
@@ -117,6 +118,7 @@ class Scaling(ClusterTest):
         self.assertNotIn(b"last node", cluster.sandstore("cluster", "drain", "node-4").stderr)
         self.assertIn(b"node-3 is the last node of zone c", cluster.sandstore("cluster", "drain", "node-3").stderr)
 
+    @harness.long_running
     def test_a_node_is_replaced_in_one_change(self):
         cluster = self.cluster().start()
         old = cluster.await_leader()
@@ -190,6 +192,7 @@ class Scaling(ClusterTest):
         wait_until("every chunk has its copies on the other nodes", lambda: cluster.status()["intact"]["yes"] and
                    not self.places(cluster).get(away.node_id))
 
+    @harness.long_running
     def test_a_node_is_drained_and_filled_again(self):
         cluster = self.cluster(size=4).start()
         cluster.await_ready()
@@ -498,6 +501,7 @@ class Scaling(ClusterTest):
 
 @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed")
 class AutoJoin(Scaling):
+    @harness.long_running
     def test_nodes_that_appear_in_etcd_become_learners(self):
         cluster = self.cluster(etcd=True, **{"auto-join": "true", "poll-interval": "200"})
         cluster.etcd.start()

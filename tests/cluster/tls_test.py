@@ -71,6 +71,7 @@ class Tls(ClusterTest):
             self.assertEqual(load.failures(), [], f"of {load.acknowledged()} operations")
             self.assertEqual(load.problems(), [])
 
+    @harness.long_running
     def test_it_is_turned_on_in_a_running_cluster_and_no_operation_fails(self):
         cluster = self.secure_cluster().start()
         cluster.await_leader()

@@ -47,6 +47,7 @@ class Transfer(ClusterTest):
             cluster.await_caught_up()
         self.check(cluster, load)
 
+    @harness.long_running
     def test_transfer_by_command_under_load(self):
         cluster, load = self.loaded_cluster()
         for name in ("node-1", "node-2", "node-3", "node-1"):

@@ -11,6 +11,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 import exposition  # noqa: E402
 import monitoring_files as files  # noqa: E402
+from harness import long_running  # noqa: E402
 
 
 def promtool(*arguments):
@@ -97,6 +98,7 @@ class Monitoring(unittest.TestCase):
         done = promtool("check", "rules", "recording_rules.yml", "alert_rules.yml")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
+    @long_running
     def test_alerts_fire_and_keep_quiet_as_their_tests_say(self):
         done = promtool("test", "rules", files.RULE_TESTS.name)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

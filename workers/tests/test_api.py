@@ -10,8 +10,8 @@ import pytest
 from sandstore_workers import JobFailedError, run_job
 
 
-# Each task imports pyarrow, so the variant with many tasks takes several times as long.
-@pytest.mark.parametrize(("reducers", "split_size"), [(2, "64MiB"), pytest.param(3, 500, marks=pytest.mark.slow)])
+@pytest.mark.slow  # Each task imports pyarrow.
+@pytest.mark.parametrize(("reducers", "split_size"), [(2, "64MiB"), (3, 500)])
 def test_csv_to_parquet_to_csv_with_another_region_in_the_profile(bucket, monkeypatch, tmp_path, reducers, split_size):
     (tmp_path / "config").write_text(f"[profile p]\nregion = eu-west-1\nendpoint_url = {bucket.s3.meta.endpoint_url}\n")
     for name in ("AWS_ENDPOINT_URL", "AWS_REGION", "AWS_DEFAULT_REGION", "MINIO_ENDPOINT"):

@@ -16,7 +16,8 @@ def run(*command, **options):
     return done.stdout
 
 
-@pytest.mark.parametrize("source", ["wheel", pytest.param("git", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("source", ["wheel", "git"])
 def test_pip_installs_every_file_and_both_commands(tmp_path, source):
     repository, site = tmp_path / "repository", tmp_path / "site"
     shutil.copytree(PACKAGE_DIR, repository / "workers",

@@ -58,7 +58,7 @@ def python(program, *arguments):
     return [int(word) for word in done.stdout.split()]
 
 
-@pytest.mark.parametrize("keys", ["3", "100"])
+@pytest.mark.parametrize("keys", ["3", pytest.param("100", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("records", ["120", pytest.param("500", marks=pytest.mark.slow)])
 def test_map_and_reduce_steps(keys, records):
     small_map, small_reduce, large_map, large_reduce = python(STEPS, keys, records)

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <set>
 
 #include "runtime/text.h"
@@ -45,10 +46,13 @@ TEST(Schedule, every_kind_of_event_is_drawn_by_some_seed) {
 }
 
 TEST(Schedule, runs_the_same_twice) {
-    for (const uint64_t seed : {1, 2, 3}) EXPECT_EQ(first_difference(draw_schedule(seed)), "");
+    EXPECT_EQ(first_difference(draw_schedule(1)), "");
+    if (std::getenv("SANDSTORE_TEST_LONG") == nullptr) return;
+    for (const uint64_t seed : {2, 3}) EXPECT_EQ(first_difference(draw_schedule(seed)), "");
 }
 
 TEST(Schedule, a_different_one_is_noticed_by_the_digest) {
+    if (std::getenv("SANDSTORE_TEST_LONG") == nullptr) GTEST_SKIP() << "runs with SANDSTORE_TEST_LONG=1";
     RunDigest digests[2];
     for (int i = 0; i < 2; i++) {
         SimRunOptions options;

@@ -462,6 +462,7 @@ TEST(SimShard, replicas_that_are_all_damaged_recover_and_report_any_loss) {
 }
 
 TEST(SimShard, injected_bugs_are_found) {
+    if (std::getenv("SANDSTORE_TEST_LONG") == nullptr) GTEST_SKIP() << "runs with SANDSTORE_TEST_LONG=1";
     for (const char* bug :
          {"shard-append-without-condition", "shard-read-without-waiting", "shard-drops-unflushed-batches"}) {
         planted_fault = bug;
