@@ -108,10 +108,16 @@ Entries Place::walk(bool* is_directory_bucket) const {
         if (is_directory_bucket != nullptr) *is_directory_bucket = has_files;
         return entries;
     }
-    for (const auto& found : std::filesystem::recursive_directory_iterator(path)) {
-        const std::string name = found.path().string().substr(path.size());
-        if (found.is_symlink() && found.is_directory()) entries[name].is_prefix = true;
-        if (found.is_regular_file()) entries[name] = Place{nullptr, "", found.path()}.look();
+    std::string current = path;  // The iterator does not name the directory that it cannot enter.
+    try {
+        for (const auto& found : std::filesystem::recursive_directory_iterator(path)) {
+            current = found.path().string();
+            const std::string name = current.substr(path.size());
+            if (found.is_symlink() && found.is_directory()) entries[name].is_prefix = true;
+            if (found.is_regular_file()) entries[name] = Place{nullptr, "", current}.look();
+        }
+    } catch (const std::system_error& why) {
+        throw std::system_error(why.code(), "cannot read " + current);
     }
     return entries;
 }

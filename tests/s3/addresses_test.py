@@ -9,7 +9,7 @@ import unittest
 from tools_kit import ToolsTest
 
 # isort: split
-from harness import free_port, main
+from harness import SANDSTORE, free_port, main, run
 from mount_test import can_mount, unmount
 
 FILES = {"a b+ü": b"text", "empty": b"", "deep/er/long": os.urandom(70_000), "deep/x.tmp": b"1", "keep/it": b"2"}
@@ -110,6 +110,17 @@ class Addresses(ToolsTest):
         self.do("rm", "-r", ":/lake/keep")
         self.ok(ada, "sync", "--delete", "--exclude=deep", "s3://lake", "source")
         self.assertEqual(self.names("source"), sorted(FILES.keys() - {"keep/it"}))
+
+    def test_sync_names_an_unreadable_local_directory_and_keeps_its_copy(self):
+        unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+        for target in (":/copy", "s3://bucket"):
+            self.do("sync", "source", target)
+            os.chmod("source/deep", 0)
+            done = run([*unprivileged, SANDSTORE, "sync", "--delete", "source", target],
+                       env=self.environment(self.root))
+            os.chmod("source/deep", 0o755)
+            self.assertEqual((done.returncode, self.names(target)), (1, sorted(FILES)))
+            self.assertIn(b"source/deep: Permission denied", done.stderr)
 
     def test_a_user_who_cannot_list_does_not_lose_a_file_by_moving_it_onto_itself(self):
         ada = self.lake_user({"Action": "s3:*Object"})
