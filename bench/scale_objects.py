@@ -46,5 +46,5 @@ def run(port: int, action: str, first: int, second: int) -> None:
     for item in random.choices(range(1000 * first), k=second):
         if action == "write":
             s3.put(f"scale/{key_of(item)}", content_of(item))
-        elif s3.get(f"scale/{key_of(item)}") != content_of(item):
+        elif s3.get(f"scale/{key_of(item)}").body != content_of(item):
             sys.exit(f"bench/scale: wrong content in {key_of(item)}")

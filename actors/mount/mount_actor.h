@@ -217,13 +217,15 @@ class MountActor final : public Actor {
     void end_delegation(uint64_t directory);
     void end_all_delegations();
     void disown_directory(uint64_t directory);
+    bool knows_path_to(uint64_t directory, const Context& context);
     bool is_known_missing(const EntryName& name, const Context& context);
     void tend_delegations(Context& context);
     void add_returned(pb::KeepFiles* request) const;
     void on_returned(const pb::KeepFiles& request, const pb::Status& status);
 
-    // --- mount_deferred.cc. The first three return false if the call must take the ordinary way.
+    // --- mount_deferred.cc. The first four return false if the call must take the ordinary way.
     bool create_deferred(const Call& call, const pb::OpenFile& request, Context& context);
+    bool open_deferred(const Call& call, const pb::OpenFile& request, Context& context);
     bool close_deferred(uint64_t inode, Context& context);
     bool rename_deferred(const Call& call, const pb::Rename& rename, Context& context);
     void note_deferred_name(const EntryName& name, uint64_t inode, uint64_t added, const Context& context);

@@ -11,6 +11,14 @@ namespace {
 
 constexpr uint32_t kPermissionBits = 0777;
 
+// Whether the change of a directory can affect who may create files in it, or which group they get.
+bool affects_creates(const pb::SetAttributes& set, const pb::Attributes* before) {
+    constexpr uint32_t kDecidingBits = kSetGroupBit | 0700;
+    if (before == nullptr) return set.has_mode() || set.has_uid() || set.has_gid();
+    return (set.has_mode() && ((set.mode() ^ before->mode()) & kDecidingBits) != 0) ||
+           (set.has_uid() && set.uid() != before->uid()) || (set.has_gid() && set.gid() != before->gid());
+}
+
 }  // namespace
 
 // --- Calls that need no request
@@ -57,6 +65,22 @@ bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, 
     file.deferred = std::move(deferred);
     ++deferred_count_;
     note_dirty(inode, context);
+    return true;
+}
+
+// rsync opens a file once more to set its mode.
+bool MountActor::open_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
+    const File* file = find_file(request.inode());
+    const pb::Attributes* attributes = cached_attributes(request.inode(), context);
+    if (file == nullptr || !file->deferred || file->deferred->attempts > 0 || attributes == nullptr ||
+        request.truncate() || !knows_path_to(file->deferred->name.first, context)) {
+        return false;
+    }
+    if (kernel_.must_repeat_open(call.thread, *attributes, call.since_us)) {
+        answer(call, make_status(pb::STATUS_ESTALE), context);
+    } else {
+        finish_open(call, make_handle(request.inode(), request.write(), context), *attributes, std::nullopt, context);
+    }
     return true;
 }
 
@@ -176,7 +200,7 @@ bool MountActor::intercept(const Call& call, Message& message, Context& context)
         if (change.has_rename() || change.set_extended_attribute().name().starts_with("sandstore."))
             end_all_delegations();
         if (change.has_remove_directory()) disown_directory(kernel_.inode_at(name_of(change.remove_directory().at())));
-        if (change.has_set_extended_attribute() || set.has_mode() || set.has_uid() || set.has_gid())
+        if (change.has_set_extended_attribute() || affects_creates(set, cached_attributes(set.at().inode(), context)))
             end_delegation(inode_changed_by(change));
     }
     if (deferred_count_ == 0) return false;

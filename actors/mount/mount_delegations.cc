@@ -90,10 +90,14 @@ void MountActor::disown_directory(uint64_t directory) {
 
 // The kernel may have followed a stale path. Once the mount has caught up with the changes before the grant, only a
 // symbolic link can have been replaced without a recall.
+bool MountActor::knows_path_to(uint64_t directory, const Context& context) {
+    const Delegation* delegation = held_delegation(directory, context);
+    return delegation != nullptr && delegation->number <= delegations_caught_up_ && followed_links_.empty();
+}
+
 bool MountActor::is_known_missing(const EntryName& name, const Context& context) {
-    const Delegation* delegation = held_delegation(name.first, context);
-    return delegation != nullptr && delegation->number <= delegations_caught_up_ && followed_links_.empty() &&
-           name.second.size() <= kNameBytesMax && !delegation->may_have(name.second);
+    return knows_path_to(name.first, context) && name.second.size() <= kNameBytesMax &&
+           !delegations_.at(name.first).may_have(name.second);
 }
 
 void MountActor::tend_delegations(Context& context) {

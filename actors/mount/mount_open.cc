@@ -66,7 +66,7 @@ uint64_t MountActor::make_handle(uint64_t inode, bool writes, Context& context) 
 void MountActor::drop_handle(uint64_t handle, Context& context) {
     const uint64_t inode = handles_.at(handle).inode;
     File& file = files_.at(inode);
-    if (file.handles == 1 && file.deferred && file.deferred->is_closed) {
+    if (file.handles == 1 && file.deferred && file.deferred->is_closed) {  // This does not hasten its commit.
         file.deferred->waiters.emplace_back([this, handle](Context& turn) { drop_handle(handle, turn); });
         return;
     }
@@ -92,6 +92,7 @@ void MountActor::drop_handle(uint64_t handle, Context& context) {
 void MountActor::open(const Call& call, const pb::OpenFile& request, Context& context) {
     if (request.has_create() && create_deferred(call, request, context)) return;
     if (request.has_create()) return create(call, request, context);
+    if (open_deferred(call, request, context)) return;
     const uint64_t handle = request.directory() ? 0 : make_handle(request.inode(), request.write(), context);
     const auto found = [this, handle, request](const Call& asked, const Message& reply, Context& turn) {
         const bool has_caught_up = reply->query_result().has_changes() || (request.inode() & kViewInode) != 0;

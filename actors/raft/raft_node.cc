@@ -17,12 +17,10 @@ namespace {
 
 constexpr uint64_t kLogReadTimeoutUs = 30'000'000;
 
-// The end of RaftNode::damage_ while the damage keeps the only replica from applying its next entry.
-constexpr std::string_view kWritesStopped = "; no further writes can be applied";
-
 std::string refusal_for_damage(const std::string& damage, const Context& context) {
     return str_cat("the state of Raft group ", context.self().instance, " is damaged on this node (", damage,
-                   "). Restore a backup, or start the node with --read-damaged-state to copy what is readable");
+                   "); no further writes can be applied. Restore a backup, or start the node with --read-damaged-state "
+                   "to copy what is readable");
 }
 
 constexpr pb::ActorKind kListeners[] = {pb::ACTOR_FILES, pb::ACTOR_STATUS,      pb::ACTOR_REPAIRER, pb::ACTOR_MOVER,
@@ -133,7 +131,7 @@ void RaftNode::receive(Message message, Context& context) {
             if (!message->from_node().empty()) return context.unexpected(message);
             if (message->state_damaged().database() != 0) return on_state_damaged(message->state_damaged(), context);
             if (damage_.empty() || core_->voters().size() > 1) return;
-            if (!damage_.ends_with(kWritesStopped)) damage_ += kWritesStopped;
+            is_stopped_by_damage_ = true;
             // Their outcome is unknown: they are in the log, and are applied if the page becomes readable again.
             metrics_->proposals_failed(pb::STATUS_UNAVAILABLE, proposals_.size());
             metrics_->set_pending(0);
@@ -223,7 +221,7 @@ void RaftNode::on_propose(Message message, Context& context) {
     if (metrics_) metrics_->proposal_arrived();
     if (core_ == nullptr) return refuse_proposal(asker, pb::STATUS_UNAVAILABLE, "this node is starting", context);
     if (!core_->is_leader()) return refuse_proposal(asker, pb::STATUS_NOT_LEADER, "not the leader", context);
-    if (damage_.ends_with(kWritesStopped) && core_->voters().size() == 1)
+    if (is_stopped_by_damage_ && core_->voters().size() == 1)
         return refuse_proposal(asker, pb::STATUS_EIO, refusal_for_damage(damage_, context), context);
     if (message.payload.size() > kProposalBytesMax && !planted("oversized-command-taken")) {
         return refuse_proposal(asker, pb::STATUS_INVALID_ARGUMENT, "the command is too large for the log", context);
@@ -335,7 +333,7 @@ void RaftNode::on_applied(pb::Applied* applied, Context& context) {
     look_after_resources(context);
     watch_for_rest(context);
     if (!has_entries) return consider_snapshot(context);
-    if (damage_.ends_with(kWritesStopped)) damage_.resize(damage_.size() - kWritesStopped.size());
+    is_stopped_by_damage_ = false;
     proposals_.resolve(context, applied);
     metrics_->set_pending(proposals_.size());
     pump(context);

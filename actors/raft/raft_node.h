@@ -250,9 +250,10 @@ class RaftNode final : public Actor {
     uint64_t verified_index_ = 0;  // Of the last snapshot that was read back for this purpose.
     TimerId rest_timer_ = 0;
     uint64_t sent_bytes_at_rest_timer_ = 0;
-    uint64_t sent_bytes_at_rest_ = 0;  // applier_.sent_bytes() when the group last came to rest.
-    uint64_t peak_state_bytes_ = 0;    // Since then.
-    std::string damage_;               // Why the state needs repair. Empty: it does not.
+    uint64_t sent_bytes_at_rest_ = 0;    // applier_.sent_bytes() when the group last came to rest.
+    uint64_t peak_state_bytes_ = 0;      // Since then.
+    std::string damage_;                 // Why the state needs repair. Empty: it does not.
+    bool is_stopped_by_damage_ = false;  // The only replica cannot apply its next entry.
 
     // Operators' requests under way.
     struct PendingChange {

@@ -1,7 +1,6 @@
 """Files in delegated directories under a real kernel. Silent mounts are tested in tests/sim/mounts."""
 import errno
 import os
-import re
 from pathlib import Path
 
 # isort: split
@@ -30,7 +29,7 @@ class Delegations(MountTest):
             file.chmod(0o400 + number % 64)
 
     def entries(self):
-        return int(re.search(rb"\nsandstore_raft_last_index\S* (\d+)", self.nodes.nodes[0].get("/metrics")[1])[1])
+        return self.nodes.nodes[0].status()["last_index"]
 
     def test_a_new_file_takes_one_entry(self):
         archive = f"{self.nodes.folder}/tree.tar"

@@ -216,7 +216,8 @@ class StoredData(CompatTest):
             with self.subTest(variant):
                 cluster = start(self.cluster_from(make_grants.NAME, variant, 1, s3=True))
                 self.assertIn(b"4 objects in 1 bucket, no problems", Cli(SANDSTORE, cluster)("fsck"))
-                self.assertEqual({path: s3_of(cluster).get(path) for path in make_grants.OBJECTS}, make_grants.OBJECTS)
+                for path, content in make_grants.OBJECTS.items():
+                    self.assertEqual(s3_of(cluster).get(path).body, content)
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:

@@ -39,7 +39,7 @@ class Blocks(S3Test):
 
     def assert_objects(self, s3):
         for name, content in self.objects.items():
-            self.assertTrue(s3.get(f"data/{name}") == content, name)
+            self.assertTrue(s3.get(f"data/{name}").body == content, name)
 
     def test_the_root_group_sees_batches_of_puts_and_of_deletes(self):
         with ThreadPoolExecutor(8) as pool:
