@@ -12,7 +12,8 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kBlockOverdueUs = 8'000'000;
+// Listings stop waiting then. A block may be two seconds old when its leader fails, and the next one waits six more.
+constexpr uint64_t kBlockOverdueUs = 10'000'000;
 constexpr uint32_t kBlocksPerEntryMax = 2;
 
 void fill_block(uint64_t id, const GrantTable::Grant& grant, pb::BlobBlock* block) {

@@ -13,7 +13,8 @@
 namespace sandstore::s3 {
 namespace {
 
-constexpr uint64_t kBlockFillUs = 500'000;
+constexpr uint64_t kFirstBlockFillUs = 250'000;  // The blob of a single put is registered soon.
+constexpr uint64_t kBlockFillUs = 1'000'000;
 constexpr uint64_t kLastPutsUs = 2'000'000;  // A put that takes longer is fenced.
 constexpr uint64_t kBlockWaitUs = 500'000;   // Then the put reserves its blob.
 constexpr uint64_t kRefusalPauseUs = 1'000'000;
@@ -134,7 +135,9 @@ Task<> BlobBlocks::rotate(Rotation& rotation) {
         pb::ChangeBlobs first;
         first.set_opened(1);
         co_await send(rotation, std::move(first));
-        while (!rotation.open.empty()) co_await close_first(rotation);
+        for (uint64_t fill_us = kFirstBlockFillUs; !rotation.open.empty(); fill_us = kBlockFillUs) {
+            co_await close_first(rotation, fill_us);
+        }
     } catch (const Error&) {
         rotation.open.clear();
         rotation.is_refused = true;
@@ -144,9 +147,9 @@ Task<> BlobBlocks::rotate(Rotation& rotation) {
     rotation.has_ended = true;
 }
 
-Task<> BlobBlocks::close_first(Rotation& rotation) {
+Task<> BlobBlocks::close_first(Rotation& rotation, uint64_t fill_us) {
     const std::shared_ptr<Block> block = rotation.open.front();
-    if (block->puts < kBlobsPerEntryMax) co_await block->changed.wait(Deadline(store_.router(), kBlockFillUs));
+    if (block->puts < kBlobsPerEntryMax) co_await block->changed.wait(Deadline(store_.router(), fill_us));
     rotation.open.pop_front();
     block->is_closing = true;
     if (block->puts_in_flight > 0) co_await block->changed.wait(Deadline(store_.router(), kLastPutsUs));

@@ -28,7 +28,7 @@ class BlobBlocks {
 
     Task<std::shared_ptr<Block>> take_block(BucketPointer bucket);
     Task<> rotate(Rotation& rotation);
-    Task<> close_first(Rotation& rotation);
+    Task<> close_first(Rotation& rotation, uint64_t fill_us);
     Task<> send(Rotation& rotation, pb::ChangeBlobs request);
     Task<> finish(std::shared_ptr<Block> block);
 

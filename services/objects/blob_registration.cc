@@ -9,7 +9,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kBlockPollUs = 1'000'000;
-constexpr int kPollsUntilAbandoned = 4;
+constexpr int kPollsUntilAbandoned = 5;
 constexpr size_t kBucketsInParallel = 16;
 
 Task<> close_or_warn(Router& router, std::vector<pb::BlobBlock> blocks) {
