@@ -24,6 +24,21 @@ void fill_block(uint64_t id, const GrantTable::Grant& grant, pb::BlobBlock* bloc
     block->set_since_us(grant.ends_us - kBlockOverdueUs);
 }
 
+// If a block is open and its directory is missing, the bucket was deleted. Without the block, a forced recovery may
+// have lost both, and objects may still refer to the chunks.
+pb::AbandonChunks chunks_of_open_blocks(const GrantTable& grants, const pb::ChangeBlobs& request) {
+    pb::AbandonChunks found;
+    for (const pb::StoredBlob& stored : request.registered()) {
+        if (grants.find(GrantTable::kBlock, block_of(stored.blob())) == nullptr) continue;
+        for (const pb::ChunkPlace& place : stored.chunks()) {
+            pb::AbandonChunks::Chunk& chunk = *found.add_chunks();
+            *chunk.mutable_id() = place.id();
+            chunk.set_allocated_at_us(place.allocated_at_us());
+        }
+    }
+    return found;
+}
+
 }  // namespace
 
 uint64_t blob_directory_in(const Namespace& files, std::string_view table) {
@@ -52,6 +67,8 @@ Outcome BlobRegistry::apply(const pb::ChangeBlobs& request) {
     if (directory_ != 0) {
         for (const pb::StoredBlob& stored : request.registered()) register_blob(stored);
         remove(request);
+    } else {
+        (void)files_.abandon_chunks(chunks_of_open_blocks(grants_, request), when_);
     }
     for (const uint64_t block : request.closed()) grants_.erase(GrantTable::kBlock, block);
     if (directory_ != 0 && request.opened() > 0) open_blocks(request);

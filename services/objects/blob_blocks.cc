@@ -183,10 +183,10 @@ Task<> BlobBlocks::finish(std::shared_ptr<Block> block) {
     if (block->is_in_doubt) {
         std::vector<pb::BlobBlock> blocks(1, block->record);
         co_await fence_and_close(store_.router(), std::move(blocks));
-    } else {
-        co_await forget_rows(store_.router(), block->record.table(), std::move(block->rows));
     }
     co_await abandon_chunks(store_.router(), block->unused_chunks);
+    // This comes last because it throws if the bucket was deleted.
+    if (!block->is_in_doubt) co_await forget_rows(store_.router(), block->record.table(), std::move(block->rows));
 }
 
 }  // namespace sandstore::s3

@@ -7,6 +7,7 @@ from s3_kit import MIB, S3, S3Test, blobs_of, start_with_s3, wait_until
 
 # isort: split
 import harness
+import volumes
 
 SIZES = (5000, 96 << 10, MIB + 1, 9 * MIB + 7)
 
@@ -76,6 +77,15 @@ class Blocks(S3Test):
             self.put(f"later-{size}", size)
         self.assertEqual(chunks(self.nodes), 14 + 1 + 1 + 1 + 3)
         self.assert_objects(self.other)
+
+    def test_a_bucket_that_is_deleted_with_an_open_block_leaves_no_chunks(self):
+        self.s3.ok("DELETE", "data/first")
+        for _ in range(3):
+            self.put("key", 5000)
+        self.expect("412 PreconditionFailed", self.s3.ask("PUT", "data/key", None, bytes(5000), if_none_match="*"))
+        self.s3.ok("DELETE", "data/key")
+        self.s3.ok("DELETE", "data")
+        wait_until("the chunks are deleted", lambda: not any(volumes.chunks(n.data_dir) for n in self.nodes.nodes))
 
 
 if __name__ == "__main__":
