@@ -28,7 +28,7 @@ bool is_unapplied(const Error& error) {
 }  // namespace
 
 struct BlobBlocks::Block {
-    Block(Router& router, pb::BlobBlock opened) : record(std::move(opened)), writer(router, record.table()) {}
+    Block(ObjectStore& store, pb::BlobBlock opened) : record(std::move(opened)), writer(store, record.table()) {}
 
     const pb::BlobBlock record;
     ChunkWriter writer;
@@ -171,7 +171,7 @@ Task<> BlobBlocks::send(Rotation& rotation, pb::ChangeBlobs request) {
     request.set_epoch(rotation.epoch);
     const pb::MutationResult result = co_await change_blobs(store_.router(), rotation.table, std::move(request));
     for (const pb::BlobBlock& opened : result.blocks()) {
-        rotation.open.push_back(std::make_shared<Block>(store_.router(), opened));
+        rotation.open.push_back(std::make_shared<Block>(store_, opened));
         rotation.open.back()->coding = result.coding();
     }
     if (opens) rotation.is_refused = result.blocks().empty();

@@ -141,7 +141,7 @@ Task<bool> BlobWriter::write_stripe(uint64_t offset, Payload bytes) {
         const Message reply = co_await router.ask_root(std::move(query));
         coding_ = reply->query_result().coding();
     }
-    ChunkWriter writer(router, bucket_->table());
+    ChunkWriter writer(store_, bucket_->table());
     std::optional<pb::StoredBlob> stored = co_await writer.store_stripe(std::move(bytes), *coding_);
     if (!stored) {
         coding_->Clear();

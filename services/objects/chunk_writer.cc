@@ -8,12 +8,16 @@
 #include "actors/objects/stored_blob.h"
 #include "actors/stripe/erasure_code.h"
 #include "runtime/message_of.h"
+#include "services/objects/object_store.h"
 
 namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kPlacesPerRequestMax = 32;
 constexpr uint64_t kPlacedBytesPerRequestMax = uint64_t{8} << 20;
+// A stripe needs all of its nodes, and the leader places fragments on a hung node for as long as it is connected.
+constexpr uint64_t kSlowStripeFailureUs = 1'000'000;
+constexpr uint64_t kStripePauseUs = 10'000'000;
 
 // The first replica forwards the bytes to the others.
 void put_own_node_first(const std::string& node, pb::ChunkPlace* place) {
@@ -31,7 +35,8 @@ void add_chunk(Message reply, pb::StoredBlob* stored) {
 
 }  // namespace
 
-ChunkWriter::ChunkWriter(Router& router, std::string_view table) : router_(router), directory_(blob_directory(table)) {}
+ChunkWriter::ChunkWriter(ObjectStore& store, std::string_view table)
+    : store_(store), router_(store.router()), directory_(blob_directory(table)) {}
 
 Task<std::optional<ChunkWriter::Place>> ChunkWriter::take_place(uint64_t bytes, pb::Acknowledge acknowledge) {
     const uint64_t rounded = std::bit_ceil(bytes);
@@ -85,6 +90,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_replicas(Payload bytes, p
 
 Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb::Coding coding) {
     if (coding.data() == 0 || bytes.size() < coding.data() * kCodedPartBytesMin) co_return std::nullopt;
+    if (router_.now_us() < store_.next_stripe_us_) co_return std::nullopt;
     pb::AllocateChunks request;
     request.set_count(coding.data() + coding.parity());
     request.set_chunk_bytes((bytes.size() + coding.data() - 1) / coding.data());
@@ -93,6 +99,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
     const Message placed = co_await router_.ask_root(message_of(std::move(request)), pb::STATUS_ENOSPC);
     const auto& places = placed->allocate_chunks_reply().places();
     if (places.empty()) co_return std::nullopt;
+    const Deadline slow(router_, kSlowStripeFailureUs);
     std::vector<Task<Message>> puts;
     for (Payload& fragment : fragments_of(bytes, coding.data(), coding.parity())) {
         Place place;
@@ -108,6 +115,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
         if (status_of(reply).code() == pb::STATUS_OK) add_chunk(std::move(reply), &stored);
     }
     if (stored.chunks_size() == places.size()) co_return stored;
+    if (slow.has_passed()) store_.next_stripe_us_ = router_.now_us() + kStripePauseUs;
     std::vector<pb::ChunkPlace> useless(stored.chunks().begin(), stored.chunks().end());
     co_await abandon_chunks(router_, std::move(useless));
     co_return std::nullopt;

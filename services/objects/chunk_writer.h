@@ -9,15 +9,18 @@
 
 namespace sandstore::s3 {
 
+class ObjectStore;
+
 // It keeps placements for later chunks, so it is meant to live for about a second. It must outlive its tasks.
 class ChunkWriter {
  public:
-    ChunkWriter(Router& router, std::string_view table);
+    ChunkWriter(ObjectStore& store, std::string_view table);
 
     // Both return the length and the chunks once these are durable. They throw Error.
     // Returns nothing if the cluster wants shorter chunks, or has no room for a batch of them.
     Task<std::optional<pb::StoredBlob>> store_replicas(Payload bytes, pb::Acknowledge acknowledge);
-    // Returns nothing if the content is too short for `coding`, or any fragment cannot be stored.
+    // Returns nothing if the content is too short for `coding`, any fragment cannot be stored, or one of this gateway
+    // has timed out recently.
     Task<std::optional<pb::StoredBlob>> store_stripe(Payload bytes, pb::Coding coding);
 
  private:
@@ -26,6 +29,7 @@ class ChunkWriter {
     Task<std::optional<Place>> take_place(uint64_t bytes, pb::Acknowledge acknowledge);
     Task<Message> put(Place place, Payload bytes, pb::Acknowledge acknowledge);
 
+    ObjectStore& store_;
     Router& router_;
     const std::string directory_;
     std::map<std::pair<uint64_t, pb::Acknowledge>, std::vector<Place>> spare_places_;  // By the chunk's length.

@@ -86,6 +86,7 @@ class ObjectStore {
     uint64_t inline_bytes_max(const BucketPointer& bucket, const std::string& key);
 
  private:
+    friend class ChunkWriter;
     friend class Transfer;
 
     Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question, Reading* reading = nullptr);
@@ -103,6 +104,7 @@ class ObjectStore {
     BlobCache cache_;
     std::set<std::string> changed_buckets_;
     uint64_t next_repair_us_ = 0;
+    uint64_t next_stripe_us_ = 0;  // Until then, new content is replicated.
     size_t transfers_ = 0;
     uint64_t read_buffer_bytes_ = 0;  // What they hold of StoreOptions::transfer_memory_bytes.
     uint64_t puts_ = 0;

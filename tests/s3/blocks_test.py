@@ -1,6 +1,8 @@
 """PUTs with one commit, and erasure coding as objects are written. The races are tested in tests/sim/objects."""
 import os
 import re
+import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from s3_kit import MIB, S3, S3Test, blobs_of, start_with_s3, wait_until
@@ -86,6 +88,17 @@ class Blocks(S3Test):
         self.s3.ok("DELETE", "data/key")
         self.s3.ok("DELETE", "data")
         wait_until("the chunks are deleted", lambda: not any(volumes.chunks(n.data_dir) for n in self.nodes.nodes))
+
+    def test_a_hung_node_does_not_delay_every_encoded_put(self):
+        self.command("s3", "redundancy", "s3://data", "--coding=2+1")
+        leader = self.nodes.await_leader()
+        next(node for node in self.nodes.nodes[1:] if node != leader).child.send_signal(signal.SIGSTOP)
+        seconds = []
+        for number in range(3):
+            began = time.monotonic()
+            self.put(number, 128 << 10)
+            seconds.append(time.monotonic() - began)
+        self.assertLess(min(seconds), 1.9)  # A fragment times out after two seconds.
 
 
 if __name__ == "__main__":
