@@ -280,7 +280,19 @@ class TableRecovery {
             if (status.code() != pb::STATUS_OK)
                 return make_status(status.code(), str_cat(node, ": ", words_for(status)));
         }
+        request_blob_registration(adoption.request.table());
         return {};
+    }
+
+    // The adopted ranges may name blobs whose block was lost with the root log. The leader registers them when it
+    // closes this unused block, and fsck waits for that. If the block is refused, the sweeper registers them later.
+    void request_blob_registration(const std::string& table) {
+        if (!is_bucket_table(table)) return;
+        pb::Mutation mutation;
+        mutation.set_storage_access(pb::STORAGE_ACCESS_FORCED);
+        mutation.mutable_change_blobs()->set_table(table);
+        mutation.mutable_change_blobs()->set_opened(1);
+        ask_cluster(client_, message_of(std::move(mutation)));
     }
 
     // A bucket that was created in the lost part of the log has lost its directory, and could take no large object.

@@ -39,6 +39,7 @@ class Blocks(S3Test):
     def command(self, *words, cluster=None):
         done = (cluster or self.nodes).sandstore(*words)
         self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
+        return done.stdout.decode()
 
     def assert_objects(self, s3):
         for name, content in self.objects.items():
@@ -99,6 +100,28 @@ class Blocks(S3Test):
             self.put(number, 128 << 10)
             seconds.append(time.monotonic() - began)
         self.assertLess(min(seconds), 1.9)  # A fragment times out after two seconds.
+
+    @harness.long_running
+    def test_blobs_of_an_adopted_bucket_are_registered(self):
+        self.nodes.await_caught_up()
+        lost, newer, older = self.nodes.nodes
+        older.kill()
+        self.s3.put("late")
+        self.s3.put("late/first")
+        time.sleep(1)  # The new range reaches the cluster's feature level.
+        self.s3.put("late/key", bytes(5000))
+        lost.kill()
+        newer.kill()
+        founding = []
+        for node in (older, newer):
+            output = self.command("cluster", "recover", "--force", f"--data-dir={node.data_dir}", *founding)
+            founding = re.findall(r"--founding=\S+", output)[:1]
+            node.flags["s3-reclaim-delay"] = "10m"  # The sweeper would register the blob too.
+            node.start()
+        self.command("cluster", "add", newer.node_id, newer.address, f"--servers={older.address}")
+        time.sleep(2)  # The leader lists the buckets before the adoption.
+        self.command("cluster", "recover-tables", "--force")
+        self.command("fsck")
 
 
 if __name__ == "__main__":
