@@ -39,7 +39,7 @@ class BucketQuotas::Hold {
     Hold(BucketQuotas& quotas, const Bucket& bucket, const pb::ChangeObject& step)
         : quotas_(quotas), table_(bucket.table()) {
         release_.set_key(step.key());
-        release_.set_epoch(step.epoch());
+        release_.set_epoch(UINT64_MAX);  // Closing a block may seal the range before the hold is released.
         release_.set_release(step.quota().hold());
     }
     Hold(const Hold&) = delete;
