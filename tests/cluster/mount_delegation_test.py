@@ -5,7 +5,7 @@ from pathlib import Path
 
 # isort: split
 from harness import main
-from mount_test import MountTest, checked, unmount
+from mount_test import MountTest, checked
 
 FILES = 200
 
@@ -29,7 +29,7 @@ class Delegations(MountTest):
             file.chmod(0o400 + number % 64)
 
     def entries(self):
-        return self.nodes.nodes[0].status()["last_index"]
+        return self.nodes.status()["nodes"][0]["last_index"]
 
     def test_a_new_file_takes_one_entry(self):
         archive = f"{self.nodes.folder}/tree.tar"
@@ -75,7 +75,7 @@ class Delegations(MountTest):
                 os.fsync(directory)
                 self.assertGreaterEqual(self.entries(), before + 20)
             os.close(directory)
-        unmount(str(self.eager))
+        checked("umount", str(self.eager))
         self.assertEqual([file.read_bytes() for file in self.plain.glob("*/*")], [b"content"] * 40)
 
 
