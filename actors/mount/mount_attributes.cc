@@ -290,7 +290,7 @@ bool MountActor::foretell(const Call& call, uint64_t inode, Context& context) {
         apply(*file.then, &attributes);
         attributes.set_change_time_us(std::max(attributes.change_time_us(), context.wall_us()));
     }
-    attributes.set_size(std::max(attributes.size(), file.written_end));
+    file.add_unstored_bytes(&attributes);
     answer(call, std::move(reply), context);
     return true;
 }

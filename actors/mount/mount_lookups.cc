@@ -141,7 +141,7 @@ void MountActor::give_attributes(const Call& call, const pb::Attributes& attribu
     pb::Attributes& given = *reply->mutable_attributes() = attributes;
     bool is_current = changes_.is_unchanged(attributes.inode(), call.known);
     if (File* file = find_file(attributes.inode())) {
-        given.set_size(std::max(given.size(), file->written_end));
+        file->add_unstored_bytes(&given);
         is_current = is_current && file->is_clean();
     }
     const bool is_cacheable = is_current && (name == nullptr || changes_.is_unchanged(*name, call.known));

@@ -1,6 +1,7 @@
 // What the MountActor holds for a file that is open: its buffered writes, its writeback error and its read-ahead.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -82,6 +83,12 @@ struct OpenFile {
     bool has_unsent_bytes() const { return !ready.empty() || !written.empty(); }
     // Other clients may be waiting for the store that creates the file, so that store must be short.
     bool fits_first_store() const { return written_end <= (1U << 20) && ready.size() + written.piece_count() <= 1; }
+
+    // Programs such as tar take a file without blocks for one hole, so unstored bytes count as allocated.
+    void add_unstored_bytes(pb::Attributes* attributes) const {
+        attributes->set_size(std::max(attributes->size(), written_end));
+        attributes->set_stored_bytes(std::min(attributes->size(), attributes->stored_bytes() + written_end));
+    }
 
     std::optional<Deferred> deferred;
     uint64_t handles = 0;

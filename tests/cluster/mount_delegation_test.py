@@ -31,6 +31,12 @@ class Delegations(MountTest):
     def entries(self):
         return self.nodes.status()["nodes"][0]["last_index"]
 
+    def closed_file(self, content=b"content"):
+        """Returns a file that is still deferred, and its path on the other mount."""
+        (self.eager / "new").mkdir()
+        (self.eager / "new/file").write_bytes(content)
+        return self.eager / "new/file", self.plain / "new/file"
+
     def test_a_new_file_takes_one_entry(self):
         archive = f"{self.nodes.folder}/tree.tar"
         checked("tar", "cf", archive, "--format=posix", "-C", str(self.source), ".")
@@ -77,6 +83,9 @@ class Delegations(MountTest):
             os.close(directory)
         checked("umount", str(self.eager))
         self.assertEqual([file.read_bytes() for file in self.plain.glob("*/*")], [b"content"] * 40)
+
+    def test_buffered_bytes_count_as_blocks(self):
+        self.assertEqual(self.closed_file(b"x" * 8192)[0].stat().st_blocks, 16)
 
 
 if __name__ == "__main__":
