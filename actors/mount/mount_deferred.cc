@@ -70,7 +70,7 @@ bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, 
 
 // rsync opens a file once more to set its mode.
 bool MountActor::open_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
-    const File* file = find_file(request.inode());
+    File* file = find_file(request.inode());
     const pb::Attributes* attributes = cached_attributes(request.inode(), context);
     if (file == nullptr || !file->deferred || file->deferred->attempts > 0 || attributes == nullptr ||
         request.truncate() || !knows_path_to(file->deferred->name.first, context)) {
@@ -79,6 +79,7 @@ bool MountActor::open_deferred(const Call& call, const pb::OpenFile& request, Co
     if (kernel_.must_repeat_open(call.thread, *attributes, call.since_us)) {
         answer(call, make_status(pb::STATUS_ESTALE), context);
     } else {
+        file->deferred->is_reopened = file->deferred->is_closed;
         finish_open(call, make_handle(request.inode(), request.write(), context), *attributes, std::nullopt, context);
     }
     return true;
@@ -108,6 +109,7 @@ bool MountActor::close_deferred(uint64_t inode, Context& context) {
         return false;
     }
     file.deferred->is_closed = true;
+    file.deferred->is_reopened = false;
     end_append(inode, context);
     if (file.written_end == 0 || file.deferred->attempts > 0) return true;
     if (!file.then) {

@@ -29,6 +29,8 @@ bool MountActor::answer_from_memory(const Call& call, const pb::Query& query, Co
         const uint64_t inode = query.stat().at().inode();
         if (!query.stat().at().path().empty()) return false;
         if (const File* file = find_file(inode); file != nullptr && !file->is_clean()) {
+            // The commit sets the change time, which a reader would take for a concurrent change.
+            if (file->deferred && file->deferred->is_reopened) return false;
             // Storing bytes sets the modification time, unless one goes along with them.
             const bool is_known = (file->then && file->then->has_modify_time_us()) || file->written_end == 0;
             return is_known && foretell(call, inode, context);

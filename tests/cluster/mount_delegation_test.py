@@ -87,6 +87,12 @@ class Delegations(MountTest):
     def test_buffered_bytes_count_as_blocks(self):
         self.assertEqual(self.closed_file(b"x" * 8192)[0].stat().st_blocks, 16)
 
+    def test_a_closed_file_does_not_change_while_it_is_read(self):
+        with open(self.closed_file()[0], "rb") as file:
+            before = os.fstat(file.fileno())
+            file.read()
+            self.assertEqual(os.fstat(file.fileno()).st_ctime_ns, before.st_ctime_ns)
+
 
 if __name__ == "__main__":
     main()
