@@ -74,7 +74,10 @@ bool MountActor::try_write(const HeldWrite& write, Context& context) {
         return true;
     }
     const bool appends = request.append() && (!request.mapped() || planted("mapped-page-appended"));
-    if (!file.written.takes(appends)) {
+    // After this write, the content that was closed might no longer fit into the commit that creates the file.
+    const bool has_closed_content =
+        file.deferred && file.deferred->is_closed && file.then && file.then->has_modify_time_us();
+    if (!file.written.takes(appends) || has_closed_content) {
         const auto again = [this, write](Context& turn) { this->write(write.call, write.request, write.bytes, turn); };
         if (!request.mapped()) stall(call, context);
         after_stored(inode, again, context);

@@ -93,6 +93,13 @@ class Delegations(MountTest):
             file.read()
             self.assertEqual(os.fstat(file.fileno()).st_ctime_ns, before.st_ctime_ns)
 
+    def test_closed_content_stays_visible_during_later_writes(self):
+        own, other = self.closed_file()
+        file = os.open(own, os.O_WRONLY)
+        self.addCleanup(os.close, file)
+        os.pwrite(file, b"more", 100)
+        self.assertEqual(other.read_bytes()[:7], b"content")
+
 
 if __name__ == "__main__":
     main()
