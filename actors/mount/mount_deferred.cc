@@ -271,6 +271,7 @@ std::vector<MountActor::Next> MountActor::on_create_ended(uint64_t inode, const 
     changes_.add(name.first, By::kThisMount);
     delegations_.at(name.first).deferred.erase(name.second);
     --deferred_count_;
+    if (file.deferred->is_closed) file.is_new = false;
     file.written.stored(file.deferred->number);
     std::vector<Next> waiters = std::move(file.deferred->waiters);
     file.deferred.reset();

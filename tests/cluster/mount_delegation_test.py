@@ -100,6 +100,14 @@ class Delegations(MountTest):
         os.pwrite(file, b"more", 100)
         self.assertEqual(other.read_bytes()[:7], b"content")
 
+    def test_chmod_of_a_committed_file_is_not_deferred(self):
+        own, other = self.closed_file()
+        file = os.open(own, os.O_RDONLY)
+        self.addCleanup(os.close, file)
+        os.fsync(file)
+        own.chmod(0o600)
+        self.assertEqual(other.stat().st_mode & 0o777, 0o600)
+
 
 if __name__ == "__main__":
     main()
