@@ -263,6 +263,8 @@ class MountActor final : public Actor {
     void write_back_pages(const Call& call, Context& context);
     // Records a writeback error and drops the bytes that are not in flight.
     void fail_writes(uint64_t inode, const pb::Status& status, Context& context);
+    // Returns the file's writeback error if no call has returned it yet, and counts it as reported.
+    pb::Status take_unreported_error(uint64_t inode);
     pb::Status unreported_loss() const;
 
     // --- mount_stores.cc

@@ -84,6 +84,11 @@ std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
 void MountActor::change(const Call& call, pb::Mutation mutation, Context& context) {
     kernel_.end_walk(call.thread);
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
+    // A file that lost its content after a successful close must not replace another file.
+    if (settings_.async_close() && mutation.has_rename() && kernel_.inode_at(name_of(mutation.rename().to())) != 0) {
+        const pb::Status loss = take_unreported_error(kernel_.inode_at(name_of(mutation.rename().from())));
+        if (loss.code() != pb::STATUS_OK) return answer(call, loss, context);
+    }
     std::optional<EntryName> made;
     if (const pb::At* at = entry_made_by(mutation)) made = name_of(*at);
     if (made) finding_.insert(call.number);

@@ -211,6 +211,15 @@ void MountActor::flush(const Call& call, const pb::FlushFile& request, Context& 
     unlock_all(inode, {request.lock_owner(), false}, 0, unlocked, context);
 }
 
+pb::Status MountActor::take_unreported_error(uint64_t inode) {
+    const auto take = [](WritebackError& error) {
+        return std::exchange(error.is_reported, true) ? pb::Status() : error.status;
+    };
+    if (File* file = find_file(inode)) return take(file->error);
+    const auto closed = errors_of_closed_.find(inode);
+    return closed == errors_of_closed_.end() ? pb::Status() : take(closed->second);
+}
+
 pb::Status MountActor::unreported_loss() const {
     const auto loss = [](uint64_t inode, const WritebackError& error) {
         return make_status(error.status.code(), str_cat("inode ", inode, ": ", error.status.message()));

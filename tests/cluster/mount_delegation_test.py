@@ -108,6 +108,19 @@ class Delegations(MountTest):
         own.chmod(0o600)
         self.assertEqual(other.stat().st_mode & 0o777, 0o600)
 
+    def test_a_refused_file_replaces_no_other(self):
+        top = self.eager / "limited"
+        top.mkdir()
+        os.setxattr(top, "sandstore.quota.bytes", b"%d" % (2 << 30))
+        (top / "old").touch()
+        (top / "new").mkdir()
+        os.truncate(top / "old", 2 << 30)
+        with self.assertRaises(OSError) as raised:
+            (top / "new/file").write_bytes(b"content")
+            (top / "new/file").rename(top / "old")
+        self.assertEqual(raised.exception.errno, errno.EDQUOT)
+        self.assertEqual((top / "old").stat().st_size, 2 << 30)
+
 
 if __name__ == "__main__":
     main()
