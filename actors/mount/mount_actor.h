@@ -406,7 +406,7 @@ class MountActor final : public Actor {
     uint64_t inode_request_ends_us_ = 0;  // No more are requested until then.
     size_t deferred_count_ = 0;
     uint64_t last_deferred_ = 0;
-    std::map<uint64_t, pb::Status> directory_errors_;  // Of files whose close did not wait, for fsync of the directory.
+    std::map<uint64_t, pb::Status> directory_errors_;  // Of deferred files, for fsync of the directory.
 
     std::map<uint64_t, FileLocks> locks_;
     std::map<uint64_t, LockStep> waits_;  // By the cluster's number.

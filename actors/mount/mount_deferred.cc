@@ -257,7 +257,7 @@ std::vector<MountActor::Next> MountActor::on_create_ended(uint64_t inode, const 
         end_delegation(name.first);
     }
     if (status.code() != pb::STATUS_OK) {
-        if (file.deferred->is_closed && directory_errors_.size() < kRememberedMax)
+        if ((file.deferred->is_closed || file.deferred->attempts > 1) && directory_errors_.size() < kRememberedMax)
             directory_errors_[name.first] = status;
         if (file.deferred->attempts == 1) return {};
         context.warn("Cannot create a file",

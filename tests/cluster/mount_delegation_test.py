@@ -1,11 +1,12 @@
 """Files in delegated directories under a real kernel. Silent mounts are tested in tests/sim/mounts."""
 import errno
 import os
+import signal
 from pathlib import Path
 
 # isort: split
-from harness import main
-from mount_test import MountTest, checked
+from harness import long_running, main, wait_until
+from mount_test import MountTest, checked, close_what_is_gone, unmount
 
 FILES = 200
 
@@ -120,6 +121,26 @@ class Delegations(MountTest):
             (top / "new/file").rename(top / "old")
         self.assertEqual(raised.exception.errno, errno.EDQUOT)
         self.assertEqual((top / "old").stat().st_size, 2 << 30)
+
+    @long_running
+    def test_fsync_of_the_directory_reports_a_lost_name(self):
+        top = Path(self.nodes.folder, "stopped")
+        top.mkdir()
+        mount = self.begin_sandstore(self.nodes, "mount", str(top), "--foreground")
+        self.addCleanup(unmount, str(top))
+        wait_until("the mount is ready", top.is_mount)
+        (top / "new").mkdir()
+        directory, file = os.open(top / "new", os.O_RDONLY), os.open(top / "new/file", os.O_CREAT | os.O_WRONLY)
+        mount.send_signal(signal.SIGSTOP)
+        for descriptor in (directory, file):
+            self.addCleanup(close_what_is_gone, descriptor)
+        try:
+            (self.plain / "new/file").touch(exist_ok=False)
+        except FileExistsError:
+            self.skipTest("the file was committed before the mount stopped")
+        finally:
+            mount.send_signal(signal.SIGCONT)
+        self.assertRaises(OSError, os.fsync, directory)
 
 
 if __name__ == "__main__":
