@@ -77,11 +77,13 @@ Outcome FileState::perform_for_mount(const pb::Mutation& mutation, const Occasio
 }
 
 // The mount must be able to tell that a create will succeed, and which attributes the file will get.
+// An S3 DELETE prunes the implicit directories above its key without a recall.
 bool FileState::may_delegate(uint64_t directory, uint64_t holder, const Occasion& when) const {
     const GrantTable::Grant* held = grants_.find(GrantTable::kDelegation, directory);
     return (held != nullptr ? held->holder == holder : namespace_.depth_of(directory) < kDelegatedDepthMax) &&
            (namespace_.inodes().at(directory).mode & kOwnerAccess) == kOwnerAccess &&
            namespace_.attributes().find(directory, AttributeTable::kDefaultAcl) == nullptr &&
+           namespace_.attributes().find(directory, AttributeTable::kImplicitDirectory) == nullptr &&
            namespace_.inode_count() + kQuotaMargin.names < kInodesMax &&
            namespace_.check_room(directory, kQuotaMargin, {}, when).ok() &&
            !GrantConflicts(namespace_, grants_, holder).is_recalled(directory);

@@ -2,11 +2,16 @@
 import errno
 import os
 import signal
+import sys
+import time
 from pathlib import Path
 
 # isort: split
-from harness import long_running, main, wait_until
+from harness import SOURCE_DIR, long_running, main, wait_until
 from mount_test import MountTest, checked, close_what_is_gone, unmount
+
+sys.path.append(os.path.join(SOURCE_DIR, "tests", "s3"))
+from s3_kit import S3, start_with_s3  # noqa: E402
 
 FILES = 200
 
@@ -141,6 +146,29 @@ class Delegations(MountTest):
         finally:
             mount.send_signal(signal.SIGCONT)
         self.assertRaises(OSError, os.fsync, directory)
+
+
+class InDirectoryBucket(MountTest):
+    def setUp(self):
+        nodes = start_with_s3(self.cluster(size=1))
+        nodes.fs("mkdir", "/lake")
+        self.s3 = S3(nodes.nodes[0].s3_port)
+        self.assertEqual(self.s3.serve("lake", "/lake").outcome(), "200")
+        self.new = Path(self.mount(nodes, "eager", "-o", "async-close"), "lake/new")
+        self.new.mkdir()
+
+    def test_a_delete_does_not_prune_the_directory_of_a_new_file(self):
+        (self.new / "inner").mkdir()
+        os.mknod(self.new / "inner/last")
+        time.sleep(1.3)  # The mount returns idle directories. After a recall it would not request them again.
+        for key in ("lake/new/", "lake/new/inner/"):  # This leaves both as if a PUT had created them.
+            self.s3.put(key)
+            self.s3.ok("DELETE", key)
+        (self.new / "first").touch()
+        (self.new / "first").unlink()
+        with open(self.new / "file", "wb"):
+            self.s3.ok("DELETE", "lake/new/inner/last")
+        self.assertEqual(os.listdir(self.new), ["file"])
 
 
 if __name__ == "__main__":
