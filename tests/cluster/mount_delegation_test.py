@@ -170,6 +170,12 @@ class InDirectoryBucket(MountTest):
             self.s3.ok("DELETE", "lake/new/inner/last")
         self.assertEqual(os.listdir(self.new), ["file"])
 
+    def test_a_listing_recalls_the_delegation(self):
+        for name in "abcde":  # After its first request, the gateway reads from its own replica.
+            (self.new / name).mkdir()
+            (self.new / name / "file").write_bytes(b"content")
+            self.assertEqual(self.s3.keys("lake", prefix=f"new/{name}/"), [f"new/{name}/file"])
+
 
 if __name__ == "__main__":
     main()
