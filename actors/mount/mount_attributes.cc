@@ -1,6 +1,7 @@
 // Changes of names and attributes, and what is known of them without asking.
 #include <algorithm>
 
+#include "actors/fs/acting_user.h"
 #include "actors/fs/limits.h"
 #include "actors/mount/mount_actor.h"
 #include "runtime/message_of.h"
@@ -18,6 +19,12 @@ bool is_plain(const pb::SetAttributes& set) {
 bool is_allowed_to_owner(const pb::SetAttributes& set, const pb::Attributes& attributes) {
     return (!set.has_uid() || set.uid() == attributes.uid()) && (!set.has_gid() || set.gid() == attributes.gid()) &&
            (set.mode() & (kSetUserBit | kSetGroupBit)) == 0;
+}
+
+// A trusted host that may give files to other users can still be squashed: as root, or in one export.
+bool may_be_squashed(const pb::SetAttributes& set, const pb::Attributes& attributes) {
+    return attributes.uid() == kNobody || (set.has_uid() && set.uid() == 0 && attributes.uid() != 0) ||
+           (set.has_gid() && set.gid() == 0 && attributes.gid() != 0);
 }
 
 void apply(const pb::SetAttributes& set, pb::Attributes* attributes) {
@@ -270,7 +277,8 @@ bool MountActor::put_off(const Call& call, const pb::SetAttributes& set, Context
     const pb::Attributes* cached = cached_attributes(inode, context);
     if (cached == nullptr || cached->extended()) return false;
     // The cluster may allow this client less than the kernel does, and a refusal would take the bytes along.
-    if (!may_set_owner_ && !(file->is_new && is_allowed_to_owner(set, *cached))) return false;
+    const bool is_privileged = may_set_owner_ && !may_be_squashed(set, *cached);
+    if (!is_privileged && !(file->is_new && is_allowed_to_owner(set, *cached))) return false;
     if (!file->then) {
         file->then.emplace();
         file->then_number = file->written.reserve();

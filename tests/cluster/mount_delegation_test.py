@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 
 # isort: split
+from access_kit import AccessTest
 from harness import SOURCE_DIR, long_running, main, wait_until
 from mount_test import MountTest, checked, close_what_is_gone, unmount
 
@@ -175,6 +176,27 @@ class InDirectoryBucket(MountTest):
             (self.new / name).mkdir()
             (self.new / name / "file").write_bytes(b"content")
             self.assertEqual(self.s3.keys("lake", prefix=f"new/{name}/"), [f"new/{name}/file"])
+
+
+class Authenticated(MountTest, AccessTest):
+    def new_directory(self, *user_flags):
+        self.start(size=1)
+        user = self.with_home("ada", 1000, *user_flags)
+        top = Path(self.nodes.folder, "eager")
+        top.mkdir()
+        self.ok(user, "mount", str(top), "-o", "async-close")
+        self.addCleanup(unmount, str(top))
+        (top / "users/ada/new").mkdir()
+        return top / "users/ada/new"
+
+    def test_a_refused_chown_keeps_the_content(self):
+        new = self.new_directory("--trusted-host", "--root-squash")
+        for name, owner in (("user", (0, -1)), ("group", (-1, 0))):
+            (new / "allowed").touch()
+            os.chown(new / "allowed", 1001, 1001)
+            (new / name).write_bytes(b"content")
+            self.assertRaises(PermissionError, os.chown, new / name, *owner)
+            self.assertEqual((new / name).read_bytes(), b"content")
 
 
 if __name__ == "__main__":
