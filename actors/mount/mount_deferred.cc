@@ -10,6 +10,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint32_t kPermissionBits = 0777;
+constexpr uint32_t kOwnerSearchBit = 0100;
 
 // Whether the change of a directory can affect who may create files in it, or which group they get.
 bool affects_creates(const pb::SetAttributes& set, const pb::Attributes* before) {
@@ -199,7 +200,8 @@ bool MountActor::intercept(const Call& call, Message& message, Context& context)
     const pb::Mutation& change = request.change();
     if (request.has_change() && changes_directory(change)) {
         const pb::SetAttributes& set = change.set_attributes();
-        if (change.has_rename() || change.set_extended_attribute().name().starts_with("sandstore."))
+        const bool denies_search = set.has_mode() && (set.mode() & kOwnerSearchBit) == 0;  // Also of all below it.
+        if (change.has_rename() || denies_search || change.set_extended_attribute().name().starts_with("sandstore."))
             end_all_delegations();
         if (change.has_remove_directory()) disown_directory(kernel_.inode_at(name_of(change.remove_directory().at())));
         if (change.has_set_extended_attribute() || affects_creates(set, cached_attributes(set.at().inode(), context)))

@@ -198,6 +198,12 @@ class Authenticated(MountTest, AccessTest):
             self.assertRaises(PermissionError, os.chown, new / name, *owner)
             self.assertEqual((new / name).read_bytes(), b"content")
 
+    def test_a_create_below_an_unsearchable_directory_fails_at_once(self):
+        new = self.new_directory()
+        (new / "inner").mkdir()
+        new.chmod(0)
+        self.assertRaises(PermissionError, (new / "inner/file").write_bytes, b"content")
+
 
 if __name__ == "__main__":
     main()
