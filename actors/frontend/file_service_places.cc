@@ -115,6 +115,7 @@ void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& req
         place->set_allocated_at_us(allocation_time_us(context));
     }
     next_number_ += parts;
+    if (!request.path().empty()) reply.set_chunk_bytes_max(settings_.chunk_bytes_max());
     answer(origin, pb::STATUS_OK, message_of(std::move(reply)), context);
 }
 

@@ -11,6 +11,9 @@
 
 namespace sandstore {
 
+// Reading this extended attribute waits for all deferred files of the mount, and then fails with ENODATA.
+inline constexpr const char* kFlushAttribute = "system.sandstore.flush";
+
 struct Delegation {
     enum class Phase : uint8_t {
         kHeld,

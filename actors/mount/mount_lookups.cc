@@ -8,6 +8,8 @@
 namespace sandstore {
 
 void MountActor::question(const Call& call, pb::Query query, Context& context) {
+    if (query.get_extended_attribute().name() == kFlushAttribute)
+        return answer(call, make_status(pb::STATUS_ENODATA), context);
     if (answer_from_memory(call, query, context)) return;
     if (query.has_stat()) {
         const pb::At& at = query.stat().at();
@@ -40,7 +42,8 @@ bool MountActor::answer_from_memory(const Call& call, const pb::Query& query, Co
         return cached != nullptr;
     }
     const bool lists = query.has_list_extended_attributes();
-    if (!lists && !query.has_get_extended_attribute()) return false;
+    if ((!lists && !query.has_get_extended_attribute()) || query.get_extended_attribute().name() == kFlushAttribute)
+        return false;
     const pb::At& at = lists ? query.list_extended_attributes().at() : query.get_extended_attribute().at();
     if (!at.path().empty() || !kernel_.has_no_extended_attributes(at.inode())) return false;
     answer(call, make_status(lists ? pb::STATUS_OK : pb::STATUS_ENODATA), context);

@@ -140,8 +140,9 @@ void BlobRegistry::open_blocks(const pb::ChangeBlobs& request) {
     constexpr uint64_t kPendingBlobsMax = GrantTable::kCountMax[GrantTable::kBlock] * kBlobsPerEntryMax;
     pb::At at;
     at.set_inode(directory_);
-    if (grants_.find(GrantTable::kRecall, directory_) != nullptr || files_.copies_at(at) == 1 ||
-        files_.inode_count() + kPendingBlobsMax > kInodesMax ||
+    if (grants_.find(GrantTable::kRecall, directory_) != nullptr ||
+        grants_.find(GrantTable::kRecall, files_.inodes().at(directory_).parent) != nullptr ||
+        files_.copies_at(at) == 1 || files_.inode_count() + kPendingBlobsMax > kInodesMax ||
         !files_.check_room(directory_, {kBeyondAnyQuota, kBeyondAnyQuota}, {}, when_).ok()) {
         return;
     }

@@ -13,7 +13,7 @@ class BlobRegistry {
     BlobRegistry(Namespace* files, GrantTable* grants, const Occasion& when, pb::MutationResult* result)
         : files_(*files), grants_(*grants), when_(when), result_(result) {}
 
-    // Only ChangeBlobs.written can fail. Without the bucket's directory, blocks are closed and nothing else happens.
+    // Only ChangeBlobs.written can fail. Without the bucket's directory, the chunks of open blocks are freed.
     Outcome apply(const pb::ChangeBlobs& request);
 
  private:

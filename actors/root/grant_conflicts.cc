@@ -33,6 +33,7 @@ std::optional<pb::Conflict> GrantConflicts::of(const pb::Mutation& mutation) {
     } else if (mutation.has_commit_extents()) {
         check_path(mutation.commit_extents().at(), Reach::kName);
     } else {
+        sets_quota_ = mutation.set_extended_attribute().name().starts_with("sandstore.quota.");
         is_change_ = !mutation.has_lease_file() && !mutation.make_directory().parents();
         check_paths(mutation, mutation.has_make_directory() ? Reach::kName : Reach::kSubtree);
     }
@@ -96,6 +97,7 @@ void GrantConflicts::check_path(const pb::At& at, Reach reach) {
             if (reach == Reach::kSubtree && !planted("ancestor-misses-recall")) check_subtree(place.inode);
             check_directory(place.inode);
             if (awaits_blocks_ && is_blob_directory(place.inode)) check_blocks(place.inode);
+            if (sets_quota_ && (place.inode == kRootInode || place.inode == all_buckets())) check_blocks(all_buckets());
         }
         if (kind != InodeKind::kSymbolicLink || at.no_follow()) return;
     }
@@ -137,8 +139,7 @@ bool GrantConflicts::is_or_is_below(uint64_t directory, const Test& test) const 
 // --- Blocks
 
 bool GrantConflicts::is_blob_directory(uint64_t directory) const {
-    return !grants_.all(GrantTable::kBlock).empty() &&
-           files_.inodes().at(directory).parent == files_.inodes().find_entry(kRootInode, kObjectData);
+    return !grants_.all(GrantTable::kBlock).empty() && files_.inodes().at(directory).parent == all_buckets();
 }
 
 // Until its block is closed, a missing blob may still be registered, and a removed one could be registered again.
@@ -151,7 +152,8 @@ void GrantConflicts::check_blob(std::string_view blob) {
 
 void GrantConflicts::check_blocks(uint64_t directory) {
     for (auto at = grants_.all(GrantTable::kBlock).begin(); at.valid(); at.next()) {
-        if (at.value().ends_us > files_.clock_us_ && blob_directory_in(files_, at.value().table) == directory) {
+        if (at.value().ends_us > files_.clock_us_ &&
+            (directory == all_buckets() || blob_directory_in(files_, at.value().table) == directory)) {
             add(directory, false, at.value().ends_us);
         }
     }

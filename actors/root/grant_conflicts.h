@@ -34,6 +34,7 @@ class GrantConflicts {
     void check_blob(std::string_view blob);
     void check_blocks(uint64_t directory);
     bool is_blob_directory(uint64_t directory) const;
+    uint64_t all_buckets() const { return files_.inodes().find_entry(kRootInode, kObjectData); }
     template <typename Test>
     bool is_or_is_below(uint64_t directory, const Test& test) const;
     void add(uint64_t directory, bool subtree, uint64_t until_us);
@@ -43,6 +44,7 @@ class GrantConflicts {
     const uint64_t holder_;
     bool is_change_ = false;
     bool awaits_blocks_ = false;
+    bool sets_quota_ = false;
     std::optional<pb::Conflict> conflict_;
 };
 

@@ -3,6 +3,7 @@
 #include <gflags/gflags.h>
 #include <sys/mount.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "actors/mount/delegation.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
@@ -188,6 +190,7 @@ int umount_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::string& directory = parsed.positionals.front();
+    getxattr(directory.c_str(), kFlushAttribute, nullptr, 0);
     if (geteuid() == 0) {
         if (umount2(directory.c_str(), 0) == 0) return 0;
         std::fprintf(stderr, "sandstore umount: %s: %s\n", directory.c_str(), std::strerror(errno));

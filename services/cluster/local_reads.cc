@@ -25,6 +25,7 @@ Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
         Message reply = co_await answer;
         // A range may have moved, but the root group's refusals are final.
         const pb::QueryResult& result = reply->query_result();
+        if (result.has_conflict()) co_return std::nullopt;  // Only the leader can recall a delegation.
         if (result.has_objects() && (group == 0 || result.status().code() == pb::STATUS_OK)) co_return reply;
         if (result.has_keyspace() && result.status().code() == pb::STATUS_OK) co_return reply;
     }

@@ -98,7 +98,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
     *request.mutable_coding() = coding;
     const Message placed = co_await router_.ask_root(message_of(std::move(request)), pb::STATUS_ENOSPC);
     const auto& places = placed->allocate_chunks_reply().places();
-    if (places.empty()) co_return std::nullopt;
+    if (places.empty() || bytes.size() > placed->allocate_chunks_reply().chunk_bytes_max()) co_return std::nullopt;
     const Deadline slow(router_, kSlowStripeFailureUs);
     std::vector<Task<Message>> puts;
     for (Payload& fragment : fragments_of(bytes, coding.data(), coding.parity())) {

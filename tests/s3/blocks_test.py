@@ -69,6 +69,12 @@ class Blocks(S3Test):
         self.assert_objects(S3(restored.nodes[0].s3_port))
         self.command("fsck", cluster=restored)
 
+    def test_a_new_quota_on_the_root_applies_at_once(self):
+        for number in range(5):
+            self.put(number, 5000)
+        self.command("fs", "quota", "/", "--bytes=100KiB")
+        self.expect("507 InsufficientStorage", self.s3.ask("PUT", "data/large", body=bytes(200_000)))
+
     def test_large_objects_are_encoded_at_once_or_else_replicated(self):
         self.command("s3", "redundancy", "s3://data", "--coding=2+1")
         for size in SIZES:

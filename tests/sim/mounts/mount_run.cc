@@ -356,6 +356,7 @@ void MountRun::silent_holder() {
     for (const File& file : {contested, kept}) require_ok(one_->write(file, 0, "stale"), "write");
     const bool is_paused = random_.below(2) == 0;
     is_paused ? cluster_.runtime().pause_node(one_->id()) : cut_off(*one_, true);
+    if (!is_paused && random_.below(2) == 0) one_->close_duplicate(contested);  // The content goes with the create.
     const File winner = must_open(*two_, directory + "/contested", kCreateToWrite);
     require_ok(two_->write(winner, 0, "fresh"), "write");
     require_ok(two_->close(winner), "close");

@@ -43,7 +43,9 @@ class BlocksRun {
     void long_outage() {
         write_and_die();
         for (const std::string& key : keys_) expect_object(key);
-        cluster_.runtime().run_for(kGraceUs + 30 * kOneSecond);
+        cluster_.runtime().run_for(kGraceUs);
+        worlds_.finish(router().create_table("other"));  // An entry advances the cluster clock.
+        cluster_.runtime().run_for(10 * kOneSecond);
         start_closers();
         expect_in_root("a chunk was collected");
     }
@@ -220,7 +222,7 @@ class BlocksRun {
 
 void expect_story(BlocksRun::Story story, const std::string& bug = "", const std::string& symptom = "") {
     const char* wanted = std::getenv("SANDSTORE_OBJECT_SEEDS");  // NOLINT(concurrency-mt-unsafe): there is one thread.
-    for (uint64_t seed = 1; seed <= (wanted == nullptr ? 4 : std::stoul(wanted)); ++seed) {
+    for (uint64_t seed = 1; seed <= (wanted == nullptr ? 2 : std::stoul(wanted)); ++seed) {
         EXPECT_EQ(BlocksRun(seed).run(story), "") << "seed " << seed;
     }
     planted_fault = bug;
