@@ -88,7 +88,8 @@ class Delegations(MountTest):
                 os.fsync(directory)
                 self.assertGreaterEqual(self.entries(), before + 20)
             os.close(directory)
-        checked("umount", str(self.eager))
+        self.assertEqual(self.nodes.sandstore("umount", str(self.eager)).returncode, 0)
+        self.assertGreaterEqual(self.entries(), before + 20)
         self.assertEqual([file.read_bytes() for file in self.plain.glob("*/*")], [b"content"] * 40)
 
     def test_buffered_bytes_count_as_blocks(self):

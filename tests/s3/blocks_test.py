@@ -72,7 +72,7 @@ class Blocks(S3Test):
     def test_a_new_quota_on_the_root_applies_at_once(self):
         for number in range(5):
             self.put(number, 5000)
-        self.command("fs", "quota", "/", "--bytes=100KiB")
+        self.command("quota", "set", "/", "--bytes=100KiB")
         self.expect("507 InsufficientStorage", self.s3.ask("PUT", "data/large", body=bytes(200_000)))
 
     def test_large_objects_are_encoded_at_once_or_else_replicated(self):
