@@ -22,7 +22,8 @@ def content_of(item: int) -> bytes:
 
 def send_batch(s3: S3, writes: bool, items: range) -> None:
     data = {key_of(item): base64.b64encode(content_of(item)).decode() for item in items}
-    answer = s3.batch("scale", *({"put": key, "data": value} if writes else {"get": key} for key, value in data.items()))
+    steps = [{"put": key, "data": value} if writes else {"get": key} for key, value in data.items()]
+    answer = s3.batch("scale", *steps)
     if answer.status == HTTPStatus.CONFLICT and len(items) > 1:  # The keys are in two ranges.
         send_batch(s3, writes, items[:len(items) // 2])
         send_batch(s3, writes, items[len(items) // 2:])

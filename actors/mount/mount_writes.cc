@@ -10,13 +10,14 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kPageBytesMin = 4096;
-constexpr uint64_t kPageBytesMax = 65'536;
+constexpr uint64_t kKernelPageBytesMin = 4096;
+constexpr uint64_t kKernelPageBytesMax = 65'536;
 constexpr uint64_t kRestOfAppendUs = 1'000'000;
 
 // The kernel ends a request at the end of a page that it has not read, and sends the rest of the write(2) after it.
 bool may_be_first_part(uint64_t offset, uint64_t length) {
-    return offset % kPageBytesMin != 0 && (offset + length) % kPageBytesMin == 0 && length < kPageBytesMax;
+    return offset % kKernelPageBytesMin != 0 && (offset + length) % kKernelPageBytesMin == 0 &&
+           length < kKernelPageBytesMax;
 }
 
 }  // namespace
