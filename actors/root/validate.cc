@@ -245,6 +245,12 @@ Outcome check_range(const pb::ChangeRange& range) {
     return {};
 }
 
+Outcome check_kept(const pb::KeepFiles& request) {
+    if (std::max(request.returned_size(), request.opened_size() + request.closed_size()) <= kFilesKeptPerCommandMax)
+        return {};
+    return {pb::STATUS_INVALID_ARGUMENT, "too many files in one request (limit 10000)"};
+}
+
 Outcome check_lock(const pb::Lock& lock) {
     if (lock.end() != 0 && lock.end() <= lock.begin()) return {pb::STATUS_EINVAL, "the range is empty"};
     if (!pb::LockType_IsValid(lock.type())) return {pb::STATUS_EINVAL, "unknown lock type"};
@@ -320,11 +326,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kChangeRange:
             return check_range(mutation.change_range());
         case pb::Mutation::kKeepFiles:
-            if (mutation.keep_files().returned_size() > kFilesKeptPerCommandMax ||
-                mutation.keep_files().opened_size() + mutation.keep_files().closed_size() > kFilesKeptPerCommandMax) {
-                return {pb::STATUS_INVALID_ARGUMENT, "too many files in one request (limit 10000)"};
-            }
-            return {};
+            return check_kept(mutation.keep_files());
         case pb::Mutation::kLockFile:
             return check_lock(mutation.lock_file().lock());
         case pb::Mutation::kRemoveTree:

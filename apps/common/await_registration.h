@@ -6,7 +6,8 @@
 namespace sandstore {
 
 // Waits until the root group knows the blobs of all objects that were committed before the call, which normally takes
-// up to two seconds. Fails with DEADLINE_EXCEEDED after the client's timeout. Needs cluster:Backup or cluster:GetChunks.
+// up to two seconds. Fails with DEADLINE_EXCEEDED after the client's timeout.
+// Needs cluster:Backup or cluster:GetChunks.
 ClientStatus await_registration(Client& client);
 
 }  // namespace sandstore

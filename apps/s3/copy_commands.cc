@@ -22,6 +22,7 @@
 #include "apps/terminal/units.h"
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
+#include "services/objects/errors.h"
 #include "services/s3/protocol/words.h"
 
 DEFINE_bool(dryrun, false, "the same as --dry-run");

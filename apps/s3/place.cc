@@ -8,6 +8,7 @@
 
 #include "apps/s3/cluster_files.h"
 #include "apps/s3/verify.h"
+#include "services/objects/errors.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/words.h"
 
