@@ -1,8 +1,8 @@
 // The client library's actor: a program's requests become requests to the right servers, repeated until they end.
 //
 // In:   StartClient; requests with a deadline: Mutation and Query (session, sequence and oldest_needed are filled in
-//       here), ClientWrite (bytes in the payload), ClientRead, ClientReadChunk, ClusterStatusRequest; Drain (ends the
-//       session).
+//       here), ClientWrite (bytes in the payload), ClientRead, ClientReadChunk, AllocateChunks, ClusterStatusRequest;
+//       Drain (ends the session).
 // Out:  the answer to each, exactly once and before its deadline: MutationResult, QueryResult, ClientWriteReply,
 //       ClientReadReply and ClientReadChunkReply (bytes in the payload), ClusterStatus, StatusReply. Their status tells
 //       how it ended: the state machine's own code, or DEADLINE_EXCEEDED and UNAVAILABLE when there was no answer; for

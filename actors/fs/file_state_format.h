@@ -8,8 +8,8 @@ namespace sandstore {
 
 // Version 4 has holds, chunks that are kept though nothing uses them, chunks that were collected and leases; version
 // 5 what feature level 3 brought, version 6 what level 4 did, version 7 snapshots and removed trees, version 8
-// groups, version 9 groups that are merged, version 10 identities. A state is written as the first version that has all
-// that it holds, byte for byte.
+// groups, version 9 groups that are merged, version 10 identities, version 11 grants. A state is written as the first
+// version that has all that it holds, byte for byte.
 inline constexpr uint64_t kStateFormatVersion = 1;
 inline constexpr uint64_t kStateFormatVersionOfLevel0 = 2;  // Version 1 with holds and the chunks that they keep.
 inline constexpr uint64_t kStateFormatVersionWithHolds = 4;

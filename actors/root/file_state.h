@@ -58,7 +58,6 @@ class FileState final : public SessionedState {
     bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
 
     const Namespace& files() const { return namespace_; }
-    const GrantTable& grants() const { return grants_; }
     uint64_t format_version() const;  // Of its snapshots (file_state_format.h).
 
  private:
