@@ -96,6 +96,9 @@ class Namespace {
     Outcome hold_chunks(const pb::HoldChunks& request, const Occasion& when, pb::MutationResult* result);
     Outcome release_hold(const pb::ReleaseHold& request);
     void expire_holds(uint64_t clock_us);
+    // For an exported copy without stripes: removes all holds and leases, and the chunks that no file uses. It takes
+    // time in proportion to what it removes.
+    void drop_retained_data();
 
     // What a client keeps while it reads or uploads a long file (messages/fs.proto).
     Outcome lease_file(const pb::LeaseFile& request, const Occasion& when, pb::MutationResult* result);

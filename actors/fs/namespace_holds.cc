@@ -35,6 +35,15 @@ void Namespace::expire_holds(uint64_t clock_us) {
     for (size_t i = 0; i < count; ++i) holds_.erase(ended[i]);
 }
 
+void Namespace::drop_retained_data() {
+    holds_ = {};
+    while (!leases_.empty()) end_lease(leases_.begin().key());
+    reclaim(SIZE_MAX);
+    chunks_.drop_unused_at_level_0(UINT64_MAX, SIZE_MAX);
+    chunks_.forget_collected(UINT64_MAX, SIZE_MAX);
+    chunks_.restore_commit_floor(0);
+}
+
 // Without holds, leases and jobs it is what it was before there were any, so that all versions agree.
 uint64_t Namespace::combine(uint64_t inodes_hash, uint64_t chunks_hash, uint64_t extents_hash,
                             uint64_t posix_hash) const {

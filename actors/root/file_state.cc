@@ -389,9 +389,11 @@ std::unique_ptr<StateWriter> FileState::freeze() const {
 }
 
 // Without the grants, the `backup` commands of earlier releases can read it.
-std::unique_ptr<StateWriter> FileState::freeze_for_export() const {
+std::unique_ptr<StateWriter> FileState::freeze_for_export(bool oldest_format) const {
     FileState exported = *this;
     exported.grants_ = {};
+    if (oldest_format && exported.format_version() <= kStateFormatVersionWithHolds)
+        exported.namespace_.drop_retained_data();
     return exported.freeze();
 }
 

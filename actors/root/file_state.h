@@ -40,7 +40,7 @@ class FileState final : public SessionedState {
     std::vector<StateChange> take_changes() override { return namespace_.take_changes(); }
     void conceal(const pb::Query& query, pb::Changes* changes) const override;
     std::unique_ptr<StateWriter> freeze() const override;
-    std::unique_ptr<StateWriter> freeze_for_export() const override;
+    std::unique_ptr<StateWriter> freeze_for_export(bool oldest_format) const override;
     std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const override;
     std::unique_ptr<ReplicatedState> copy() const override;
     void persist(PageEncoder& archive) override;

@@ -69,8 +69,9 @@ class ReplicatedState {
 
     // What writes this state down as it is now, while it goes on. Costs nothing; never null.
     virtual std::unique_ptr<StateWriter> freeze() const = 0;
-    // The same for a client, without what concerns only the running cluster.
-    virtual std::unique_ptr<StateWriter> freeze_for_export() const;
+    // The same for a client, without what concerns only the running cluster. With `oldest_format`, which needs
+    // all of the state in memory, it uses a format that every release reads if the content allows that.
+    virtual std::unique_ptr<StateWriter> freeze_for_export(bool oldest_format) const;
     // What builds another state of this kind from a snapshot. Never null.
     virtual std::unique_ptr<StateRestorer> restorer(const pb::StartStateMachine& settings) const = 0;
 

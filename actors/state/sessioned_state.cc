@@ -158,7 +158,7 @@ std::string SessionedState::apply_in_session(const pb::Mutation& mutation, const
     return bytes;
 }
 
-std::unique_ptr<StateWriter> ReplicatedState::freeze_for_export() const {
+std::unique_ptr<StateWriter> ReplicatedState::freeze_for_export(bool) const {
     return freeze();
 }
 

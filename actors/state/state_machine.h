@@ -207,6 +207,7 @@ class StateMachine final : public Actor {
 
     // Before all copies of the state, which are then destroyed first.
     std::unique_ptr<Pager> pager_;
+    uint32_t feature_level_ = 0;                          // Of the last applied configuration.
     std::vector<std::unique_ptr<Pager>> retired_pagers_;  // Until their states have been discarded.
     bool may_page_ = false;
     uint64_t cache_bytes_ = UINT64_MAX;  // The limit.

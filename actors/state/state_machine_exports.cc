@@ -21,7 +21,7 @@ void StateMachine::answer_export(pb::ExportState& query, const ReplyTo& asker, C
         while (id == 0 || exports_.contains(id)) id = context.random();
         Export& made = exports_[id];
         made.frozen.index = state_->applied_index();
-        made.frozen.writer = state_->freeze_for_export();
+        made.frozen.writer = state_->freeze_for_export(feature_level_ <= 1 && pager_ == nullptr);
         if (pager_ != nullptr) made.frozen.base = pager_->base();
         made.used_at_us = context.now_us();
         query.set_export_id(id);  // For the next attempt after a cache miss.

@@ -26,6 +26,7 @@ constexpr uint64_t kIdleAfterUs = 5'000'000;
 
 void StateMachine::note_configuration(const pb::RaftConfiguration& configuration) {
     if (state_->is_at_level_0() && !is_level_0(configuration)) state_->leave_level_0();
+    feature_level_ = configuration.feature_level();
     is_alone_ = configuration.voters_size() < 2;
     const bool is_allowed = configuration.feature_level() >= kPagedStateLevel || pager_ != nullptr;
     if (is_allowed && settings_.has_paged_from_bytes()) may_page_ = true;

@@ -85,6 +85,7 @@ class Upgrade(CompatTest):
                     self.assertIn(b"Upgrade them first", self.refusal_to_raise(cluster, upgraded))
                 if services:  # Through the upgraded node, to replicas of both versions.
                     write_services_second(old)
+        self.back_up_before_raising(release, cluster)
         self.raise_features(cluster)
         for load in loads:
             load.await_acknowledged(load.acknowledged() + 5)
@@ -95,6 +96,19 @@ class Upgrade(CompatTest):
             self.assert_files(cli)
         if services:
             check_services(self, new, has_job=False)
+
+    def back_up_before_raising(self, release, cluster):
+        """The programs of this release and of all later ones can back up the upgraded cluster."""
+        if release == FILES_ONLY:
+            wait_until("the log has left level 0",
+                       lambda: any("All members are upgraded" in node.log() for node in cluster.nodes))
+        for name in RELEASES[RELEASES.index(release):]:
+            cli = Cli(release_program(name), cluster)
+            cli("backup", "create", f"{cluster.folder}/backup-{name}")
+            only_files = () if name == FILES_ONLY else ("--only=files",)
+            cli("backup", "restore", f"--into=/restored-{name}", *only_files, f"{cluster.folder}/backup-{name}")
+            self.assert_files(cli, f"/restored-{name}")
+            cli("fs", "rm", "-r", f"/restored-{name}")
 
     def refusal_to_raise(self, cluster, leader):
         self.lead(cluster, leader)

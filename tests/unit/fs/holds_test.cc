@@ -337,6 +337,31 @@ TEST_F(HoldsTest, a_snapshot_keeps_holds_and_what_is_held) {
 
 // --- Exports, through messages ---------------------------------------------------------------------------------------
 
+TEST_F(HoldsTest, an_export_in_the_oldest_format_has_the_files_and_no_retained_data) {
+    put("/f", 1);
+    put("/f", 2);
+    later();
+    hold();
+    put("/f", 3);
+    pb::Mutation lease;
+    *lease.mutable_lease_file()->mutable_at() = at("/f");
+    ASSERT_NE(apply(lease).lease_id(), 0u);
+    put("/f", 4);
+    lease.mutable_lease_file()->set_upload(true);
+    ASSERT_NE(apply(lease).lease_id(), 0u);
+    ASSERT_EQ(state_.files().chunks().collected().size(), 1u);
+
+    FileStateRestorer restorer(test_settings());
+    for (const auto writer = state_.freeze_for_export(true); !writer->done();)
+        ASSERT_TRUE(restorer.read(writer->next_piece())) << restorer.problem();
+    ASSERT_TRUE(restorer.finish(state_.applied_index())) << restorer.problem();
+    EXPECT_EQ(restorer.state().format_version(), kStateFormatVersion);
+    ASSERT_EQ(restorer.state().files().chunks().size(), 1u);
+    EXPECT_NE(restorer.state().files().chunks().find(ChunkKey{1, 4}), nullptr);
+    EXPECT_EQ(chunks(), 3u);
+    EXPECT_EQ(state_.files().lease_count(), 2u);
+}
+
 class ExportsTest : public testing::Test {
  protected:
     void SetUp() override {
