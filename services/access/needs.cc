@@ -281,6 +281,7 @@ Need need_of(const pb::Envelope& request, const std::string* table) {
 }
 
 std::string operation_name(const pb::Envelope& request) {
+    if (request.mutation().commit_extents().has_deferred()) return "create_file";  // With the file's first content.
     const auto* field = operation_in(request).second;
     return field == nullptr ? std::string(body_name(request)) : field->name();
 }

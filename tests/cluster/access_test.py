@@ -361,6 +361,8 @@ class Access(AccessTest):
             self.assertEqual(done.returncode, 0, done.stderr.decode())
             os.mkdir(f"{place}/users/ada/d/by-root")
             self.assertEqual(os.stat(f"{place}/users/ada/d/e/f").st_uid, 1000)
+            directory = os.stat(f"{place}/users/ada/d/e").st_ino
+            self.await_audit(user=name, operation="create_file", subject=f"inode {directory}/f", result="OK")
             self.assertEqual(os.stat(f"{place}/users/ada/d/by-root").st_uid, 1000 if name == "ada" else 0)
             shutil.rmtree(f"{place}/users/ada/d")
             self.assertRaises(PermissionError, os.mkdir, f"{place}/outside")
