@@ -180,15 +180,20 @@ test-packages: programs ## install, upgrade and remove the packages in clean con
 	@tests/containers/package build/$(PRESET)
 
 # The README's commands build and run the release program, whatever the preset: they are left to `make test`.
-asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitizer
-	@$(call configure,asan)
+asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitizer; ARGS="-L unit" selects suites
+	@$(SETUP) --fuzz
+	@$(call configure,asan,-DSANDSTORE_BUILD=$(OPTIMIZED))
 	@cmake --build --preset asan --parallel $(JOBS)
-	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests asan -E '^cluster_readme$$'
+	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests asan -E '^cluster_readme$$' $(ARGS)
 
+# Disk threads, the page store, search's workers, the audit log, the mount and parallel transfers.
+THREADED_UNITS := runtime_test net_test search_store_test
+THREADED_SUITES := $(THREADED_UNITS) cluster_(access|paged|transfer) s3_commands search_(documents|queries|operations)
 tsan: setup ## test the multithreaded code under ThreadSanitizer
-	@$(call configure,tsan)
-	@cmake --build --preset tsan --parallel $(JOBS) --target runtime_test net_test chunk_test log_test
-	@scripts/run-tests tsan -R '^(runtime|net|chunk|log)_test$$'
+	@$(SETUP) --fuzz
+	@$(call configure,tsan,-DSANDSTORE_BUILD=$(OPTIMIZED))
+	@cmake --build --preset tsan --parallel $(JOBS) --target sandstore smoke cluster_load $(THREADED_UNITS)
+	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests tsan -R "^($$(echo '$(THREADED_SUITES)' | tr ' ' '|'))$$"
 
 fuzz: setup ## fuzz the parsers with libFuzzer; ARGS="--target=frame --seconds=600"
 	@$(SETUP) --fuzz

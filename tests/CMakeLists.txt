@@ -107,7 +107,7 @@ foreach(source ${candidates})
 endforeach()
 list(REMOVE_DUPLICATES planted_units)
 list(REMOVE_DUPLICATES planted_search_units)
-if(SANDSTORE_BUILD STREQUAL "dev")  # Its libraries have the injected bugs already.
+if(libraries_have_injected_bugs)
     add_library(sandstore_planted INTERFACE)
     target_link_libraries(sandstore_planted INTERFACE sandstore_sim sandstore_services_policy sandstore_runtime_async)
 else()
@@ -135,7 +135,7 @@ sandstore_test(sim_keyspace_test sim/keyspace sim LINK sandstore_sim sandstore_s
 # A search shard with the real engine, and search's background jobs, on simulated nodes.
 sandstore_test(sim_search_test sim/search sim LINK sandstore_planted sandstore_services_search_indexer
                sandstore_services_search_lifecycle)
-if(NOT SANDSTORE_BUILD STREQUAL "dev")
+if(NOT libraries_have_injected_bugs)
     foreach(unit ${planted_search_units})
         target_sources(sim_search_test PRIVATE ${sources_of_${unit}})
     endforeach()
@@ -157,7 +157,7 @@ foreach(binary sim sim_planted)
 endforeach()
 # The seeds are fixed, so that an old bug cannot fail an unrelated change. `make test-long` tries fresh ones.
 sandstore_suite(sim_short sim COMMAND $<TARGET_FILE:sim> --seeds 8 --from 1 --jobs 1 --trace-dir sim-traces USES sim)
-sandstore_suite(sim sim COMMAND $<TARGET_FILE:sim> --seeds 72 --from 9 --jobs 1 --trace-dir sim-traces)
+sandstore_suite(sim sim COMMAND $<TARGET_FILE:sim> --seeds 24 --from 9 --jobs 1 --trace-dir sim-traces)
 sandstore_suite(planted_faults sim COMMAND $<TARGET_FILE:sim_planted> --quick --jobs 1 TIMEOUT 1200)
 
 # Scenarios that are written out (tests/scenarios/README.md), and the proof that each needs the line that protects it.

@@ -1,8 +1,6 @@
 # Prefers clang 16 or later, which compiles this project in about two thirds of g++'s time. Include it before project().
-# CXX, CMAKE_CXX_COMPILER, a toolchain file and an enclosing project all take precedence. Sanitizers stay with the
-# system's compiler, because clang's need another package; only libFuzzer requires clang.
+# CXX, CMAKE_CXX_COMPILER, a toolchain file and an enclosing project all take precedence.
 if(DEFINED ENV{CXX} OR CMAKE_CXX_COMPILER OR CMAKE_TOOLCHAIN_FILE
-   OR (SANDSTORE_SANITIZE AND NOT SANDSTORE_SANITIZE MATCHES "fuzzer")
    OR NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
     return()
 endif()

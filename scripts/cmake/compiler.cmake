@@ -37,7 +37,9 @@ endif()
 
 # Cold code is not on the path of a request. Without optimization it compiles about three times as fast; optimized for
 # size, it is about a third smaller than with -O2.
-if(SANDSTORE_BUILD STREQUAL "full")
+if(SANDSTORE_SANITIZE)
+    set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Debug>:-O0>)
+elseif(SANDSTORE_BUILD STREQUAL "full")
     set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-Os>)
 elseif(SANDSTORE_BUILD MATCHES "^(default|dev)$")
     set(SANDSTORE_COLD_OPTIONS $<$<CONFIG:Release>:-O0>)
@@ -48,13 +50,17 @@ else()
 endif()
 if(SANDSTORE_BUILD STREQUAL "dev")
     set(CMAKE_CXX_FLAGS_RELEASE "-O0 -DNDEBUG")
+    string(REPLACE -O1 -O0 CMAKE_CXX_FLAGS_DEBUG "${CMAKE_CXX_FLAGS_DEBUG}")  # The presets with sanitizers.
+endif()
+if(SANDSTORE_BUILD STREQUAL "dev" OR SANDSTORE_SANITIZE)
     # The simulator's tests then need no second copy of the actors. Only a test can switch an injected bug on.
     add_compile_definitions(SANDSTORE_PLANTED_FAULTS)
+    set(libraries_have_injected_bugs TRUE)
 endif()
 
 # Outside the search engine's inner loops, clang's default inlining costs a sixth of the compile time and adds code,
 # while a request's time goes to system calls, checksums and copies.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_BUILD_TYPE STREQUAL "Release")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND (CMAKE_BUILD_TYPE STREQUAL "Release" OR SANDSTORE_SANITIZE))
     set(SANDSTORE_INLINING_OPTIONS "SHELL:-mllvm -inline-threshold=60" "SHELL:-mllvm -inlinehint-threshold=100")
 endif()
 

@@ -4,7 +4,7 @@
     run_suite.py RESULTS PROGRAM [ARGUMENT...]       GoogleTest, pytest, or a program that counts as one case
 
 The cases go to RESULTS.xml in JUnit's format, which GoogleTest and pytest write themselves, and the CPU seconds to
-RESULTS.cpu."""
+RESULTS.cpu. A sanitizer's report from any process fails the suite, because a cluster can hide the loss of a node."""
 import os
 import runpy
 import subprocess
@@ -59,8 +59,16 @@ def run_program(results, command):
 def main(results, *command):
     Path(results).parent.mkdir(parents=True, exist_ok=True)
     Path(f"{results}.xml").unlink(missing_ok=True)
+    for name in ("ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS"):
+        os.environ[name] = f"log_path='{results}.sanitizer':{os.environ.get(name, '')}"
     status = (run_script if command[0].endswith(".py") else run_program)(results, list(command))
     Path(f"{results}.cpu").write_text(f"{sum(os.times()[:4]):.1f}\n")
+    for report in Path(results).parent.glob(f"{Path(results).name}.sanitizer.*"):
+        text = report.read_text(errors="replace")
+        report.unlink()
+        if "SUMMARY:" in text:  # Not just a warning.
+            print(text)
+            status = status or "a sanitizer reported an error"
     return status
 
 
