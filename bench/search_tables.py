@@ -2,6 +2,8 @@
 import statistics
 from dataclasses import dataclass, field
 
+import turns
+
 INDEXING = "bulk indexing"
 PEAK_MEMORY = "resident memory, peak, MB"
 ANONYMOUS_MEMORY = "of which anonymous at the end, MB"
@@ -64,14 +66,15 @@ def verdict(target: str, is_met: bool) -> str:
     return f"{target}: {'met' if is_met else '**missed**'}"
 
 
-def print_comparison(ours: Results, theirs: Results) -> None:
+def print_comparison(ours: Results, theirs: Results, rounds: list[tuple[Results, Results]]) -> None:
     rows = []
-    for workload, cpu_us in ours.cpu_us.items():
+    for workload in ours.cpu_us:
         title, least = WORKLOADS[workload]
-        gain = ratio(theirs.cpu_us[workload], cpu_us)
+        gains = [ratio(peer.cpu_us[workload], own.cpu_us[workload]) for own, peer in rounds]
+        gain = statistics.median(gains)
         is_met = gain >= least and (least != SEARCH_TARGET or ours.p99_us[workload] < theirs.p99_us[workload])
-        rows.append([title, *(number(ratio(1e6, each.cpu_us[workload])) for each in (ours, theirs)), f"{gain:.1f}",
-                     verdict(str(least), is_met) if least else "none",
+        rows.append([title, *(number(ratio(1e6, each.cpu_us[workload])) for each in (ours, theirs)),
+                     turns.spread(gains, 1), verdict(str(least), is_met) if least else "none",
                      *(number(each.p99_us[workload] / 1000) for each in (ours, theirs))])
     print_table(["work", "Sandstore, per CPU second", "OpenSearch, per CPU second", "ratio", "target, at least",
                  "Sandstore, p99 ms", "OpenSearch, p99 ms"], rows)
