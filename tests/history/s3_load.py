@@ -39,6 +39,8 @@ def record(number, ask, meaning=lambda answer: ["ok"]):
     try:
         answer = ask()
         known = {412: "exists", 503: "unknown", 507: "unknown"}
+        if answer.outcome() == "403 RequestTimeTooSkewed":  # A clock fault of over 15 minutes. It must have no effect.
+            known[403] = "fail"
         outcome = (meaning(answer) if answer.outcome() in ("200", "404 NoSuchKey") else
                    [known.get(answer.status, "absurd"), answer.outcome(), answer.one("Message")])
     except ConnectionRefusedError:
