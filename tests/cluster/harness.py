@@ -100,6 +100,8 @@ def die_with_parent():
 
 def prepare_child():
     die_with_parent()
+    for number in (signal.SIGINT, signal.SIGHUP):  # Ignored in tests that run in the background or under nohup.
+        signal.signal(number, signal.SIG_DFL)
     # Under root, Chromium would raise its own priority and starve the nodes of this and other tests.
     pr_capbset_drop, cap_sys_nice = 24, 23
     ctypes.CDLL(None).prctl(pr_capbset_drop, cap_sys_nice, 0, 0, 0)
