@@ -355,7 +355,16 @@ class MountExample(KubernetesTest):
         example = Path(CHART).with_name("mount-example.yaml").read_text()
         self.kubectl("create", "-f", "-",
                      stdin=example.replace("sandstore:local", IMAGE).replace("debian:bookworm-slim", LOAD_IMAGE))
-        self.kubectl("wait", "--for=condition=Ready", "pod/mount-example", f"--timeout={PATIENCE_S}s")
+
+        def has_started():
+            pod = release.get("pod", "mount-example")
+            for container in pod["status"].get("initContainerStatuses", []):
+                ended = container["lastState"].get("terminated", {})
+                if (container["name"], ended.get("reason")) == ("mount", "StartError") and \
+                        "operation not permitted" in ended["message"]:
+                    self.skipTest("this cluster's runtime cannot start privileged containers")
+            return is_ready(pod)
+        wait_until("the example's pod is ready", has_started)
         self.kubectl("exec", "mount-example", "--", "sh", "-c", "echo hello >/sandstore/files/app/greeting")
         self.kubectl("delete", "pod", "mount-example")
         self.assertEqual(release.sandstore("fs", "cat", "/app/greeting"), "hello\n")
