@@ -191,6 +191,10 @@ sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_actors_frontend
                                                 sandstore_apps_backup sandstore_apps_trace sandstore_actors_etcd
                                                 sandstore_services_etcd sandstore_services_s3 sandstore_search_query)
+set(fuzz_libraries sandstore_fuzz_kit)
+if(SANDSTORE_SANITIZE)  # AddressSanitizer registers every global, so the linker keeps code that refers to the modules.
+    list(APPEND fuzz_libraries ${default_modules} sandstore_apps_sandstore)
+endif()
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
 if(SANDSTORE_SANITIZE MATCHES "fuzzer")
     foreach(source ${fuzz_targets})
@@ -200,7 +204,7 @@ if(SANDSTORE_SANITIZE MATCHES "fuzzer")
         if(name MATCHES "^(frame|http_wire|envelope)$")  # The first that one tries, and a fourth of the compiling.
             target_link_libraries(fuzz_${name} PRIVATE sandstore_net_http)
         else()
-            target_link_libraries(fuzz_${name} PRIVATE sandstore_fuzz_kit)
+            target_link_libraries(fuzz_${name} PRIVATE ${fuzz_libraries})
         endif()
         target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     endforeach()
@@ -233,12 +237,12 @@ std::span<const sandstore::ReplayedTarget> sandstore::replayed_targets() {
     add_executable(fuzz_test fuzz/replay.cc ${renamed_targets} ${CMAKE_BINARY_DIR}/generated/replayed_targets.cc)
     sandstore_unity(fuzz_test fuzz ${renamed_targets})
     target_compile_definitions(fuzz_test PRIVATE SANDSTORE_FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus")
-    target_link_libraries(fuzz_test PRIVATE sandstore_fuzz_kit)
+    target_link_libraries(fuzz_test PRIVATE ${fuzz_libraries})
     sandstore_suite(fuzz_test unit COMMAND $<TARGET_FILE:fuzz_test> USES fuzz_test)
     file(GLOB seed_sources CONFIGURE_DEPENDS fuzz/seeds/*.cc)
     add_executable(fuzz_seeds ${seed_sources})
     sandstore_unity(fuzz_seeds fuzz_seeds ${seed_sources})
-    target_link_libraries(fuzz_seeds PRIVATE sandstore_fuzz_kit)
+    target_link_libraries(fuzz_seeds PRIVATE ${fuzz_libraries})
 endif()
 
 # Discovery against a real etcd (Debian's etcd-server).
