@@ -253,6 +253,7 @@ sandstore_test(etcd_test etcd cluster LINK sandstore_net_curl sandstore_actors_e
 # self-sufficient is compiled alone, by `make test-long`.
 sandstore_suite(tidy tidy COMMAND ${CMAKE_SOURCE_DIR}/scripts/tidy)
 sandstore_script_test(guardrails tidy profiles/guardrails_test.py)
+sandstore_script_test(precompiled tidy profiles/precompiled_test.py)
 sandstore_script_test(tidy_rules tidy docs/tidy_test.py)
 sandstore_script_test(s3_table tidy s3/conformance.py)
 sandstore_script_test(reference tidy docs/reference_test.py)

@@ -7,6 +7,19 @@ list(TRANSFORM SANDSTORE_RUNTIME_HEADERS REPLACE ".+" "${PROJECT_SOURCE_DIR}/run
 set(SANDSTORE_COMMON_HEADERS ${SANDSTORE_STANDARD_HEADERS} <chrono> <filesystem> <gflags/gflags.h> <json/json.h>
     ${SANDSTORE_RUNTIME_HEADERS})
 
+# sandstore_remove_stale_header(<name>): deletes the target's precompiled header if a package upgrade has changed one
+# of its files. dpkg keeps the package's own, older file times, so Ninja sees no change, but clang refuses the header.
+function(sandstore_remove_stale_header name)
+    set(header ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${name}.dir/cmake_pch.hxx.pch)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND EXISTS ${header})
+        execute_process(COMMAND ${CMAKE_CXX_COMPILER} -cc1 -std=c++20 -verify-pch -x c++ ${header}
+                        OUTPUT_QUIET ERROR_VARIABLE errors)
+        if(errors MATCHES "has been modified since")
+            file(REMOVE ${header})
+        endif()
+    endif()
+endfunction()
+
 # sandstore_header_target(<name> HEADERS <header>... [LINK <target>...] [DEFINE <definition>...]): a target that only
 # precompiles the headers.
 function(sandstore_header_target name)
@@ -18,6 +31,7 @@ function(sandstore_header_target name)
     target_precompile_headers(${name} PRIVATE ${ARG_HEADERS})
     target_compile_definitions(${name} PRIVATE ${ARG_DEFINE})
     set_target_properties(${name} PROPERTIES SANDSTORE_HEADER_TARGET ON)
+    sandstore_remove_stale_header(${name})
 endfunction()
 
 # sandstore_precompile_headers(<name> [HEADERS <header>...] [DEFINE <definition>...]): precompiles the common headers
