@@ -1,5 +1,5 @@
 # Runs the gate on every change, and publishes the packages and the image for a version tag.
-# docs/operations/install.md lists the settings.
+# docs/design/contributing.md lists the settings.
 name: CI
 
 on:
