@@ -66,7 +66,9 @@ def verdict(target: str, is_met: bool) -> str:
     return f"{target}: {'met' if is_met else '**missed**'}"
 
 
-def print_comparison(ours: Results, theirs: Results, rounds: list[tuple[Results, Results]]) -> None:
+def print_comparison(rounds: list[tuple[Results, Results]]) -> None:
+    """Each round has Sandstore's results, then OpenSearch's."""
+    ours, theirs = median_of([own for own, _ in rounds]), median_of([peer for _, peer in rounds])
     rows = []
     for workload in ours.cpu_us:
         title, least = WORKLOADS[workload]
@@ -82,9 +84,10 @@ def print_comparison(ours: Results, theirs: Results, rounds: list[tuple[Results,
     for name, value in ours.resources.items():
         if name not in theirs.resources:
             continue
-        share, most = ratio(value, theirs.resources[name]), RESOURCE_TARGETS.get(name)
-        rows.append([name, number(value), number(theirs.resources[name]), f"{share:.2f}",
-                     verdict(str(most), share <= most) if most else "none"])
+        shares = [ratio(own.resources[name], peer.resources[name]) for own, peer in rounds]
+        most = RESOURCE_TARGETS.get(name)
+        rows.append([name, number(value), number(theirs.resources[name]), turns.spread(shares, 2),
+                     verdict(str(most), statistics.median(shares) <= most) if most else "none"])
     print_table(["resource", "Sandstore", "OpenSearch", "ratio", "target, at most"], rows)
 
 
