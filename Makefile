@@ -142,7 +142,10 @@ test-etcd-clients: build ## test the etcd API with etcdctl, clientv3 and Kuberne
 
 test-clients: build test-search-clients test-etcd-clients ## test with real clients; needs npm, maven, go, micromamba
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
-	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas s3fs ./workers
+	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas ./workers
+	@# s3fs pins an older botocore. Beside the newest one, pip would choose a release of s3fs from 2020.
+	@rm -rf build/clients/s3fs && build/clients/bin/pip -q install --no-warn-conflicts \
+	    --target build/clients/s3fs 's3fs>=2025'
 	@rm -rf build/clients/go && mkdir build/clients/go && cp tests/s3/clients/main.go build/clients/go
 	@cd build/clients/go && go mod init go-client && go mod tidy && go build -o ../bin/go-client
 	@npm install --silent --prefix build/clients @aws-sdk/client-s3 minio

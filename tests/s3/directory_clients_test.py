@@ -6,7 +6,7 @@ import pathlib
 import threading
 import unittest
 
-from clients_test import InShell
+from clients_test import FETCHED, InShell
 from more_clients_test import DUCKDB, PYARROW
 from s3_kit import InDirectory
 
@@ -73,7 +73,7 @@ class BesideAMount(InDirectory, InShell):
         self.beside_changes(None, 'python3 -c "$PROGRAM"', PROGRAM=DUCKDB + QUERY)
 
     def test_pandas_with_s3fs(self):
-        self.beside_changes(None, 'python3 -c "$PROGRAM"', PROGRAM=PANDAS)
+        self.beside_changes(None, 'python3 -c "$PROGRAM"', PROGRAM=PANDAS, PYTHONPATH=f"{FETCHED}/s3fs")
 
     def test_pyarrow(self):
         self.beside_changes(None, 'python3 -c "$PROGRAM"', PROGRAM=PYARROW)
