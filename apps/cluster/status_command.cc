@@ -9,10 +9,10 @@
 
 #include "actors/status/status_timeouts.h"
 #include "apps/cluster/index_labels.h"
+#include "apps/common/alias_setter.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
-#include "apps/common/demo_socket.h"
 #include "apps/common/optional_variables.h"
 #include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
@@ -264,27 +264,32 @@ HttpAnswer check_servers(bool are_guesses) {
     return all;
 }
 
-// Whether the command is about this machine's node, whatever SANDSTORE_SERVERS says, as in a node's container.
-bool means_local_node() {
-    const Environment environment = process_environment();
-    for (const char* name : {"NODE_ID", "SANDSTORE_NODE_ID", "DATA_DIR", "SANDSTORE_DATA_DIR"}) {
-        if (!plain_variable(environment, name).empty()) return true;
-    }
-    return FLAGS_maintenance || flag_source("http") != "default" || !flag_value("config").empty() ||
-           !http_address_alias(environment).empty();
+std::string health_address_alias() {
+    return AliasSetter::is_replaceable("http") ? http_address_alias(process_environment()) : "";
 }
 
-HttpAnswer check_health(const std::string& address) {
+// Whether the command is about this machine's node, whatever SANDSTORE_SERVERS says, as in a node's container.
+bool means_local_node() {
+    return !variables_naming_node().empty() || FLAGS_maintenance || flag_source("http") != "default" ||
+           !flag_value("config").empty() || !health_address_alias().empty();
+}
+
+// Sets `address` to the one that it asked last. If the node that the caller means is down, no other answers for it.
+HttpAnswer check_health(std::string* address) {
     const std::string servers = flag_source("servers");
     if (servers == "command line") return check_servers(false);
-    HttpAnswer answer;
-    if (const std::string alias = http_address_alias(process_environment()); !alias.empty())
-        answer = ask_for_health(alias);
-    // The node may have ignored the alias.
-    if (answer.code != 200 && answer.code != 503) answer = ask_for_health(address);
-    if (answer.code == 0 && flag_source("http") == "default") {
-        const std::string server = ask_demo_socket(kServerSocket)[kServerHttpVariable];
-        if (!server.empty()) answer = ask_for_health(local_http_address(server));
+    if (const std::string alias = health_address_alias(); !alias.empty()) {
+        const std::string announced = announced_http_address(alias);
+        *address = announced.empty() ? alias : local_http_address(announced);
+        return ask_for_health(*address);
+    }
+    *address = local_http_address(FLAGS_http);
+    HttpAnswer answer = ask_for_health(*address);
+    if (answer.code == 0 && flag_source("http") == "default" && flag_source("config") != "command line") {
+        if (const std::string server = announced_http_address(""); !server.empty()) {
+            *address = local_http_address(server);
+            answer = ask_for_health(*address);
+        }
     }
     if (answer.code != 0 || means_local_node()) return answer;
     const HttpAnswer guessed = check_servers(servers == "default");
@@ -326,14 +331,14 @@ int health_command(int argc, char** argv) {
         if (FLAGS_maintenance && servers_from_flags().size() != 1)
             return usage_error(health_spec(), "--maintenance needs exactly one node in --servers");
     }
-    const std::string address = local_http_address(FLAGS_http);
+    std::string address;
     std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_health_delay).value_or(0)));
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::microseconds(parse_duration_us(FLAGS_health_wait).value_or(0));
-    HttpAnswer answer = check_health(address);
+    HttpAnswer answer = check_health(&address);
     while (answer.code != 200 && std::chrono::steady_clock::now() < deadline) {
         std::this_thread::sleep_for(kHealthRetryPause);
-        answer = check_health(address);
+        answer = check_health(&address);
     }
     if (answer.code == 0) {
         std::fprintf(stderr,

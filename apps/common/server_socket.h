@@ -1,9 +1,22 @@
-// `sandstore server` tells `sandstore health` its HTTP address through the kind of socket that demo_socket.h describes.
+// A node whose HTTP address does not follow from its environment tells it to `sandstore health`, through the kind of
+// socket that demo_socket.h describes. Such nodes are `sandstore server`, and any that ignores NODE_ADMIN_PORT.
 #pragma once
+
+#include <string>
+
+#include "runtime/flags.h"
 
 namespace sandstore {
 
-inline constexpr const char* kServerSocket = "server";  // In place of a node's address.
-inline constexpr const char* kServerHttpVariable = "SANDSTORE_HTTP";
+// Returns those of the variables NODE_ID and DATA_DIR that this process has, with or without the prefix SANDSTORE_.
+Environment variables_naming_node();
+
+// Announces `address` until the process ends, from a thread of its own. `alias` is the address that the node's
+// variables name instead, or empty. Does nothing if another process already announces an address for `alias`.
+void announce_http_address(const std::string& alias, const std::string& address);
+
+// Returns the address that was announced for `alias`. It is empty if there is none, or if the announcing process
+// lacks one of variables_naming_node(), and so is another node.
+std::string announced_http_address(const std::string& alias);
 
 }  // namespace sandstore

@@ -195,7 +195,7 @@ void apply_variable_aliases(const CommandSpec& spec) {
 std::string http_address_alias(const Environment& environment) {
     for (const std::string_view variable : {"NODE_ADMIN_PORT", "METRICS_PORT"}) {
         std::string address = str_cat("127.0.0.1:", plain_variable(environment, variable));
-        if (AliasSetter::is_replaceable("http") && host_and_port().accepts(address)) return address;
+        if (host_and_port().accepts(address)) return address;
     }
     return "";
 }

@@ -25,7 +25,7 @@ void apply_variable_aliases(const CommandSpec& spec);
 std::string cluster_name_alias(const Environment& environment);
 
 // Returns the local address that NODE_ADMIN_PORT or METRICS_PORT gives to a node's HTTP listener, for `health`. Returns
-// an empty string if neither is a port, or if --http is set.
+// an empty string if neither is a port.
 std::string http_address_alias(const Environment& environment);
 
 }  // namespace sandstore

@@ -1,16 +1,13 @@
 // sandstore server: one node with authentication, started by MinIO's command line and variables.
 #include <gflags/gflags.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <stdexcept>
 #include <system_error>
-#include <thread>
 
-#include "apps/common/demo_socket.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/server_socket.h"
@@ -20,6 +17,7 @@
 #include "apps/minio/server_directory.h"
 #include "apps/node/node_command.h"
 #include "net/address.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "runtime/path_arguments.h"
@@ -139,16 +137,6 @@ void choose_addresses(MinioVariables* variables, std::vector<FileDescriptor>* re
     variables->node.emplace("SANDSTORE_LISTEN", reserve_loopback_port(reservations));
 }
 
-// The image's health check, `sandstore health`, does not see this command line.
-void announce_http_address(const std::string& address) {
-    FileDescriptor listener = listen_on_demo_socket(kServerSocket);
-    if (!listener.open()) return;  // Another server on this machine has it.
-    std::thread([listener = std::move(listener), variables = Environment{{kServerHttpVariable, address}}] {
-        pollfd waiting{listener.number(), POLLIN, 0};
-        while (poll(&waiting, 1, -1) >= 0 || errno == EINTR) answer_on_demo_socket(listener, variables);
-    }).detach();
-}
-
 int run_server(const std::vector<std::string>& directories) {
     if (replicator_module().value == "noop") throw std::invalid_argument("needs REPLICATOR=raft; this build has noop");
     const Environment environment = process_environment();
@@ -183,7 +171,8 @@ int run_server(const std::vector<std::string>& directories) {
         std::printf("API: %s\nWebUI: %s\n", node["SANDSTORE_S3_LISTEN"].c_str(), node["SANDSTORE_HTTP_LISTEN"].c_str());
         std::fflush(stdout);
     }
-    announce_http_address(node["SANDSTORE_HTTP_LISTEN"]);
+    // The image's health check, `sandstore health`, does not see this command line.
+    announce_http_address("", node["SANDSTORE_HTTP_LISTEN"]);
     return run_node(node);
 }
 

@@ -18,6 +18,7 @@
 #include "apps/common/files.h"
 #include "apps/common/memory_flags.h"
 #include "apps/common/modules.h"
+#include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
 #include "apps/node/memory_limit.h"
@@ -297,6 +298,10 @@ int run_with_parsed_flags() {
                      "Authentication is not required: anyone who can connect to this node can read and change all data "
                      "(see docs/operations/authentication.md, or confirm with --insecure)",
                      {});
+    }
+    const std::string alias = http_address_alias(process_environment());
+    if (!alias.empty() && !FLAGS_http_listen.ends_with(alias.substr(alias.rfind(':')))) {
+        announce_http_address(alias, FLAGS_http_listen);
     }
     open_memory_account(&options);
     Node node(std::move(options), logger);

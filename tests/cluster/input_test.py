@@ -68,6 +68,25 @@ class Input(AccessTest):
         self.ok({**self.root, "SANDSTORE_SECRET_KEY": earlier}, "whoami", f"--servers={self.nodes.nodes[0].address}")
         self.refused("invalid access key", {**self.root, "SANDSTORE_SECRET_KEY": earlier[::-1]}, "whoami")
 
+    def test_health_checks_the_node_that_the_variables_name_and_no_other(self):
+        self.prepare(size=1)
+        port = free_port()
+        server = harness.Process("server", [SANDSTORE, "server", f"{self.nodes.folder}/objects",
+                                            f"--address=127.0.0.1:{port}"], f"{self.nodes.folder}/server.log")
+        self.addCleanup(server.start().kill)
+        wait_until("the other node is ready",
+                   lambda: harness.http_get(f"http://127.0.0.1:{port}/minio/health/ready")[0] == 200)
+        variables = {"NODE_ID": "node-1", "METRICS_PORT": str(free_port())}
+        self.refused(f"127.0.0.1:{variables['METRICS_PORT']}", variables, "health")
+        self.refused("127.0.0.1:9400", {"NODE_ID": "node-1"}, "health")
+        self.refused("127.0.0.1:9400", {"DATA_DIR": self.nodes.folder}, "health")
+
+        node = self.nodes.nodes[0]
+        node.env = clean_environment(**variables)  # Its --http-listen overrides the variable.
+        node.start()
+        self.ok(variables, "health", f"--wait={harness.PATIENCE_S:.0f}s")
+        self.refused("127.0.0.1", {**variables, "NODE_ID": "node-2"}, "health")
+
     def test_a_node_runs_encrypted_from_generic_variables_alone(self):
         self.prepare(size=1)
         node = self.nodes.nodes[0]
