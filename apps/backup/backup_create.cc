@@ -19,6 +19,7 @@
 #include "apps/backup/namespace_export.h"
 #include "apps/backup/table_export.h"
 #include "apps/backup/tar_stream.h"
+#include "apps/common/await_registration.h"
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
@@ -82,6 +83,9 @@ struct Snapshot {
 };
 
 ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterStatus& cluster, Snapshot* snapshot) {
+    // After `cluster recover-tables`, the root group does not know the content of the newest objects at once. If it
+    // still does not after the timeout, the backup lists them as omitted.
+    if (const ClientStatus status = await_registration(client); !status.ok()) backup_says(status.text());
     if (ClientStatus status = hold.take(); !status.ok()) return status;
     if (ClientStatus status = export_namespace(client, &snapshot->exported); !status.ok()) return status;
     if (ClientStatus status = snapshot->source.begin(); !status.ok()) return status;

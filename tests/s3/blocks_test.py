@@ -127,6 +127,7 @@ class Blocks(S3Test):
         self.command("cluster", "add", newer.node_id, newer.address, f"--servers={older.address}")
         time.sleep(2)  # The leader lists the buckets before the adoption.
         self.command("cluster", "recover-tables", "--force")
+        self.command("backup", "create", "--strict", f"{self.nodes.folder}/backups")
         self.command("fsck")
 
 
