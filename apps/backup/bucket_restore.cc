@@ -12,13 +12,14 @@
 #include "runtime/hex.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "services/objects/buckets.h"
 
 namespace sandstore {
 
 namespace {
 
-// Longer than a gateway caches a bucket's record (Buckets::kFreshUs).
-constexpr uint64_t kBucketCacheExpiryUs = 250'000;
+// Longer than a gateway caches a bucket's record.
+constexpr uint64_t kBucketCacheExpiryUs = s3::Buckets::kFreshUs + s3::Buckets::kFreshUs / 4;
 
 // The position after the tag, comment or CDATA section that starts at `at`.
 size_t end_of_markup(std::string_view xml, size_t at) {
@@ -160,8 +161,11 @@ ClientStatus publish_bucket(Client& client, const pb::Bucket& settings, uint64_t
     if (changed->refused()) {
         return ClientStatus(pb::STATUS_EEXIST, "another client created or changed it during the restore");
     }
-    if (version != 0) client.run_until([] { return false; }, kBucketCacheExpiryUs);
     return {};
+}
+
+void await_bucket_caches(Client& client) {
+    client.run_until([] { return false; }, kBucketCacheExpiryUs);
 }
 
 // --- Content ---------------------------------------------------------------------------------------------------------

@@ -47,6 +47,10 @@ ClientStatus remove_deleted_bucket(Client& client, const BucketRecord& record);
 // Makes the bucket visible, if its row has `version` (0: there is none). Otherwise fails with EEXIST.
 ClientStatus publish_bucket(Client& client, const pb::Bucket& settings, uint64_t version);
 
+// Waits until every gateway uses the records that were published before the call. Until then one may allow, from its
+// cache, what the new settings forbid. That also holds for a new record, if the bucket's last one was lost.
+void await_bucket_caches(Client& client);
+
 // --- Content
 
 // Creates /.objects, or a directory in it, as the gateways require it. An existing directory stays as it is.

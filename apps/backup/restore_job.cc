@@ -382,13 +382,16 @@ ClientStatus RestoreJob::finish(const pb::BackupHeader& header, const pb::Backup
 // Fails with ESTALE if the files must be staged again.
 ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
     size_t tables = 0;
+    bool has_published = false;
     for (const auto& [source, item] : items_) {
         if (item.is_begun) ++tables;
         if (!item.settings || item.action == Action::kUnmark) continue;
         if (item.action == Action::kFill && !item.is_begun) continue;
         const ClientStatus status = finish_bucket(source, item, header);
         if (!status.ok()) return failure_of("bucket", item.bucket, status);
+        has_published = true;
     }
+    if (has_published) await_bucket_caches(client_);
     for (const auto& [source, item] : items_) {
         if (!item.is_begun && item.action != Action::kUnmark) continue;
         // The source cluster had a leftover table of this bucket's name. Under a new ID it is of no use.

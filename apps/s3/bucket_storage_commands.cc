@@ -13,7 +13,6 @@
 #include "apps/s3/s3_commands.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
-#include "services/objects/buckets.h"
 #include "services/s3/protocol/settings.h"
 
 DEFINE_string(s3_copies, "", "replication factor: 1 to 5, or inherit; empty: unchanged");
@@ -186,8 +185,7 @@ void reattach_bucket(Client& client, const std::string& name, FsErrors& errors) 
     if (const ClientStatus status = attach_bucket(client, name, &bucket); !status.ok()) {
         return errors.say("s3://" + name, status.message.empty() ? status.text() : status.message);
     }
-    // A gateway may still have the lost settings in its cache, and would allow what the new ones forbid.
-    client.run_until([] { return false; }, 2 * Buckets::kFreshUs);
+    await_bucket_caches(client);
     std::printf("reattached: s3://%s (versioning %s, object lock %s%s)\n", name.c_str(),
                 bucket.versioning() == pb::VERSIONING_ENABLED ? "enabled" : "off",
                 bucket.object_lock() ? "enabled" : "off", bucket.ignore_public_acls() ? ", public ACLs ignored" : "");
