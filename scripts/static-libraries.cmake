@@ -57,6 +57,10 @@ if(SELECTED_PROFILE STREQUAL "lean")
     set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
     add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
     add_link_options("$<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize;-fipa-icf>" -ffunction-sections -fdata-sections)
+    # As with clang, less is inlined outside the search engine (compiler.cmake). That code is a tenth smaller.
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+        set(SANDSTORE_INLINING_OPTIONS --param=max-inline-insns-single=25 --param=max-inline-insns-auto=8)
+    endif()
 endif()
 # What the linker took, and from where: scripts/sbom reads it.
 add_link_options(-Wl,-Map=$<TARGET_PROPERTY:NAME>.map)
