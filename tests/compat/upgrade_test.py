@@ -209,6 +209,7 @@ class Upgrade(CompatTest):
             cli("backup", "create", f"{cluster.folder}/backup")
             cli("backup", "restore", "--into=/restored", "--only=files", f"{cluster.folder}/backup")
             self.assert_files(other, "/restored")
+            cli("fs", "rm", "-r", "/restored")
 
 
 if __name__ == "__main__":
