@@ -72,4 +72,6 @@ endfunction()
 function(sandstore_reuse_headers target header)
     target_precompile_headers(${target} REUSE_FROM ${header})
     target_include_directories(${target} SYSTEM PRIVATE $<TARGET_PROPERTY:jsoncpp_lib,INTERFACE_INCLUDE_DIRECTORIES>)
+    # g++ refuses the header for a target that lacks one of its definitions.
+    target_compile_definitions(${target} PRIVATE $<TARGET_PROPERTY:gflags,INTERFACE_COMPILE_DEFINITIONS>)
 endfunction()

@@ -47,7 +47,9 @@ class ByteReader {
 
     uint64_t varint() {
         uint64_t value = 0;
-#pragma GCC unroll 1  // Unrolled, the function is too large to be inlined.
+#ifdef __clang__  // Unrolled, the function is too large to be inlined. g++ does not unroll it, and rejects the pragma.
+#pragma unroll 1
+#endif
         for (unsigned shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
             const auto byte = static_cast<uint8_t>(rest_.front());
             rest_.remove_prefix(1);

@@ -30,7 +30,9 @@ struct FlatColumnOutput {
             const auto [first, last] = range_of(row);
             if (last - first + kAtOnce > values.size() - end) break;
             uint64_t done = 0;
-#pragma GCC unroll 1
+#ifdef __clang__  // g++ does not unroll this loop, and rejects the pragma.
+#pragma unroll 1
+#endif
             do {
 #pragma GCC unroll 4
                 for (uint64_t i = 0; i < kAtOnce; ++i) {
