@@ -57,10 +57,9 @@ if(SELECTED_PROFILE STREQUAL "lean")
     set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
     add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
     add_link_options("$<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize;-fipa-icf>" -ffunction-sections -fdata-sections)
-    # As with clang, less is inlined outside the search engine (compiler.cmake). That code is a tenth smaller.
-    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-        set(SANDSTORE_INLINING_OPTIONS --param=max-inline-insns-single=25 --param=max-inline-insns-auto=8)
-    endif()
+    # The profile is for search, so the request paths of the other services are optimized for size too.
+    set(SANDSTORE_OTHER_COLD_FOLDERS actors/directory_bucket actors/fs actors/keyspace actors/objects actors/root client
+        net/grpc services/etcd services/objects services/s3)
 endif()
 # What the linker took, and from where: scripts/sbom reads it.
 add_link_options(-Wl,-Map=$<TARGET_PROPERTY:NAME>.map)
