@@ -2,6 +2,8 @@
 
 #include <event2/event.h>
 
+#include <mutex>
+
 #include "runtime/event_runtime.h"
 
 namespace sandstore {
@@ -11,21 +13,27 @@ namespace {
 constexpr uint64_t kSilenceUs = 60'000'000;
 constexpr size_t kWordsRemembered = 100;
 
+// Every Client has a LibraryLog, and a program may have a client in each thread.
+std::mutex present_mutex;
 LibraryLog* present = nullptr;
 
 void pass_on(int severity, const char* text) {
     const SystemClock clock;
+    const std::scoped_lock lock(present_mutex);
     if (present != nullptr) present->say(severity, text, clock.monotonic_us(), clock.wall_us());
 }
 
 }  // namespace
 
 LibraryLog::LibraryLog(Logger& logger) : logger_(logger) {
+    static std::once_flag once;
+    std::call_once(once, event_set_log_callback, &pass_on);
+    const std::scoped_lock lock(present_mutex);
     present = this;
-    event_set_log_callback(&pass_on);
 }
 
 LibraryLog::~LibraryLog() {
+    const std::scoped_lock lock(present_mutex);
     if (present == this) present = nullptr;
 }
 
