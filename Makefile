@@ -195,7 +195,7 @@ THREADED_SUITES := $(THREADED_UNITS) cluster_(access|paged|transfer) s3_commands
 tsan: setup ## test the multithreaded code under ThreadSanitizer
 	@$(SETUP) --fuzz
 	@$(call configure,tsan,-DSANDSTORE_BUILD=$(OPTIMIZED))
-	@cmake --build --preset tsan --parallel $(JOBS) --target sandstore smoke cluster_load $(THREADED_UNITS)
+	@cmake --build --preset tsan --parallel $(JOBS) --target sandstore smoke cluster_load scale_load $(THREADED_UNITS)
 	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests tsan -R "^($$(echo '$(THREADED_SUITES)' | tr ' ' '|'))$$"
 
 fuzz: setup ## fuzz the parsers with libFuzzer; ARGS="--target=frame --seconds=600"
