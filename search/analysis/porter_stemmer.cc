@@ -82,7 +82,7 @@ void strip_participle(std::string* word) {
     if (suffix == 0) return;
     const StemShape shape(without_last(*word, suffix));
     if (!shape.has_vowel) return;
-    word->resize(word->size() - suffix);
+    word->erase(word->size() - suffix);
     if (shape.ends_with_double_consonant) {
         if (word->back() != 'l' && word->back() != 's' && word->back() != 'z') word->pop_back();
     } else if (word->ends_with("at") || word->ends_with("bl") || word->ends_with("iz") ||
