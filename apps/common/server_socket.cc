@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "apps/common/demo_socket.h"
+#include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 
 namespace sandstore {
