@@ -7,6 +7,7 @@ The cases go to RESULTS.xml in JUnit's format, which GoogleTest and pytest write
 RESULTS.cpu. A sanitizer's report from any process fails the suite, because a cluster can hide the loss of a node."""
 import os
 import runpy
+import shutil
 import subprocess
 import sys
 import unittest
@@ -59,8 +60,12 @@ def run_program(results, command):
 def main(results, *command):
     Path(results).parent.mkdir(parents=True, exist_ok=True)
     Path(f"{results}.xml").unlink(missing_ok=True)
-    for name in ("ASAN_OPTIONS", "TSAN_OPTIONS", "UBSAN_OPTIONS"):
-        os.environ[name] = f"log_path='{results}.sanitizer':{os.environ.get(name, '')}"
+    # Reports and suppressions need the names of functions, and Debian's clang comes without a symbolizer.
+    symbolizer = shutil.which("llvm-symbolizer") or shutil.which("addr2line") or ""
+    common = f"log_path='{results}.sanitizer':external_symbolizer_path='{symbolizer}'"
+    suppressions = f"suppressions='{Path(__file__).resolve().with_name('tsan_suppressions.txt')}'"
+    for name, own in (("ASAN_OPTIONS", ""), ("TSAN_OPTIONS", suppressions), ("UBSAN_OPTIONS", "")):
+        os.environ[name] = f"{common}:{own}:{os.environ.get(name, '')}"
     status = (run_script if command[0].endswith(".py") else run_program)(results, list(command))
     Path(f"{results}.cpu").write_text(f"{sum(os.times()[:4]):.1f}\n")
     for report in Path(results).parent.glob(f"{Path(results).name}.sanitizer.*"):
