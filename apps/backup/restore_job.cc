@@ -388,7 +388,10 @@ ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
         if (!item.settings || item.action == Action::kUnmark) continue;
         if (item.action == Action::kFill && !item.is_begun) continue;
         const ClientStatus status = finish_bucket(source, item, header);
-        if (!status.ok()) return failure_of("bucket", item.bucket, status);
+        if (!status.ok()) {
+            if (has_published) await_bucket_caches(client_);
+            return failure_of("bucket", item.bucket, status);
+        }
         has_published = true;
     }
     if (has_published) await_bucket_caches(client_);
