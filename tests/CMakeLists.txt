@@ -384,3 +384,8 @@ sandstore_script_test(clouds_settings unit clouds/settings_test.py)
 sandstore_script_test(helm_chart tidy kubernetes/chart_test.py)
 
 sandstore_precompile_headers(sandstore_precompiled_tests HEADERS <gtest/gtest.h> DEFINE GTEST_HAS_PTHREAD=1)
+
+# `sandstore health` without an address finds any `sandstore server` of the machine.
+if(TEST s3_minio AND TEST s3_addresses AND TEST cluster_input)
+    set_tests_properties(s3_minio s3_addresses cluster_input PROPERTIES RESOURCE_LOCK local_server)
+endif()
