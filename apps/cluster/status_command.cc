@@ -274,7 +274,7 @@ bool means_local_node() {
            !flag_value("config").empty() || !health_address_alias().empty();
 }
 
-// Sets `address` to the one that it asked last. If the node that the caller means is down, no other answers for it.
+// Sets `address` to the one that it asked last.
 HttpAnswer check_health(std::string* address) {
     const std::string servers = flag_source("servers");
     if (servers == "command line") return check_servers(false);
