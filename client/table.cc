@@ -8,20 +8,22 @@
 
 #include "actors/state/level_0.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 
 namespace sandstore {
 
 // --- Tables ----------------------------------------------------------------------------------------------------------
 
+// No table has an escaped name, so the cluster answers as it does for any other invalid one.
 ClientStatus Table::make() {
     pb::Mutation mutation;
-    mutation.mutable_make_table()->set_name(name_);
+    mutation.mutable_make_table()->set_name(escape_invalid_utf8(name_));
     return client_.mutate_fully(std::move(mutation)).status();
 }
 
 ClientStatus Table::remove() {
     pb::Mutation mutation;
-    mutation.mutable_remove_table()->set_name(name_);
+    mutation.mutable_remove_table()->set_name(escape_invalid_utf8(name_));
     groups_.clear();
     clients_.clear();
     return client_.mutate_fully(std::move(mutation)).status();
@@ -102,7 +104,7 @@ bool goes_on(const pb::KeyRange& range, const std::string& from) {
 
 ClientStatus Table::learn(uint64_t timeout_us) {
     pb::Query query;
-    query.mutable_list_groups()->set_table(name_);
+    query.mutable_list_groups()->set_table(escape_invalid_utf8(name_));
     const Result<pb::QueryResult> found = client_.query(std::move(query), timeout_us);
     if (found.code() == pb::STATUS_ENOENT) {
         groups_.clear();

@@ -2,6 +2,7 @@
 
 #include "messages/envelope.pb.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 
 namespace sandstore {
 
@@ -101,7 +102,7 @@ std::string_view body_name(const pb::Envelope& envelope) {
 pb::Status make_status(pb::StatusCode code, std::string_view message) {
     pb::Status status;
     status.set_code(code);
-    status.set_message(std::string(message));
+    status.set_message(escape_invalid_utf8(message));
     return status;
 }
 

@@ -6,13 +6,14 @@
 
 #include "runtime/disk/disk_error.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 
 namespace sandstore {
 
 pb::Status status_of(pb::StatusCode code, std::string message) {
     pb::Status status;
     status.set_code(code);
-    status.set_message(std::move(message));
+    status.set_message(escape_invalid_utf8(message));
     return status;
 }
 

@@ -12,6 +12,7 @@
 #include "runtime/metrics.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 
 namespace sandstore {
 
@@ -423,10 +424,10 @@ void DiskSet::describe(pb::ChunkStats* stats) const {
         // The data directory, as long as it has chunks from before.
         if (!has_several() || (disk == disks_[0] && disk->index.size() == 0)) continue;
         pb::ChunkDiskStats* line = stats->add_disks();
-        line->set_directory(disk->directory);
+        line->set_directory(escape_invalid_utf8(disk->directory));
         line->set_chunk_count(disk->index.intact());
         line->set_chunk_bytes(disk->index.intact_bytes());
-        line->set_problem(disk->problem);
+        line->set_problem(escape_invalid_utf8(disk->problem));
         if (disk->state == State::kOut) continue;
         line->set_total_bytes(disk->space.total_bytes());
         line->set_free_bytes(disk->space.free_bytes());

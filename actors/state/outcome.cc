@@ -1,5 +1,7 @@
 #include "actors/state/outcome.h"
 
+#include "runtime/text/escape_utf8.h"
+
 namespace sandstore {
 
 std::string_view usual_text(pb::StatusCode code) {
@@ -72,7 +74,7 @@ std::string_view usual_text(pb::StatusCode code) {
 void fill_status(const Outcome& outcome, pb::Status* status) {
     if (outcome.ok()) return;
     status->set_code(outcome.code);
-    status->set_message(std::string(outcome.why.empty() ? usual_text(outcome.code) : outcome.why));
+    status->set_message(escape_invalid_utf8(outcome.why.empty() ? usual_text(outcome.code) : outcome.why));
 }
 
 }  // namespace sandstore

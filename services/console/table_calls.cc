@@ -7,6 +7,7 @@
 #include "actors/table/search_tables.h"
 #include "runtime/hex.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/utf8.h"
 #include "services/console/handlers.h"
 #include "services/objects/transfer.h"
 #include "services/policy/etcd_keys.h"
@@ -62,6 +63,7 @@ Task<Message> poll_rows(Call& call, const pb::Group& group, Message request, uin
 }
 
 Need table_need(const Call& call, const char* action) {
+    if (!is_utf8(call.name)) fail(cluster::kInvalidArgument, "the table name is not valid UTF-8");
     if (is_internal_table(call.name))
         fail(cluster::kAccessDenied, "the tables of buckets and indices are not accessible through this API");
     if (call.name == keyspace::kTable && std::string_view(action) != "kv:Read")

@@ -123,6 +123,18 @@ class PagedState(ClusterTest):
         self.command(cluster, "kv", "drop", "scale")
         wait_until("the node is healthy", lambda: node.get("/health")[0] == 200)
 
+    def test_damage_is_reported_although_the_error_quotes_a_byte_that_is_not_utf8(self):
+        cluster = self.filled(self.cluster(size=1, **SMALL))
+        node = cluster.nodes[0]
+        node.kill()
+        for pointer in pathlib.Path(node.data_dir).glob("snapshots/pages-*/CURRENT"):
+            pointer.write_bytes(b"\xcd" + pointer.read_bytes()[1:])  # One flipped bit in "MANIFEST".
+        node.start()
+        wait_until("health names the damage", lambda: b"is damaged on disk" in node.get("/health")[1])
+        for command in ("status", "fsck"):
+            done = cluster.sandstore(command)
+            self.assertIn(rb"\xcdANIFEST", done.stdout, done.stderr)
+
 
 if __name__ == "__main__":
     harness.main()

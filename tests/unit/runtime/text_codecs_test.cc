@@ -2,6 +2,7 @@
 
 #include "runtime/text/base64.h"
 #include "runtime/text/edit_distance.h"
+#include "runtime/text/escape_utf8.h"
 #include "runtime/text/percent.h"
 #include "runtime/text/utf8.h"
 
@@ -45,6 +46,12 @@ TEST(TextCodecs, utf8_is_encoded_in_its_shortest_form_and_no_other_is_valid) {
     for (const char* bad : {"\x80", "\xc0\xaf", "\xe0\x9f\xbf", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xe2\x82"}) {
         EXPECT_EQ(valid_utf8_prefix(text + bad), text.size());
     }
+}
+
+TEST(TextCodecs, only_bytes_outside_valid_utf8_are_escaped) {
+    EXPECT_EQ(escape_invalid_utf8(""), "");
+    EXPECT_EQ(escape_invalid_utf8("caf\u00e9\n"), "caf\u00e9\n");
+    EXPECT_EQ(escape_invalid_utf8("\xff\u00e9 \xe2\x82"), "\\xff\u00e9 \\xe2\\x82");
 }
 
 TEST(TextCodecs, a_swap_of_neighbours_is_one_edit) {
