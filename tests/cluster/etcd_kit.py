@@ -5,10 +5,9 @@ import json
 import os
 import time
 
-from harness import PATIENCE_S, SOURCE_DIR, free_port, wait_until
+from harness import IDLE_MAX_S, PATIENCE_S, SOURCE_DIR, free_port, wait_until
 
 GO_PROGRAMS = os.environ.get("SANDSTORE_ETCD_CLIENTS", f"{SOURCE_DIR}/build/etcd-clients")  # tests/etcd/clients/build
-IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
 
 
 def b64(data):

@@ -26,6 +26,7 @@ LOAD = os.path.join(BINARY_DIR, "tests", "cluster_load")
 
 # Sanitizers and busy machines are slow; what a test waits for is generous, what it measures is not.
 PATIENCE_S = float(os.environ.get("SANDSTORE_TEST_PATIENCE_S", "30"))
+IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
 
 # Marks a test that only `make test-long` runs.
 long_running = unittest.skipUnless(os.environ.get("SANDSTORE_TEST_LONG"), "runs with SANDSTORE_TEST_LONG=1")

@@ -14,11 +14,10 @@ import urllib.parse
 import xml.etree.ElementTree as ElementTree
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
-from harness import PATIENCE_S, Cluster, ClusterTest, free_port, wait_until  # noqa: E402
+from harness import IDLE_MAX_S, PATIENCE_S, Cluster, ClusterTest, free_port, wait_until  # noqa: E402
 
 KEY, SECRET = "tester", "a-secret-of-the-tests"
 MIB = 1 << 20
-IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
 # The status of an error that follows an early 200. Other codes have status 400.
 LATE_ERROR_STATUS = {"AccessDenied": 403, "InvalidAccessKeyId": 403, "NoSuchBucket": 404, "NoSuchKey": 404,
                      "NoSuchUpload": 404, "NoSuchVersion": 404, "OperationAborted": 409, "PreconditionFailed": 412,

@@ -5,9 +5,10 @@ import http.client
 import json
 import os
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
-from harness import PATIENCE_S, Cluster, ClusterTest, free_port, wait_until  # noqa: E402
+from harness import IDLE_MAX_S, PATIENCE_S, Cluster, ClusterTest, free_port, wait_until  # noqa: E402
 
 # `body` is the parsed JSON, or the text of any other response. `raw` has the bytes.
 Response = collections.namedtuple("Response", "status body headers raw")
@@ -52,6 +53,7 @@ class Search:
             self.connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=2 * PATIENCE_S, context=tls)
         else:
             self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=2 * PATIENCE_S)
+        self.used_at = time.monotonic()
 
     def close(self):
         self.connection.close()
@@ -63,6 +65,9 @@ class Search:
         if isinstance(body, str):
             body = body.encode()
         headers = {"Content_Type": None if body is None else "application/json", **self.headers, **headers}
+        if time.monotonic() - self.used_at > IDLE_MAX_S:
+            self.connection.close()  # The request reopens it.
+        self.used_at = time.monotonic()
         try:
             self.connection.request(method, path, body, {name.replace("_", "-"): value
                                                          for name, value in headers.items() if value is not None})
