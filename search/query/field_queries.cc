@@ -267,7 +267,7 @@ QueryPtr QueryBuilder::on_pattern(const Field& field, const std::string& pattern
 
 QueryPtr QueryBuilder::prefix(const Field& field, const std::string& text, const PatternOptions& options) {
     require_strings(field, "prefix");
-    std::string start = field.has_normalizer ? field.term_of(text) : text;
+    std::string start = field.has_normalizer && !options.is_analyzed ? field.term_of(text) : text;
     if (options.ignores_case || field.path == kIndexField) {
         return on_pattern(field, escape_wildcard(start) + '*', options);
     }

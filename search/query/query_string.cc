@@ -259,7 +259,7 @@ QueryPtr analyzed_prefix(QueryBuilder* builder, const Field& field, const std::s
         std::vector<Clause> prefixes;
         prefixes.reserve(terms.size());
         for (const std::string& term : terms)
-            prefixes.push_back({builder->prefix(field, term, {false, options.rewrite, kRegexpAll})});
+            prefixes.push_back({builder->prefix(field, term, {.rewrite = options.rewrite, .is_analyzed = true})});
         clauses.push_back(
             {prefixes.size() == 1 ? prefixes[0].query : builder->boolean(std::move(prefixes)), options.text.occur});
     }
