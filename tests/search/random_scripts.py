@@ -9,6 +9,8 @@ LITERALS = {
     "float": ["0.1f", "-2.5f", "16777216f", "3e38f"], "double": ["0.5", "-0.0", "-2.5", "1e10", "0.1", "1e300", "3d"]}
 WHOLE = ["byte", "short", "char", "int", "long"]
 STRINGS = ["'a,b,,c'", '"Straße"', "' x '", "''", "'ΟΔΟΣ'", "'12'", "'-3'", "'1.5e1'", "'Aa'", "'BB'", "params.s"]
+# Nested loops can double the text in each turn, until it fills the heap of OpenSearch.
+LIMIT_TEXT = "if (text.length() > 2000) { text = 'long'; }"
 # A number is shown with its class and as a double, whose text is the same in all versions of Java.
 SHOW = ("def show(def v) { if (v instanceof Character) { return ['C', (int)v]; } if (!(v instanceof Number)) "
         "{ return v; } [v instanceof Integer, v instanceof Long, v instanceof Float, v instanceof Double, "
@@ -80,7 +82,7 @@ class ScriptGenerator(Generator):
             lambda: f"double_ = {self.number(3)};", lambda: f"{self.pick(['++', '--'])}{target};",
             lambda: f"whole {self.pick(['<<', '>>>', '^'])}= {self.number(1, True)};",
             lambda: f"{self.pick(WHOLE)}_ {self.pick(['<<', '>>', '>>>', '&'])}= {self.pick(WHOLE)}_;",
-            lambda: f"text {self.pick(['=', '+='])} {self.string(2)};",
+            lambda: f"text {self.pick(['=', '+='])} {self.string(2)}; {LIMIT_TEXT}",
             lambda: f"{self.pick(['list', 'set'])}.add({self.item()});", lambda: f"map[{self.item()}] = {self.item()};",
             lambda: f"{self.pick(['set', 'map'])}.remove({self.item()});",
             lambda: self.pick(["list.remove(0);", "set.addAll(list);", "map.putAll(params.map);", "list.addAll(set);",
@@ -94,7 +96,7 @@ class ScriptGenerator(Generator):
                 lambda: f"for (int i{depth} = 0; i{depth} < 4; i{depth}++) {{ set.add(text + i{depth}); {inner()} "
                         f"if ({self.condition(1)}) {{ {self.pick(['break', 'continue'])}; }} whole += i{depth}; }}",
                 lambda: f"for (e{depth} in {self.pick(['list', 'set', 'map.entrySet()'])}) {{ text += e{depth}; "
-                        f"{inner()} }}",
+                        f"{LIMIT_TEXT} {inner()} }}",
                 lambda: f"try {{ {inner()} }} catch (Exception x{depth}) {{ list.add('caught'); }}"]
         return self.pick(forms)()
 
