@@ -25,6 +25,13 @@ void wake(const MemoryAccount& account) {
     }
 }
 
+// The node learns the budget's use only at its next sample, so all growth since the last one has to fit.
+bool fits_free_memory(size_t wanted) {
+    if (node_memory().is_exhausted()) return false;
+    const uint64_t sampled = node_memory().used(MemoryUse::kClients);
+    return wanted <= sampled || MemoryReservation(MemoryUse::kClients).try_grow(wanted - sampled);
+}
+
 }  // namespace
 
 // --- A charge
@@ -126,9 +133,10 @@ void MemoryBudget::remove_unread(size_t bytes) {
 
 bool MemoryBudget::has_room(size_t bytes) const {
     if (bytes == 0) return !exhausted();
+    const size_t wanted = account_->used + bytes;
+    if (wanted > bytes_max_ || account_->receiving + bytes > receiving_max_) return false;
     // The waiting frame is served when the memory in use has been given back, even if the node stays exhausted.
-    const size_t allowed = node_memory().is_exhausted() ? kFrameBytesMax : bytes_max_;
-    return account_->used + bytes <= allowed && account_->receiving + bytes <= receiving_max_;
+    return wanted <= kFrameBytesMax || fits_free_memory(wanted);
 }
 
 void MemoryBudget::serve() {

@@ -4,6 +4,7 @@
 
 #include <cstring>
 #include <thread>
+#include <vector>
 
 #include "net/transport.h"
 #include "runtime/message_of.h"
@@ -53,6 +54,26 @@ TEST(MemoryBudget, a_frame_that_is_whole_makes_room_for_the_next_and_still_count
     held->arrived();
     ASSERT_TRUE(test.loop.until([&] { return test.first.served; }));
     EXPECT_EQ(test.budget.used(), 40 * kMiB);
+}
+
+TEST(MemoryBudget, a_burst_between_two_samples_takes_only_the_free_memory_of_the_node) {
+    Budget test;
+    node_memory().set_limit(256 * kMiB);
+    for (const size_t resident : {100, 170, 200, 230}) {
+        node_memory().sample(resident * kMiB);
+        std::vector<MemoryCharge> held;
+        Waiter waiter;
+        while (auto charge = test.budget.ask(4 * kMiB, waiter)) {
+            charge->arrived();
+            held.push_back(std::move(*charge));
+        }
+        // A fifth of the limit stays free, but one frame of the largest size is always granted.
+        EXPECT_EQ(test.budget.used() / kMiB, resident == 100 ? 64U : resident == 170 ? 32U : 20U) << resident;
+        held.clear();
+        EXPECT_TRUE(test.loop.until([&] { return waiter.served; }));
+    }
+    node_memory().set_limit(NodeMemory::kUnlimited);
+    node_memory().sample(0);
 }
 
 TEST(MemoryBudget, giving_back_in_another_thread_wakes_the_loop) {
