@@ -610,7 +610,10 @@ void SimCluster::watch(Dispatcher& dispatcher, const std::string& id) {
         place_conduct_.on_deliver(id, message);
         if (message->to_actor() == pb::ACTOR_RAFT && message->has_snapshot_received() &&
             message->snapshot_received().complete()) {
-            check_received_snapshot(id, message->snapshot_received().meta());
+            // The node may already have this snapshot in another form, from an earlier leader, and then uses that.
+            const pb::SnapshotReceived& received = message->snapshot_received();
+            const auto own = std::ranges::find(received.kept(), received.meta().index(), &pb::SnapshotMeta::index);
+            check_received_snapshot(id, own == received.kept().end() ? received.meta() : *own);
         }
     });
 }
