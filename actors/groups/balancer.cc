@@ -231,6 +231,7 @@ void Balancer::ask_for_leader(const pb::Group& group, const std::string& node, C
     }
     if (next.empty()) {
         if (moving_.contains(group.id())) leaderless_.insert(group.id());
+        splits_.erase(group.id());  // It would be retried at once. The group's next leader asks again.
         return put_off("the group's leader is unknown", context);
     }
     asked_.insert(next);

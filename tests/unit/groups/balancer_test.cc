@@ -198,6 +198,25 @@ TEST_F(BalancerTest, a_large_group_is_split_among_those_who_vote_in_it) {
     EXPECT_EQ(split.founders_size(), 3);
 }
 
+TEST_F(BalancerTest, a_split_of_a_group_without_a_leader_waits_for_the_next_request) {
+    const auto want_split = [&] {
+        pb::SplitWanted wanted;
+        wanted.set_group(7);
+        wanted.set_at("m");
+        kit_.deliver(message_of(std::move(wanted)), {"n2", pb::ACTOR_GROUPS});
+        kit_.advance(Balancer::kSoonUs);
+    };
+    want_split();
+    for (int replica = 0; replica < 3; ++replica) {
+        kit_.answer(kit_.take(Body::kRaftStatusRequest), message_of(pb::RaftStatus()));
+    }
+    kit_.advance(Balancer::kSoonUs);
+    ASSERT_FALSE(kit_.has(Body::kRaftStatusRequest));
+    want_split();
+    EXPECT_EQ(asked_of_leader({"n1", "n2", "n3"}), "nothing");
+    EXPECT_TRUE(kit_.has(Body::kPropose));
+}
+
 // Two ranges of a table, 7 and 8, each led by n2.
 class MergingBalancerTest : public BalancerTest {
  protected:
