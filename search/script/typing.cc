@@ -82,6 +82,8 @@ Node* NodeBuilder::cast(Node* node, Type to, bool is_explicit) {
             node->children[at] = cast(node->children[at], to, is_explicit);
         }
         node->type = to;
+    } else if (node->kind == NodeKind::kBinary && is_shift(node->op) && node->children[1]->type == Type::kDef) {
+        node->type = Type::kDef;  // The result is converted when the script runs.
     } else if (node->kind == NodeKind::kConstant && node->type == Type::kInt && is_integral(to) &&
                convert_number(node->value, to).integer == node->value.integer) {
         node->value.type = node->type = to;
@@ -117,6 +119,7 @@ Type NodeBuilder::binary_type(Operator* op, Type left, Type right, uint32_t offs
             *op = Operator::kConcatenate;
             return Type::kString;
         }
+        if (is_shift(*op) && is_integral(left) && right == Type::kDef) return promote(left, Type::kInt);
         if (either(Type::kDef)) return *op >= Operator::kLess ? Type::kBoolean : Type::kDef;
         if (*op >= Operator::kEqual && (!is_primitive(left) || !is_primitive(right) || left == right)) {
             if (!either(Type::kObject) && !either(Type::kNumber)) return Type::kBoolean;
