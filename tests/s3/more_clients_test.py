@@ -35,7 +35,7 @@ table = deltalake.DeltaTable(path, storage_options=options)
 assert table.version() == 8
 table.optimize.compact()
 assert len(table.vacuum(retention_hours=0, enforce_retention_duration=False, dry_run=False)) == 9
-assert sorted(table.to_pyarrow_table()["id"].to_pylist()) == list(range(9))
+assert sorted(table.to_pyarrow_table(engine="datafusion")["id"].to_pylist()) == list(range(9))
 """
 DUCKDB = """
 import os, pathlib, duckdb, duckdb_extension_httpfs
