@@ -280,6 +280,7 @@ void Faults::damage_snapshot(const std::string& id, uint64_t where) {
     if (files.empty() || !may_damage(id)) return;
     RandomStream dice(where, 1);
     const std::string& file = files[dice.below(files.size())];
+    cluster_.before_snapshot_damage(id, file);
     disk.flip_bit(file, dice.below(disk.contents(file).size()), static_cast<int>(dice.below(8)));
     cluster_.invariants().snapshot_damaged(id);
 }

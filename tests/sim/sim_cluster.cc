@@ -92,6 +92,11 @@ bool goes_on_without(const Configuration& configuration, const std::function<boo
     return configuration.is_quorum(stays) && 2 * left > voters;
 }
 
+// The checksum covers all of a snapshot file except its last four bytes.
+uint32_t snapshot_checksum(std::string_view file) {
+    return crc32c(file.substr(0, file.size() - sizeof(uint32_t)));
+}
+
 }  // namespace
 
 std::string SimCluster::zone_of(const std::string& id) const {
@@ -640,13 +645,19 @@ void SimCluster::check_group_state(const std::string& id, uint32_t group) {
         str_cat("invariant equal_states: group ", group, " differs on ", id, " at index ", state.applied_index()));
 }
 
+void SimCluster::before_snapshot_damage(const std::string& id, const std::string& file) {
+    const std::string bytes = disks_.at(id)->contents(file);
+    if (bytes.size() >= sizeof(uint32_t)) damaged_snapshots_.emplace(id, bytes.size(), snapshot_checksum(bytes));
+}
+
 // Every byte of it, in the file that will be read when it is needed.
 void SimCluster::check_received_snapshot(const std::string& id, const pb::SnapshotMeta& meta) {
     if (invariants_.is_damaged(id) || meta.has_checkpoint()) return;
+    if (damaged_snapshots_.contains({id, meta.file_bytes(), meta.checksum()})) return;
     for (const std::string& name : disks_.at(id)->files()) {
         const std::string file = disks_.at(id)->contents(name);
         if (file.size() != meta.file_bytes() || file.size() < sizeof(uint32_t)) continue;
-        if (crc32c(std::string_view(file).substr(0, file.size() - sizeof(uint32_t))) == meta.checksum()) return;
+        if (snapshot_checksum(file) == meta.checksum()) return;
     }
     throw InvariantBroken(str_cat("invariant received_snapshots_are_whole: ", id, " took the one of ", meta.index()));
 }

@@ -8,6 +8,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "messages/chunk.pb.h"
@@ -116,6 +117,8 @@ class SimCluster {
     // Runs `look`, which may read all of that state machine's state. False: it met an unreadable page.
     bool inspect(const std::string& id, const std::function<void()>& look, uint32_t group = 0);
     Invariants& invariants() { return invariants_; }
+    // Call before damaging a snapshot file. The node may have checked the file already, and cannot know of the damage.
+    void before_snapshot_damage(const std::string& id, const std::string& file);
     Conduct& conduct() { return conduct_; }
     // Called when a node stopped by itself, after it is gone. An invariant that broke ends the run in any case.
     std::function<void(const std::string& id, const std::string& reason)> on_stop;
@@ -173,6 +176,8 @@ class SimCluster {
     std::map<std::string, uint64_t> traced_lives_;
     uint32_t stepped_group_ = 0;                                      // Whose state machine has run in this step.
     std::map<std::pair<uint32_t, uint64_t>, uint64_t> group_hashes_;  // By group and index.
+    // The node, size and checksum of each snapshot file as it was before it was damaged.
+    std::set<std::tuple<std::string, uint64_t, uint32_t>> damaged_snapshots_;
     uint64_t kernel_calls_ = 0;
     std::set<std::string> updated_;  // Nodes that have been started once.
     SimRuntime runtime_;
