@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <numeric>
 
 #include "runtime/check.h"
 #include "runtime/random.h"
@@ -79,8 +80,11 @@ ManySeedsResult run_many_seeds(const SimCommand& command, bool show_progress) {
     close(ends[1]);
     ManySeedsResult result;
     double shown = 0;
+    std::vector<uint64_t> current_seeds(command.jobs);  // By worker.
+    std::iota(current_seeds.begin(), current_seeds.end(), command.from);
     for (Line line; read(ends[0], &line, sizeof(line)) == static_cast<ssize_t>(sizeof(line));) {
         result.runs++;
+        current_seeds[(line.seed - command.from) % command.jobs] = line.seed + command.jobs;
         result.figures.add(line.figures);
         if (runs_twice(line.seed)) result.run_twice++;
         result.seconds = seconds_since(start);
@@ -94,13 +98,13 @@ ManySeedsResult run_many_seeds(const SimCommand& command, bool show_progress) {
         }
     }
     close(ends[0]);  // A worker that is still at it ends with its next line.
-    bool crashed = false;
-    for (const pid_t worker : workers) {
+    std::string crashed;
+    for (uint64_t job = 0; job < command.jobs; job++) {
         int status = 0;
-        waitpid(worker, &status, 0);
-        crashed = crashed || (WIFSIGNALED(status) && WTERMSIG(status) != SIGPIPE);
+        waitpid(workers[job], &status, 0);
+        if (WIFSIGNALED(status) && WTERMSIG(status) != SIGPIPE) crashed += " " + std::to_string(current_seeds[job]);
     }
-    SANDSTORE_CHECK(!crashed, "a worker was killed by a signal");
+    SANDSTORE_CHECK(crashed.empty(), "a signal killed the run of seed", crashed);
     result.seconds = seconds_since(start);
     std::sort(result.failed.begin(), result.failed.end());
     if (show_progress) show(result, command, true);
