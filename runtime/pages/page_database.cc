@@ -87,7 +87,6 @@ PageDatabase::Use PageDatabase::open(bool create) {
             options.max_file_size = kUnlimitedBytes;
             status = leveldb::DB::Open(options, folder_, &opened);
         }
-        is_unopenable_ = !status.ok() && !status.IsIOError();
         if (status.ok()) salvage_.reset();
         check(status);
         db_.reset(opened);
@@ -111,12 +110,6 @@ PageView PageDatabase::get(const PageRef& ref, std::string* bytes) {
 
 std::optional<std::string> PageDatabase::salvage(uint64_t id) {
     const std::lock_guard lock(mutex_);
-    if (db_ != nullptr) {  // Small pages share a block, whose damage may be in another of them.
-        leveldb::ReadOptions unverified;
-        unverified.fill_cache = false;
-        if (std::string page; db_->Get(unverified, page_key(id), &page).ok()) return page;
-    }
-    if (!is_unopenable_) return std::nullopt;
     if (!salvage_) salvage_.emplace(&env_, folder_);
     return salvage_->get(page_key(id));
 }

@@ -60,7 +60,6 @@ class PageDatabase {
     const std::string folder_;
     std::shared_mutex mutex_;  // Held exclusively to open and close.
     std::unique_ptr<leveldb::DB> db_;
-    bool is_unopenable_ = false;
     std::optional<PageSalvage> salvage_;
     uint64_t commits_ = 0;
 };

@@ -5,6 +5,8 @@
 #include <leveldb/table.h>
 
 #include <algorithm>
+#include <memory>
+#include <vector>
 
 namespace sandstore {
 namespace {
@@ -25,9 +27,9 @@ class UntaggedOrder final : public leveldb::Comparator {
     void FindShortSuccessor(std::string*) const override {}
 };
 
-// An unreadable table is empty, and damaged blocks are skipped.
+// An unreadable table is empty. With `verify`, damaged blocks are skipped.
 struct TableCursor {
-    TableCursor(DiskEnv* env, const std::string& path, uint64_t bytes) {
+    TableCursor(DiskEnv* env, const std::string& path, uint64_t bytes, bool verify) {
         leveldb::Options options;
         options.comparator = &order;
         options.paranoid_checks = true;
@@ -37,9 +39,9 @@ struct TableCursor {
             leveldb::Table::Open(options, opened_file, bytes, &opened);
         file.reset(opened_file);
         table.reset(opened);
-        leveldb::ReadOptions verified;
-        verified.verify_checksums = true;
-        at.reset(table == nullptr ? leveldb::NewEmptyIterator() : table->NewIterator(verified));
+        leveldb::ReadOptions reads;
+        reads.verify_checksums = verify;
+        at.reset(table == nullptr ? leveldb::NewEmptyIterator() : table->NewIterator(reads));
     }
     std::string key() const { return at->Valid() ? untagged(at->key()) : ""; }
 
@@ -51,29 +53,36 @@ struct TableCursor {
 
 }  // namespace
 
-PageSalvage::PageSalvage(DiskEnv* env, const std::string& folder) : env_(env) {
-    DiskCall call;
-    call.list(folder);
-    pb::DiskReply listed;
-    if (!env_->run(call, nullptr, &listed).ok()) return;
-    for (const pb::DiskFile& file : listed.files()) {
-        if (!file.name().ends_with(".ldb")) continue;
-        Table table{folder + "/" + file.name(), file.size()};
-        const TableCursor cursor(env_, table.path, table.bytes);
+const PageSalvage::KeyRange& PageSalvage::range_of(const std::string& path, uint64_t bytes) {
+    const auto [known, is_new] = ranges_.try_emplace(path);
+    if (is_new) {
+        const TableCursor cursor(env_, path, bytes, true);
         cursor.at->SeekToFirst();
-        table.first_key = cursor.key();
+        std::string first = cursor.key();
         cursor.at->SeekToLast();
-        table.last_key = cursor.key();
-        tables_.push_back(std::move(table));
+        if (cursor.at->status().ok()) known->second = {std::move(first), cursor.key()};
     }
-    std::ranges::sort(tables_, std::greater(),
-                      [](const Table& table) { return std::pair(table.path.size(), table.path); });
+    return known->second;
 }
 
-std::optional<std::string> PageSalvage::get(const std::string& key) const {
-    for (const Table& table : tables_) {
-        if (key < table.first_key || (!table.last_key.empty() && key > table.last_key)) continue;
-        const TableCursor cursor(env_, table.path, table.bytes);
+std::optional<std::string> PageSalvage::get(const std::string& key) {
+    DiskCall call;
+    call.list(folder_);
+    pb::DiskReply listed;
+    if (!env_->run(call, nullptr, &listed).ok()) return std::nullopt;
+    std::vector<std::pair<std::string, uint64_t>> tables;  // The paths and sizes of those that may have the key.
+    for (const pb::DiskFile& file : listed.files()) {
+        if (!file.name().ends_with(".ldb")) continue;
+        std::string path = folder_ + "/" + file.name();
+        const KeyRange& range = range_of(path, file.size());
+        if (key < range.first || (!range.last.empty() && key > range.last)) continue;
+        tables.emplace_back(std::move(path), file.size());
+    }
+    const auto number = [](const auto& table) { return std::pair(table.first.size(), table.first); };
+    std::ranges::sort(tables, std::greater(), number);  // Newest first.
+    for (const auto& [path, bytes] : tables) {
+        // Small pages share a block, whose damage may be in another of them.
+        const TableCursor cursor(env_, path, bytes, false);
         cursor.at->Seek(key + std::string(kKeyTagBytes, '\0'));
         if (cursor.key() == key && !cursor.at->value().empty()) return cursor.at->value().ToString();
     }

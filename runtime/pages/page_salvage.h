@@ -1,12 +1,11 @@
-// Reads pages straight from the tables of a database that LevelDB cannot open, because its MANIFEST is damaged or a
-// table is missing. It writes nothing. A page may come from a table that was never committed; the reader detects that
-// by the checksum in the page's parent.
+// Reads pages straight from the tables of a damaged database, also of one that LevelDB cannot open. It writes nothing.
+// A page may be damaged, or come from a table that was never committed; the reader detects that by the checksum in the
+// page's parent. Unverified reads must not go through leveldb::DB, whose comparator aborts on a damaged key.
 #pragma once
 
-#include <memory>
+#include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "runtime/pages/disk_env.h"
 
@@ -14,21 +13,23 @@ namespace sandstore {
 
 class PageSalvage {
  public:
-    // Reads the index and the outermost blocks of each table. `env` must outlive it.
-    PageSalvage(DiskEnv* env, const std::string& folder);
+    // `env` must outlive it. Discard it when the database is opened, because LevelDB may then reuse file names.
+    PageSalvage(DiskEnv* env, std::string folder) : env_(env), folder_(std::move(folder)) {}
 
-    std::optional<std::string> get(const std::string& key) const;  // Thread-safe.
+    // Also reads the index and the outermost blocks of each table that it has not seen yet. Not thread-safe.
+    std::optional<std::string> get(const std::string& key);
 
  private:
-    struct Table {
-        std::string path;
-        uint64_t bytes = 0;
-        std::string first_key = {};
-        std::string last_key = {};  // Empty: unknown.
+    struct KeyRange {  // An empty key is unknown.
+        std::string first;
+        std::string last;
     };
 
+    const KeyRange& range_of(const std::string& path, uint64_t bytes);
+
     DiskEnv* env_;
-    std::vector<Table> tables_;  // Newest first.
+    std::string folder_;
+    std::map<std::string, KeyRange> ranges_;  // By the table's path.
 };
 
 }  // namespace sandstore

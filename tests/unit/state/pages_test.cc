@@ -1,11 +1,13 @@
 // Paged maps over the real page store, on a simulated disk.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <map>
 
 #include "actors/state/cow_map.h"
 #include "runtime/message_of.h"
+#include "runtime/pages/page_database.h"
 #include "runtime/pages/page_store.h"
 #include "tests/sim/sim_disk.h"
 
@@ -238,6 +240,38 @@ TEST(PageDatabase, a_lack_of_descriptors_is_never_taken_for_damage) {
             }
             ASSERT_TRUE(first > 0 || requests < kRequestsMax);
         }
+    }
+}
+
+TEST(PageDatabase, a_flipped_bit_of_a_table_is_reported_and_spares_the_other_pages_of_its_block) {
+    const std::vector<std::string> pages = {"first page", "second page", "third page"};
+    std::string payload;
+    for (const std::string& page : pages) append_frame(page, &payload);
+    SimDisk disk(1);
+    const ExecuteOnDisk execute = [&](const pb::DiskRequest& request, const Payload& in, Payload* out) {
+        return disk.execute(request, in, out);
+    };
+    PageDatabase(execute, "pages").put(1, payload);
+    const std::vector<std::string> files = disk.files();
+    const auto table = std::ranges::find_if(files, [](const std::string& file) { return file.ends_with(".ldb"); });
+    ASSERT_NE(table, files.end());
+    const std::string intact = disk.contents(*table);
+    const size_t second = intact.find(pages[1]);
+    for (size_t bit = 0; bit < 8 * intact.size(); ++bit) {
+        SCOPED_TRACE(testing::Message() << "bit " << bit);
+        const size_t offset = bit / 8;
+        disk.flip_bit(*table, offset, static_cast<int>(bit % 8));
+        PageDatabase database(execute, "pages");
+        for (uint64_t id = 1; id <= pages.size(); ++id) {
+            try {
+                EXPECT_EQ(database.get(id), pages[id - 1]);
+            } catch (const PageFailure&) {
+                const std::optional<std::string> rest = database.salvage(id);
+                if (offset < second || offset >= second + pages[1].size()) continue;
+                EXPECT_EQ(rest == pages[id - 1], id != 2);
+            }
+        }
+        disk.flip_bit(*table, offset, static_cast<int>(bit % 8));
     }
 }
 
