@@ -1,11 +1,27 @@
 # The image: built as `up` builds it, or given; and what is in it.
 
+# Leaves a context in the builder's cache whose bill of materials is wrong, but has the size and the modification time
+# of the right one. Two builds of one commit differ in this way. check_image fails if that file reaches the image.
+cache_another_build() {
+    local context=build/release/image/context sbom
+    sbom=$context/image/root/usr/share/sandstore/sbom.spdx.json
+    CREATED=$(date --utc +%Y-%m-%dT%H:%M:%SZ) # Differs from the times that are already cached.
+    export CREATED
+    quietly "link the program" scripts/static-program build/release
+    sed -i '/"SHA256"/y/0123456789/1234567890/; s/SHA367/SHA256/' "$sbom"
+    touch --date="$CREATED" "$sbom"
+    printf 'FROM scratch\nCOPY image /image\n' >"$context/Dockerfile"
+    images+=("$SANDSTORE_IMAGE-other")
+    quietly "build another image" docker build --tag "$SANDSTORE_IMAGE-other" "$context"
+}
+
 get_image() {
     if [ -n "${SANDSTORE_TEST_IMAGE:-}" ]; then
         export SANDSTORE_IMAGE=$SANDSTORE_TEST_IMAGE
     elif [ -n "${SANDSTORE_TEST_LINK_IMAGE:-}" ]; then
         export SANDSTORE_IMAGE=sandstore:test-$$
         images+=("$SANDSTORE_IMAGE")
+        ! wants image || cache_another_build
         quietly "link the image" scripts/image link
     else
         export SANDSTORE_IMAGE=sandstore:test-$$
