@@ -105,6 +105,7 @@ void ShardReplica::on_append_reply(const Message& message, Context& context) {
         return note_head(found);
     }
     if (status.code() == pb::STATUS_ENOSPC || status.code() == pb::STATUS_RESOURCE_EXHAUSTED) {
+        succeed(kAppend);  // A leader has responded, so earlier redirects are no sign of a missing majority.
         is_short_of_room_ = status.code() == pb::STATUS_ENOSPC;
         if (!is_short_of_room_ || count == 1) return fail_writes(count, status.code(), status.message(), context);
         // A full group accepts deletes, unless they share their batch with other writes.

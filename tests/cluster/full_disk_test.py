@@ -214,7 +214,10 @@ class FullDisk(ClusterTest):
                 said = next(filter(None, (write(str(number)) for number in range(1000))), "no write was refused")
                 self.assertRegex(said.replace("\n", " "), expected)
         # These shards' replicas have to find their leaders first, and a redirect leaves the outcome known.
-        for number in range(12):
+        # The writes go on for longer than a replica waits for a leader: one that refuses them is not missing.
+        number, until = 0, time.monotonic() + 4
+        while number < 12 or time.monotonic() < until:
+            number += 1
             search.refused(429, "cluster_block_exception", "PUT", f"/quiet/_doc/{number}", {})
         self.assertFalse(command("kv", "del", "first"))
         self.assertFalse(command("fs", "rm", "/0"))
