@@ -8,18 +8,25 @@
 
 namespace sandstore {
 
+namespace {
+// Reported as the number of led groups, so that nodes of every release transfer no leadership here.
+constexpr uint32_t kWantsNoLeadership = 1u << 30;
+}  // namespace
+
 void GroupHost::beat(Context& context) {
     const uint64_t set_us = settings_->raft().election_timeout_max_ms() * 1000;
     const uint64_t beat_us = std::min((set_us == 0 ? kElectionTimeoutUs : set_us) / kBeatsInTimeout, kBeatMaxUs);
     const uint64_t timeout_us = std::max(settings_->raft().election_timeout_min_ms() * 1000, kBeatsInTimeout * beat_us);
     beat_ = running_.empty() ? 0 : context.arm_timer(beat_us, kBeatTimer);
     std::map<std::string, std::vector<uint32_t>> to_wake = watch_.next_to_wake(wanted_);
+    const bool never_leads = settings_->raft().has_election_priority() && settings_->raft().election_priority() == 0;
+    const uint32_t led = never_leads || watch_.is_disk_full() ? kWantsNoLeadership : static_cast<uint32_t>(led_.size());
     for (const auto& [node, neighbour] : pulse_.neighbours()) {
         pb::GroupsAlive alive;
         if (const auto groups = to_wake.find(node); groups != to_wake.end()) {
             alive.mutable_leaderless()->Add(groups->second.begin(), groups->second.end());
         }
-        alive.set_led(static_cast<uint32_t>(led_.size()));
+        alive.set_led(led);
         context.send(Address(node, pb::ACTOR_GROUPS), message_of(alive));
     }
     for (const std::string& node : pulse_.newly_silent(context.now_us(), timeout_us)) {

@@ -46,6 +46,8 @@ class ReplicaWatch {
     void expect_documents(uint32_t group) { incomplete_[group] = false; }
     void on_copy_state(uint32_t group, bool is_complete, bool is_rebuilding, uint64_t now_us);
 
+    bool is_disk_full() const { return !disk_full_.empty(); }
+
     // Takes the root leader's list of all groups, read once after the start. Until then the node cannot know whether
     // it lacks replicas: an emptied disk has no trace of them.
     void on_assignments(const google::protobuf::RepeatedPtrField<pb::Group>& groups);

@@ -16,10 +16,9 @@ namespace sandstore {
 class GroupHostTest : public testing::Test {
  protected:
     void SetUp() override {
-        pb::StartGroups start;
-        start.set_node_id("node-1");
-        start.mutable_raft()->set_storage(11);
-        kit_.deliver(message_of(std::move(start)), {pb::ACTOR_BOOTSTRAP});
+        start_.set_node_id("node-1");
+        start_.mutable_raft()->set_storage(11);
+        kit_.deliver(message_of(start_), {pb::ACTOR_BOOTSTRAP});
         kit_.take(pb::Envelope::kStartLog);
     }
 
@@ -75,6 +74,7 @@ class GroupHostTest : public testing::Test {
         confirm(groups);
     }
 
+    pb::StartGroups start_;
     StepKit kit_{std::make_unique<GroupHost>(), {pb::ACTOR_GROUPS}};
 };
 

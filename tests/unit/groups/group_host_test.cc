@@ -304,6 +304,56 @@ TEST_F(GroupHostTest, who_leads_two_more_than_another_hands_one_over) {
     EXPECT_EQ(transfer->transfer_leadership().node_id(), "node-2");
 }
 
+class LeaderBalanceTest : public GroupHostTest {
+ protected:
+    void SetUp() override {
+        GroupHostTest::SetUp();
+        disk({"3-20", "4-20"});
+        tell_and_confirm(20, {group(3, 20, {"node-1", "node-2"}), group(4, 20, {"node-1", "node-2"})});
+    }
+    void set_role(pb::RoleChanged::Role role) {
+        pb::RoleChanged changed;
+        changed.set_role(role);
+        for (const uint32_t id : {3u, 4u}) kit_.deliver(message_of(changed), {pb::ACTOR_RAFT, id});
+    }
+    void set_disk_full(bool is_full) {
+        pb::ReplicaState state;
+        state.set_disk_full(is_full);
+        kit_.deliver(message_of(state), {pb::ACTOR_RAFT, 3});
+    }
+    // Takes this node's heartbeat while it leads nothing, and plays it back as node-2's while it leads both groups.
+    bool attracts_leadership() {
+        set_role(pb::RoleChanged::FOLLOWER);
+        kit_.drop_effects();
+        kit_.advance(GroupHost::kElectionTimeoutUs / 2);
+        const pb::GroupsAlive alive = kit_.take(Body::kGroupsAlive)->groups_alive();
+        set_role(pb::RoleChanged::LEADER);
+        for (int i = 0; i < 8; ++i) {
+            kit_.deliver(message_of(alive), {"node-2", pb::ACTOR_GROUPS});
+            kit_.advance(GroupHost::kElectionTimeoutUs / 2);
+        }
+        return kit_.has(Body::kTransferLeadership);
+    }
+};
+
+// Raft would move each group away again, and the two would take turns for as long as the disk is full.
+TEST_F(LeaderBalanceTest, a_node_gets_no_leadership_while_its_disk_is_full) {
+    set_disk_full(true);
+    EXPECT_FALSE(attracts_leadership());
+    set_disk_full(false);
+    EXPECT_TRUE(attracts_leadership());
+}
+
+class NeverLeadsTest : public LeaderBalanceTest {
+ protected:
+    NeverLeadsTest() { start_.mutable_raft()->set_election_priority(0); }
+};
+
+// Raft would refuse each transfer, but the attempts wake idle groups and crowd out transfers to other nodes.
+TEST_F(NeverLeadsTest, a_node_with_priority_zero_gets_no_leadership) {
+    EXPECT_FALSE(attracts_leadership());
+}
+
 class GroupChangesTest : public GroupHostTest {
  protected:
     // Groups 1 to `count` run here, as of entry 20.
