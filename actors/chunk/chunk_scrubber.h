@@ -63,6 +63,7 @@ class ChunkScrubber {
     bool is_known() const { return is_known_; }
     // The first pass begins when this was told once: so nothing that it finds can be taken for something older.
     pb::ScrubState tell_state();
+    uint64_t passes() const { return passes_; }  // Completed by this process while the disk had chunks.
 
     // Where a pass is. Chunks with a file of their own stand before all volumes, by their ids.
     struct Position {

@@ -348,15 +348,16 @@ void DiskSet::start_scrub(uint64_t bytes_per_s, ChunkScrubber::Owner owner, Cont
 
 std::optional<pb::ScrubState> DiskSet::tell_scrub() {
     bool is_known = false;
-    std::vector<pb::ScrubState> states;  // Of those disks that have chunks.
+    std::vector<pb::ScrubState> states;  // Of those disks that have chunks, with the passes not yet counted.
     for (const auto& disk : disks_) {
         if (disk->state != State::kServing || !disk->scrubber.is_known()) continue;
         is_known = true;
         pb::ScrubState state = disk->scrubber.tell_state();
+        state.set_passes(state.passes() - disk->counted_passes);
         if (disk->index.size() > 0) states.push_back(std::move(state));
     }
     if (!is_known) return std::nullopt;
-    if (states.empty()) return pb::ScrubState();
+    if (states.empty()) states.emplace_back();
     pb::ScrubState all = states.front();
     for (const pb::ScrubState& state : std::span(states).subspan(1)) {
         all.set_passes(std::min(all.passes(), state.passes()));
@@ -365,6 +366,11 @@ std::optional<pb::ScrubState> DiskSet::tell_scrub() {
         all.set_checked_bytes(all.checked_bytes() + state.checked_bytes());
         all.set_total_bytes(all.total_bytes() + state.total_bytes());
     }
+    if (all.passes() > 0) {
+        for (const auto& disk : disks_) disk->counted_passes = disk->scrubber.passes();
+    }
+    scrub_passes_ += all.passes();
+    all.set_passes(scrub_passes_);
     return all;
 }
 

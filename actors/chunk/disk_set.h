@@ -119,6 +119,7 @@ class DiskSet {
         ChunkDisk disk;
         VolumeStore volumes;
         ChunkScrubber scrubber;
+        uint64_t counted_passes = 0;  // The scrubber's count when scrub_passes_ last rose.
         DiskSpace space;
         State state = State::kOpening;
         std::string problem;  // Why it was taken out.
@@ -144,6 +145,7 @@ class DiskSet {
     Options options_;
     std::vector<std::unique_ptr<Disk>> disks_;  // By number, which is the port's instance. 0: the data directory.
     Then opened_;
+    uint64_t scrub_passes_ = 0;  // Over all disks that had chunks at the time. It never decreases.
 
     // Whose they are, one after the other.
     uint32_t claiming_ = 0;  // 0: none.

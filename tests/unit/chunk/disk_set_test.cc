@@ -55,6 +55,12 @@ class DiskSetTest : public ChunkServiceTest {
 
     uint64_t chunks_on(uint32_t number) { return stats().disks(static_cast<int>(number) - 1).chunk_count(); }
 
+    void run(uint64_t microseconds) {
+        for (const uint64_t end_us = kit->now_us() + microseconds; kit->now_us() < end_us; run_disk()) {
+            kit->fire_next_timer();
+        }
+    }
+
     // As other nodes hear of it.
     pb::ChunkStats stats() {
         kit->drop_effects();
@@ -254,16 +260,23 @@ TEST_F(DiskSetTest, disks_that_were_mounted_in_each_others_place_are_known) {
     EXPECT_EQ(readable(), kChunks);
 }
 
+TEST_F(DiskSetTest, the_count_of_scrub_passes_keeps_rising_when_an_empty_disk_gets_chunks) {
+    scrub_bytes_per_s = uint64_t{1} << 40;
+    start();
+    store({1, 1}, data_of(1));
+    run(60 * ChunkScrubber::kRestUs);
+    const uint64_t passes = stats().scrub().passes();
+    ASSERT_GT(passes, 30u);
+    store_some(2);
+    run(5 * ChunkScrubber::kRestUs);
+    EXPECT_GT(stats().scrub().passes(), passes);
+}
+
 TEST_F(DiskSetTest, the_scrub_of_a_disk_goes_on_though_the_disk_has_another_number_now) {
     scrub_bytes_per_s = 1'000;
     start();
     constexpr uint64_t kBytes = 100'000;
     for (uint64_t number = 1; number <= 20; number++) store({1, number}, sample_bytes(kBytes, number));
-    const auto run = [this](uint64_t microseconds) {
-        for (const uint64_t end_us = kit->now_us() + microseconds; kit->now_us() < end_us; run_disk()) {
-            kit->fire_next_timer();
-        }
-    };
     run(2 * ChunkScrubber::kSaveEveryUs);
     ASSERT_GT(stats().scrub().checked_bytes(), 2 * kBytes);
     std::swap(chunk_disks[1], chunk_disks[2]);
