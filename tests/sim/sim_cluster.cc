@@ -549,6 +549,7 @@ std::string SimCluster::describe() {
 }
 
 std::string SimCluster::compare_states() {
+    constexpr size_t kHashRoundsMax = 5;
     uint64_t index = 0;
     const bool caught_up = runtime_.run_until(
         [this, &index] {
@@ -566,11 +567,14 @@ std::string SimCluster::compare_states() {
         },
         60'000'000);
     if (!caught_up) return str_cat("not all nodes reach index ", index, "\n", describe());
+    // Background work can commit an entry between two requests. The nodes that are behind it are then asked again.
     std::map<std::string, pb::StateHash> hashes;
-    std::string problem;
-    for (const std::string& id : members()) {
+    const std::vector<std::string> ids = members();
+    for (size_t turn = 0; turn < ids.size() * kHashRoundsMax; ++turn) {
+        const std::string& id = ids[turn % ids.size()];
         Dispatcher* dispatcher = runtime_.node(id);
-        if (dispatcher == nullptr) continue;
+        if (dispatcher == nullptr || (hashes.contains(id) && hashes[id].applied_index() == index)) continue;
+        hashes.erase(id);
         pb::StateHashRequest request;
         request.set_minimum_index(index);
         bool answered = false;
@@ -580,6 +584,7 @@ std::string SimCluster::compare_states() {
         });
         runtime_.run_until([&answered] { return answered; }, 30'000'000);
         if (!hashes.contains(id)) return str_cat(id, " does not reach index ", index, "\n", describe());
+        index = std::max(index, hashes[id].applied_index());
     }
     for (const auto& [id, hash] : hashes) {
         const auto& [first, expected] = *hashes.begin();
@@ -590,7 +595,7 @@ std::string SimCluster::compare_states() {
             return str_cat(id, " is at ", hash.applied_index(), ", ", first, " at ", expected.applied_index());
         }
     }
-    return problem;
+    return "";
 }
 
 void SimCluster::watch(Dispatcher& dispatcher, const std::string& id) {
