@@ -88,6 +88,15 @@ int64_t RemoteSparseSource::read(char* buffer, size_t size) {
         if (!status_.ok()) return -EIO;
         window_ = std::move(bytes).take();
         window_offset_ = position_;
+        may_be_unpaid_ = true;
+    }
+    // Under a byte limit a window can arrive before it is paid off. Until it is, the limit refuses every request of
+    // this user, including those that create the copy. So a harmless request does the waiting.
+    if (may_be_unpaid_) {
+        const bool is_unpaid = PacedTransfer::can_help(client_.stat(path_).status(), UINT64_MAX);
+        if (is_unpaid && ++timeouts_ < kSourceTimeoutsMax) return -EAGAIN;
+        timeouts_ = 0;
+        may_be_unpaid_ = false;
     }
     const uint64_t range_end = ranges_[next_range_].offset() + ranges_[next_range_].length();
     const size_t count = std::min<uint64_t>(size, std::min(range_end, window_offset_ + window_.size()) - position_);

@@ -57,6 +57,7 @@ class RemoteSparseSource {
     unsigned timeouts_ = 0;   // In a row, on a rate limit.
     unsigned slowdowns_ = 0;  // Each makes the window a quarter as large.
     ClientStatus status_;
+    bool may_be_unpaid_ = false;  // A byte limit may still be charging for the window.
 };
 
 }  // namespace sandstore

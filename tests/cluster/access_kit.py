@@ -37,8 +37,8 @@ class AccessTest(ClusterTest):
     def environment(self, who):
         return clean_environment(**{"SANDSTORE_SERVERS": self.nodes.servers(), **who})
 
-    def ask(self, who, *words, input=b""):
-        return run([SANDSTORE, *words], input=input, env=self.environment(who))
+    def ask(self, who, *words, input=b"", **options):
+        return run([SANDSTORE, *words], input=input, env=self.environment(who), **options)
 
     def ok(self, who, *words, **options):
         done = self.ask(who, *words, **options)

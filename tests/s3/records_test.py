@@ -44,12 +44,25 @@ class Records(AccessTest):
         self.ok(self.root, "fs", "put", "-", "/large", input=large)
         self.ok(self.root, "fs", "put", "-", "/small", input=content)
 
+        limits = {}  # By access key: the user, and its limit in KiB/s.
+
+        def limited_user(name, kib):
+            who = self.user(name, "--role=admin")
+            self.ok(self.root, "limit", "add", f"user:{name}", f"--bytes={kib}KiB")
+            limits[who["SANDSTORE_ACCESS_KEY"]] = name, kib
+            return who
+
         def with_short_timeout(who, *words, **options):
-            """The output of `fs WORDS`. It is retried, because a busy machine can stall for the whole timeout."""
-            def attempt():
-                done = self.ask(who, "fs", *words, "--timeout=1s", **options)
-                return done.returncode == 0 and done
-            return wait_until(f"fs {words} succeeds", attempt).stdout
+            """The output of `fs WORDS`. A busy machine can need the whole timeout without any limit. A new user then
+            gets a longer timeout and a limit that is lower by the same factor, so the transfer still outlasts it."""
+            name, kib = limits[who["SANDSTORE_ACCESS_KEY"]]
+            for factor in (1, 2, 4, 8):
+                user = who if factor == 1 else limited_user(f"{name}-{factor}", kib // factor)
+                done = self.ask(user, "fs", *words, f"--timeout={factor}s", **options)
+                if b"timed out" not in done.stderr:
+                    break
+            self.assertEqual(done.returncode, 0, done.stderr)
+            return done.stdout
 
         def copy_file(who):
             with_short_timeout(who, "cp", "--acknowledge=all", "/large", "/copy")  # It then shares no chunks.
@@ -61,24 +74,45 @@ class Records(AccessTest):
 
         # Each needs more than a second beyond the burst, which for the files is longer than their timeout.
         transfers = {
-            "get": ("256KiB", lambda who: self.s3_of(who).get("films/one").body == content),
-            "put": ("256KiB", lambda who: self.s3_of(who).put("films/two", content)),
-            "copy": ("256KiB", lambda who: self.s3_of(who).put("films/three", x_amz_copy_source="films/one", **sse)),
-            "read": ("3MiB", lambda who: with_short_timeout(who, "cat", "/large") == large),
-            "read-one-chunk": ("256KiB", lambda who: self.ok(who, "fs", "cat", "/small") == content),
-            "copy-file": ("3MiB", copy_file),
-            "write": ("2MiB", upload)}
+            "get": (256, lambda who: self.s3_of(who).get("films/one").body == content),
+            "put": (256, lambda who: self.s3_of(who).put("films/two", content)),
+            "copy": (256, lambda who: self.s3_of(who).put("films/three", x_amz_copy_source="films/one", **sse)),
+            "read": (3072, lambda who: with_short_timeout(who, "cat", "/large") == large),
+            "read-one-chunk": (256, lambda who: self.ok(who, "fs", "cat", "/small") == content),
+            "copy-file": (3072, copy_file),
+            "write": (2048, upload)}
 
         def seconds_of(name):
-            rate, transfer = transfers[name]
-            who = self.user(name, "--role=admin")
-            self.ok(self.root, "limit", "add", f"user:{name}", f"--bytes={rate}")
+            kib, transfer = transfers[name]
+            who = limited_user(name, kib)
             began = time.monotonic()
             self.assertTrue(transfer(who), name)
             return time.monotonic() - began
         with concurrent.futures.ThreadPoolExecutor(len(transfers)) as pool:
             for name, seconds in zip(transfers, pool.map(seconds_of, transfers), strict=True):
                 self.assertGreater(seconds, 0.9, name)  # No machine is too slow for this.
+
+    @harness.long_running
+    def test_a_transfer_outlasts_the_debt_of_its_own_bytes(self):
+        """A read is answered after five seconds at most. Its unpaid bytes then delay the transfer's other requests."""
+        self.begin()
+        content = os.urandom(8 * MIB + 512 * KIB)
+        self.ok(self.root, "fs", "put", "-", "/large", input=content)
+        self.ok(self.root, "fs", "put", "-", "/piece", input=content[:8 * MIB])
+        transfers = {"copy": (["cp", "--acknowledge=all", "/large"], content),
+                     "copy-piece": (["cp", "--acknowledge=all", "/piece"], content[:8 * MIB]),
+                     "put": (["put", "-"], content), "put-pieces": (["put", "-"], content[:8 * MIB] * 2)}
+
+        def transfer(name):
+            words, data = transfers[name]
+            who = self.user(name, "--role=admin")
+            self.ok(self.root, "limit", "add", f"user:{name}", "--bytes=512KiB")
+            return self.ask(who, "fs", *words, f"/{name}", "--timeout=6s", input=data, timeout=6 * harness.PATIENCE_S)
+        with concurrent.futures.ThreadPoolExecutor(len(transfers)) as pool:
+            for name, done in zip(transfers, pool.map(transfer, transfers), strict=True):
+                with self.subTest(name):
+                    self.assertEqual(done.returncode, 0, done.stderr)
+                    self.assertTrue(self.ok(self.root, "fs", "cat", f"/{name}") == transfers[name][1])
 
     def test_an_administrator_changes_the_replication_of_existing_data(self):
         self.begin()
