@@ -36,7 +36,7 @@ struct PatternOptions {
     bool ignores_case = false;
     Rewrite rewrite;
     uint32_t regexp_flags = kRegexpAll;
-    bool is_analyzed = false;  // A keyword's normalizer does not apply to a prefix that an analyzer has produced.
+    bool is_analyzed = false;  // A keyword's normalizer does not apply to a pattern that an analyzer has produced.
 };
 
 struct BoostedField {

@@ -277,12 +277,13 @@ QueryPtr QueryBuilder::prefix(const Field& field, const std::string& text, const
 
 QueryPtr QueryBuilder::wildcard(const Field& field, const std::string& pattern, const PatternOptions& options) {
     require_strings(field, "wildcard");
-    return on_pattern(field, field.has_normalizer ? normalize_wildcard(pattern, *field.analyzer) : pattern, options);
+    const bool needs_normalizer = field.has_normalizer && !options.is_analyzed;
+    return on_pattern(field, needs_normalizer ? normalize_wildcard(pattern, *field.analyzer) : pattern, options);
 }
 
 QueryPtr QueryBuilder::regexp(const Field& field, const std::string& pattern, const PatternOptions& options) {
     require_strings(field, "regexp");
-    const std::string normalized = field.has_normalizer ? field.term_of(pattern) : pattern;
+    const std::string normalized = field.has_normalizer && !options.is_analyzed ? field.term_of(pattern) : pattern;
     TermSetPtr& set = patterns_[str_cat(options.ignores_case ? 'R' : 'r', options.regexp_flags, ' ', normalized)];
     if (set == nullptr) set = regexp_terms(normalized, options.regexp_flags, options.ignores_case, budget());
     return term_set(field, set, options.rewrite);

@@ -194,7 +194,9 @@ class ClassicParser {
         });
     }
 
-    PatternOptions pattern_options() const { return {false, options_.rewrite, kRegexpAll}; }
+    PatternOptions pattern_options(bool is_analyzed = false) const {
+        return {.rewrite = options_.rewrite, .is_analyzed = is_analyzed};
+    }
 
     QueryPtr of_prefix(const Field& field, const std::string& text) {
         if (field.type != FieldType::kText) return builder_->prefix(field, text, pattern_options());
@@ -209,18 +211,19 @@ class ClassicParser {
             syntax_error("'*' or '?' not allowed as first character in WildcardQuery");
         }
         return on_fields(field, [&](const Field& on) {
-            const bool is_analyzed = on.type == FieldType::kText || options_.analyzes_wildcards;
-            const Analyzer* analyzer =
-                options_.text.analyzer && is_analyzed ? options_.text.analyzer : on.search_analyzer;
+            const bool uses_named_analyzer =
+                options_.text.analyzer != nullptr && (on.type == FieldType::kText || options_.analyzes_wildcards);
+            const Analyzer* analyzer = uses_named_analyzer ? options_.text.analyzer : on.search_analyzer;
             return builder_->wildcard(on, analyzer ? normalize_wildcard(pattern, *analyzer) : pattern,
-                                      pattern_options());
+                                      pattern_options(uses_named_analyzer));
         });
     }
 
     QueryPtr of_regexp(const std::string& field, const std::string& pattern) {
         check_regexp_length(pattern, "[query_string]", builder_->context());
         return on_fields(field, [&](const Field& on) {
-            return builder_->regexp(on, normalized(on, pattern, options_), pattern_options());
+            return builder_->regexp(on, normalized(on, pattern, options_),
+                                    pattern_options(options_.text.analyzer != nullptr));
         });
     }
 
