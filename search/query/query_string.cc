@@ -267,7 +267,8 @@ QueryPtr analyzed_prefix(QueryBuilder* builder, const Field& field, const std::s
             {prefixes.size() == 1 ? prefixes[0].query : builder->boolean(std::move(prefixes)), options.text.occur});
     }
     if (clauses.empty()) return nullptr;
-    return clauses.size() == 1 ? clauses[0].query : builder->boolean(std::move(clauses));
+    // The synonyms of a single word stay one clause, which minimum_should_match counts once.
+    return list.tokens.size() == 1 ? clauses[0].query : builder->boolean(std::move(clauses));
 }
 
 QueryPtr on_each_field(QueryBuilder* builder, const FieldList& fields, const TextOptions& options,
