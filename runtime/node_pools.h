@@ -11,10 +11,11 @@
 #include <string_view>
 
 #include "messages/raft.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kExpectedNodesLevel = 12;  // actors/raft/feature_level.h
+inline constexpr uint32_t kExpectedNodesLevel = feature::kExpectedNodes;
 
 // These names are stored in the log.
 inline constexpr char kVoterPool[] = "voters";  // Of the root group. A draining node keeps its vote.

@@ -10,11 +10,12 @@
 
 #include "messages/common.pb.h"
 #include "messages/raft.pb.h"
+#include "runtime/features.h"
 #include "runtime/members.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kProfilesLevel = 11;  // actors/raft/feature_level.h
+inline constexpr uint32_t kProfilesLevel = feature::kProfiles;
 
 inline bool is_storage_tier(std::string_view name) {
     return name == "hot" || name == "warm" || name == "cold";

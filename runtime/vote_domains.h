@@ -7,10 +7,11 @@
 #include <vector>
 
 #include "messages/common.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kCandidatesLevel = 12;  // actors/raft/feature_level.h
+inline constexpr uint32_t kCandidatesLevel = feature::kCandidates;
 
 // The zone and rack of each node, by id. A node without a label shares that domain with no other.
 using NodeDomains = std::map<std::string, pb::Member>;

@@ -8,11 +8,12 @@
 
 #include "messages/fs.pb.h"
 #include "messages/raft.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
 // From this feature level on, a command may carry the leader's limits (pb::Command).
-inline constexpr uint32_t kAdmissionLevel = 10;
+inline constexpr uint32_t kAdmissionLevel = feature::kAdmission;
 
 // Whether the mutation may use the log's reserve on a full disk. `from_node`: a node sent it, not a client.
 bool may_go_on_full_disk(const pb::Mutation& mutation, bool from_node);

@@ -32,6 +32,7 @@
 #include "actors/state/outcome.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
+#include "runtime/features.h"
 #include "runtime/request_metrics.h"
 #include "runtime/ring_queue.h"
 
@@ -42,7 +43,7 @@ class FileService final : public Actor {
     static constexpr uint64_t kDefaultTimeoutUs = 10'000'000;  // Of a request that names no deadline.
     static constexpr uint64_t kTimeoutMaxUs = 300'000'000;
     // Since then content may stand in the log, and files have a number of copies of their own.
-    static constexpr uint32_t kContentLevel = 3;
+    static constexpr uint32_t kContentLevel = feature::kContent;
     static constexpr uint64_t kHousekeepingEveryUs = 200'000;  // At most so often,
     static constexpr uint64_t kClockLagMaxUs = 300'000'000;    // and when nobody wrote for so long.
     static constexpr uint64_t kStaleUs = 1'000'000;            // Stale queries go by a read index for so long,

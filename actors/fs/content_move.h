@@ -5,10 +5,12 @@
 
 #include <cstdint>
 
+#include "runtime/features.h"
+
 namespace sandstore {
 
 // From this feature level on, a published upload becomes the content of the existing inode, as a short write does.
-inline constexpr uint32_t kPublishInPlaceLevel = 11;
+inline constexpr uint32_t kPublishInPlaceLevel = feature::kPublishInPlace;
 
 struct ContentMove {
     uint64_t content = 0;

@@ -5,6 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "runtime/features.h"
+
 namespace sandstore {
 
 inline constexpr uint64_t kRootInode = 1;
@@ -17,14 +19,15 @@ inline constexpr uint32_t kFileModeDefault = 0644;
 inline constexpr uint32_t kSetUserBit = 04000;
 inline constexpr uint32_t kSetGroupBit = 02000;
 // Feature level of what makes this a POSIX file system in full (actors/raft/feature_level.h).
-inline constexpr uint32_t kPosixLevel = 4;
-inline constexpr uint32_t kQuotaLevel = 5;
-inline constexpr uint32_t kRecoveryLevel = 6;  // Groups of tables go on without a majority.
-inline constexpr uint32_t kTreesLevel = 5;     // Directories as a whole: copied, kept as snapshots, removed.
-inline constexpr uint32_t kIdentitiesLevel = 7;
-inline constexpr uint32_t kFencingLevel = 11;        // Clients that have lost their locks are refused.
-inline constexpr uint32_t kReservedNamesLevel = 11;  // The trash, snapshots and object data are protected.
-inline constexpr int kCallerListMax = 64;            // Of its groups, and of its exports.
+inline constexpr uint32_t kPosixLevel = feature::kPosix;
+inline constexpr uint32_t kQuotaLevel = feature::kQuota;
+inline constexpr uint32_t kRecoveryLevel = feature::kRecovery;  // Groups of tables go on without a majority.
+inline constexpr uint32_t kTreesLevel = feature::kTrees;  // Directories as a whole: copied, kept as snapshots, removed.
+inline constexpr uint32_t kIdentitiesLevel = feature::kIdentities;
+inline constexpr uint32_t kFencingLevel = feature::kFencing;  // Clients that have lost their locks are refused.
+inline constexpr uint32_t kReservedNamesLevel =
+    feature::kReservedNames;               // The trash, snapshots and object data are protected.
+inline constexpr int kCallerListMax = 64;  // Of its groups, and of its exports.
 
 inline constexpr uint64_t kFileBytesMax = uint64_t{1} << 53;
 inline constexpr uint64_t kInodesMax = 100'000'000;
@@ -97,7 +100,7 @@ inline constexpr uint32_t kRestNanosecondsMax = 999;  // Of a time, beyond its m
 inline constexpr size_t kAttributeValueBytesMax = size_t{64} << 10;
 inline constexpr size_t kAttributesPerInodeMax = 256;
 constexpr uint64_t attribute_bytes_max(uint32_t level) {
-    return level < 13 ? uint64_t{256} << 20 : UINT64_MAX;
+    return level < feature::kUnlimitedAttributes ? uint64_t{256} << 20 : UINT64_MAX;
 }
 
 // Clients that have files open, and how long one counts that is not heard of; files of one KeepFiles, and of all
@@ -109,7 +112,7 @@ inline constexpr size_t kLocksMax = 100'000;
 inline constexpr size_t kWaitingLocksMax = 1024;
 // The lease of a delegation. A dead mount blocks its directories this long, which is less than the clients' timeouts.
 inline constexpr uint64_t kDelegationUs = 8'000'000;
-inline constexpr uint32_t kDelegationLevel = 13;
+inline constexpr uint32_t kDelegationLevel = feature::kDelegation;
 inline constexpr uint64_t kDelegatedDepthMax = 32;
 inline constexpr size_t kDeferredFilesMax = 1024;  // That one mount has created and not committed.
 // Removed files that one answer tells a client of.

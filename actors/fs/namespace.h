@@ -32,10 +32,11 @@
 #include "actors/state/occasion.h"
 #include "actors/state/outcome.h"
 #include "messages/fs.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kDirectoryBucketsLevel = 13;  // actors/raft/feature_level.h
+inline constexpr uint32_t kDirectoryBucketsLevel = feature::kDirectoryBuckets;
 inline constexpr std::string_view kSnapshots = ".snapshots";
 inline constexpr std::string_view kObjectData = ".objects";  // In the root: the content of S3 objects.
 inline constexpr std::string_view kHasSnapshots = "the directory contains snapshots; remove them first";

@@ -4,6 +4,7 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
@@ -40,7 +41,7 @@ bool Namespace::is_empty(uint64_t directory) const {
 Outcome Namespace::remove_or_trash(uint64_t parent, std::string_view name, uint64_t child, uint64_t keep_us,
                                    const Occasion& when) {
     const Inode& removed = inodes_.at(child);
-    constexpr uint32_t kEmptyTreesKeptLevel = 10;
+    constexpr uint32_t kEmptyTreesKeptLevel = feature::kEmptyTreesKept;
     const bool is_lost =
         removed.is_directory() ? removed.entries > 0 || when.level >= kEmptyTreesKeptLevel : removed.links == 1;
     if (keep_us == 0 || !is_lost || removed.is_apart() || is_apart(parent)) {

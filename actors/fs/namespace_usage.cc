@@ -11,6 +11,7 @@
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
 #include "runtime/check.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
@@ -20,7 +21,7 @@ constexpr std::string_view kExceeded = "directory quota exceeded; see `sandstore
 
 // From this feature level on, the quota of a directory in /.objects is that of its bucket. The bucket's ranges enforce
 // it (actors/objects/object_quota.h), because the directory lacks inline objects and holds replaced content.
-constexpr uint32_t kRangesEnforceQuotaLevel = 11;
+constexpr uint32_t kRangesEnforceQuotaLevel = feature::kBucketQuota;
 
 bool is_bucket_directory(const auto& inodes, uint64_t directory) {
     const uint64_t buckets = inodes.find_entry(kRootInode, ".objects");

@@ -13,9 +13,11 @@
 #include <string>
 #include <vector>
 
+#include "runtime/features.h"
+
 namespace sandstore {
 
-inline constexpr uint32_t kProtectionLevel = 12;
+inline constexpr uint32_t kProtectionLevel = feature::kProtection;
 inline constexpr int kOtherOwnersMax = 1024;  // In one ReplaceExtents. A chunk with more keeps its factor.
 
 // Returns the number of replicas for a replication factor, in which 0 stands for the cluster's default.

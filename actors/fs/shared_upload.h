@@ -5,10 +5,11 @@
 #include <cstdint>
 
 #include "messages/fs.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kSharedUploadLevel = 13;
+inline constexpr uint32_t kSharedUploadLevel = feature::kSharedUpload;
 
 // Below that feature level every replica must ignore the field, as earlier releases do.
 inline bool is_shared_upload(const pb::LeaseFile& request, uint32_t level) {

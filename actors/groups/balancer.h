@@ -38,6 +38,7 @@
 #include "actors/placement/group_plan.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
@@ -58,7 +59,7 @@ class Balancer final : public Actor {
     static constexpr size_t kPlanAlwaysGroups = 64;
     static constexpr uint64_t kPlanRestPerGroupUs = 10'000;
     // From this feature level on, all members understand GroupsChanged.changes.
-    static constexpr uint32_t kGroupChangesLevel = 10;
+    static constexpr uint32_t kGroupChangesLevel = feature::kGroupChanges;
 
     void receive(Message message, Context& context) override;
 

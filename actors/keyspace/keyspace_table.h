@@ -5,11 +5,14 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "runtime/features.h"
+
 namespace sandstore::keyspace {
 
 inline constexpr const char* kTable = "etcd.keyspace";  // It is never split, because revisions count within one group.
-inline constexpr uint32_t kLevel = 11;                  // actors/raft/feature_level.h
-inline constexpr uint32_t kIndexedLevel = 13;           // The first change at this level converts the rows to format 2.
+inline constexpr uint32_t kLevel = feature::kKeyspace;
+inline constexpr uint32_t kIndexedLevel =
+    feature::kIndexedKeyspace;  // The first change at this level converts the rows to format 2.
 
 inline constexpr size_t kKeyBytesMax = 4000;  // Leaves room for the prefixes of rows.
 inline constexpr size_t kValueBytesMax = size_t{1536} << 10;

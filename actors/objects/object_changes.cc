@@ -4,12 +4,13 @@
 #include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
 #include "actors/objects/stored_blob.h"
+#include "runtime/features.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
 namespace {
 
-constexpr uint32_t kDeleteIfMatchLevel = 10;  // actors/raft/feature_level.h
+constexpr uint32_t kDeleteIfMatchLevel = feature::kDeleteIfMatch;
 
 using Request = pb::ChangeObject;
 using Found = KeyRows::Found;

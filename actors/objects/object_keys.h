@@ -17,11 +17,13 @@
 #include <string_view>
 
 #include "messages/objects.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kObjectsLevel = 8;       // actors/raft/feature_level.h
-inline constexpr uint32_t kBucketQuotaLevel = 11;  // Also version ids named in advance, and puts with several blobs.
+inline constexpr uint32_t kObjectsLevel = feature::kObjects;
+inline constexpr uint32_t kBucketQuotaLevel =
+    feature::kBucketQuota;  // Also version ids named in advance, and puts with several blobs.
 // Every gateway enforces a bucket's quota this long after it was set (services/objects/bucket_quota.h).
 inline constexpr uint64_t kQuotaKnownEverywhereUs = 220'000;
 inline constexpr size_t kObjectKeyBytesMax = 1024;

@@ -5,10 +5,11 @@
 #include <string_view>
 
 #include "messages/fs.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kBlobBlocksLevel = 13;  // actors/raft/feature_level.h
+inline constexpr uint32_t kBlobBlocksLevel = feature::kBlobBlocks;
 inline constexpr int kBlobsPerEntryMax = 256;
 inline constexpr uint32_t kBlobMode = 0600;
 

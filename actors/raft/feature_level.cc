@@ -1,7 +1,7 @@
 #include "actors/raft/feature_level.h"
 
 #ifndef SANDSTORE_FEATURE_LEVEL
-#define SANDSTORE_FEATURE_LEVEL 13
+#define SANDSTORE_FEATURE_LEVEL feature::kLatest
 #endif
 
 namespace sandstore {

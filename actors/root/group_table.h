@@ -13,6 +13,7 @@
 #include "actors/state/outcome.h"
 #include "messages/fs.pb.h"
 #include "messages/groups.pb.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
@@ -26,8 +27,9 @@ class GroupTable {
     static constexpr int kReplicasMax = 7;  // Of those that stay or come; while some go there may be twice as many.
     // So long a group that was merged tells what became of changes that were asked of it: longer than any client asks.
     static constexpr uint64_t kAnswersUs = 600'000'000;
-    static constexpr uint32_t kMergeLevel = 6;      // Of logs with what merges groups (actors/raft/feature_level.h).
-    static constexpr uint32_t kAdoptionLevel = 10;  // Of logs with AdoptRanges and id_min.
+    static constexpr uint32_t kMergeLevel =
+        feature::kMerge;  // Of logs with what merges groups (actors/raft/feature_level.h).
+    static constexpr uint32_t kAdoptionLevel = feature::kAdoption;  // Of logs with AdoptRanges and id_min.
     // After each `cluster recover`, group ids continue at the next multiple of this.
     static constexpr uint32_t kIdsPerIncarnation = 10'000'000;
 

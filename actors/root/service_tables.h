@@ -6,10 +6,11 @@
 
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/features.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kStorageGuardLevel = 12;  // actors/raft/feature_level.h
+inline constexpr uint32_t kStorageGuardLevel = feature::kStorageGuard;
 
 // A guarded mutation can neither drop such a table (storage_guard.h) nor change its rows (actors/range/row_guard.h).
 constexpr bool is_service_table(std::string_view name) {

@@ -397,8 +397,8 @@ uint32_t level_needed(const pb::Mutation& mutation) {
                             mutation.set_attributes().has_copies() || mutation.set_attributes().has_coding() ||
                             is_new(mutation.replace_extents().extent()) ||
                             std::ranges::any_of(mutation.commit_extents().extents(), is_new);
-    if (of_level_3) return 3;
-    return mutation.has_abandon_chunks() ? 2 : 1;
+    if (of_level_3) return feature::kContent;
+    return mutation.has_abandon_chunks() ? feature::kAbandonChunks : feature::kBase;
 }
 
 bool is_of_the_cluster(const pb::Mutation& mutation) {

@@ -4,6 +4,7 @@
 
 #include "actors/status/status_service.h"
 #include "messages/envelope.pb.h"
+#include "runtime/features.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
@@ -12,7 +13,8 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint32_t kGroupsReportLevel = 10;  // A program that supports this feature level answers a GroupsCensus.
+constexpr uint32_t kGroupsReportLevel =
+    feature::kGroupsReport;  // A program that supports this feature level answers a GroupsCensus.
 constexpr size_t kGatheringsMax = 64;
 constexpr uint64_t kChunksSilentMaxUs = 15'000'000;  // It speaks every few seconds, if its disk answers.
 

@@ -6,11 +6,12 @@
 #include <string>
 #include <string_view>
 
+#include "runtime/features.h"
 #include "runtime/text.h"
 
 namespace sandstore {
 
-inline constexpr uint32_t kSearchLevel = 11;  // actors/raft/feature_level.h
+inline constexpr uint32_t kSearchLevel = feature::kSearch;
 inline constexpr std::string_view kSearchTablePrefix = "search:";
 // Its rows are the indices, aliases, templates and cluster settings. It is never split.
 inline constexpr const char* kSearchCatalogTable = "search:catalog";

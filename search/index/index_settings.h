@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "runtime/features.h"
 #include "search/analysis/analyzer.h"
 #include "search/base/json.h"
 #include "search/index/flat_settings.h"
@@ -16,7 +17,7 @@ namespace sandstore::search {
 
 // Set when an index is created, unless its version is AnalysisVersion::kOriginal. Requests cannot set it.
 inline constexpr const char* kAnalysisVersionSetting = "index.version.analysis";
-inline constexpr uint32_t kExactPatternsLevel = 12;  // actors/raft/feature_level.h
+inline constexpr uint32_t kExactPatternsLevel = feature::kExactPatterns;
 
 // The latest version that all nodes of a cluster at this feature level know.
 constexpr AnalysisVersion analysis_version_at(uint32_t feature_level) {

@@ -1,6 +1,7 @@
 #include "services/access/gatekeeper.h"
 
 #include <algorithm>
+#include "runtime/features.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/access/logouts.h"
@@ -12,7 +13,7 @@ namespace {
 
 constexpr uint64_t kAuditLookUs = 1'000'000;
 constexpr uint64_t kNotedMax = 10;  // In that time: strangers must not be able to push the past out of the log.
-constexpr uint32_t kNormalizedKeysLevel = 10;  // actors/raft/feature_level.h
+constexpr uint32_t kNormalizedKeysLevel = feature::kNormalizedKeys;
 constexpr uint64_t kLevelCheckUs = 1'000'000;
 constexpr uint64_t kLevelUnknownRetryUs = 50'000;
 constexpr size_t kDueMax = 4096;

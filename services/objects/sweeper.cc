@@ -2,6 +2,7 @@
 
 #include "actors/objects/stored_blob.h"
 #include "runtime/crc32c.h"
+#include "runtime/features.h"
 #include "runtime/job_report.h"
 #include "runtime/metrics.h"
 #include "services/objects/blob_registration.h"
@@ -14,7 +15,7 @@ using List = ObjectStore::List;
 
 constexpr uint32_t kStepsAtOnce = 128;
 constexpr uint64_t kTurnMaxUs = 300'000'000;
-constexpr uint32_t kTagsLevel = 9;  // actors/raft/feature_level.h
+constexpr uint32_t kTagsLevel = feature::kLifecycleTags;
 
 class Sweep {
  public:

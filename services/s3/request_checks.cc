@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/features.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/customer_key.h"
 #include "services/s3/protocol/settings.h"
@@ -9,7 +10,7 @@
 namespace sandstore::s3 {
 namespace {
 
-constexpr uint32_t kApiLevel = 11;  // actors/raft/feature_level.h
+constexpr uint32_t kApiLevel = feature::kS3Options;
 
 Task<bool> object_exists(Call& call, const ObjectName& name) {
     if (name.key.size() > kObjectKeyBytesMax) co_return false;
