@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "runtime/metrics.h"
+#include "runtime/node_addresses.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -49,6 +50,8 @@ pb::Status status_of_reply(const Message& reply) {
 
 void Calls::start(const ClientSettings& settings, const std::vector<std::string>& servers, Context& context) {
     settings_ = settings;
+    peer_addresses_.clear();
+    for (const auto& [address, node] : settings.peers) peer_addresses_[node] = address;
     finder_.set_servers(servers, context.random());
 }
 
@@ -93,11 +96,26 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
     call.waiting = false;
     const uint64_t timeout_us = std::min(call.request.attempt_timeout_us, call.request.until_us - now_us);
     Message message = call.request.message.clone();
-    const auto peer = settings_.peers.find(call.server);
-    const Address door(peer == settings_.peers.end() ? str_cat("@", call.server) : peer->second, call.request.actor,
+    const Address door(destination_of(call.server), call.request.actor,
                        call.request.actor == pb::ACTOR_FILES ? settings_.group : 0);
     const RequestId request = context.ask(door, std::move(message), timeout_us);
     attempts_[request] = id;
+}
+
+// Inside a node, an unknown address is not dialed: on a client's connection the request would lack the node's
+// permissions. It fails as a request to an unknown member does, and is repeated.
+std::string Calls::destination_of(const std::string& server) const {
+    if (settings_.peers.empty()) return str_cat("@", server);
+    const auto peer = settings_.peers.find(server);
+    return peer == settings_.peers.end() ? server : peer->second;
+}
+
+// The sender may write a node's address differently, and even as this node writes that of another.
+void Calls::use_own_addresses(Message& reply) const {
+    if (peer_addresses_.empty()) return;
+    visit_node_addresses(&reply.envelope(), [this](const std::string& node, std::string* address) {
+        if (const auto own = peer_addresses_.find(node); own != peer_addresses_.end()) *address = own->second;
+    });
 }
 
 // Not one that failed a moment ago, where there is a choice.
@@ -136,6 +154,7 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
     const uint64_t id = attempt_of->second;
     attempts_.erase(attempt_of);
     Call& call = calls_.at(id);
+    use_own_addresses(reply);
     const pb::Status status = status_of_reply(reply);
     const bool from_runtime = reply->body_case() == pb::Envelope::kRequestFailed;
     // A limit says when. Going elsewhere, or beginning anew, would only use up more of it.

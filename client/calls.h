@@ -78,12 +78,15 @@ class Calls {
     enum class Next : uint8_t { kEnd, kAtOnce, kAfterPause };
 
     void attempt(uint64_t id, Call& call, Context& context);
+    std::string destination_of(const std::string& server) const;
+    void use_own_addresses(Message& reply) const;
     const std::string& any_server(Call& call, uint64_t now_us) const;
     void pause(uint64_t id, Call& call, uint64_t delay_us, Context& context);
     Next judge(Call& call, const pb::Status& status, bool from_runtime, Context& context);
     CallEnd end_out_of_time(uint64_t id);
 
     ClientSettings settings_;
+    std::map<std::string, std::string> peer_addresses_;  // The inverse of settings_.peers.
     LeaderFinder finder_;
     std::unordered_map<uint64_t, Call> calls_;          // By call id. Looked up only, never walked.
     std::unordered_map<RequestId, uint64_t> attempts_;  // Request under way -> call id.

@@ -5,6 +5,7 @@
 #include <random>
 #include <utility>
 
+#include "runtime/node_addresses.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -103,6 +104,7 @@ void Link::on_dialed(Dialer::Result result) {
     connection_->set_owner(this);
     connection_->set_idle_timeout_us(config_.idle_timeout_us);
     state_ = State::kUp;
+    server_id_ = result.reply.node_id();
     backoff_us_ = options_.retry_min_us;
     problem_.clear();
     net_.log(config_.keep_up ? LogLevel::kInfo : LogLevel::kDebug, "connected",
@@ -165,7 +167,9 @@ void Link::on_closed(Connection& connection, const std::string& why) {
     owner_.on_link_down(*this, why);
 }
 
-void Link::on_message(Connection&, Message message) {
+void Link::on_message(Connection& connection, Message message) {
+    if (!is_machine_local(connection.remote()))
+        replace_machine_local_addresses(&message.envelope(), server_id_, address_);
     owner_.on_link_message(*this, std::move(message));
 }
 

@@ -82,6 +82,7 @@ class Link : private ConnectionOwner {
     LinkConfig config_;
     LinkOwner& owner_;
     State state_ = State::kIdle;
+    std::string server_id_;  // From the latest handshake.
     std::string address_;
     std::unique_ptr<Dialer> dialer_;
     std::shared_ptr<Connection> connection_;

@@ -7,6 +7,7 @@
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/node_addresses.h"
 #include "runtime/node_profile.h"
 #include "runtime/redundancy.h"
 #include "runtime/text.h"
@@ -128,7 +129,11 @@ void StatusService::on_configuration_changed(Message message, Context& context) 
 
 void StatusService::register_profile(Context& context) {
     const auto self = members_.find(self_id());
-    registrar_.reconcile(config_, self == members_.end() ? "" : self->second.address(), configuration_, context);
+    std::string address = self == members_.end() ? "" : self->second.address();
+    // A node that began alone may list itself by a loopback address, which is useless to members on other machines.
+    const auto is_elsewhere = [](const auto& member) { return !is_machine_local(member.second.address()); };
+    if (is_machine_local(address) && std::ranges::any_of(members_, is_elsewhere)) address = config_.address();
+    registrar_.reconcile(config_, address, configuration_, context);
 }
 
 void StatusService::check_address(Context& context) {

@@ -6,6 +6,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/features.h"
 #include "runtime/message_of.h"
+#include "runtime/node_addresses.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 
@@ -242,7 +243,7 @@ void StatusService::on_cluster_status(Message message, Context& context) {
     } else {
         const pb::Member known = members_.contains(asked.node_id) ? members_[asked.node_id] : pb::Member();
         line = std::move(*answer.mutable_nodes(0));
-        if (line.address().empty()) line.set_address(known.address());
+        if (line.address().empty() || is_machine_local(line.address())) line.set_address(known.address());
         if (line.zone().empty()) line.set_zone(known.zone());
         if (line.rack().empty()) line.set_rack(known.rack());
     }
