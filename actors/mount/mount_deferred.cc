@@ -25,6 +25,9 @@ bool affects_creates(const pb::SetAttributes& set, const pb::Attributes* before)
 // --- Calls that need no request
 
 bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
+    // A program acts on a lock file as soon as open returns, and the writers of a log share one file.
+    const bool is_safe = !request.create().exclusive() && feature_level_ >= feature::kFencedCreates;
+    if ((request.append() || !(is_safe || settings_.async_close())) && !planted("lock-file-deferred")) return false;
     const EntryName name = name_of(request.create().at());
     Delegation* delegation = held_delegation(name.first, context);
     if (delegation == nullptr || delegation->may_have(name.second) || name.second.size() > kNameBytesMax ||
@@ -36,6 +39,7 @@ bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, 
     inode_numbers_.pop_front();
     File::Deferred deferred;
     deferred.name = name;
+    deferred.is_exclusive = request.create().exclusive();
     deferred.since_us = context.now_us();
     deferred.request.set_inode(inode);
     deferred.request.set_mode(request.create().mode() & ~call.umask);
@@ -244,6 +248,8 @@ void MountActor::add_create(File& file, pb::ClientWrite* request, const Context&
     request->mutable_at()->set_no_follow(true);
     request->set_create(true);
     *request->mutable_deferred() = deferred.request;
+    // After a close that has succeeded, refusing the file would lose it silently.
+    request->mutable_deferred()->set_fenced(feature_level_ >= feature::kFencedCreates && !deferred.is_closed);
     request->mutable_delegation()->set_holder(holder_);
     request->mutable_delegation()->set_wants_inodes(wants_inode_numbers(context));
 }
@@ -257,6 +263,11 @@ std::vector<MountActor::Next> MountActor::on_create_ended(uint64_t inode, const 
         renew_delegation(reply->client_write_reply().delegation(), file.deferred->sent_us, context);
     } else {
         end_delegation(name.first);
+    }
+    // If this is a lock file, it may have had a second holder, and must not replace the file that it guards.
+    if (reply->client_write_reply().delegation().lost() && file.deferred->is_exclusive && file.deferred->is_closed) {
+        file.error = {make_status(pb::STATUS_EIO, "the file was stored too late to be exclusive (async-close)"),
+                      file.error.count + 1, false, false};
     }
     if (status.code() != pb::STATUS_OK) {
         if ((file.deferred->is_closed || file.deferred->attempts > 1) && directory_errors_.size() < kRememberedMax)

@@ -70,8 +70,9 @@ struct OpenFile {
         uint64_t sent_us = 0;
         unsigned attempts = 0;  // Stores. Only the first may have content or attributes.
         bool is_due = false;
-        bool is_closed = false;    // A close has returned without waiting.
-        bool is_reopened = false;  // Since the last such close.
+        bool is_exclusive = false;  // O_EXCL, which only async-close defers.
+        bool is_closed = false;     // A close has returned without waiting.
+        bool is_reopened = false;   // Since the last such close.
         std::vector<std::function<void(Context&)>> waiters;
     };
     struct Read {

@@ -1,5 +1,6 @@
 // Granting, renewing and recalling delegations, and the files that are created under them (docs/design/write-paths.md).
-#include <vector>
+#include <algorithm>
+#include <set>
 
 #include "actors/root/file_state.h"
 #include "actors/root/grant_conflicts.h"
@@ -11,6 +12,10 @@ namespace {
 
 // Longer than a lease, so that the waiting request gets its turn before the next grant.
 constexpr uint64_t kRecallUs = kDelegationUs + 2'000'000;
+// A delegation that nobody recalls outlasts its lease by this long, so that an outage alone fences no create.
+constexpr uint64_t kUnrecalledUs = uint64_t{3600} * 1'000'000;
+// After an outage, the holder has this long from a recall to commit its files.
+constexpr uint64_t kRecallGraceUs = 2'000'000;
 constexpr uint64_t kReservedInodesUs = uint64_t{24} * 3600 * 1'000'000;
 constexpr uint32_t kInodesPerRecord = 64;
 constexpr uint32_t kInodeRecordsPerGrant = 4;
@@ -18,6 +23,25 @@ constexpr uint64_t kGrantedNamesMax = 1000;
 constexpr uint32_t kOwnerAccess = 0700;
 // Nearer to a quota, a create must learn at once that it is refused.
 constexpr TreeAmount kQuotaMargin{uint64_t{1} << 30, 16 * kDeferredFilesMax};
+
+GrantTable::Grant new_delegation(uint64_t holder, uint64_t clock_us, uint32_t level) {
+    const uint64_t lease_end_us = clock_us + kDelegationUs;
+    if (level < feature::kFencedCreates) return {holder, lease_end_us, 0, {}};
+    return {holder, lease_end_us + kUnrecalledUs, lease_end_us, {}};
+}
+
+// Lets the selected delegations end with their leases, but not before the grace period is over.
+template <typename Selector>
+void end_with_lease(GrantTable* grants, uint64_t clock_us, const Selector& is_selected) {
+    const GrantTable::Grants before = grants->all(GrantTable::kDelegation);
+    for (auto at = before.begin(); at.valid(); at.next()) {
+        GrantTable::Grant grant = at.value();
+        const uint64_t ends_us = std::max(grant.value, clock_us + kRecallGraceUs);
+        if (grant.value == 0 || grant.ends_us <= ends_us || !is_selected(at.key(), grant)) continue;
+        grant.ends_us = ends_us;
+        grants->set(GrantTable::kDelegation, at.key(), std::move(grant));
+    }
+}
 
 }  // namespace
 
@@ -34,6 +58,16 @@ void FileState::recall(const pb::Recall& request) {
     const GrantTable::Grant* earlier = grants_.find(GrantTable::kRecall, directory);
     const bool subtree = recalls_all || request.subtree() || (earlier != nullptr && earlier->value != 0);
     grants_.set(GrantTable::kRecall, directory, {0, clock_us_ + kRecallUs, subtree ? 1U : 0U, {}});
+    const GrantConflicts conflicts(namespace_, grants_, 0);
+    std::set<uint64_t> silent_holders;
+    end_with_lease(&grants_, clock_us_, [&](uint64_t delegated, const GrantTable::Grant& grant) {
+        if (!conflicts.is_recalled(delegated)) return false;
+        if (grant.value <= clock_us_) silent_holders.insert(grant.holder);
+        return true;
+    });
+    // Otherwise a client that walks the directories of a dead mount would wait in each of them.
+    end_with_lease(&grants_, clock_us_,
+                   [&](uint64_t, const GrantTable::Grant& grant) { return silent_holders.contains(grant.holder); });
 }
 
 void FileState::fill_recalled(uint64_t holder, pb::Changes* changes) const {
@@ -54,17 +88,25 @@ Outcome FileState::perform_for_mount(const pb::Mutation& mutation, const Occasio
     uint64_t directory = 0;
     if (is_deferred) {
         directory = mutation.commit_extents().at().inode();
-        if (grants_.find(GrantTable::kDelegation, directory) == nullptr) return {};
+        if (!grants_.is_delegated_to(request.holder(), directory)) {
+            if (when.level >= feature::kFencedCreates) result->mutable_delegation()->set_lost(true);
+            return {};
+        }
     } else if (request.wants_directory() && result->has_directory()) {
         if (mutation.has_make_directory()) directory = result->attributes().inode();
         if (mutation.has_create_file()) directory = result->directory().inode();
         const bool is_own = !mutation.has_caller() || mutation.caller().unchecked() || mutation.has_make_directory() ||
                             result->directory().uid() == result->attributes().uid();
-        if (directory == 0 || !is_own || grants_.is_full(GrantTable::kDelegation)) return {};
+        if (directory == 0 || !is_own) return {};
+        if (grants_.is_full(GrantTable::kDelegation)) {
+            end_with_lease(&grants_, clock_us_,
+                           [this](uint64_t, const GrantTable::Grant& grant) { return grant.value <= clock_us_; });
+            return {};
+        }
         if (namespace_.inodes().at(directory).entries > kGrantedNamesMax) return {};
     }
     if (directory == 0 || !may_delegate(directory, request.holder(), when)) return {};
-    grants_.set(GrantTable::kDelegation, directory, {request.holder(), clock_us_ + kDelegationUs, 0, {}});
+    grants_.set(GrantTable::kDelegation, directory, new_delegation(request.holder(), clock_us_, when.level));
     pb::DelegationGrant* grant = result->mutable_delegation();
     grant->set_directory(directory);
     if (request.wants_inodes()) reserve_inodes(request.holder(), grant);
@@ -152,6 +194,12 @@ Outcome FileState::commit_deferred(const pb::Mutation& mutation, const Occasion&
     const pb::CommitExtents& commit = mutation.commit_extents();
     const uint64_t existing = namespace_.inodes().find_entry(commit.at().inode(), commit.at().path());
     if (existing == 0) {
+        // Another client may have found the name free, or have used it and freed it again.
+        if (commit.deferred().fenced() && !planted("late-create-not-fenced") &&
+            !grants_.is_delegated_to(mutation.delegation().holder(), commit.at().inode())) {
+            return {pb::STATUS_EIO,
+                    "this mount was unreachable, and lost the directory before it had created the file"};
+        }
         // The client library stores such content again, and the file must not be seen empty until then.
         if (Outcome outcome = namespace_.check_chunks(commit.extents(), when); !outcome.ok()) return outcome;
         if (Outcome outcome = create_deferred(mutation, when, result); !outcome.ok()) return outcome;

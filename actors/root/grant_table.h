@@ -14,7 +14,7 @@ namespace sandstore {
 class GrantTable {
  public:
     enum Kind : uint8_t {
-        kDelegation,  // By the directory's inode.
+        kDelegation,  // By the directory's inode. A `value` is the end of its lease, before which no recall ends it.
         kRecall,      // Likewise. `value` is 1 if it covers the subtree.
         kInodes,      // By the first of 64 reserved numbers. `value` has a bit for each unused one.
         kBlock,       // By its id. `value` is the bucket's epoch.
@@ -33,6 +33,10 @@ class GrantTable {
     const Grants& all(Kind kind) const { return grants_.at(kind); }
     const Grant* find(Kind kind, uint64_t id) const { return all(kind).find(id); }
     bool is_full(Kind kind) const { return all(kind).size() >= kCountMax.at(kind); }
+    bool is_delegated_to(uint64_t holder, uint64_t directory) const {
+        const Grant* grant = find(kDelegation, directory);
+        return grant != nullptr && grant->holder == holder;
+    }
     bool empty() const;
     void set(Kind kind, uint64_t id, Grant grant);  // Adds or replaces.
     void erase(Kind kind, uint64_t id);             // If it exists.

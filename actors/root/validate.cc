@@ -361,6 +361,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
     if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
     const pb::ChangeObject& step = mutation.change_object();
     if (mutation.has_change_blobs() || step.has_forget_rows() || step.put().has_unregistered()) return kBlobBlocksLevel;

@@ -227,6 +227,7 @@ void statfs(fuse_req_t request, fuse_ino_t inode) {
 
 void fill_open(int flags, pb::OpenFile* open) {
     open->set_truncate((flags & O_TRUNC) != 0);
+    open->set_append((flags & O_APPEND) != 0);
     open->set_read((flags & O_ACCMODE) != O_WRONLY);
     open->set_write((flags & O_ACCMODE) != O_RDONLY);
 }

@@ -38,6 +38,14 @@ class Delegations(MountTest):
     def entries(self):
         return self.nodes.status()["nodes"][0]["last_index"]
 
+    def mount_in_foreground(self, name):
+        top = Path(self.nodes.folder, name)
+        top.mkdir()
+        mount = self.begin_sandstore(self.nodes, "mount", str(top), "--foreground")
+        self.addCleanup(unmount, str(top))
+        wait_until("the mount is ready", top.is_mount)
+        return top, mount
+
     def closed_file(self, content=b"content"):
         """Returns a file that is still deferred, and its path on the other mount."""
         (self.eager / "new").mkdir()
@@ -48,7 +56,8 @@ class Delegations(MountTest):
         archive = f"{self.nodes.folder}/tree.tar"
         checked("tar", "cf", archive, "--format=posix", "-C", str(self.source), ".")
         tar, rsync = ["tar", "xpf", archive, "-C"], ["rsync", "-a", f"{self.source}/"]
-        for name, writer, reader, command in (("a", self.plain, self.eager, tar), ("b", self.eager, self.plain, tar),
+        plain = ["tar", "--overwrite", *tar[1:]]  # Without O_EXCL.
+        for name, writer, reader, command in (("a", self.plain, self.eager, plain), ("b", self.eager, self.plain, tar),
                                               ("c", self.eager, self.plain, rsync)):
             with self.subTest(mount=writer.name, command=command[0]):
                 before = self.entries()
@@ -56,6 +65,15 @@ class Delegations(MountTest):
                 checked(*command, str(writer / name))
                 self.assertEqual(tree_of(reader / name), tree_of(self.source))
                 self.assertLess(self.entries() - before, 1.5 * FILES)
+
+    def test_exclusive_and_appending_creates_outlive_their_mount(self):
+        for flag in (os.O_EXCL, os.O_APPEND):
+            top, mount = self.mount_in_foreground(str(flag))
+            (top / top.name).mkdir()
+            file = os.open(top / top.name / "file", os.O_CREAT | os.O_WRONLY | flag)
+            mount.kill()
+            close_what_is_gone(file)
+            self.assertEqual(self.nodes.cat(f"/{top.name}/file"), b"")
 
     def test_other_clients_meet_a_file_that_is_still_open(self):
         def refused(number, call, *arguments):
@@ -131,11 +149,7 @@ class Delegations(MountTest):
 
     @long_running
     def test_fsync_of_the_directory_reports_a_lost_name(self):
-        top = Path(self.nodes.folder, "stopped")
-        top.mkdir()
-        mount = self.begin_sandstore(self.nodes, "mount", str(top), "--foreground")
-        self.addCleanup(unmount, str(top))
-        wait_until("the mount is ready", top.is_mount)
+        top, mount = self.mount_in_foreground("stopped")
         (top / "new").mkdir()
         directory, file = os.open(top / "new", os.O_RDONLY), os.open(top / "new/file", os.O_CREAT | os.O_WRONLY)
         mount.send_signal(signal.SIGSTOP)

@@ -45,7 +45,8 @@ SimOptions mount_options(uint64_t seed) {
 
 }  // namespace
 
-MountRun::MountRun(uint64_t seed, bool async_close) : random_(seed, 77), cluster_(3, seed, mount_options(seed)) {
+MountRun::MountRun(uint64_t seed, bool async_close)
+    : async_close_(async_close), random_(seed, 77), cluster_(3, seed, mount_options(seed)) {
     cluster_.start_all();
     const auto is_ready = [this] {
         const std::string leader = cluster_.leader();
@@ -77,6 +78,9 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::recalled_file,
                                               &MountRun::recalled_file,
                                               &MountRun::silent_holder,
+                                              &MountRun::paused_lock_holder,
+                                              &MountRun::paused_log_writer,
+                                              &MountRun::undisturbed_pause,
                                               &MountRun::fragmented_file};
     try {
         for (int i = 0; i < scenarios; ++i) {
@@ -361,6 +365,8 @@ void MountRun::silent_holder() {
     require_ok(two_->write(winner, 0, "fresh"), "write");
     require_ok(two_->close(winner), "close");
     put(*two_, directory + "/later", "later");
+    const File seen = two_->open(directory + "/kept", 0);
+    if (seen.error == pb::STATUS_OK) two_->close(seen);
     if (is_paused) cluster_.runtime().resume_node(one_->id());
     const File later = one_->open(directory + "/later", 0);
     require(later.error != pb::STATUS_ENOENT, "a mount answered from an expired delegation");
@@ -371,8 +377,63 @@ void MountRun::silent_holder() {
         require(stored(directory + "/contested") == "fresh", "a silent mount overwrote another client's file");
         require(code == pb::STATUS_EIO, str_cat("closing a lost file gave ", pb::StatusCode_Name(code)));
     }
+    if (seen.error == pb::STATUS_ENOENT) {
+        require(one_->close(kept) == pb::STATUS_EIO, "a file was created after another client had found it missing");
+        return;
+    }
     require_ok(one_->close(kept), "closing a file from before the silence");
     require(stored(directory + "/kept") == "stale", "a file from before the silence was lost");
+}
+
+// As git updates a reference. With async-close the lock can have a second holder, but the first then gets an error.
+void MountRun::paused_lock_holder() {
+    const std::string path = new_directory() + "/first";
+    const std::string lock = path + ".lock";
+    const File first = must_open(*one_, lock, kCreateToWrite | SimKernel::kExclusive);
+    require_ok(one_->write(first, 0, "one"), "write");
+    const bool is_closed = random_.below(2) == 0;
+    if (is_closed) require_ok(one_->close(first), "close");
+    cluster_.runtime().pause_node(one_->id());
+    const File second = two_->open(lock, kCreateToWrite | SimKernel::kExclusive);
+    const bool is_shared = second.error == pb::STATUS_OK;
+    if (is_shared) {
+        require(async_close_, "a lock file had two holders");
+        require_ok(two_->write(second, 0, "two"), "write");
+        require_ok(two_->close(second), "close");
+        require_ok(two_->rename(lock, path), "rename");
+    }
+    cluster_.runtime().resume_node(one_->id());
+    const bool is_updated =
+        (is_closed || one_->close(first) == pb::STATUS_OK) && one_->rename(lock, path) == pb::STATUS_OK;
+    require(is_updated != is_shared, "not exactly one holder of a lock file made its update");
+    require(stored(path) == (is_shared ? "two" : "one"), "an update under a lock file was lost");
+}
+
+void MountRun::paused_log_writer() {
+    constexpr unsigned kFlags = SimKernel::kCreate | SimKernel::kWrite | SimKernel::kAppend;
+    const std::string path = new_directory() + "/log";
+    const File first = must_open(*one_, path, kFlags);
+    cluster_.runtime().pause_node(one_->id());
+    const File second = must_open(*two_, path, kFlags);
+    require_ok(two_->write(second, 0, "two"), "append");
+    require_ok(two_->close(second), "close");
+    cluster_.runtime().resume_node(one_->id());
+    require_ok(one_->write(first, 0, "one"), "append");
+    require_ok(one_->close(first), "close");
+    require(stored(path) == "twoone", "a new log lost an append");
+}
+
+// A pause that is longer than the lease costs nothing while no other client uses the directory.
+void MountRun::undisturbed_pause() {
+    const std::string path = new_directory() + "/file";
+    const File file = must_open(*one_, path, kCreateToWrite);
+    require_ok(one_->write(file, 0, "content"), "write");
+    cluster_.runtime().pause_node(one_->id());
+    cluster_.runtime().run_for(2 * SimKernel::kTimeoutUs);
+    put(*two_, new_name(), "elsewhere");
+    cluster_.runtime().resume_node(one_->id());
+    require_ok(one_->close(file), "closing a file from before the pause");
+    require(stored(path) == "content", "a file from before the pause was lost");
 }
 
 // --- Locks -----------------------------------------------------------------------------------------------------------

@@ -41,6 +41,9 @@ class MountRun {
     void fragmented_file();
     void recalled_file();
     void silent_holder();
+    void paused_lock_holder();
+    void paused_log_writer();
+    void undisturbed_pause();
 
  private:
     using File = SimKernel::File;
@@ -57,6 +60,7 @@ class MountRun {
     std::string stored(const std::string& path);
     void set_quota(const std::string& directory, uint64_t bytes);
 
+    const bool async_close_;
     RandomStream random_;
     std::unique_ptr<SimKernel> one_;  // The two change places between scenarios.
     std::unique_ptr<SimKernel> two_;

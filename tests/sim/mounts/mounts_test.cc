@@ -27,6 +27,10 @@ TEST(SimMounts, keep_their_guarantees_under_faults) {
     }
 }
 
+TEST(SimMounts, async_close_loses_no_update_under_a_lock_file) {
+    EXPECT_EQ(MountRun(1, true).run(kScenariosPerSeed, &MountRun::paused_lock_holder), "");
+}
+
 TEST(SimMounts, overload_loses_no_write_unless_the_bug_is_injected) {
     EXPECT_EQ(MountRun(2).run_overload(), "");
     planted_fault = "overload-drops-writes";
@@ -84,6 +88,8 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"ancestor-misses-recall", &MountRun::recalled_file, "a snapshot missed a new file"},
     {"own-call-overtakes-create", &MountRun::recalled_file, "renaming a new file"},
     {"dead-mount-not-fenced", &MountRun::silent_holder, "a silent mount overwrote"},
+    {"late-create-not-fenced", &MountRun::silent_holder, "had found it missing"},
+    {"lock-file-deferred", &MountRun::paused_lock_holder, "two holders"},
     {"delegation-outlives-lease", &MountRun::silent_holder, "an expired delegation"},
     {"lost-lock-unnoticed", &MountRun::lost_lock, "a write under a lost lock was stored"},
 };

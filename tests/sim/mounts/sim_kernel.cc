@@ -202,7 +202,10 @@ SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uin
     request.mutable_open()->set_read(true);
     request.mutable_open()->set_write((flags & kWrite) != 0);
     request.mutable_open()->set_truncate((flags & kTruncate) != 0);
-    if (walked.inode != 0) {
+    request.mutable_open()->set_append((flags & kAppend) != 0);
+    if (walked.inode != 0 && (flags & kExclusive) != 0) {
+        file.error = pb::STATUS_EEXIST;
+    } else if (walked.inode != 0) {
         request.mutable_open()->set_inode(walked.inode);
         file.error = refresh_attributes(walked.inode);
         const pb::Attributes& attributes = inodes_.at(walked.inode).attributes;
@@ -212,6 +215,7 @@ SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uin
     } else if ((flags & kCreate) != 0) {
         fill_at(walked.name, request.mutable_open()->mutable_create()->mutable_at());
         request.mutable_open()->mutable_create()->set_mode(mode);
+        request.mutable_open()->mutable_create()->set_exclusive((flags & kExclusive) != 0);
     } else {
         file.error = pb::STATUS_ENOENT;
     }

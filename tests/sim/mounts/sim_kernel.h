@@ -33,7 +33,7 @@ class SimKernel final : public Port {
     static constexpr uint64_t kPageBytes = 16;
     static constexpr uint64_t kTimeoutUs = 10'000'000;  // The mount's.
 
-    enum Flag : unsigned { kWrite = 1, kCreate = 2, kTruncate = 4, kAppend = 8 };
+    enum Flag : unsigned { kWrite = 1, kCreate = 2, kTruncate = 4, kAppend = 8, kExclusive = 16 };
     // An open file description. Its handle also identifies it as the owner of locks.
     struct File {
         pb::StatusCode error = pb::STATUS_OK;  // Of the open.
