@@ -122,6 +122,7 @@ class WatchStream {
         }
     }
 
+    // A client may resume after `revision`, so the watch must have no unsent event up to there.
     Etcd::WatchResponse response_for(int64_t id, int64_t revision) const {
         Etcd::WatchResponse response;
         *response.mutable_header() = shared_.keyspace.header(revision);
@@ -141,6 +142,9 @@ class WatchStream {
 
     Etcd::WatchResponse create(const Etcd::WatchRequest::Create& request, bool is_allowed) {
         Etcd::WatchResponse response = response_for(kNoWatch, revision_);
+        if (request.start_revision() > 0)  // Revision 1 has no events.
+            response.mutable_header()->set_revision(
+                std::min(revision_, std::max<int64_t>(request.start_revision() - 1, 1)));
         response.set_created(true);
         const std::string key(watched_keys(request).key);
         std::string_view problem = is_allowed ? problem_with(request, key) : kPermissionDenied;
@@ -178,9 +182,9 @@ class WatchStream {
     void cancel(int64_t id, std::vector<Etcd::WatchResponse>* responses) {
         const auto found = watches_.find(id);
         if (found == watches_.end()) return;
-        remove(found);
-        responses->push_back(response_for(id, shared_.keyspace.revision_seen()));
+        responses->push_back(response_for(id, std::max<int64_t>(delivered_revision(found->second), 1)));
         responses->back().set_canceled(true);
+        remove(found);
     }
 
     void remove(Watches::iterator watch) {
@@ -292,7 +296,7 @@ class WatchStream {
             // clientv3 joins fragments even if it did not ask for them. Without the mark, it could resume
             // after half a revision.
             is_fragment = !is_whole && (watch.request.fragment() || call_.is_grpc());
-            Etcd::WatchResponse response = response_for(at->first, shared_.keyspace.revision_seen());
+            Etcd::WatchResponse response = response_for(at->first, query.from_revision() - 1);
             response.set_fragment(is_fragment);
             watch.last_sent_us = shared_.dispatcher.now_us();
             memory.resize(0);

@@ -68,6 +68,25 @@ class EtcdApi(AccessTest):
             for seen in pool.map(deleted_keys, watches):
                 self.assertEqual(seen, list(map(b64, keys)))
 
+    def test_a_watcher_can_resume_from_every_header(self):
+        self.nodes = serve_etcd_api(self.cluster(size=1)).start()
+        gateway = self.gateway(self.nodes.nodes[0]).await_healthy()
+        unsent = [gateway.put(f"k/{number}", "v" * 200_000) for number in range(24)]
+        gateway.ok("kv/deleterange", prefix("k/"))  # With the previous values, this revision takes two responses.
+        unsent += [unsent[-1] + 1] * len(unsent)
+        create = {"create_request": {**prefix("k/"), "start_revision": unsent[0], "prev_kv": True, "watch_id": 7}}
+        with gateway.watch(create, {"cancel_request": {"watch_id": 7}}) as watch:
+            for kind in ("created", "canceled"):
+                response = watch.next()
+                self.assertEqual((response[kind], int(response["header"]["revision"])), (True, unsent[0] - 1))
+        with gateway.watch(create) as watch:
+            last = unsent[-1]
+            while unsent:
+                response = watch.next()
+                for event in response.get("events", []):
+                    self.assertEqual(int(event["kv"]["mod_revision"]), unsent.pop(0))
+                self.assertEqual(int(response["header"]["revision"]), unsent[0] - 1 if unsent else last)
+
     # --- One cluster of three nodes without authentication
 
     def test_a_cluster_serves_clients_through_failures_and_a_restore(self):
