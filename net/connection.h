@@ -82,6 +82,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     bool closed_by_peer() const { return closed_by_peer_; }                // By end of file or a reset.
     bool failed_at_greeting() const { return greeting_ && !connecting_; }  // Closed: TLS had not been agreed upon.
     size_t queued_messages() const { return queue_.size(); }
+    size_t queued_bytes() const { return queued_bytes_; }
     bool mid_frame() const { return wire_->mid_frame(); }
     uint64_t last_progress_us() const { return std::max(last_read_us_, last_write_us_); }
 

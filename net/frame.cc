@@ -44,7 +44,20 @@ char* grown(char* memory, size_t bytes) {
     return static_cast<char*>(result);
 }
 
+// Frees a received payload. Its charge lasts until then, unless end_charge() ends it.
+struct ChargedFree {
+    void operator()(char* bytes) {
+        std::free(bytes);
+        charge.give_back();
+    }
+    MemoryCharge charge;
+};
+
 }  // namespace
+
+void end_charge(const std::shared_ptr<const void>& owner) {
+    if (auto* deleter = std::get_deleter<ChargedFree>(owner)) deleter->charge.give_back();
+}
 
 bool encode_frame(Message& message, uint64_t now_us, EncodedFrame* frame) {
     pb::Envelope& envelope = message.envelope();
@@ -228,13 +241,8 @@ void FrameDecoder::finish(uint64_t now_us, Message* message) {
     if (payload_length_ > 0) {
         if (limits_.memory != nullptr && !charge_) charge_ = limits_.memory->take(payload_length_, false);
         charge_.arrived();
-        // The charge goes with the bytes, whoever comes to hold them.
-        struct Held {
-            Memory bytes;
-            MemoryCharge charge;
-        };
-        const auto held = std::make_shared<Held>(std::move(payload_), std::move(charge_));
-        payload = Payload::view_of(held, std::string_view(held->bytes.get(), payload_length_));
+        const std::string_view bytes(payload_.get(), payload_length_);
+        payload = Payload::view_of(std::shared_ptr<char>(payload_.release(), ChargedFree{std::move(charge_)}), bytes);
     }
     charge_.give_back();
     *message = Message(std::move(envelope_), std::move(payload));

@@ -65,6 +65,10 @@ struct FrameLimits {
     bool memory_waits = false;
 };
 
+// Takes a received payload out of the memory budget, although it stays in memory. `owner` is that of its piece, or
+// null. For the loop's thread.
+void end_charge(const std::shared_ptr<const void>& owner);
+
 // Takes bytes in any pieces and gives whole messages:
 //
 //     readv(fd, decoder.space(...)) -> decoder.received(n) -> while (decoder.next(...) == kMessage) ...

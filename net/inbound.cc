@@ -1,5 +1,7 @@
 #include "net/inbound.h"
 
+#include <algorithm>
+
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -46,14 +48,16 @@ std::string Inbound::node() const {
 
 Connection::SendResult Inbound::send(Message& message) {
     const bool reply = message->reply_to() != 0;
-    if (reply && reply_memory_) reply_memory_->release(message->reply_to());
+    const uint64_t request_id = message->reply_to();
     const Connection::SendResult result = connection_->send(message);
+    if (reply && reply_memory_) reply_memory_->release(request_id);
     if (reply && result == Connection::SendResult::kQueued && unanswered_ > 0) unanswered_--;
     return result;
 }
 
 void Inbound::on_message(Connection&, Message message) {
     if (greeted_ && message->request_id() != 0) unanswered_++;
+    if (is_peer() && !message.payload.empty()) end_charge(message.payload.pieces().front().owner);
     const ReplyMemory::Verdict verdict = reply_memory_ ? reply_memory_->admit(message) : ReplyMemory::Verdict::kServe;
     if (verdict == ReplyMemory::Verdict::kTooMany) return end("too many requests wait for the memory budget");
     if (verdict == ReplyMemory::Verdict::kQueued) return;
@@ -103,13 +107,16 @@ void Inbound::answer_hello(pb::HelloReply reply) {
     connection_->set_frame_limits(limits);
     if (limits.memory_waits && net_.memory != nullptr) {
         reply_memory_ = std::make_unique<ReplyMemory>(
-            net_.base, *net_.memory, [this](Message request) { owner_.on_inbound_message(*this, std::move(request)); });
+            net_.base, *net_.memory, *connection_,
+            std::min(net_.memory->bytes_max() / 4, options_.bulk_queue_bytes_max / 2),
+            [this](Message request) { owner_.on_inbound_message(*this, std::move(request)); });
     }
     if (is_client()) connection_->count_unread(net_.memory);
     if (is_client()) connection_->set_idle_timeout_us(options_.client_idle_us);
 }
 
 void Inbound::on_flushed(Connection&) {
+    if (reply_memory_) reply_memory_->resume();
     owner_.on_inbound_flushed(*this);
 }
 

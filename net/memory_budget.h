@@ -5,6 +5,9 @@
 // what was begun can be ended: no two frames wait for each other. Who has to wait is not read from meanwhile, and comes
 // in the order of asking. Peers and operators never wait, what they send only counts: else a put could wait for a
 // peer's answer, and that for the put.
+//
+// A peer's frame counts until it has arrived, and a client's until its request is answered. A cache or queue that
+// keeps the bytes for longer has a bound of its own, and must not keep clients waiting.
 #pragma once
 
 #include <atomic>
@@ -39,6 +42,7 @@ class MemoryCharge {
     ~MemoryCharge() { give_back(); }
 
     explicit operator bool() const { return account_ != nullptr; }
+    size_t bytes() const { return bytes_; }
     void arrived();  // The frame is whole.
     void give_back();
 
@@ -79,6 +83,7 @@ class MemoryBudget {
 
     bool exhausted() const { return account_->used >= bytes_max_; }
     bool awaited() const { return !queue_.empty(); }
+    size_t bytes_max() const { return bytes_max_; }
     size_t used() const { return account_->used; }
     void count_refusal() { refusals_.add(); }  // Somebody waited for too long, or kept others waiting.
 

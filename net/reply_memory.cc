@@ -26,30 +26,59 @@ size_t reply_bytes_of(const Message& request) {
 
 }  // namespace
 
-ReplyMemory::ReplyMemory(event_base* base, MemoryBudget& budget, std::function<void(Message)> serve)
-    : budget_(budget), serve_(std::move(serve)), expiry_timer_(base, [this] { expire(); }) {}
+ReplyMemory::ReplyMemory(event_base* base, MemoryBudget& budget, const Connection& connection, size_t bytes_max,
+                         std::function<void(Message)> serve)
+    : budget_(budget),
+      connection_(connection),
+      bytes_max_(bytes_max),
+      serve_(std::move(serve)),
+      expiry_timer_(base, [this] { expire(); }) {}
 
 ReplyMemory::~ReplyMemory() {
-    if (!waiting_.empty()) budget_.forget(*this);
+    if (is_in_queue_) budget_.forget(*this);
 }
 
 ReplyMemory::Verdict ReplyMemory::admit(Message& request) {
-    if (reply_bytes_of(request) == 0 || (waiting_.empty() && reserve(request))) return Verdict::kServe;
+    if (reply_bytes_of(request) == 0) {
+        if (!request.payload.empty()) keep(request, {});
+        return Verdict::kServe;
+    }
+    if (waiting_.empty() && has_room()) {
+        std::optional<MemoryCharge> charge = budget_.ask(reply_bytes_of(request), *this);
+        is_in_queue_ = !charge;
+        if (charge) {
+            keep(request, std::move(*charge));
+            return Verdict::kServe;
+        }
+    }
     if (waiting_.size() >= kRequestsAwaitingMemoryMax) return Verdict::kTooMany;
     waiting_.push_back(std::move(request));
     return Verdict::kQueued;
 }
 
-bool ReplyMemory::reserve(const Message& request) {
-    std::optional<MemoryCharge> charge = budget_.ask(reply_bytes_of(request), *this);
-    if (charge) keep(request, std::move(*charge));
-    return charge.has_value();
+bool ReplyMemory::has_room() const {
+    size_t bytes = connection_.queued_bytes();
+    for (const auto& [id, reserved] : reserved_) bytes += reserved.charge.bytes();
+    return bytes < bytes_max_;
 }
 
 void ReplyMemory::keep(const Message& request, MemoryCharge charge) {
     charge.arrived();
-    reserved_[request->request_id()] = {std::move(charge)};
+    reserved_[request->request_id()] = {std::move(charge),
+                                        request.payload.empty() ? nullptr : request.payload.pieces().front().owner};
     if (!expiry_timer_.running()) expiry_timer_.start_us(kReplyExpiryUs);
+}
+
+// The payload of an acknowledged write may still wait for a slow disk or replica.
+void ReplyMemory::release(uint64_t request_id) {
+    if (const auto ended = reserved_.extract(request_id)) end_charge(ended.mapped().request_payload.lock());
+    resume();
+}
+
+void ReplyMemory::resume() {
+    if (is_in_queue_ || waiting_.empty() || !has_room()) return;
+    is_in_queue_ = true;
+    budget_.enqueue(reply_bytes_of(waiting_.front()), *this);
 }
 
 // A request whose deadline has passed may be dropped without a response.
@@ -57,6 +86,7 @@ void ReplyMemory::expire() {
     std::erase_if(reserved_, [](const auto& entry) { return entry.second.is_old; });
     for (auto& [id, reserved] : reserved_) reserved.is_old = true;
     if (!reserved_.empty()) expiry_timer_.start_us(kReplyExpiryUs);
+    resume();
 }
 
 // The next request goes to the end of the budget's queue, so that connections take turns.
@@ -64,7 +94,8 @@ void ReplyMemory::on_memory(MemoryCharge charge) {
     Message request = std::move(waiting_.front());
     waiting_.pop_front();
     keep(request, std::move(charge));
-    if (!waiting_.empty()) budget_.enqueue(reply_bytes_of(waiting_.front()), *this);
+    is_in_queue_ = false;
+    resume();
     const std::function<void(Message)> serve = serve_;
     serve(std::move(request));
 }
