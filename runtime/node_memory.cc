@@ -18,7 +18,8 @@ constexpr uint64_t kUnchargedBytesMin = 16 * kShareMebibyte;  // The program its
 constexpr std::chrono::seconds kReclaimTimeout(1);
 constexpr std::chrono::milliseconds kReclaimPollInterval(2);
 
-// A share is `sixteenths` of the limit, between the two bounds.
+// A share is `sixteenths` of the limit, between the two bounds. The upper bound yields to a sixteenth of the limit, so
+// every share grows with the machine.
 struct ShareRule {
     std::string_view name;
     uint64_t sixteenths;
@@ -35,12 +36,14 @@ constexpr std::array<ShareRule, kMemoryUses> kShareRules = {{
     {"s3_requests", 1, 4, kNoShareBound},
     {"api_requests", 1, 4, kNoShareBound},
     {"etcd_requests", 2, 8, kNoShareBound},
-    {"search_requests", 6, 3, 1536},
+    {"search_requests", 6, 3, kNoShareBound},
     {"search_work", 5, 1, kNoShareBound},
     {"search_contexts", 2, 1, kNoShareBound},
-    {"indexing", 2, 8, 512},
+    {"indexing", 2, 8, kNoShareBound},
+    {"raft_logs", 1, 1, kNoShareBound},
+    {"chunks", 4, 32, 256},
     {"search_cache", 4, 1, 128},
-    {"s3_cache", 1, 1, 64},
+    {"s3_cache", 1, 1, kNoShareBound},
 }};
 
 }  // namespace
@@ -62,7 +65,8 @@ void NodeMemory::set_limit(uint64_t bytes) {
         if (accounts_[use].is_overridden) continue;
         const ShareRule& rule = kShareRules[use];
         const uint64_t mebibytes = limit_ / 16 * rule.sixteenths / kShareMebibyte;
-        const uint64_t share = std::clamp(mebibytes, rule.mebibytes_min, rule.mebibytes_max) * kShareMebibyte;
+        const uint64_t mebibytes_max = std::max(rule.mebibytes_max, limit_ / 16 / kShareMebibyte);
+        const uint64_t share = std::clamp(mebibytes, rule.mebibytes_min, mebibytes_max) * kShareMebibyte;
         accounts_[use].share = limit_ == kUnlimited ? kUnlimited : share;
     }
 }

@@ -33,6 +33,8 @@ enum class MemoryUse : uint8_t {
     kSearchWork,      // Queries, aggregations and fetches in progress.
     kSearchContexts,  // Scrolls and points in time, with the segments that they keep in memory.
     kIndexing,        // Documents that have not been flushed.
+    kRaftLogs,        // Caches and indexes of all Raft logs, which the ResourceMonitor limits.
+    kChunks,          // Chunks that wait for the disk, which the ChunkService limits.
     kSearchCache,
     kS3Cache,
 };

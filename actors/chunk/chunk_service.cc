@@ -12,6 +12,12 @@
 namespace sandstore {
 
 void ChunkService::receive(Message message, Context& context) {
+    dispatch(std::move(message), context);
+    if (metrics_.queued_bytes != nullptr)
+        metrics_.queued_bytes->set(static_cast<double>(store_bytes_ + parts_.bytes_held()));
+}
+
+void ChunkService::dispatch(Message message, Context& context) {
     using Body = pb::Envelope;
     switch (message->body_case()) {
         case Body::kStartChunks:
@@ -60,6 +66,8 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     }
     node_id_ = start.node_id();
     chunk_bytes_max_ = start.chunk_bytes_max();
+    if (start.memory_bytes() != 0) memory_bytes_ = start.memory_bytes();
+    tables_ = TableCache(memory_bytes_ / kTableCacheShare);
     stats_interval_us_ = start.stats_interval_ms() * 1000;
     if (start.disks_size() > static_cast<int>(DiskSet::kDisksMax)) {
         return context.fail_stop(
@@ -119,6 +127,8 @@ void ChunkService::make_metrics(Context& context) {
                                            "Bytes in volumes that are yet to be encrypted chunk by chunk.");
     metrics_.index_memory =
         &registry.gauge("sandstore_chunk_index_bytes", "Memory used by this node's chunk index, in bytes.");
+    metrics_.queued_bytes =
+        &registry.gauge("sandstore_chunk_queued_bytes", "Bytes of chunks that wait for this node's disks.");
     metrics_.moved_bytes =
         &registry.gauge("sandstore_vacuum_moved_bytes", "Bytes that vacuum has moved out of volumes since the start.");
 }
@@ -150,7 +160,7 @@ void ChunkService::answer_drain_when_idle(Context& context) {
 void ChunkService::on_request(Message message, Context& context) {
     if (phase_ == Phase::kServing) return serve(std::move(message), context);
     if (phase_ == Phase::kNew) return refuse(message, pb::STATUS_UNAVAILABLE, "this node is starting", context);
-    if (waiting_.size() >= kWaitingRequestsMax || waiting_bytes_ + message.payload.size() > kPutBytesMax) {
+    if (waiting_.size() >= kWaitingRequestsMax || waiting_bytes_ + message.payload.size() > memory_bytes_) {
         return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "this node is starting and its request queue is full",
                       context);
     }

@@ -49,12 +49,10 @@ class ChunkService final : public Actor {
     // --- Bounds -----------------------------------------------------------------------------------------------------
     // What was fetched is not deleted for so long: longer than an audit takes from its question to what it deletes.
     static constexpr uint64_t kFetchedKeptUs = 180'000'000;
-    static constexpr uint64_t kPutBytesMax = 256 * 1024 * 1024;  // Of puts and fetches being stored; as much again of
-                                                                 // puts waiting for other nodes, mostly the same bytes.
-    static constexpr uint64_t kGetBytesMax = 256 * 1024 * 1024;  // Of blocks being read.
-    static constexpr size_t kForwardsMax = 4096;                 // Puts with an answer of another node outstanding.
-    static constexpr size_t kWaitingRequestsMax = 1024;          // Before the index stands.
-    static constexpr size_t kWaitingListsMax = 16;               // Before the headers are read.
+    static constexpr uint64_t kMemoryBytesDefault = 256 * 1024 * 1024;  // See memory_bytes_.
+    static constexpr size_t kForwardsMax = 4096;         // Puts with an answer of another node outstanding.
+    static constexpr size_t kWaitingRequestsMax = 1024;  // Before the index stands.
+    static constexpr size_t kWaitingListsMax = 16;       // Before the headers are read.
     static constexpr size_t kFetchesMax = 16;
     static constexpr size_t kFetchWaitersMax = 16;             // Requests for one and the same fetch.
     static constexpr uint64_t kFetchPieceBytes = 1024 * 1024;  // Whole blocks.
@@ -62,7 +60,7 @@ class ChunkService final : public Actor {
     static constexpr uint32_t kListDefault = 1000;
     static constexpr uint32_t kListMax = 10'000;
     static constexpr int kDeleteMax = 256;
-    static constexpr size_t kTableCacheBytes = 16 * 1024 * 1024;
+    static constexpr size_t kTableCacheShare = 16;
 
     // --- Disk requests ----------------------------------------------------------------------------------------------
     static constexpr uint32_t kDirectoriesPerList = 16;        // List operations in one request,
@@ -163,6 +161,7 @@ class ChunkService final : public Actor {
         Gauge* unencrypted = nullptr;
         Gauge* index_memory = nullptr;
         Gauge* moved_bytes = nullptr;
+        Gauge* queued_bytes = nullptr;
         Counter* puts_ok = nullptr;
         Counter* puts_failed = nullptr;
         Counter* put_bytes = nullptr;
@@ -183,6 +182,7 @@ class ChunkService final : public Actor {
     };
 
     // --- chunk_service.cc: messages, statistics
+    void dispatch(Message message, Context& context);
     void on_start_chunks(const pb::StartChunks& start, Context& context);
     void make_metrics(Context& context);
     void on_cluster_view(const pb::ClusterView& view, Context& context);
@@ -266,6 +266,9 @@ class ChunkService final : public Actor {
     Phase phase_ = Phase::kNew;
     std::string node_id_;
     uint64_t chunk_bytes_max_ = 0;
+    // Bounds each of: puts and fetches being stored; puts waiting for other nodes, which are mostly the same bytes;
+    // chunks being fetched; blocks being read.
+    uint64_t memory_bytes_ = kMemoryBytesDefault;
     uint64_t stats_interval_us_ = 0;
     std::vector<std::string> members_;  // Of the last view, this node left out.
     pb::ClusterView own_view_;          // The last view that listed this node, for its zone and rack.
@@ -277,7 +280,7 @@ class ChunkService final : public Actor {
     DiskSet disks_;
     ChunkParts parts_{disks_};
     uint64_t scrub_bytes_per_s_ = 0;
-    TableCache tables_{kTableCacheBytes};
+    TableCache tables_{kMemoryBytesDefault / kTableCacheShare};
 
     // Starting.
     uint32_t next_directory_ = 0;

@@ -41,7 +41,7 @@ void ChunkService::on_chunk_get(const Message& message, Context& context) {
         answer.set_chunk_length(entry.length);
         return end_read(work, std::move(answer), {}, context);
     }
-    if (get_bytes_ + work.length > kGetBytesMax) {
+    if (get_bytes_ + work.length > memory_bytes_) {
         return fail(pb::STATUS_RESOURCE_EXHAUSTED,
                     str_cat("node ", node_id_, " has too many bytes of reads in flight"));
     }
@@ -239,7 +239,9 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     if (!disks_.has_room(record_bytes(chunk_bytes_max_), context)) {
         return refuse(message, pb::STATUS_ENOSPC, no_room().message(), context);
     }
-    if (fetches_.size() >= kFetchesMax) {
+    uint64_t fetched_bytes = 0;
+    for (const auto& [other_key, other] : fetches_) fetched_bytes += other.data.size();
+    if (fetches_.size() >= kFetchesMax || fetched_bytes >= memory_bytes_ / 2) {
         return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "too many chunks are being fetched", context);
     }
     if (const uint64_t ahead_us = repair_budget_.ahead_us(context.now_us()); ahead_us > RepairBudget::kBurstUs) {
@@ -283,7 +285,7 @@ void ChunkService::fetch_piece(ChunkKey key, Context& context) {
 void ChunkService::fetch_here(ChunkKey key, uint64_t offset, uint64_t length, Context& context) {
     const Entry* entry = disks_.find(key);
     const bool usable =
-        entry != nullptr && entry->damaged && offset < entry->length && get_bytes_ + length <= kGetBytesMax;
+        entry != nullptr && entry->damaged && offset < entry->length && get_bytes_ + length <= memory_bytes_;
     if (!usable) return drop_source(key, "the local replica cannot be read at the moment", context);
     ReadWork work;
     work.key = key;
@@ -415,7 +417,7 @@ void ChunkService::end_fetched(ChunkKey key, Context& context) {
                          context);
     }
     if (fetch.all_from_here) return restore(key, context);
-    if (store_bytes_ + fetch.data.size() > kPutBytesMax) {
+    if (store_bytes_ + fetch.data.size() > memory_bytes_) {
         return end_fetch(key, status_of(pb::STATUS_RESOURCE_EXHAUSTED, "too many bytes are queued for the disk"),
                          context);
     }

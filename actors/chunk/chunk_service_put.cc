@@ -29,7 +29,7 @@ void ChunkService::on_chunk_put(Message message, Context& context) {
     const uint64_t bytes = message.payload.size();
     // What a chunk takes that comes in parts was counted when it began, or it could fill the memory and never end.
     const uint64_t held_bytes = is_part(put) && parts_.has_memory(head.key) ? 0 : store_bytes_ + parts_.bytes_held();
-    if (held_bytes + bytes > kPutBytesMax || forward_bytes_ + bytes > kPutBytesMax ||
+    if (held_bytes + bytes > memory_bytes_ || forward_bytes_ + bytes > memory_bytes_ ||
         forwards_.size() >= kForwardsMax) {
         return refused(pb::STATUS_RESOURCE_EXHAUSTED,
                        str_cat("node ", node_id_, " has too many bytes queued for the disk"));

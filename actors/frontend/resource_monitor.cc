@@ -17,6 +17,7 @@ constexpr uint64_t kWholePercent = 100;
 constexpr uint64_t kBroadcastShareOfLimit = 32;  // Smaller changes are not worth a message to every group.
 constexpr uint64_t kInlineMarginShare = 16;      // Covers what the groups and their leaders do not know yet.
 constexpr uint64_t kReleaseIntervalUs = 10'000;
+constexpr uint64_t kLogOverdraftBytesMin = uint64_t{16} << 20;
 constexpr uint64_t kFreeSpaceTimeoutUs = 300'000'000;
 constexpr uint64_t kDiskChecksPerSegment = 16;  // While the state grows.
 constexpr uint64_t kSnapshotMarginShare = 8;    // Snapshot sizes are estimates.
@@ -148,6 +149,8 @@ void ResourceMonitor::judge_memory(Context& context) {
                                      "Estimated memory that the replicated state of all groups takes on this node.");
         cache_gauge_ = &metrics.gauge("sandstore_state_cache_bytes",
                                       "The part of sandstore_state_memory_bytes that can move to disk.");
+        log_gauge_ = &metrics.gauge("sandstore_raft_log_memory_bytes",
+                                    "Memory of the caches and indexes of all Raft logs on this node.");
         limit_gauge_ = &metrics.gauge("sandstore_state_memory_limit_bytes",
                                       "Memory limit for replicated state on this node; 0: none.");
         full_gauge_ = &metrics.gauge("sandstore_state_memory_full",
@@ -155,6 +158,7 @@ void ResourceMonitor::judge_memory(Context& context) {
     }
     used_gauge_->set(static_cast<double>(used + total_.cache_bytes));
     cache_gauge_->set(static_cast<double>(total_.cache_bytes));
+    log_gauge_->set(static_cast<double>(total_.log_memory_bytes));
     limit_gauge_->set(static_cast<double>(limit));
     full_gauge_->set(full ? 1 : 0);
     pb::MemoryStatus status = memory;
@@ -167,11 +171,13 @@ void ResourceMonitor::judge_memory(Context& context) {
 // If every group that is asked releases all it has, at most half the budget remains in use.
 void ResourceMonitor::release_log_memory(Context& context) {
     const uint64_t budget = limits_.memory_limit_bytes() / kLogShareOfLimit;
+    pb::ReleaseLogMemory release;
+    release.set_is_urgent(total_.log_memory_bytes > budget + std::max(budget / 2, kLogOverdraftBytesMin));
     if (budget == 0 || total_.log_memory_bytes <= budget || context.now_us() < release_after_us_) return;
     release_after_us_ = context.now_us() + kReleaseIntervalUs;
     for (const auto& [group, replica] : replicas_) {
         if (replica.log_memory_bytes <= budget / 2 / replicas_.size()) continue;
-        context.send({pb::ACTOR_RAFT, group}, message_of(pb::ReleaseLogMemory()));
+        context.send({pb::ACTOR_RAFT, group}, message_of(release));
     }
 }
 

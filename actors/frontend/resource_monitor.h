@@ -91,6 +91,7 @@ class ResourceMonitor final : public Actor {
 
     Gauge* used_gauge_ = nullptr;
     Gauge* cache_gauge_ = nullptr;
+    Gauge* log_gauge_ = nullptr;
     Gauge* limit_gauge_ = nullptr;
     Gauge* full_gauge_ = nullptr;
 };

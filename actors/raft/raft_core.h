@@ -116,6 +116,9 @@ class RaftCore {
     void on_state_damage(RaftInput input, uint64_t repair_index);
     // Drops durable entries up to here from memory; peers that need them get them from the log.
     void release_cache(uint64_t index) { cache_.drop_up_to(std::min(index, persisted_index_)); }
+    // A follower then drops new entries until those that it has now are durable. The leader sends them again.
+    void wait_for_disk() { awaited_disk_index_ = terms_.last_index(); }
+    bool waits_for_disk() const { return persisted_index_ < std::min(awaited_disk_index_, terms_.last_index()); }
 
     enum class ProposeOutcome { kAccepted, kNotLeader, kTooMuchUncommitted, kTransferring, kDiskFull };
     struct Proposal {
@@ -367,6 +370,7 @@ class RaftCore {
     uint64_t commit_index_ = 0;
     TermIndex terms_;
     EntryCache cache_;
+    uint64_t awaited_disk_index_ = 0;
     ConfigurationHistory configurations_;
     std::set<std::string, std::less<>> votes_;
     std::set<std::string, std::less<>> unreachable_;

@@ -112,7 +112,7 @@ void RaftNode::receive(Message message, Context& context) {
         case pb::Envelope::kNodeResources:
             return on_node_resources(message->node_resources(), context);
         case pb::Envelope::kReleaseLogMemory:
-            return on_release_log_memory(context);
+            return on_release_log_memory(message->release_log_memory(), context);
         case pb::Envelope::kLogRecords:
         case pb::Envelope::kReadIndexReply:
         case pb::Envelope::kSnapshotTaken:

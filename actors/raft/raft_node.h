@@ -110,7 +110,7 @@ class RaftNode final : public Actor {
 
     // raft_node_resources.cc
     void on_node_resources(const pb::NodeResources& resources, Context& context);
-    void on_release_log_memory(Context& context);
+    void on_release_log_memory(const pb::ReleaseLogMemory& request, Context& context);
     void look_after_resources(Context& context);
     uint64_t index_memory_bytes(uint64_t after_index, const Context& context) const;
     bool outruns_a_replica(uint64_t proposal_bytes);

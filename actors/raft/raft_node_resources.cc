@@ -76,9 +76,10 @@ uint64_t RaftNode::index_memory_bytes(uint64_t after_index, const Context& conte
     return entries * (context.self().instance == 0 ? kRootIndexEntryBytes : kGroupIndexEntryBytes);
 }
 
-void RaftNode::on_release_log_memory(Context& context) {
+void RaftNode::on_release_log_memory(const pb::ReleaseLogMemory& request, Context& context) {
     if (core_ == nullptr) return;
     core_->release_cache(applier_.applied_index());
+    if (request.is_urgent() && core_->cached_bytes() > kInFlightBytesMin) core_->wait_for_disk();
     const uint64_t kept_bytes = std::max(kIndexBytesKept, resources_.state_size().memory_bytes() / kIndexShareOfState);
     if (core_->options().snapshot_log_bytes != 0 && index_memory_bytes(snapshot_index(), context) > kept_bytes &&
         !is_older_one_travelling(context.now_us())) {
@@ -90,6 +91,7 @@ void RaftNode::on_release_log_memory(Context& context) {
 // True if the client must retry later: what some replica has yet to apply could already use up its room.
 bool RaftNode::outruns_a_replica(uint64_t proposal_bytes) {
     if (!resources_.is_enabled()) return false;
+    if (core_->waits_for_disk()) return true;
     mean_proposal_bytes_ = (mean_proposal_bytes_ * (kProposalsAveraged - 1) + proposal_bytes) / kProposalsAveraged;
     const auto is_too_much = [this](uint64_t bytes, const ReplicaResources& replica) {
         return bytes + batch_bytes_ > std::max(kInFlightBytesMin, replica.memory_room_bytes() / kInFlightShareOfRoom);

@@ -38,7 +38,7 @@ void RaftCore::on_append_entries(std::string_view from, const pb::AppendEntries&
     const uint64_t last_of_request = request.prev_log_index() + records.size();
     // What room is left is for terms and votes. The leader sends the entries again.
     const bool has_news = !records.empty() && !terms_.matches(last_of_request, records.back().term);
-    if (disk_exhausted_ && has_news && last_of_request >= terms_.first_index()) return;
+    if ((disk_exhausted_ || waits_for_disk()) && has_news && last_of_request >= terms_.first_index()) return;
     // The leader refuses writes for a full follower only while it can reach it. Catching up on more than the process
     // can hold would end all of this node's groups, and no quorum waits for entries that are already committed.
     if (has_news && resources_.exceeds_ceiling(resources_.memory_used_bytes)) {

@@ -77,8 +77,9 @@ void ShardService::on_host_shard(const Message& message, Context& context) {
 void ShardService::on_resources(const pb::NodeResources& resources, Context& context) {
     tails_.set_memory(resources, context);
     const uint64_t limit = resources.memory().limit_bytes();
-    const uint64_t bytes_max = ShardLimits().node_write_bytes;
-    node_.limits.node_write_bytes = limit == 0 ? bytes_max : std::clamp(limit / 8, kWaitingWritesBytesMin, bytes_max);
+    node_.limits.node_write_bytes =
+        limit == 0 ? ShardLimits().node_write_bytes : std::max(limit / 8, kWaitingWritesBytesMin);
+    node_.limits.node_unflushed_bytes = std::max(node_.limits.node_unflushed_bytes, limit / 32);
 }
 
 void ShardService::on_reply(Message message, Context& context) {

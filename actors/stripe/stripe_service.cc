@@ -16,6 +16,7 @@ void StripeService::receive(Message message, Context& context) {
     switch (message->body_case()) {
         case Body::kStartStripes:
             node_id_ = message->start_stripes().node_id();
+            if (message->start_stripes().memory_bytes() != 0) bytes_max_ = message->start_stripes().memory_bytes();
             return;
         case Body::kChunkGet:
             return on_chunk_get(message, context);

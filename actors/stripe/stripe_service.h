@@ -83,8 +83,9 @@ class StripeService final : public Actor {
 
     void ask(const std::string& node, Message message, uint64_t timeout_us, Asked asked, Context& context);
     static uint64_t bytes_of(const pb::ChunkGet& get) { return get.length() * get.stripe().data(); }
-    bool is_full() const { return reads_.size() + writes_.size() >= kRequestsMax || bytes_ > kBytesMax; }
+    bool is_full() const { return reads_.size() + writes_.size() >= kRequestsMax || bytes_ > bytes_max_; }
 
+    uint64_t bytes_max_ = kBytesMax;
     std::string node_id_;  // From the start on.
     uint64_t next_number_ = 1;
     std::map<uint64_t, Read> reads_;

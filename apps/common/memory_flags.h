@@ -10,11 +10,19 @@
 
 namespace sandstore {
 
-// Sets the share of `use` from `flag`, a size, if the operator has set that flag. Returns the share in either case.
+// The values of such a flag: "auto" or a size.
+inline ValueRule auto_or_size_from(uint64_t least_bytes) {
+    auto [description, accepts] = size_between(least_bytes, uint64_t{1} << 40);
+    return {"auto, or " + description,
+            [is_size = std::move(accepts)](std::string_view text) { return text == "auto" || is_size(text); }};
+}
+
+// Sets the share of `use` from `flag`, unless that is "auto". Returns the share in either case.
 // Each byte of the flag and of the result stands for `copies` bytes of memory.
 inline uint64_t share_from_flag(MemoryUse use, const char* flag, uint64_t copies = 1) {
     const gflags::CommandLineFlagInfo info = gflags::GetCommandLineFlagInfoOrDie(flag);
-    if (flag_source(flag) != "default") node_memory().set_share(use, copies * parse_size(info.current_value).value());
+    if (const std::optional<uint64_t> bytes = parse_size(info.current_value))
+        node_memory().set_share(use, copies * *bytes);
     return node_memory().share(use) / copies;
 }
 

@@ -30,8 +30,8 @@ DEFINE_string(s3_listen, "",
 DEFINE_string(
     s3_advertise, "",
     "S3 address for browsers and commands, as host:port or :port; empty: the node's host with the --s3-listen port");
-DEFINE_string(s3_cache, "64MiB",
-              "size of the cache for recently read objects of up to 1 MiB; by default at most 1/16 of --memory-limit");
+DEFINE_string(s3_cache, "auto",
+              "size of the cache for recently read objects of up to 1 MiB; auto: 1/16 of --memory-limit");
 DEFINE_string(s3_region, "us-east-1", "region that S3 clients use in request signatures");
 DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/frontend/resource_monitor.h"
 #include "apps/common/node_options.h"
 #include "runtime/message_of.h"
 #include "runtime/node_memory.h"
@@ -188,6 +189,8 @@ void MemoryLimitWatcher::check() {
     node_memory().set_limit(available.process_bytes());
     const uint64_t state_bytes = limits_.memory_limit_bytes();
     node_memory().set_share(MemoryUse::kState, state_bytes == 0 ? available.bytes : state_bytes);
+    node_memory().set_share(MemoryUse::kRaftLogs,
+                            state_bytes == 0 ? available.bytes : state_bytes / ResourceMonitor::kLogShareOfLimit);
     Message message = message_of(pb::ResourceLimits(limits_));
     message->set_to_actor(pb::ACTOR_RESOURCES);
     message->set_from_actor(pb::ACTOR_EXTERNAL);

@@ -67,6 +67,11 @@ void export_memory_account(MetricsRegistry& metrics) {
     }
 }
 
+// Actors do not use the account, so it reads their gauges.
+MemoryProbe::Measure gauge_reader(MetricsRegistry& metrics, const char* name) {
+    return [&metrics, name](uint64_t) { return static_cast<uint64_t>(metrics.gauge_total(name)); };
+}
+
 }  // namespace
 
 void configure_allocator(uint64_t state_bytes) {
@@ -77,9 +82,9 @@ void configure_allocator(uint64_t state_bytes) {
 MemorySampler::MemorySampler(event_base* base, MetricsRegistry& metrics)
     : statm_(open("/proc/self/statm", O_RDONLY | O_CLOEXEC)),
       wake_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
-      state_probe_(
-          MemoryUse::kState,
-          [&metrics](uint64_t) { return static_cast<uint64_t>(metrics.gauge_total("sandstore_state_memory_bytes")); }),
+      state_probe_(MemoryUse::kState, gauge_reader(metrics, "sandstore_state_memory_bytes")),
+      log_probe_(MemoryUse::kRaftLogs, gauge_reader(metrics, "sandstore_raft_log_memory_bytes")),
+      chunk_probe_(MemoryUse::kChunks, gauge_reader(metrics, "sandstore_chunk_queued_bytes")),
       timer_(base, [this] { sample(); }) {
     if (!wake_.open()) throw std::runtime_error("cannot create an eventfd for the memory account");
     const auto on_wake = [](evutil_socket_t wake, short, void*) {

@@ -32,6 +32,8 @@ class MemorySampler {
     const FileDescriptor wake_;  // An eventfd: memory that a request waits for may be free.
     EventPointer wake_event_;
     const MemoryProbe state_probe_;
+    const MemoryProbe log_probe_;
+    const MemoryProbe chunk_probe_;
     uint64_t since_trim_us_ = 0;
     bool needs_trim_ = false;  // A reservation has been denied since the last trim began.
     std::future<int> trim_;

@@ -65,6 +65,7 @@ constexpr uint64_t kDrainUs = 100'000;       // For queued messages.
 constexpr uint64_t kExitUs = 750'000;        // For queued disk requests, counted from the signal.
 
 constexpr size_t kConnectionsKept = 128;  // At most, for operators and peers.
+constexpr uint64_t kPeerQueueShareOfMemory = 8;
 
 constexpr uint64_t kSecondUs = 1'000'000;
 constexpr uint64_t kSessionTimeoutUs = 3600 * kSecondUs;
@@ -228,6 +229,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     chunks.mutable_disks()->Assign(options.chunk_directories.begin(), options.chunk_directories.end());
     if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
     chunks.set_repair_bytes_per_s(options.repair_bytes_per_s);
+    chunks.set_memory_bytes(node_memory().share(MemoryUse::kChunks));
     send(chunks);
     pb::StartRepairer repairer;
     repairer.set_interval_ms(options.repair_interval_us / 1000);
@@ -242,7 +244,9 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     mover.set_repair_delay_us(options.repair_delay_us);
     mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
     send(mover);
-    send(pb::StartStripes());
+    pb::StartStripes stripes;
+    stripes.set_memory_bytes(chunks.memory_bytes());
+    send(stripes);
     pb::StartCoder coder;
     coder.set_copies(options.copies);
     coder.set_interval_ms(options.repair_interval_us / 1000);
@@ -310,6 +314,10 @@ TransportOptions transport_options_for(const DescriptorPlan& descriptors) {
     options.operators_max = options.inbound_max - kept / 2;
     options.clients_max = options.inbound_max - kept;
     options.accepted_below = descriptors.accepted_below;
+    // A silent peer fills its queues. They do not grow on a large node, where longer ones would only add delay.
+    const uint64_t queue_bytes = node_memory().limit() / kPeerQueueShareOfMemory;
+    options.bulk_queue_bytes_max = std::min(options.bulk_queue_bytes_max, queue_bytes);
+    options.control_queue_bytes_max = std::min(options.control_queue_bytes_max, queue_bytes);
     return options;
 }
 

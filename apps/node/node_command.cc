@@ -63,9 +63,9 @@ DEFINE_string(inline_size, "4KiB",
 DEFINE_string(memory_limit, "auto",
               "memory limit of the node, from which all other memory budgets derive; auto: the cgroup's limit, or else "
               "physical memory");
-DEFINE_string(memory_budget, "256MiB",
-              "memory for client traffic: partly received requests, writes in flight and unread responses; by default "
-              "at most 1/8 of --memory-limit");
+DEFINE_string(memory_budget, "auto",
+              "memory for client traffic: partly received requests, writes in flight and unread responses; auto: "
+              "1/8 to 1/16 of --memory-limit");
 DEFINE_string(state_cache, "auto",
               "the part of --state-memory that caches replicated state from disk; auto: two thirds; all: keep all "
               "state in memory, and refuse writes at the limit");
@@ -213,7 +213,6 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.vacuum_bytes_per_s = parse_size(FLAGS_vacuum_rate).value();
     options.scrub_bytes_per_s = parse_size(FLAGS_scrub_rate).value();
     if (FLAGS_memory_limit != "auto") options.memory_limit_bytes = parse_size(FLAGS_memory_limit);
-    options.memory_budget_bytes = parse_size(FLAGS_memory_budget).value();
     options.state_cache_bytes = parse_size(FLAGS_state_cache);
     options.pages_state = FLAGS_state_cache != "all";
     options.reads_damaged_state = FLAGS_read_damaged_state;

@@ -30,11 +30,11 @@ DEFINE_string(search_listen, "", "listen address for the OpenSearch-compatible R
 DEFINE_string(search_advertise, "",
               "address of this node in the search API's node list, as host:port or :port; empty: --search-listen");
 DEFINE_uint32(search_threads, 0, "number of threads for searches, and again for indexing; 0: one per CPU, up to 32");
-DEFINE_string(search_cache, "128MiB",
-              "size of the cache for blocks of search segments; by default at most 1/4 of --memory-limit");
-DEFINE_string(search_buffer, "512MiB",
-              "memory for the search API's requests and responses in flight, beyond which they get HTTP 429; by "
-              "default at most 1/8 of --memory-limit");
+DEFINE_string(search_cache, "auto",
+              "size of the cache for blocks of search segments; auto: 1/4 to 1/16 of --memory-limit");
+DEFINE_string(search_buffer, "auto",
+              "memory for the search API's requests and responses in flight, beyond which they get HTTP 429; "
+              "auto: 1/8 of --memory-limit");
 DEFINE_string(
     search_tika_url, "",
     "Apache Tika server that reads PDF and office documents for attached indices; empty: index only their names");

@@ -20,6 +20,7 @@
 
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/node_memory.h"
 #include "runtime/private_files.h"
 #include "runtime/text.h"
 
@@ -103,8 +104,10 @@ void ThreadDisk::handle(Message message) {
     if (files_ && workers_.size() > 1 && answer_from_memory(message)) return;
     std::unique_lock lock(mutex_);
     const size_t bytes = message.payload.size();
-    const bool full =
-        queue_.size() >= kQueuedRequestsMax || (!queue_.empty() && queued_bytes_ + bytes > kQueuedBytesMax);
+    // The ChunkService must reach its own bound first, because it can send the writer elsewhere.
+    const uint64_t chunk_share = node_memory().share(MemoryUse::kChunks);
+    const uint64_t bytes_max = kQueuedBytesMax + (chunk_share == NodeMemory::kUnlimited ? 0 : chunk_share);
+    const bool full = queue_.size() >= kQueuedRequestsMax || (!queue_.empty() && queued_bytes_ + bytes > bytes_max);
     if (!full) {
         queued_bytes_ += bytes;
         queue_.push_back(std::move(message));

@@ -291,7 +291,7 @@ TEST_F(ChunkPutTest, bytes_in_flight_are_bounded) {
         if (kit->has(Body::kChunkPutReply)) break;
         accepted++;
     }
-    EXPECT_EQ(accepted, ChunkService::kPutBytesMax / kChunkBytesMax);
+    EXPECT_EQ(accepted, ChunkService::kMemoryBytesDefault / kChunkBytesMax);
     EXPECT_EQ(put_answer(id).status().code(), pb::STATUS_RESOURCE_EXHAUSTED);
     EXPECT_EQ(kit->count(Body::kDiskRequest), 1u) << "what begins a volume is written apart";
     run_disk();
