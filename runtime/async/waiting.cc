@@ -44,6 +44,20 @@ Task<Mutex::Lock> Mutex::lock(Deadline deadline) {
     co_return held;
 }
 
+Task<Semaphore::Permit> Semaphore::acquire(uint64_t units, Deadline deadline) {
+    const Mutex::Lock turn = co_await waiters_.lock(deadline);
+    if (!turn) co_return nullptr;
+    while (used_ != 0 && used_ + units > capacity_) {
+        const bool is_notified = co_await released_.wait(deadline);
+        if (!is_notified) co_return nullptr;
+    }
+    used_ += units;
+    co_return Permit(this, [this, units](void*) {
+        used_ -= units;
+        released_.notify_all();
+    });
+}
+
 Task<> when_all(std::vector<Task<>> tasks) {
     std::exception_ptr failure;
     for (const Task<>& task : tasks) {

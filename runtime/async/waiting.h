@@ -33,6 +33,23 @@ class Mutex {
     std::list<ConditionVariable> queue_;  // The first one holds the lock.
 };
 
+// Grants units, such as bytes, in the order of the requests. It must outlive its permits and waiters.
+class Semaphore {
+ public:
+    using Permit = std::shared_ptr<void>;  // Destroying it returns the units.
+
+    explicit Semaphore(uint64_t capacity) : capacity_(capacity) {}
+
+    // Returns null if the deadline comes first. More than the capacity is granted when nothing else is.
+    Task<Permit> acquire(uint64_t units, Deadline deadline);
+
+ private:
+    const uint64_t capacity_;
+    uint64_t used_ = 0;
+    Mutex waiters_;
+    ConditionVariable released_;
+};
+
 // Waits until all tasks have ended, then throws the failure of the first that has one.
 Task<> when_all(std::vector<Task<>> tasks);
 // Returns true or throws if `work` ends in time. Otherwise destroys it and returns false.

@@ -127,6 +127,7 @@ Task<> write_piece(s3::ObjectStore& store, uint64_t inode, uint64_t offset, std:
     // A coroutine's parameters live until its task is destroyed, which a slow client can delay.
     const s3::WriteMemory::Grant held = std::move(grant);
     const s3::WriteMemory::Grant storing = store.write_memory().note_storing(held);
+    const Semaphore::Permit turn = co_await store.write_memory().turn_to_store(held);
     Message request;
     request->mutable_client_write()->mutable_at()->set_inode(inode);
     request->mutable_client_write()->set_offset(offset);
@@ -146,18 +147,20 @@ Task<> store_body(Call& call, uint64_t inode) {
     std::string received;
     bool is_complete = false;
     for (uint64_t offset = 0; !is_complete;) {
-        size_t length = std::min<uint64_t>(store.write_memory().chunk_bytes(), announced - offset);
+        const size_t chunk_bytes = std::min<uint64_t>(store.write_memory().chunk_bytes(), announced - offset);
         s3::WriteMemory::Grant grant;
-        if (length > s3::WriteMemory::kFreeBytes) grant = co_await store.write_memory().grant_to_fill(length);
-        length = std::max(grant.bytes(), s3::WriteMemory::kFreeBytes);
+        size_t length = s3::WriteMemory::kFreeBytes;
         std::string piece;
-        piece.reserve(length);
         while (piece.size() < length && !is_complete) {
             if (received.empty()) received = co_await call.exchange.read();
             is_complete = received.empty();
             const size_t taken = std::min(received.size(), length - piece.size());
+            piece.reserve(length);
             piece.append(received, 0, taken);
             received.erase(0, taken);
+            if (piece.size() < length || length >= chunk_bytes) continue;
+            const bool has_grown = co_await store.write_memory().grow_to_fill(&grant, chunk_bytes, offset + length);
+            if (has_grown) length = grant.bytes();
         }
         co_await call.authorize(need);
         if (storing) co_await *storing;
@@ -262,7 +265,8 @@ Task<> download_file(Call& call) {
     const auto read_next = [&] {
         length = left.length == total ? std::min(length, total) : transfer.next_piece_bytes(left.length);
         left.length -= length;
-        return read_piece(call.router, file, std::exchange(left.offset, left.offset + length), length);
+        return transfer.fetch(read_piece(call.router, file, std::exchange(left.offset, left.offset + length), length),
+                              length);
     };
     const Need need = file_need("fs:Read");
     std::optional<Task<Payload>> ahead(read_next());

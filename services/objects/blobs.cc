@@ -65,11 +65,11 @@ Task<> BlobWriter::write(std::string_view bytes) {
 
 // The piece is full, but its chunk is not.
 Task<> BlobWriter::make_room() {
-    if (stored_ == chunk_begin_ && grant_.bytes() == 0) {
+    if (stored_ == chunk_begin_) {
         uint64_t wanted = store_.write_memory().chunk_bytes();
         if (expected_bytes_ > size()) wanted = std::min(wanted, expected_bytes_ - chunk_begin_);
-        grant_ = co_await store_.write_memory().grant_to_fill(wanted);
-        if (grant_.bytes() != 0) {
+        const bool has_grown = co_await store_.write_memory().grow_to_fill(&grant_, wanted, size());
+        if (has_grown) {
             piece_.reserve(grant_.bytes());
             co_return;
         }
@@ -113,6 +113,7 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     const WriteMemory::Grant held = std::move(grant);
     const WriteMemory::Grant storing = store_.write_memory().note_storing(held);
     Payload content = std::exchange(bytes, {});
+    const Semaphore::Permit turn = co_await store_.write_memory().turn_to_store(held);
     if (is_whole_chunk) {
         const bool is_written = co_await write_stripe(offset, content);
         if (is_written) co_return;
@@ -209,6 +210,7 @@ Task<> BlobWriter::move_to_blob(pb::ChangeObject* step) {
 // Content of at most one chunk needs no blob.
 Task<pb::ObjectChanged> BlobWriter::put_as_file(pb::ChangeObject step) {
     const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
+    const Semaphore::Permit turn = co_await store_.write_memory().turn_to_store(grant_);
     stored_ = piece_.size();
     step.set_key(key_);
     step.mutable_put()->mutable_object()->set_size(stored_);
@@ -242,6 +244,7 @@ Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
 
 Task<std::optional<pb::ObjectChanged>> BlobWriter::put_in_block(const pb::ChangeObject& step) {
     const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
+    const Semaphore::Permit turn = co_await store_.write_memory().turn_to_store(grant_);
     const Payload content(std::exchange(piece_, {}));
     std::optional<pb::ObjectChanged> changed = co_await store_.blocks().put(bucket_, key_, step, content, acknowledge_);
     if (changed) {
@@ -308,7 +311,7 @@ Task<BlobReader::Piece> BlobReader::fetch() {
         piece.bytes = kept->slice(piece.offset, length);
         co_return piece;
     }
-    piece.bytes = co_await read(part.blob(), piece.offset, length);
+    piece.bytes = co_await transfer_.fetch(read(part.blob(), piece.offset, length), length);
     if (is_small && length == part.size()) store_.cache().add(part.blob(), piece.bytes);
     co_return piece;
 }

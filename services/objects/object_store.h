@@ -39,7 +39,7 @@ class ObjectStore {
           buckets_(router_),
           quotas_(router_),
           directories_(*this, router_),
-          write_memory_(router_.world(), options.transfer_memory_bytes),
+          write_memory_(router_, options.transfer_memory_bytes),
           cache_(options.cache_bytes, router_.world().dispatcher.metrics()) {}
 
     const StoreOptions& options() const { return options_; }
@@ -107,6 +107,7 @@ class ObjectStore {
     uint64_t next_stripe_us_ = 0;  // Until then, new content is replicated.
     size_t transfers_ = 0;
     uint64_t read_buffer_bytes_ = 0;  // What they hold of StoreOptions::transfer_memory_bytes.
+    size_t fetching_bytes_ = 0;       // Of their pieces that the cluster has yet to deliver.
     uint64_t puts_ = 0;
     BlobBlocks blocks_{*this};
     Errands errands_;

@@ -10,13 +10,14 @@ namespace {
 
 constexpr uint64_t kReadPieceBytesMin = 64 << 10;  // One checksum block.
 constexpr uint64_t kReadPieceBytesMax = 4 << 20;
+constexpr uint64_t kFetchWindowBytes = 64 << 20;  // Another node's send queue holds no more.
 constexpr uint64_t kSmallDocumentBytes = 4 << 10;
 constexpr uint64_t kMemoryPerDocumentByte = 8;
 
 }  // namespace
 
 uint64_t transfer_buffer_bytes() {
-    return std::min(node_memory().share(MemoryUse::kTransfers), node_memory().share(MemoryUse::kClients)) / 2;
+    return node_memory().share(MemoryUse::kTransfers) / 4 * 3;
 }
 
 Task<> reserve_or_slow_down(MemoryReservation* memory, uint64_t bytes) {
@@ -49,13 +50,22 @@ void Transfer::set_extra(uint64_t bytes) {
     extra_.resize(bytes);
 }
 
-// Downloads share what uploads leave. A slow client keeps its pieces, so a fair share alone would not bound the sum.
+Task<Payload> Transfer::fetch(Task<Payload> read, uint64_t bytes) {
+    const WriteMemory::Grant fetching(&store_.fetching_bytes_, bytes);
+    const Task<Payload> reading = std::move(read);
+    co_return co_await reading;
+}
+
+// Downloads share two thirds of what uploads leave. A slow client keeps its pieces, so a fair share alone would not
+// bound the sum.
 uint64_t Transfer::next_piece_bytes(uint64_t left_bytes) {
     set_extra(previous_extra_bytes_);
     const uint64_t all = store_.options_.transfer_memory_bytes;
-    const uint64_t for_reads = all - std::min<uint64_t>(all, store_.write_memory_.used_bytes());
+    const uint64_t for_reads = (all - std::min<uint64_t>(all, store_.write_memory_.used_bytes())) / 3 * 2;
     const uint64_t free_bytes = for_reads - std::min(for_reads, store_.read_buffer_bytes_);
-    const uint64_t fair = std::bit_floor(std::min(for_reads / (2 * store_.transfers_), free_bytes));
+    const bool is_window_open = store_.fetching_bytes_ < kFetchWindowBytes / 4;
+    const uint64_t of_window = kFetchWindowBytes / (is_window_open ? 1 : store_.transfers_);
+    const uint64_t fair = std::bit_floor(std::min({for_reads / (2 * store_.transfers_), free_bytes, of_window}));
     const uint64_t wanted = std::min(left_bytes, std::clamp(fair, kReadPieceBytesMin, kReadPieceBytesMax));
     const uint64_t least = std::min(wanted, kReadPieceBytesMin);
     previous_extra_bytes_ = extra_.try_grow_optional(wanted - least) ? wanted - least : 0;

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "runtime/node_memory.h"
+#include "runtime/payload.h"
 #include "runtime/task.h"
 
 namespace sandstore::s3 {
@@ -36,6 +37,8 @@ class Transfer {
     Task<> admit(uint64_t total_bytes);
     // Returns the length of the next piece, at most `left_bytes`. The piece before the previous one must be gone.
     uint64_t next_piece_bytes(uint64_t left_bytes);
+    // Awaits the `read` of such a piece. Pieces get shorter while many bytes are on their way.
+    Task<Payload> fetch(Task<Payload> read, uint64_t bytes);
 
  private:
     void set_extra(uint64_t bytes);

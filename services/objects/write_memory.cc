@@ -3,37 +3,55 @@
 #include <algorithm>
 #include <bit>
 
+#include "runtime/check.h"
+
 namespace sandstore::s3 {
 namespace {
 
 constexpr size_t kBlobChunkBytesMax = 4 << 20;
 constexpr size_t kMergeShareDivisor = 8;
+constexpr size_t kGrantPerReceivedByte = 4;
+// Sending more at once would only overflow the queues to other nodes, however much memory there is.
+constexpr size_t kStoreWindowBytes = 96 << 20;
+constexpr size_t kMergeWindowBytes = 16 << 20;
 constexpr uint64_t kGrantFirstPauseUs = 1'000;
 constexpr uint64_t kGrantPauseMaxUs = 16'000;
 constexpr uint64_t kGrantWaitMaxUs = 2'000'000;
 
 }  // namespace
 
-WriteMemory::WriteMemory(const World& world, size_t bytes_max)
-    : world_(world),
+WriteMemory::WriteMemory(const Router& router, size_t bytes_max)
+    : router_(router),
+      store_window_(kStoreWindowBytes),
       chunk_bytes_(std::clamp(std::bit_floor(bytes_max / 2), kFreeBytes, kBlobChunkBytesMax)),
-      merging_bytes_max_(std::max(bytes_max / kMergeShareDivisor, chunk_bytes_)),
+      merging_bytes_max_(std::clamp(bytes_max / kMergeShareDivisor, chunk_bytes_, kMergeWindowBytes)),
       filling_bytes_max_(bytes_max - std::min(bytes_max, merging_bytes_max_)) {}
 
-Task<WriteMemory::Grant> WriteMemory::grant_to_fill(size_t bytes) {
-    const uint64_t until_us = world_.dispatcher.now_us() + kGrantWaitMaxUs;
-    MemoryReservation memory(MemoryUse::kTransfers);
+Task<bool> WriteMemory::grow_to_fill(Grant* grant, size_t chunk_bytes, uint64_t received_bytes) {
+    const size_t wanted = std::min<uint64_t>(chunk_bytes, kGrantPerReceivedByte * received_bytes);
+    SANDSTORE_CHECK(wanted > grant->bytes(), "wanted=", wanted, " granted=", grant->bytes());
+    const size_t bytes = wanted - grant->bytes();
+    const uint64_t until_us = router_.now_us() + kGrantWaitMaxUs;
     for (uint64_t pause_us = kGrantFirstPauseUs;
-         filling_bytes_ + bytes > filling_bytes_max_ || !memory.try_grow_optional(bytes);) {
-        if (storing_bytes_ == 0 || world_.dispatcher.now_us() >= until_us) co_return Grant();
-        co_await world_.sleep(pause_us);
+         filling_bytes_ + bytes > filling_bytes_max_ || !grant->memory_.try_grow_optional(bytes);) {
+        if (storing_bytes_ == 0 || router_.now_us() >= until_us) co_return false;
+        co_await router_.sleep(pause_us);
         pause_us = std::min(2 * pause_us, kGrantPauseMaxUs);
     }
-    co_return Grant(&filling_bytes_, std::move(memory));
+    *grant = Grant(&filling_bytes_, std::move(grant->memory_));
+    co_return true;
+}
+
+Task<Semaphore::Permit> WriteMemory::turn_to_store(const Grant& grant) {
+    if (grant.bytes() == 0) co_return nullptr;
+    Semaphore::Permit permit =
+        co_await store_window_.acquire(grant.bytes(), Deadline(router_, router_.world().timeout_us));
+    if (!permit) fail(kSlowDown, "Uploads arrive faster than the cluster stores them. Try again.");
+    co_return permit;
 }
 
 Task<WriteMemory::Grant> WriteMemory::grant_to_merge(size_t bytes) {
-    while (merging_bytes_ + bytes > merging_bytes_max_) co_await world_.sleep(kGrantPauseMaxUs);
+    while (merging_bytes_ + bytes > merging_bytes_max_) co_await router_.sleep(kGrantPauseMaxUs);
     co_return Grant(&merging_bytes_, MemoryReservation(MemoryUse::kTransfers, bytes));
 }
 

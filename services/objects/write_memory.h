@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "runtime/async/waiting.h"
 #include "runtime/node_memory.h"
 #include "services/objects/router.h"
 
@@ -38,26 +39,32 @@ class WriteMemory {
         size_t bytes() const { return bytes_; }
 
      private:
+        friend class WriteMemory;
+
         size_t* counter_ = nullptr;
         size_t bytes_ = 0;
         MemoryReservation memory_{MemoryUse::kTransfers};
     };
 
-    WriteMemory(const World& world, size_t bytes_max);
+    WriteMemory(const Router& router, size_t bytes_max);
 
     // The length of each of a blob's chunks except the last. It depends only on `bytes_max`.
     size_t chunk_bytes() const { return chunk_bytes_; }
     size_t used_bytes() const { return filling_bytes_ + merging_bytes_; }
 
-    // Returns memory to collect a chunk from a client, or an empty grant. Waits briefly if memory is about to be freed.
-    Task<Grant> grant_to_fill(size_t bytes);
+    // Enlarges `grant`, in which an upload collects a chunk of `chunk_bytes`, in proportion to the bytes that its client
+    // has sent so far. Returns false if there is no memory. Waits briefly if some is about to be freed.
+    Task<bool> grow_to_fill(Grant* grant, size_t chunk_bytes, uint64_t received_bytes);
     // Returns memory to merge a chunk. Waits only for other merges, whose speed no client controls.
     Task<Grant> grant_to_merge(size_t bytes);
     // Notes, for the lifetime of the result, that `grant` only waits for the cluster.
     Grant note_storing(const Grant& grant) { return {&storing_bytes_, grant.bytes()}; }
+    // Waits until the bytes of `grant` may be sent to the cluster. Throws SlowDown after the cluster's timeout.
+    Task<Semaphore::Permit> turn_to_store(const Grant& grant);
 
  private:
-    const World& world_;
+    const Router& router_;
+    Semaphore store_window_;
     const size_t chunk_bytes_;
     const size_t merging_bytes_max_;
     const size_t filling_bytes_max_;
