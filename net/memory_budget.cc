@@ -81,7 +81,10 @@ MemoryBudget::MemoryBudget(event_base* base, MetricsRegistry& metrics, size_t by
       refusals_(metrics.counter(
           "sandstore_memory_refusals_total",
           "Client connections closed because they waited for, or held, the memory budget for too long.")),
-      probe_(MemoryUse::kClients, [this](uint64_t) { return used(); }) {
+      probe_(MemoryUse::kClients, [this](uint64_t) {
+          if (awaited()) node_memory().note_shortage(MemoryUse::kClients);
+          return used();
+      }) {
     account_->wake = FileDescriptor(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
     if (!account_->wake.open()) throw std::runtime_error("cannot create an eventfd for the memory budget");
     const auto on_wake = [](evutil_socket_t, short, void* budget) { static_cast<MemoryBudget*>(budget)->serve(); };
@@ -146,6 +149,7 @@ void MemoryBudget::serve() {
         const Waiting next = queue_.front();
         queue_.pop_front();
         account_->awaited = !queue_.empty();
+        node_memory().note_progress(MemoryUse::kClients);
         next.waiter->on_memory(take(next.bytes, true));  // May ask again, or make others go.
     }
 }

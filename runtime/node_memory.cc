@@ -46,6 +46,13 @@ constexpr std::array<ShareRule, kMemoryUses> kShareRules = {{
     {"s3_cache", 1, 1, kNoShareBound},
 }};
 
+constexpr uint64_t kShortageRememberedUs = 3'000'000;  // Covers a client's pause before its retry.
+constexpr uint64_t kLargeGrantBytes = 64 << 10;
+
+uint64_t steady_clock_us() {
+    return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::microseconds(1);
+}
+
 }  // namespace
 
 std::string_view name_of(MemoryUse use) {
@@ -124,6 +131,7 @@ bool NodeMemory::try_take(MemoryUse use, uint64_t bytes) {
         if (own.used.compare_exchange_weak(before, before + bytes)) break;
     }
     charged_ += bytes;
+    if (bytes >= kLargeGrantBytes) note_progress(use);
     return true;
 }
 
@@ -136,6 +144,29 @@ void NodeMemory::give_back(MemoryUse use, uint64_t bytes) {
     account(use).used -= bytes;
     charged_ -= bytes;
     if (has_waiters()) wake();
+}
+
+// --- Shortages
+
+void NodeMemory::note_shortage(MemoryUse use) {
+    Account& own = account(use);
+    const uint64_t now_us = steady_clock_us();
+    if (own.short_until_us.exchange(now_us + kShortageRememberedUs) < now_us || own.short_since_us == 0)
+        own.short_since_us = now_us;
+}
+
+// Some requests cannot wait, so a share that is nearly full counts before the first of them is refused.
+bool NodeMemory::is_contended(MemoryUse use) const {
+    return steady_clock_us() < account(use).short_until_us ||
+           used(use) > share(use) - share(use) / kGuaranteedShareDivisor;
+}
+
+// A request that is too large by itself says nothing about the share.
+bool NodeMemory::is_starved(MemoryUse use, uint64_t duration_us) const {
+    const uint64_t since_us = account(use).short_since_us;
+    const uint64_t now_us = steady_clock_us();
+    return since_us != 0 && now_us >= since_us + duration_us && now_us < account(use).short_until_us &&
+           (used(use) >= share(use) / 2 || is_exhausted());
 }
 
 // --- Waiting
@@ -193,6 +224,7 @@ void MemoryWait::await_suspend(std::coroutine_handle<> waiter) {
 
 bool MemoryWait::try_grant() {
     is_granted_ = reservation_->try_grow(std::min(bytes_, reservation_->memory_->share(reservation_->use_)));
+    if (!is_granted_) reservation_->memory_->note_shortage(reservation_->use_);
     return is_granted_;
 }
 
@@ -239,6 +271,7 @@ bool MemoryReservation::try_grow_optional(uint64_t bytes) {
 bool MemoryReservation::grow_or_refuse(uint64_t bytes) {
     if (try_grow(bytes)) return true;
     ++memory_->account(use_).refusals;
+    if (bytes_ + bytes <= memory_->share(use_)) memory_->note_shortage(use_);
     return false;
 }
 

@@ -43,6 +43,9 @@ inline constexpr size_t kMemoryUses = static_cast<size_t>(MemoryUse::kS3Cache) +
 // What an HTTP connection takes with its buffers, its TLS state and a small request.
 inline constexpr uint64_t kHttpConnectionBytes = 64 << 10;
 
+// A client that moves no byte for this long is disconnected if its request holds contended memory.
+inline constexpr uint64_t kStalledClientUs = 2'000'000;
+
 std::string_view name_of(MemoryUse use);  // As in metrics: "search_cache".
 
 class MemoryProbe;
@@ -71,6 +74,14 @@ class NodeMemory {
     // Only the guaranteed part of each share is granted.
     bool is_exhausted() const { return used() + reserve_bytes() > limit_; }
 
+    // --- Shortages. Reservations report their own; a budget that has its own queue calls the first two functions.
+    void note_shortage(MemoryUse use);  // A request waits or was refused. Repeat it each second while that lasts.
+    void note_progress(MemoryUse use) { account(use).short_since_us = 0; }  // A large request was granted.
+    // Whether other requests need the memory of this use, so that a stalled client must give up its part.
+    bool is_contended(MemoryUse use) const;
+    // Whether the use has been short of memory for `duration_us` without any progress.
+    bool is_starved(MemoryUse use, uint64_t duration_us) const;
+
     // --- For the node's assembly, on the event loop.
     // Takes in the process's measured memory, reads the probes and resizes the caches.
     // `is_after_trim`: the allocator has just returned its free pages to the system.
@@ -93,6 +104,8 @@ class NodeMemory {
         std::atomic<uint64_t> used = 0;
         std::atomic<uint64_t> waits = 0;
         std::atomic<uint64_t> refusals = 0;
+        std::atomic<uint64_t> short_since_us = 0;  // Both by the steady clock. 0: no shortage.
+        std::atomic<uint64_t> short_until_us = 0;
         bool is_overridden = false;
         std::list<MemoryWait*> waiters;  // Oldest first. For the event loop.
     };

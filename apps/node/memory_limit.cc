@@ -24,6 +24,7 @@ namespace {
 constexpr uint64_t kLimitCheckIntervalUs = 200'000;
 constexpr uint64_t kChecksPerCgroupRead = 5;
 constexpr uint64_t kMebibyte = uint64_t{1} << 20;
+constexpr uint64_t kStarvedAfterUs = 10'000'000;
 constexpr uint64_t kBufferAllowanceBytes = 512 * kMebibyte;  // Client buffers and caches, at their default sizes.
 constexpr uint64_t kProgramBytes = 16 * kMebibyte;           // Code and stacks.
 constexpr uint64_t kIgnoredChangeShare = 32;
@@ -172,6 +173,7 @@ void MemoryLimitWatcher::report_account() {
         share.set_use(std::string(name_of(use)));
         share.set_used_bytes(memory.used(use));
         share.set_limit_bytes(memory.share(use));
+        share.set_starved(memory.is_starved(use, kStarvedAfterUs));
     }
     message->set_to_actor(pb::ACTOR_STATUS);
     message->set_from_actor(pb::ACTOR_EXTERNAL);

@@ -10,6 +10,7 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "actors/chunk/chunk_key.h"
 #include "runtime/text.h"
 
 #pragma weak mallctl  // Sanitizers and unit tests have another allocator.
@@ -121,6 +122,11 @@ void MemorySampler::sample() {
     if (is_after_trim) trim_ = {};
     needs_trim_ = needs_trim_ || memory.has_denied();
     memory.sample(resident_bytes(), is_after_trim);
+    if (memory.used(MemoryUse::kChunks) + kChunkBytesStored > memory.share(MemoryUse::kChunks)) {
+        memory.note_shortage(MemoryUse::kChunks);
+    } else {
+        memory.note_progress(MemoryUse::kChunks);
+    }
     if (needs_trim_) {
         trim_heap(kDeniedTrimEveryUs);
     } else if (memory.squeezes_caches()) {

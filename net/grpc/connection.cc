@@ -12,6 +12,7 @@ constexpr uint32_t kStreamWindowBytes = 256 << 10;
 constexpr int32_t kConnectionWindowBytes = 16 << 20;  // It is returned at once; the streams do the accounting.
 constexpr size_t kWriteBytes = 32 << 10;
 constexpr int kWritesPerTurn = 8;
+constexpr uint64_t kCallStallCheckUs = 500'000;
 constexpr uint64_t kSweepUs = 30'000'000;
 
 Connection& connection_at(void* self) {
@@ -35,7 +36,8 @@ Connection::Connection(Server& server, HttpExchange& exchange, int socket, Chann
       channel_(channel),
       on_end_(std::move(on_end)),
       next_turn_(exchange.loop(), [this] { turn(false); }),
-      sweep_timer_(exchange.loop(), [this] { sweep(); }) {
+      sweep_timer_(exchange.loop(), [this] { sweep(); }),
+      stall_timer_(exchange.loop(), [this] { end_stalled_calls(); }) {
     const auto on_event = [](int, short events, void* self) { connection_at(self).turn((events & EV_READ) != 0); };
     readable_.reset(event_new(exchange.loop(), socket, EV_READ | EV_PERSIST, on_event, this));
     writable_.reset(event_new(exchange.loop(), socket, EV_WRITE, on_event, this));
@@ -200,6 +202,30 @@ void Connection::sweep() {
         if (stream.note_sweep()) nghttp2_submit_rst_stream(session(), NGHTTP2_FLAG_NONE, id, NGHTTP2_INTERNAL_ERROR);
     }
     sweep_timer_.start_us(kSweepUs);
+    turn(false);
+}
+
+void Connection::watch_for_stalls() {
+    if (!stall_timer_.running()) stall_timer_.start_us(kCallStallCheckUs);
+}
+
+// A call that only waits for its turn on a slow connection is not stalled.
+void Connection::end_stalled_calls() {
+    const size_t socket_bytes = exchange_.unacknowledged_bytes();
+    const bool has_drained = std::exchange(socket_bytes_, socket_bytes) != socket_bytes && !output_.empty();
+    const bool is_reading = std::exchange(has_sent_data_, false) || has_drained;
+    const bool is_sending = std::exchange(has_received_data_, false);
+    const bool is_contended = node_memory().is_contended(server_.memory_use_);
+    for (auto& [id, stream] : streams_) {
+        if (!stream.waits_for_client()) continue;
+        watch_for_stalls();
+        const bool has_window = nghttp2_session_get_stream_remote_window_size(session(), id) > 0;
+        const bool has_turn_coming = stream.is_input_reserved_ ? is_sending : is_reading && has_window;
+        stream.stalled_us_ = has_turn_coming ? 0 : stream.stalled_us_ + kCallStallCheckUs;
+        if (stream.stalled_us_ <= kStalledClientUs || !is_contended) continue;
+        is_broken_ |= !output_.empty() && !is_reading;  // The reset could not be sent.
+        nghttp2_submit_rst_stream(session(), NGHTTP2_FLAG_NONE, id, NGHTTP2_INTERNAL_ERROR);
+    }
     turn(false);
 }
 

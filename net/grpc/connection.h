@@ -35,6 +35,8 @@ class Connection {
     void read();
     void flush();
     void sweep();
+    void watch_for_stalls();
+    void end_stalled_calls();
 
     Server& server_;
     HttpExchange& exchange_;
@@ -45,7 +47,11 @@ class Connection {
     EventPointer writable_;
     LoopTimer next_turn_;
     LoopTimer sweep_timer_;
-    std::string output_;  // Frames that the socket has not taken yet.
+    LoopTimer stall_timer_;           // Runs while a call waits for the client.
+    bool has_sent_data_ = false;      // Of any call, since that timer last fired.
+    bool has_received_data_ = false;  // Likewise.
+    size_t socket_bytes_ = 0;         // Unacknowledged at that time.
+    std::string output_;              // Frames that the socket has not taken yet.
     bool is_in_turn_ = false;
     bool has_written_ = true;  // Since the last sweep, unless nothing was waiting then.
     bool is_broken_ = false;

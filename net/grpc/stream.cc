@@ -58,6 +58,10 @@ bool Stream::charge_memory() {
            (reader_.memory_bytes() <= kSmallStreamBytes && node_memory().used(use) <= share + share / kOverdraftShare);
 }
 
+bool Stream::waits_for_client() const {
+    return output_bytes_ > kSmallStreamBytes || is_input_reserved_;
+}
+
 bool Stream::note_sweep() {
     const bool is_slow = std::exchange(moved_bytes_, 0) < kStalledBytesMax;
     const bool is_stalled = is_slow && (!is_welcome_ || reader_.buffered_bytes() + output_bytes_ > kStalledBytesMax);
@@ -126,6 +130,7 @@ void Stream::add_input(std::string_view bytes) {
     reader_.append(bytes);
     unacknowledged_bytes_ += bytes.size();
     moved_bytes_ += bytes.size();
+    connection_.has_received_data_ = true;
     lacks_memory_ = !charge_memory();
 }
 
@@ -166,6 +171,7 @@ Task<> Stream::send(Payload bytes) {
     if (!is_answered_) submit_head("200");
     nghttp2_session_resume_data(connection_.session(), id_);
     connection_.schedule_turn();
+    if (waits_for_client()) connection_.watch_for_stalls();
     while (output_bytes_ > kQueuedBytesMax) co_await wait();
 }
 
@@ -192,6 +198,8 @@ ssize_t Stream::take_output(uint8_t* to, size_t bytes_max, uint32_t* flags) {
         output_.pop_front();
     }
     moved_bytes_ += taken;
+    stalled_us_ = 0;
+    connection_.has_sent_data_ = true;
     charge_memory();
     if (was_full && output_bytes_ <= kQueuedBytesMax) connection_.ready_.push_back(id_);
     if (output_.empty() && !trailers_.empty()) {

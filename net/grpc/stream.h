@@ -48,8 +48,9 @@ class Stream {
     Task<> wait();
     void abort(Code code, std::string_view message);
     void submit_head(std::string_view http_status);
-    bool charge_memory();  // False: there is too little for more input.
-    bool note_sweep();     // True: the call is stalled and must be reset.
+    bool charge_memory();           // False: there is too little for more input.
+    bool waits_for_client() const;  // While it holds more than a small call.
+    bool note_sweep();              // True: the call is stalled and must be reset.
 
     Connection& connection_;
     const int32_t id_;
@@ -68,6 +69,8 @@ class Stream {
     bool is_closed_ = false;
     size_t moved_bytes_ = 0;  // Since the last sweep.
     bool was_stalled_ = false;
+    uint64_t stalled_us_ = 0;  // Of waiting for the client without progress.
+    bool is_input_reserved_ = false;
     MemoryReservation memory_;
     std::function<void(bool)> resume_;
     std::optional<LoopTimer> deadline_;

@@ -1,9 +1,11 @@
 #include "net/http_stream/http_door.h"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <strings.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,6 +22,7 @@ constexpr size_t kReadBytes = 64 << 10;
 constexpr size_t kTurnBytes = 256 << 10;    // Then the other connections have their turn, and the actors.
 constexpr size_t kRequestBytes = 16 << 10;  // What a request counts for in that.
 constexpr size_t kPiecesPerWrite = 64;
+constexpr uint64_t kStallCheckUs = 250'000;
 constexpr uint64_t kLingerUs = 5'000'000;
 constexpr uint64_t kEvictAfterUs = 100'000;  // A new connection has this long to send its request.
 constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooLarge = 431;
@@ -171,6 +174,7 @@ void HttpExchange::end_request() {
     if (quota_ != nullptr && idle_since_us_ == 0) --quota_->used;
     idle_since_us_ = door_.net_.host.now_us();
     quota_ = nullptr;
+    memory_use_.reset();
     headers_ = {};
     pacer_ = nullptr;
     console_caller_.reset();
@@ -369,19 +373,37 @@ void HttpExchange::note_moved(size_t bytes) {
     patience_us_ = std::min(limit_us, patience_us_ + bytes * 1'000'000 / options.bytes_per_s_min);
 }
 
+size_t HttpExchange::unacknowledged_bytes() const {
+    int bytes = 0;
+    ioctl(socket_, SIOCOUTQ, &bytes);
+    return static_cast<size_t>(bytes);
+}
+
 // Without events: for the loop's next turn.
 Task<> HttpExchange::wait(short events) {
-    const Awaited<bool> woken;
-    const uint64_t since_us = door_.net_.host.now_us();
-    on_wake_ = woken.callback();
-    awaited_events_ = events;
-    if (events != 0) event_add((events == EV_READ ? readable_ : writable_).get(), nullptr);
+    const bool holds_memory = memory_use_ && (events == EV_WRITE || *memory_use_ != MemoryUse::kTransfers);
     bytes_in_turn_ = 0;
-    timer_.start_us(events == 0 ? 0 : patience_us_);
-    const bool in_time = co_await woken;
-    if (events == 0) co_return;
-    if (!in_time) throw ConnectionLost("timeout: the client is too slow");
-    patience_us_ -= std::min(patience_us_, door_.net_.host.now_us() - since_us);
+    std::optional<size_t> queued_bytes;
+    // Checks are counted instead of time, so that a pause of this node does not count against the client.
+    for (uint64_t stalled_us = 0;; stalled_us += kStallCheckUs) {
+        const Awaited<bool> woken;
+        const uint64_t since_us = door_.net_.host.now_us();
+        const uint64_t timeout_us = holds_memory ? std::min(patience_us_, kStallCheckUs) : patience_us_;
+        on_wake_ = woken.callback();
+        awaited_events_ = events;
+        if (events != 0) event_add((events == EV_READ ? readable_ : writable_).get(), nullptr);
+        timer_.start_us(events == 0 ? 0 : timeout_us);
+        const bool in_time = co_await woken;
+        if (events == 0) co_return;
+        if (!in_time && timeout_us == patience_us_) throw ConnectionLost("timeout: the client is too slow");
+        patience_us_ -= std::min(patience_us_, door_.net_.host.now_us() - since_us);
+        if (in_time) co_return;
+        if (const size_t now = unacknowledged_bytes(); std::exchange(queued_bytes, now) != now) stalled_us = 0;
+        if (stalled_us >= kStalledClientUs && memory_use_ && node_memory().is_contended(*memory_use_)) {
+            door_.net_.count_refused("stalled_client");
+            throw ConnectionLost("the client has stalled, and other requests need its memory");
+        }
+    }
 }
 
 void HttpExchange::wake(bool in_time) {

@@ -64,7 +64,11 @@ class HttpExchange {
     // For this request: the quota that welcome() charges, and header lines for its response. Both must outlive it.
     void set_quota(RequestQuota* quota) { quota_ = quota; }
     void set_headers(std::string_view lines) { headers_ = lines; }
-    void demand_client() const;  // For long work that neither reads nor sends: it still waits.
+    // For this request: the use that it is charged to. While that is contended, a client that moves nothing for
+    // kStalledClientUs is disconnected. The body of an upload (kTransfers) may pause, because it cannot be resumed.
+    void set_memory_use(MemoryUse use) { memory_use_ = use; }
+    size_t unacknowledged_bytes() const;  // In the socket. A slow reader lowers it long before the socket is writable.
+    void demand_client() const;           // For long work that neither reads nor sends: it still waits.
 
     // Limits the rate of this request's body and of its response's body. The pacer is offered a number of bytes, and
     // returns how many of them (at least one) may move after what delay. It is dropped when the handler ends.
@@ -125,6 +129,7 @@ class HttpExchange {
     Pacer pacer_;
     std::optional<ConsoleCaller> console_caller_;
     RequestQuota* quota_ = nullptr;
+    std::optional<MemoryUse> memory_use_;
     std::string_view headers_;
     uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
     size_t bytes_in_turn_ = 0;

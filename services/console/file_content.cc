@@ -254,6 +254,7 @@ Task<> download_file(Call& call) {
     s3::ByteRange left;
     std::string headers = describe_download(call, path, file, &left);
     if (call.method() == "HEAD") co_return co_await call.exchange.answer(call.code, headers, left.length, Payload());
+    call.exchange.set_memory_use(MemoryUse::kTransfers);
     co_await transfer.admit(left.length);
     uint64_t length = transfer.next_piece_bytes(left.length);
     if (left.length > length) {

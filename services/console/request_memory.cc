@@ -26,7 +26,9 @@ uint64_t memory_of_request(const Call& call, std::string_view route) {
 }  // namespace
 
 Task<> reserve_request_memory(Call& call, std::string_view route) {
-    return s3::reserve_or_slow_down(&call.memory, memory_of_request(call, route));
+    const uint64_t bytes = memory_of_request(call, route);
+    if (bytes != 0) call.exchange.set_memory_use(MemoryUse::kApiRequests);
+    return s3::reserve_or_slow_down(&call.memory, bytes);
 }
 
 }  // namespace sandstore::console

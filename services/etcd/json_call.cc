@@ -12,6 +12,7 @@ constexpr std::string_view kJsonHeaders = "Content-Type: application/json\r\nX-C
 
 Task<> JsonCall::read_request(bool is_stream) {
     const size_t bytes_max = is_public() ? kPublicRequestBytesMax : kBodyBytesMax;
+    exchange.set_memory_use(MemoryUse::kEtcdRequests);
     if (is_stream) exchange.detect_dead_client();
     while (std::max<uint64_t>(body_.size(), head.content_length.value_or(0)) <= bytes_max) {
         const std::string piece = co_await exchange.read();

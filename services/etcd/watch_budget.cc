@@ -23,7 +23,10 @@ Task<> WatchBudget::Claim::wait_for(const AsyncClock& clock, size_t bytes) {
     shrink_to(0);
     const Deadline never(clock);
     const Mutex::Lock turn = co_await budget_.waiters_.lock(never);
-    while (!fits(bytes)) co_await budget_.released_.wait(never);
+    while (!fits(bytes)) {
+        node_memory().note_shortage(MemoryUse::kEtcdRequests);
+        co_await budget_.released_.wait(Deadline(clock, kStalledClientUs / 2));
+    }
     resize(bytes);
 }
 

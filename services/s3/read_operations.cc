@@ -140,6 +140,7 @@ Task<> send_object(Call& call) {
         call.add_header(names_of(object.checksum_kind()).header, checksum_text(object));
         call.add_header("x-amz-checksum-type", checksum_type(object));
     }
+    call.exchange.set_memory_use(MemoryUse::kTransfers);
     // The first piece comes before the head: what cannot be read at all is an error, and no short body.
     BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length,
                       call.reading.level);

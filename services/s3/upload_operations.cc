@@ -244,6 +244,7 @@ Task<> upload_part(Call& call) {
 Task<> list_parts(Call& call) {
     const uint32_t most = call.request.count("max-parts", kPartsListedMax, kPartsListedMax);
     uint32_t last = call.request.count("part-number-marker", 0, kPartsMax);
+    call.exchange.set_memory_use(MemoryUse::kS3Requests);
     co_await reserve_or_slow_down(&call.memory, most * kListedPartMemoryBytes);
     const pb::ObjectsRead found =
         co_await call.store.parts(*call.bucket, call.request.key, upload_of(call), last, most + 1);

@@ -101,8 +101,16 @@ std::string missing_feature_level(const pb::NodeStatus& node) {
 }
 
 std::string memory_problem(const pb::NodeStatus& node) {
-    if (!node.memory().full()) return "";
     const auto mebibytes = [](uint64_t bytes) { return str_format("%.1f", static_cast<double>(bytes) / (1 << 20)); };
+    if (!node.memory().full()) {
+        const auto& shares = node.memory().account().shares();
+        const auto share = std::ranges::find_if(shares, &pb::MemoryAccountStatus::Share::starved);
+        if (share == shares.end()) return "";
+        return str_cat("the memory share ", share->use(), " stays exhausted (", mebibytes(share->used_bytes()), " of ",
+                       mebibytes(share->limit_bytes()),
+                       " MiB), so its requests wait or are refused; check for a slow disk or slow clients, or raise "
+                       "--memory-limit");
+    }
     return str_cat("replicated state is at the memory limit (", mebibytes(node.memory().used_bytes()), " of ",
                    mebibytes(node.memory().limit_bytes()),
                    " MiB), so writes that add data are refused; delete data or raise the limit");

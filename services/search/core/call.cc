@@ -202,6 +202,7 @@ void Call::hold(size_t bytes) {
     if (held_bytes_ + bytes > kSmallCallBytes &&
         (wanted > shared.buffered_bytes_max || !memory_.grow_or_refuse(kCopiesOfHeldBytes * bytes))) {
         const bool is_alone_too_large = held_bytes_ + bytes > shared.buffered_bytes_max;
+        if (!is_alone_too_large) node_memory().note_shortage(MemoryUse::kSearchRequests);
         Error error(429, "circuit_breaking_exception",
                     str_cat("[in_flight_requests] Data too large, data for [<http_request>] would be [", wanted,
                             "b], which is larger than the limit of [", shared.buffered_bytes_max,
@@ -211,6 +212,7 @@ void Call::hold(size_t bytes) {
         throw Error(error.with("durability", is_alone_too_large ? "PERMANENT" : "TRANSIENT"));
     }
     held_bytes_ += bytes;
+    if (exchange_ != nullptr && held_bytes_ > kSmallCallBytes) exchange_->set_memory_use(MemoryUse::kSearchRequests);
     shared.buffered_bytes = wanted;
     memory_.resize(kCopiesOfHeldBytes * held_bytes_);
 }
