@@ -60,7 +60,8 @@ inline constexpr Level kIndexedKeyspace = 13;      // Format 2 of the etcd keysp
 inline constexpr Level kSharedUpload = 13;         // An upload can start with the content of another file.
 
 // --- Release 0.5
-inline constexpr Level kFencedCreates = 14;  // A delegation lasts until it is recalled, and fences late creates.
+inline constexpr Level kFencedCreates = 14;   // A delegation lasts until it is recalled, and fences late creates.
+inline constexpr Level kBoundedResults = 14;  // An etcd transaction can name the size from which its keys are deferred.
 
 inline constexpr Level kLatest = 14;
 

@@ -294,6 +294,7 @@ uint64_t change(const pb::ChangeKeyspace& request, const Occasion& when, RowTabl
     const std::optional<RowTable> before = may_fail_half_way(request.txn()) ? std::optional(*table) : std::nullopt;
     const uint64_t events_before = store.meta().history_events;
     Usage usage;
+    if (request.result_bytes_max() != 0) usage.deferred_above_bytes = request.result_bytes_max();
     if (const Refusal refusal = perform_change(request, when, &store, &usage, result)) {
         if (before) *table = *before;
         result->Clear();
@@ -310,6 +311,7 @@ uint64_t change(const pb::ChangeKeyspace& request, const Occasion& when, RowTabl
         store.trim_history((store.meta().is_indexed ? kTrimmedPerWrite : kBackgroundWorkMax) + added, false);
     store.save();
     fill_counters(store.meta(), result);
+    result->set_bounds_results(when.level >= feature::kBoundedResults);
     return work_of(usage);
 }
 
@@ -322,6 +324,8 @@ uint64_t read(const pb::ReadKeyspace& request, const RowTable& table, const Back
     if (request.continues()) store.ignore_recent_compactions();
     Usage usage;
     if (refusal == Result::NONE) refusal = perform_read(request, store, clock_us, &usage, result);
+    if (refusal == Result::NONE && request.result_bytes_max() != 0 && usage.response_bytes > request.result_bytes_max())
+        refusal = Result::RESPONSE_TOO_LARGE;
     if (refusal != Result::NONE) result->Clear();
     result->set_refusal(refusal);
     fill_counters(counters, result);

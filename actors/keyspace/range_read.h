@@ -14,6 +14,7 @@ inline constexpr size_t kValueLookupReads = 4;  // A lookup costs as much as a f
 struct Usage {
     size_t reads = 0;
     size_t response_bytes = 0;
+    size_t deferred_above_bytes = SIZE_MAX;  // ChangeKeyspace.result_bytes_max
 
     void add_response(const Etcd::KeyValue& pair);
     Refusal refusal() const;  // NONE while it is within the limits.

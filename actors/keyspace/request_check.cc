@@ -104,8 +104,11 @@ void add_contents(const Etcd::TxnRequest& request, TxnContents* contents) {
             contents->ranges |= operation.has_request_range();
             contents->puts |= operation.has_request_put();
             contents->deletes |= operation.has_request_delete_range();
-            contents->returns_previous |=
-                operation.request_put().prev_kv() || operation.request_delete_range().prev_kv();
+            const Etcd::DeleteRangeRequest& removal = operation.request_delete_range();
+            if (operation.has_request_range() || operation.request_put().prev_kv() || removal.prev_kv()) {
+                ++contents->reads;
+                contents->reads_spans |= !operation.request_range().range_end().empty() || !removal.range_end().empty();
+            }
             if (operation.has_request_range()) contents->is_serializable &= operation.request_range().serializable();
             if (operation.has_request_txn()) add_contents(operation.request_txn(), contents);
         }

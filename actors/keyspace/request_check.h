@@ -18,8 +18,9 @@ struct TxnContents {
     bool ranges = false;
     bool puts = false;
     bool deletes = false;
-    bool returns_previous = false;  // A put or delete asks for prev_kv.
-    bool is_serializable = true;    // Every range allows a stale read.
+    int reads = 0;                // Ranges, and puts and deletes that ask for prev_kv.
+    bool reads_spans = false;     // One of them has a range_end.
+    bool is_serializable = true;  // Every range allows a stale read.
 
     bool writes() const { return puts || deletes; }
 };

@@ -62,8 +62,9 @@ class Transaction {
         const Usage before = *usage_;
         if (result_->deferred().empty() || revision_seen_by(step) == 0) {
             read();
-            if (usage_->refusal() == Result::NONE || !is_indexed_ || revision_seen_by(step) == 0)
-                return usage_->refusal();
+            const bool fits =
+                usage_->refusal() == Result::NONE && usage_->response_bytes <= usage_->deferred_above_bytes;
+            if (fits || !is_indexed_ || revision_seen_by(step) == 0) return usage_->refusal();
         }
         *usage_ = before;
         response->Clear();

@@ -31,6 +31,11 @@ void MessageReader::append(std::string_view bytes) {
     buffer_ += bytes;
 }
 
+std::optional<size_t> MessageReader::next_length() const {
+    if (buffered_bytes() < kPrefixBytes) return std::nullopt;
+    return from_big_endian(std::string_view(buffer_).substr(taken_ + 1, kPrefixBytes - 1));
+}
+
 MessageReader::Result MessageReader::next(size_t bytes_max, std::string* message) {
     const std::string_view rest = std::string_view(buffer_).substr(taken_);
     if (rest.size() < kPrefixBytes) return Result::kIncomplete;

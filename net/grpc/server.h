@@ -29,6 +29,7 @@ class Server {
     const MemoryUse memory_use_;
     const Handler handler_;
     std::string buffer_ = std::string(kReadBytes, '\0');  // All connections read into it.
+    size_t unreserved_bytes_ = 0;                         // Of large messages that wait for their handlers.
     std::set<Connection*> connections_;
 };
 

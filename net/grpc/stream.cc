@@ -35,6 +35,7 @@ Stream::Stream(Connection& connection, int32_t id)
 
 Stream::~Stream() {
     task_.reset();
+    connection_.server_.unreserved_bytes_ -= unreserved_bytes_;
     if (is_welcome_ && --connection_.welcome_streams_ == 0) exchange().end_request();
 }
 
@@ -46,16 +47,27 @@ void Stream::welcome() {
     if (!std::exchange(is_welcome_, true) && connection_.welcome_streams_++ == 0) exchange().welcome();
 }
 
-// Small calls may overdraw the share a little, so that keepalives pass when large calls use all of it.
+// A client sends its first window unasked, so those bytes cannot wait for the share, and may take half of it in any
+// case. Small calls may overdraw the share a little, so that keepalives pass when large calls use all of it.
 bool Stream::charge_memory() {
-    const size_t bytes = kStreamOverheadBytes + 4 * head_bytes_ + reader_.memory_bytes() + output_bytes_;
-    if (bytes > memory_.bytes() && memory_.try_grow(bytes - memory_.bytes())) return true;
+    Server& server = connection_.server_;
+    const size_t input_bytes = is_input_reserved_ ? 0 : reader_.memory_bytes();
+    server.unreserved_bytes_ -= std::exchange(unreserved_bytes_, input_bytes > kSmallStreamBytes ? input_bytes : 0);
+    server.unreserved_bytes_ += unreserved_bytes_;
+    const size_t bytes = kStreamOverheadBytes + 4 * head_bytes_ + input_bytes + output_bytes_;
     const bool shrinks = bytes <= memory_.bytes();
+    const bool fits = shrinks || memory_.try_grow(bytes - memory_.bytes());
     memory_.resize(bytes);
-    const MemoryUse use = connection_.server_.memory_use_;
-    const uint64_t share = node_memory().share(use);
-    return shrinks ||
-           (reader_.memory_bytes() <= kSmallStreamBytes && node_memory().used(use) <= share + share / kOverdraftShare);
+    const NodeMemory& memory = node_memory();
+    const uint64_t share = memory.share(server.memory_use_);
+    if (unreserved_bytes_ != 0 && !shrinks)
+        return server.unreserved_bytes_ <= share / 2 && (fits || !memory.is_exhausted());
+    return fits || memory.used(server.memory_use_) - server.unreserved_bytes_ <= share + share / kOverdraftShare;
+}
+
+void Stream::note_input_reserved() {
+    is_input_reserved_ = true;
+    connection_.watch_for_stalls();
 }
 
 bool Stream::waits_for_client() const {
@@ -136,6 +148,7 @@ void Stream::add_input(std::string_view bytes) {
 
 MessageReader::Result Stream::next_message(size_t bytes_max, std::string* message) {
     const MessageReader::Result result = reader_.next(bytes_max, message);
+    if (result != MessageReader::Result::kIncomplete) is_input_reserved_ = false;
     charge_memory();
     if (result == MessageReader::Result::kIncomplete && unacknowledged_bytes_ != 0) {
         nghttp2_session_consume_stream(connection_.session(), id_, std::exchange(unacknowledged_bytes_, 0));

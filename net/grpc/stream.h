@@ -23,7 +23,10 @@ class Stream {
     // Until then the call must keep moving, and its connection may be closed to make room for another.
     void welcome();
 
-    MessageReader::Result next_message(size_t bytes_max, std::string* message);  // Does not wait.
+    MessageReader::Result next_message(size_t bytes_max, std::string* message);         // Does not wait.
+    std::optional<size_t> next_message_bytes() const { return reader_.next_length(); }  // Gives the client no window.
+    // The handler has reserved memory for that message, so the rest of it cannot be refused.
+    void note_input_reserved();
     // After kIncomplete: waits for more bytes, or returns false if the client has finished sending.
     Task<bool> await_input();
     bool is_truncated() const { return has_input_ended_ && reader_.buffered_bytes() != 0; }  // After kIncomplete.
@@ -71,6 +74,7 @@ class Stream {
     bool was_stalled_ = false;
     uint64_t stalled_us_ = 0;  // Of waiting for the client without progress.
     bool is_input_reserved_ = false;
+    size_t unreserved_bytes_ = 0;  // Its part of Server::unreserved_bytes_.
     MemoryReservation memory_;
     std::function<void(bool)> resume_;
     std::optional<LoopTimer> deadline_;

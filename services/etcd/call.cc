@@ -37,22 +37,31 @@ Task<> Call::guard_attempt() {
 }
 
 Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
-    const size_t result_bytes = result_bytes_of(request.txn());
+    const size_t likely_bytes = shared.keyspace.bounds_results() ? likely_result_bytes_of(request.txn()) : 0;
+    const size_t result_bytes = likely_bytes != 0 ? likely_bytes : result_bytes_of(request.txn());
+    request.set_result_bytes_max(likely_bytes);
     const MemoryReservation for_result = co_await reserve_for_read(result_bytes);
     caller_.outcome =
         make_status(pb::STATUS_UNAVAILABLE, "the connection was closed before the write was acknowledged");
     KeyspaceClient::Guard guard = std::bind_front(&Call::guard_attempt, this);
     pb::KeyspaceResult result = co_await shared.keyspace.change(std::move(request), std::move(guard));
     caller_.outcome.Clear();
+    owes_value_ = likely_bytes != 0 && !result.deferred().empty();
     if (result_bytes != 0) co_await await_turn_for(result);
     co_return result;
 }
 
 Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) {
-    const size_t result_bytes = result_bytes_of(request);
-    const MemoryReservation for_result = co_await reserve_for_read(result_bytes);
-    KeyspaceClient::Guard guard = std::bind_front(&Call::reauthorize, this);
-    pb::KeyspaceResult result = co_await shared.keyspace.read(std::move(request), allow_stale, std::move(guard));
+    const KeyspaceClient::Guard guard = std::bind_front(&Call::reauthorize, this);
+    MemoryReservation for_result(MemoryUse::kEtcdRequests);
+    pb::KeyspaceResult result;
+    for (size_t likely_bytes = likely_result_bytes_of(request);; likely_bytes = 0) {
+        request.set_result_bytes_max(likely_bytes);
+        for_result.resize(0);
+        for_result = co_await reserve_for_read(likely_bytes != 0 ? likely_bytes : result_bytes_of(request));
+        result = co_await shared.keyspace.read(request, allow_stale, guard);
+        if (likely_bytes == 0 || result.refusal() != pb::KeyspaceResult::RESPONSE_TOO_LARGE) break;
+    }
     co_await await_turn_for(result);
     co_await reauthorize();  // The read may have waited, and may show what was written after the key was removed.
     co_return result;

@@ -84,8 +84,6 @@ class Call {
     virtual Task<> end_stream() { co_return; }
     Task<> refuse(Error error);
     int http_status() const { return http_status_; }
-    // Counts `bytes` against the gateway's memory limit until the end of the call. Throws at the limit.
-    void hold(size_t bytes);
     static void grow_or_fail(MemoryReservation* memory, size_t to_bytes);  // For a response that must be buffered.
     // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the
     // result is then counted, but not refused.
@@ -103,9 +101,13 @@ class Call {
  protected:
     enum class Output { kReply, kMessage, kPart };
     static constexpr size_t kPublicRequestBytesMax = 4096;
-    static constexpr size_t kCopiesOfRequest = 4;  // Its bytes, their parsed forms, and a copy for retries.
+    static constexpr size_t kSmallRequestBytes = 4096;  // Never waits, so that keepalives pass large calls.
+    static constexpr size_t kCopiesOfRequest = 4;       // Its bytes, their parsed forms, and a copy for retries.
 
     Call(Shared& gateway, HttpExchange& connection, const RequestHead& request_head, Encoding wire_encoding);
+    // Waits for the memory of a request of `bytes`, which the call then holds. Throws if there is none in time.
+    Task<> hold_request(size_t bytes);
+    void end_request(size_t bytes, bool is_stream);  // Its size is known now. A stream may last for days.
     bool is_public() const { return access_ == Access::kPublic; }
     void note_received(size_t bytes) { caller_.uncharged_bytes += bytes; }
 
@@ -126,6 +128,8 @@ class Call {
     Need need_;  // Empty without a keeper.
     bool is_settled_ = false;
     MemoryReservation memory_{MemoryUse::kEtcdRequests};
+    Semaphore::Permit request_permit_;
+    bool owes_value_ = false;  // Its write is applied, and one value for the response has yet to be read.
     int http_status_ = kOk;
 };
 

@@ -50,6 +50,8 @@ struct Shared {
     const AsyncClock& clock;
     LoopShare rendering;
     WatchBudget watch_budget;
+    // Requests that filled the share would all wait for the memory of their results.
+    Semaphore request_bytes{node_memory().share(MemoryUse::kEtcdRequests) / 8 * 3};
 };
 
 // The HttpDoor that calls it must be destroyed first, and the router last.

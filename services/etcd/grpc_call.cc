@@ -27,13 +27,17 @@ std::optional<std::string> GrpcCall::next_message() {
 
 Task<> GrpcCall::read_request(bool is_stream) {
     if (!is_public()) message_bytes_max_ = is_stream ? kBatchBytes : kGrpcRequestBytesMax;
-    for (bool may_follow = true; !is_stream;) {
+    for (bool may_follow = true, is_held = false; !is_stream;) {
+        const std::optional<size_t> bytes = stream_.next_message_bytes();
+        if (bytes && *bytes <= message_bytes_max_ && !std::exchange(is_held, true)) {
+            co_await hold_request(*bytes);
+            if (*bytes > kSmallRequestBytes) stream_.note_input_reserved();
+        }
         message_ = next_message();
         if (message_) break;
         if (!may_follow) fail(Code::kInternal, "the request has no message");
         may_follow = co_await stream_.await_input();
     }
-    if (message_) hold(kCopiesOfRequest * message_->size());
     if (!is_public()) welcome();
 }
 

@@ -31,6 +31,7 @@ void KeyspaceClient::note(const pb::KeyspaceResult& result) {
     revision_seen_ = std::max(revision_seen_, result.revision());
     term_seen_ = std::max(term_seen_, result.term());
     is_indexed_ |= result.indexed();
+    bounds_results_ |= result.bounds_results();
 }
 
 Task<pb::KeyspaceResult> KeyspaceClient::change(pb::ChangeKeyspace request, Guard guard) {
@@ -178,6 +179,7 @@ Task<> KeyspaceClient::find_group(Deadline deadline) {
     cluster_id_ = identity.add(group()).value();
     term_seen_ = 0;
     revision_seen_ = 0;
+    bounds_results_ = false;
 }
 
 }  // namespace sandstore::etcd

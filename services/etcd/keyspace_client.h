@@ -38,6 +38,7 @@ class KeyspaceClient {
     void avoid_local_replica();  // For some seconds, because it lags.
 
     Etcd::Header header(int64_t revision) const;
+    bool bounds_results() const { return bounds_results_; }   // ChangeKeyspace.result_bytes_max may be set.
     int64_t revision_seen() const { return revision_seen_; }  // The newest in any result.
     // 0 until the table is found. It changes if the table is dropped.
     uint32_t group() const { return group_ ? group_->record().id() : 0; }
@@ -59,6 +60,7 @@ class KeyspaceClient {
     cluster::GroupPointer group_;
     uint64_t cluster_id_ = 0;
     int64_t revision_seen_ = 0;
+    bool bounds_results_ = false;
     uint64_t term_seen_ = 0;
     uint64_t avoid_local_until_us_ = 0;
 };

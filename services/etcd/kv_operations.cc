@@ -86,6 +86,7 @@ Task<> put(Call& call) {
     Etcd::TxnResponse& all = response_in(call, &result);
     Etcd::PutResponse& response = *all.mutable_responses(0)->mutable_response_put();
     *response.mutable_header() = all.header();
+    if (!result.deferred().empty()) co_return co_await reply_with_deferred(call, request, &result, true);
     co_await call.reply(response);
 }
 
