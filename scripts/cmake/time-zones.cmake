@@ -1,11 +1,12 @@
-# sandstore_embed_time_zones(<target>): adds the IANA time zone database of the build machine (Debian's tzdata) to the
-# target, because the container image has no zone files. search/time/time_zone.cc describes the layout.
-set(ZONEINFO_DIR /usr/share/zoneinfo CACHE PATH "The compiled time zone database to embed")
+# sandstore_embed_time_zones(<target>): adds the IANA time zone database to the target, so that a date means the same
+# on every system. search/time/time_zone.cc describes the layout.
+set(ZONEINFO_DIR ${PROJECT_SOURCE_DIR}/search/time/data CACHE PATH "The directory of the tzdata.zi to embed")
+find_program(ZIC_PROGRAM zic PATHS /usr/sbin REQUIRED)  # It comes with the C library.
 
 function(sandstore_embed_time_zones target)
     set(index ${ZONEINFO_DIR}/tzdata.zi)
     if(NOT EXISTS ${index})
-        message(FATAL_ERROR "Search needs ${index}: install tzdata, or set ZONEINFO_DIR")
+        message(FATAL_ERROR "Search needs ${index}: set ZONEINFO_DIR to a directory that has this file")
     endif()
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${index})
     file(STRINGS ${index} lines REGEX "^[ZL] ")
@@ -21,11 +22,12 @@ function(sandstore_embed_time_zones target)
     file(SHA256 ${index} hash)
     set(folder ${PROJECT_BINARY_DIR}/generated/time_zones/${hash})
     if(NOT EXISTS ${folder}/all.zst)
+        execute_process(COMMAND ${ZIC_PROGRAM} -b fat -d ${folder} ${index} COMMAND_ERROR_IS_FATAL ANY)
         set(parts)
         foreach(zone ${zones})
-            file(SIZE ${ZONEINFO_DIR}/${zone} bytes)
+            file(SIZE ${folder}/${zone} bytes)
             file(WRITE ${folder}/${zone}.txt "${bytes} ${zone} ${links_${zone}}\n")
-            list(APPEND parts ${folder}/${zone}.txt ${ZONEINFO_DIR}/${zone})
+            list(APPEND parts ${folder}/${zone}.txt ${folder}/${zone})
         endforeach()
         execute_process(COMMAND ${CMAKE_COMMAND} -E cat ${parts} OUTPUT_FILE ${folder}/all COMMAND_ERROR_IS_FATAL ANY)
         file(ARCHIVE_CREATE OUTPUT ${folder}/all.zst PATHS ${folder}/all FORMAT raw COMPRESSION Zstd

@@ -1,11 +1,10 @@
 #include "search/analysis/character_set.h"
 
-#include <utf8proc.h>
-
 #include <algorithm>
 #include <charconv>
 #include <map>
 
+#include "search/analysis/unicode_data.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
 
@@ -122,11 +121,11 @@ std::string_view ranges_of_property(std::string_view name) {
 const std::map<std::string_view, CharacterRanges>& general_categories() {
     static const auto* const categories = [] {
         auto* made = new std::map<std::string_view, CharacterRanges>;  // Worker threads may outlive static objects.
-        constexpr auto kLast = static_cast<int32_t>(CharacterSet::kLast);
-        for (int32_t first = 0, last = 0; first <= kLast; first = ++last) {
-            const utf8proc_category_t category = utf8proc_category(first);
-            while (last < kLast && utf8proc_category(last + 1) == category) ++last;
-            (*made)[utf8proc_category_string(first)].emplace_back(first, last);
+        const std::span<const CategoryRun> runs = category_runs();
+        for (size_t at = 0; at < runs.size(); ++at) {
+            const char32_t first = runs[at].first;
+            const char32_t last = at + 1 < runs.size() ? runs[at + 1].first - 1U : CharacterSet::kLast;
+            (*made)[category_name(category_of(first))].emplace_back(first, last);
         }
         return made;
     }();
@@ -200,9 +199,8 @@ struct CasedCharacter {
 };
 
 CasedCharacter cases_of(char32_t character) {
-    const auto own = static_cast<int32_t>(character);
-    const int32_t upper = character == U'ß' ? own : utf8proc_toupper(own);  // As in append_upper_case().
-    return {character, static_cast<char32_t>(upper), static_cast<char32_t>(utf8proc_tolower(upper))};
+    const char32_t upper = simple_upper_case(character);
+    return {character, upper, simple_lower_case(upper)};
 }
 
 const std::vector<CasedCharacter>& cased_characters() {
@@ -264,6 +262,10 @@ CharacterSet case_insensitive_range(char32_t first, char32_t last, bool is_unico
         if (is_inside(cases.upper) || is_inside(cases.folded)) ranges.emplace_back(cases.own, cases.own);
     }
     return CharacterSet(std::move(ranges));
+}
+
+CharacterSet unicode_14_characters() {
+    return set_of_definition("! Cn age=15.0");
 }
 
 std::optional<CharacterSet> java_character_class(std::string_view name, bool ignores_case, bool is_unicode) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "search/analysis/components.h"
+#include "search/analysis/re2_classes.h"
 #include "search/analysis/regex_program.h"
 #include "search/analysis/regexp_syntax.h"
 #include "search/analysis/unicode.h"
@@ -177,12 +178,18 @@ void JavaRegex::use_original_translation(std::string_view pattern, std::string_v
             unsupported("the regular expression flag [", flag, "]");
         }
     }
-    compiled_ = std::make_shared<re2::RE2>(
-        options.literal() ? std::string(pattern) : prefix + translate_java_regex(pattern, has_comments), options);
+    const std::string translated =
+        options.literal() ? std::string(pattern) : prefix + translate_java_regex(pattern, has_comments);
+    compiled_ = std::make_shared<re2::RE2>(translated, options);
+    // Whether the program fits also depends on the classes, so the pinned pattern decides that.
+    if (!options.literal() && (compiled_->ok() || compiled_->error_code() == re2::RE2::ErrorPatternTooLarge)) {
+        const std::string pinned = pin_unicode_classes(translated);
+        if (pinned != translated) compiled_ = std::make_shared<re2::RE2>(pinned, options);
+    }
     if (!compiled_->ok()) fail(400, kPatternSyntaxError, compiled_->error(), " in [", pattern, "]");
     if (group_count() > kRegexGroupsMax) unsupported("more than ", kRegexGroupsMax, " groups in [", pattern, "]");
     width_ = std::min(1 + pattern.size() * repetition_factor(pattern), static_cast<size_t>(compiled_->ProgramSize()));
-    may_rescan_ = !options.literal() && has_inner_repetition(compiled_->pattern());
+    may_rescan_ = !options.literal() && has_inner_repetition(translated);
 }
 
 size_t JavaRegex::group_count() const {

@@ -1,13 +1,12 @@
 #include "search/analysis/regex_program.h"
 
-#include <utf8proc.h>
-
 #include <algorithm>
 #include <array>
 #include <deque>
 
 #include "search/analysis/token.h"
 #include "search/analysis/unicode.h"
+#include "search/analysis/unicode_data.h"
 
 namespace sandstore::search {
 namespace {
@@ -40,7 +39,7 @@ bool is_line_terminator(char32_t character, bool is_only_lf) {
 }
 
 bool is_nonspacing_mark(char32_t character) {
-    return character >= 0x80 && utf8proc_category(static_cast<int32_t>(character)) == UTF8PROC_CATEGORY_MN;
+    return character >= 0x80 && category_of(character) == UTF8PROC_CATEGORY_MN;
 }
 
 // One search, or one look-around within it.

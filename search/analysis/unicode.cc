@@ -5,12 +5,10 @@
 #include <algorithm>
 #include <array>
 
+#include "search/analysis/unicode_data.h"
+
 namespace sandstore::search {
 namespace {
-
-utf8proc_category_t category_of(char32_t character) {
-    return utf8proc_category(static_cast<int32_t>(character));
-}
 
 uint8_t look_up_classes(char32_t character) {
     if ((character >= 9 && character <= 13) || (character >= 0x1C && character <= 0x1F)) return kWhitespaceClass;
@@ -79,18 +77,11 @@ uint8_t character_classes(char32_t character) {
 }
 
 void append_lower_case(std::string_view text, std::string* out) {
-    for (size_t at = 0; at < text.size();) {
-        const auto character = static_cast<int32_t>(next_character(text, &at));
-        append_character(out, static_cast<char32_t>(utf8proc_tolower(character)));
-    }
+    for (size_t at = 0; at < text.size();) append_character(out, simple_lower_case(next_character(text, &at)));
 }
 
 void append_upper_case(std::string_view text, std::string* out) {
-    for (size_t at = 0; at < text.size();) {
-        const auto character = static_cast<int32_t>(next_character(text, &at));
-        // Unlike Unicode's simple case mapping, utf8proc changes the sharp s.
-        append_character(out, static_cast<char32_t>(character == U'ß' ? character : utf8proc_toupper(character)));
-    }
+    for (size_t at = 0; at < text.size();) append_character(out, simple_upper_case(next_character(text, &at)));
 }
 
 void append_ascii_digits(std::string_view text, std::string* out) {

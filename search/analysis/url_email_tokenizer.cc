@@ -6,6 +6,7 @@
 
 #include "runtime/text.h"
 #include "search/analysis/components.h"
+#include "search/analysis/re2_classes.h"
 #include "search/analysis/unicode.h"
 #include "search/analysis/word_lists.h"
 
@@ -57,7 +58,8 @@ class AddressPatterns {
                                fragment, "|(?i:file)://", host, "?", file, fragment));
         host_ = compile(known_host);
         host_and_rest_ = compile(str_cat(known_host, port, rest));
-        ended_host_ = compile(str_cat(known_host, R"([^-\pL\p{Nd}\p{Nl}\pM\p{Pc}])"), RE2::Options::EncodingUTF8);
+        ended_host_ =
+            compile(known_host + pin_unicode_classes(R"([^-\pL\p{Nd}\p{Nl}\pM\p{Pc}])"), RE2::Options::EncodingUTF8);
         const std::string escape = R"(\\[\x00-\x7F])";
         // As in OpenSearch, and unlike in the RFC, an atom may have commas and dots.
         const std::string word = str_cat(

@@ -41,7 +41,7 @@ struct WordClassRange {
     WordClass word_class;
 };
 
-// Generated from the Unicode database by scripts/cmake/word-classes.cmake. The refinements come last.
+// Generated from data/word_classes.txt. The refinements come last.
 std::span<const WordClassRange> word_class_ranges();
 
 constexpr uint32_t word_bit(WordClass word_class) {

@@ -1,4 +1,4 @@
-// The words that analyzers need. scripts/cmake/word-lists.cmake generates them. They never change,
+// The words that analyzers need. They are generated from the files in data/ and never change,
 // because existing indices depend on them.
 #pragma once
 

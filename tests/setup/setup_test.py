@@ -13,7 +13,7 @@ DEBIAN_13 = 'ID=debian\nPRETTY_NAME="Debian 13"\n'
 UBUNTU = 'ID=ubuntu\nID_LIKE=debian\nPRETTY_NAME="Ubuntu"\n'
 MINT = 'ID=linuxmint\nID_LIKE="ubuntu debian"\nPRETTY_NAME="Mint"\n'
 FEDORA = 'ID=fedora\nPRETTY_NAME="Fedora"\n'
-VERSIONS = {"cmake": "3.25.1-1", "g++": "4:12.2.0-3", "libfuse3-dev": "3.14.0-4", "tzdata": "2099a-1",
+VERSIONS = {"cmake": "3.25.1-1", "g++": "4:12.2.0-3", "libfuse3-dev": "3.14.0-4",
             "clang": "1:14.0-55", "lld": "1:14.0-55"}
 
 # The files `installed` and `offered` have a package and its version on each line. `lists` exists after an update.
@@ -81,12 +81,13 @@ class Setup(unittest.TestCase):
         self.setup("--test")
         self.assertEqual(self.calls, [])
 
-    def test_only_long_tests_install_postgresql(self):
+    def test_only_long_tests_install_postgresql_and_the_data_of_old_releases(self):
         self.system(DEBIAN_12)
         self.setup()
         self.assertIn("chromium", self.packages)
         self.setup("--long")
-        self.assertEqual(self.packages, {"postgresql"})
+        self.assertEqual(self.packages, {"postgresql", "unicode-data", "liblucene8-java", "libnet-domain-tld-perl",
+                                         "tzdata"})
 
     def test_default_clang_replaces_clang_16(self):
         self.system(DEBIAN_13, {"clang-16": None, "lld-16": None, "clang": "1:19.0-63", "lld": "1:19.0-63"})
@@ -132,18 +133,6 @@ class Setup(unittest.TestCase):
         self.assertIn("libfuse3-dev must be version 3.14 or later, but Ubuntu offers 3.10.5", errors)
         self.assertIn("Ubuntu offers no package libisal-dev", errors)
         self.assertEqual(self.calls, ["update"])
-
-    def test_outdated_time_zones_are_upgraded(self):
-        self.system(DEBIAN_12, installed={"tzdata": "2098a-1"})
-        self.setup("--build-only")
-        self.assertIn("tzdata", self.packages)
-        self.write("installed", {"tzdata": "2025b-0+deb12u2"}, "a")
-        self.setup("--build-only")
-        self.assertEqual(self.packages, {"tzdata"})
-
-    def test_outdated_time_zones_without_an_upgrade_are_a_warning(self):
-        self.system(UBUNTU, {"tzdata": "2024a-2ubuntu1"})
-        self.assertRegex(self.setup("--build-only"), r"warning: tzdata must be version \w+ or later.* 2024a")
 
     def test_cross_build_takes_the_libraries_of_its_architecture(self):
         self.system(DEBIAN_12, installed={"libfuse3-dev": VERSIONS["libfuse3-dev"]})

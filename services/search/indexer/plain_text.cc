@@ -1,13 +1,10 @@
 #include "services/search/indexer/plain_text.h"
 
-#include <utf8proc.h>
-
 #include <algorithm>
 #include <charconv>
-#include <cstdlib>
-#include <memory>
 
 #include "runtime/text/utf8.h"
+#include "search/analysis/unicode_data.h"
 
 namespace sandstore::search {
 namespace {
@@ -79,7 +76,7 @@ size_t utf16_score(const std::u32string& text) {
     size_t ascii = 0;
     size_t same_block = 0;
     for (const char32_t character : text) {
-        const utf8proc_category_t category = utf8proc_category(static_cast<utf8proc_int32_t>(character));
+        const utf8proc_category_t category = category_of(character);
         if (character == 0 || category == UTF8PROC_CATEGORY_CS) return 0;
         odd += is_binary_control(character) || category == UTF8PROC_CATEGORY_CN || category == UTF8PROC_CATEGORY_CO;
         ascii += character < 0x80;
@@ -182,13 +179,7 @@ std::string composed(std::string text) {
         const std::string_view piece = std::string_view(text).substr(at, kPieceBytes);
         size_t end = at + std::min(piece.find_first_of(" \n", kPieceBytes / 2), piece.size());
         while (end < text.size() && (text[end] & 0xC0) == 0x80) ++end;
-        utf8proc_uint8_t* result = nullptr;
-        const utf8proc_ssize_t size =
-            utf8proc_map(reinterpret_cast<const utf8proc_uint8_t*>(&text[at]), static_cast<utf8proc_ssize_t>(end - at),
-                         &result, static_cast<utf8proc_option_t>(UTF8PROC_STABLE | UTF8PROC_COMPOSE));
-        const std::unique_ptr<utf8proc_uint8_t, void (*)(void*)> owner(result, std::free);
-        if (size < 0) return text;
-        out.append(result, result + size);
+        if (!append_composed(std::string_view(text).substr(at, end - at), &out)) return text;
         at = end;
     }
     return out;

@@ -39,7 +39,8 @@ TEST(Analysis, tokens_equal_those_of_opensearch) {
 }
 
 TEST(Analysis, word_boundaries_pass_the_unicode_test) {
-    std::ifstream file(SANDSTORE_UNICODE_DIRECTORY "/auxiliary/WordBreakTest.txt");
+    const char* source = std::getenv("SANDSTORE_SOURCE_DIR");
+    std::ifstream file(str_cat(source != nullptr ? source : ".", "/tests/search/analysis/word_break_cases.txt"));
     size_t count = 0;
     for (std::string line; std::getline(file, line);) {
         std::string text;

@@ -1,0 +1,126 @@
+// Checksums of everything that analysis takes from data files and libraries. The expected values are those of release
+// 0.4 on Debian 12. Never update them: with other terms, queries miss the documents of existing indices.
+#include <gtest/gtest.h>
+
+#include "runtime/crc32c.h"
+#include "search/analysis/character_set.h"
+#include "search/analysis/components.h"
+#include "search/analysis/java_regex.h"
+#include "search/analysis/unicode.h"
+#include "search/analysis/unicode_data.h"
+#include "search/analysis/word_break.h"
+#include "search/analysis/word_lists.h"
+#include "search/base/error.h"
+#include "search/base/values.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr std::string_view kStemmedLanguages =
+    "arabic,armenian,basque,catalan,danish,dutch,english,finnish,french,german,greek,hindi,hungarian,indonesian,irish,"
+    "italian,lithuanian,norwegian,portuguese,romanian,russian,spanish,swedish,turkish";
+constexpr std::string_view kOtherLanguages =
+    "bengali,brazilian,bulgarian,cjk,czech,estonian,galician,latvian,persian,sorani,thai";
+
+std::string every_character() {
+    std::string text;
+    for (char32_t character = 0; character <= CharacterSet::kLast; ++character) append_character(&text, character);
+    return text;
+}
+
+uint32_t checksum_of_set(const CharacterSet& set, uint32_t checksum) {
+    for (const auto& [first, last] : set.ranges())
+        checksum = crc32c(str_cat(uint32_t{first}, "-", uint32_t{last}, " "), checksum);
+    return checksum;
+}
+
+uint32_t checksum_of_terms(const Analyzer& analyzer, std::string_view text, uint32_t checksum) {
+    TokenList list;
+    analyzer.analyze(text, &list);
+    for (const Token& token : list.tokens) checksum = crc32c(" ", crc32c(list.term(token), checksum));
+    return checksum;
+}
+
+TEST(StoredTerms, properties_of_all_code_points_are_unchanged) {
+    uint32_t classes = 0;
+    uint32_t word_classes = 0;
+    for (char32_t character = 0; character <= CharacterSet::kLast; ++character) {
+        classes = classes * 31 + character_classes(character);
+        word_classes = word_classes * 31 + word_bits_of(character);
+    }
+    EXPECT_EQ(classes, 0U);
+    EXPECT_EQ(word_classes, 0U);
+}
+
+TEST(StoredTerms, mappings_of_all_code_points_are_unchanged) {
+    const auto checksum_of = [text = every_character()](auto append) {
+        std::string mapped;
+        append(text, &mapped);
+        return crc32c(mapped);
+    };
+    EXPECT_EQ(checksum_of(append_lower_case), 0U);
+    EXPECT_EQ(checksum_of(append_upper_case), 0U);
+    EXPECT_EQ(checksum_of(append_ascii_folded), 0U);
+    EXPECT_EQ(checksum_of(append_ascii_digits), 0U);
+    EXPECT_EQ(checksum_of(append_composed), 0U);
+}
+
+TEST(StoredTerms, classes_of_java_patterns_are_unchanged) {
+    std::vector<std::string> names = split_list(
+        "Cn,Lu,Ll,Lt,Lm,Lo,Mn,Mc,Me,Nd,Nl,No,Pc,Pd,Ps,Pe,Pi,Pf,Po,Sm,Sc,Sk,So,Zs,Zl,Zp,Cc,Cf,Cs,Co,"
+        "IsAlphabetic,IsLowercase,IsUppercase,IsIdeographic,IsNoncharacterCodePoint");
+    for (const std::string& line : split_list(unicode_properties(), '\n')) {
+        if (line.starts_with("sc=") || line.starts_with("blk=")) names.push_back(line.substr(0, line.find(' ')));
+    }
+    uint32_t checksum = 0;
+    for (const std::string& name : names)
+        checksum = checksum_of_set(java_character_class(name, false, false).value_or(CharacterSet()), checksum);
+    EXPECT_EQ(checksum, 0U);
+}
+
+TEST(StoredTerms, classes_of_re2_patterns_are_unchanged) {
+    const std::string text = every_character();
+    uint32_t checksum = 0;
+    for (const std::string& pattern :
+         split_list(R"([^\p{L}\p{M}\p{N}] \pC \pP \PS \p{^Han} \P{^Latin} \p{Common} \p{Egyptian_Hieroglyphs} [\PL-a] )"
+                    R"((?i)\p{Ll} (?i)[\P{Ll}] []\pN] [^]\p{Mn}-z] \p{Any} (?:\Q\pL[\E|\\p|\pN) [\p{Alpha}\p{So}])",
+                    ' ')) {
+        const JavaRegex regex(pattern + "+", {}, AnalysisVersion::kOriginal);
+        JavaRegex::Groups groups;
+        AnalysisWork work;
+        for (size_t at = 1; regex.find(text, &at, &groups, &work); work = {})
+            checksum = crc32c(str_cat(at, "-", groups[0].size(), " "), checksum);
+    }
+    EXPECT_EQ(checksum, 0U);
+    EXPECT_THROW(JavaRegex(R"(\p{Kawi})", {}, AnalysisVersion::kOriginal), Error);
+}
+
+TEST(StoredTerms, a_letter_of_unicode_15_ends_a_host_name) {
+    TokenList list;
+    Analyzer({.tokenizer = make_url_email_tokenizer(255)}).analyze("a-b.com\U00031350", &list);
+    EXPECT_EQ(list.term(list.tokens.at(0)), "a-b.com");
+}
+
+TEST(StoredTerms, word_lists_are_unchanged) {
+    uint32_t stop_words = 0;
+    for (const std::string& language : split_list(str_cat(kStemmedLanguages, ",", kOtherLanguages)))
+        stop_words = crc32c(stop_words_of(language), stop_words);
+    EXPECT_EQ(stop_words, 0U);
+    EXPECT_EQ(crc32c(english_head_words()), 0U);
+    EXPECT_EQ(crc32c(top_level_domains()), 0U);
+}
+
+TEST(StoredTerms, snowball_stems_are_unchanged) {
+    uint32_t checksum = 0;
+    for (const std::string& language : split_list(kStemmedLanguages)) {
+        const auto set = AnalyzerSet::make(Json::object({{"analyzer.a.tokenizer", "standard"},
+                                                         {"analyzer.a.filter", "stem"},
+                                                         {"filter.stem.type", "snowball"},
+                                                         {"filter.stem.language", language}}));
+        checksum = checksum_of_terms(*set->find("a"), str_cat(stop_words_of(language), english_head_words()), checksum);
+    }
+    EXPECT_EQ(checksum, 0U);
+}
+
+}  // namespace
+}  // namespace sandstore::search
