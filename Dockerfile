@@ -49,7 +49,9 @@ COPY --from=selection /compilation /compilation
 RUN xargs -a /compilation cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
         -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown \
     && cmake --build /build --target sandstore_apps_sandstore sandstore_apps_search
-COPY scripts/image-root scripts/sbom scripts/sbom.awk /source/scripts/
+COPY scripts/image-root scripts/licenses scripts/sbom scripts/sbom.awk /source/scripts/
+COPY scripts/packaging/licenses /source/scripts/packaging/licenses
+COPY LICENSE /source/
 COPY --from=selection /selection /selection
 ARG SANDSTORE_COMMIT=unknown
 ARG CREATED=1970-01-01T00:00:00Z
@@ -103,7 +105,7 @@ CMD ["--help"]
 
 # --- The same with a shell, for looking around: docker build --target debug -------------------------------------------
 FROM node AS debug
-COPY --from=build /image/shell/ /bin/
+COPY --from=build /image/shell/ /
 
 # --- In place of MinIO's image: docker build --target minio -----------------------------------------------------------
 # Compose files written for that image expect root, which can write to any bind mount, and Bash.

@@ -382,6 +382,7 @@ sandstore_script_test(monitoring unit monitoring/monitoring_test.py)
 
 # The files that the container image is made from; the image itself is tested in tests/containers/.
 sandstore_script_test(image_files tidy images/image_files_test.py)
+sandstore_script_test(installed_notices tidy images/installed_notices_test.py)
 
 # The simulated clouds' settings and link model; the containers are tested in tests/containers/.
 sandstore_script_test(clouds_settings unit clouds/settings_test.py)

@@ -1,10 +1,10 @@
 # Runs during `cmake --install`, with the variables that install-program.cmake sets. Installs the man pages, the shell
-# completion, the mount helper, the systemd unit and its environment file.
+# completion, the licence notices, the mount helper, the systemd unit and its environment file.
 get_filename_component(prefix "${CMAKE_INSTALL_PREFIX}/" ABSOLUTE)
 if(prefix STREQUAL "/usr" AND NOT IS_ABSOLUTE "${SANDSTORE_SYSCONFDIR}")
     set(SANDSTORE_SYSCONFDIR "/${SANDSTORE_SYSCONFDIR}")
 endif()
-foreach(directory BINDIR SBINDIR SYSCONFDIR DATADIR MANDIR)
+foreach(directory BINDIR SBINDIR SYSCONFDIR DATADIR DOCDIR MANDIR)
     cmake_path(ABSOLUTE_PATH SANDSTORE_${directory} BASE_DIRECTORY "${prefix}")
 endforeach()
 set(SANDSTORE_PROGRAM "${SANDSTORE_BINDIR}/sandstore")
@@ -34,6 +34,13 @@ function(install_files_below source destination)
 endfunction()
 install_files_below("${staging}/man" "${SANDSTORE_MANDIR}" MESSAGE_NEVER)
 install_files_below("${staging}/share" "${SANDSTORE_DATADIR}")
+
+execute_process(COMMAND "${SANDSTORE_SOURCE_DIR}/scripts/licenses" "${staging}/licenses" ${SANDSTORE_NOTICES}
+                RESULT_VARIABLE status)
+if(NOT status EQUAL 0)  # The libraries need not come from Debian's packages.
+    message(WARNING "Add the missing licence notices to ${SANDSTORE_DOCDIR}/licenses before you distribute this build.")
+endif()
+install_files_below("${staging}/licenses" "${SANDSTORE_DOCDIR}/licenses" MESSAGE_NEVER)
 
 configure_file("${templates}/sandstore.service" "${staging}/sandstore.service" @ONLY)
 file(INSTALL "${staging}/sandstore.service" DESTINATION "${prefix}/lib/systemd/system")

@@ -6,15 +6,26 @@ install(TARGETS sandstore RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT 
 install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/LICENSE
         DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT runtime)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright COMPONENT runtime)
-if(TARGET sandstore_search_analysis)  # The program contains data from these packages.
-    foreach(package liblucene8-java libnet-domain-tld-perl unicode-data)
-        install(FILES /usr/share/doc/${package}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}
-                RENAME copyright.${package} COMPONENT runtime OPTIONAL)
-    endforeach()
-endif()
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/libsandstore-dev
+        RENAME copyright COMPONENT development)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT runtime)
 install(FILES ${PROJECT_SOURCE_DIR}/scripts/packaging/sysusers.conf
         DESTINATION lib/sysusers.d RENAME sandstore.conf COMPONENT runtime)
+
+# The licence notices to install (scripts/licenses). Shared libraries count too, because their headers contain code.
+set(notices libboost-dev libevent-dev libfmt-dev libgflags-dev libisal-dev libjemalloc-dev libjsoncpp-dev libleveldb-dev
+    libprotobuf-dev libsnappy-dev libspdlog-dev libyaml-cpp-dev zlib1g-dev)
+set(notices_curl libcurl4-openssl-dev)
+set(notices_fuse libfuse3-dev)
+set(notices_openssl libnghttp2-dev libpugixml-dev libssl-dev)
+set(notices_search libre2-dev libstemmer-dev libutf8proc-dev libzstd-dev rapidjson-dev
+    liblucene8-java libnet-domain-tld-perl tzdata unicode-data)
+foreach(part curl fuse openssl search)
+    if(SELECTED_PARTS MATCHES "${part}")
+        list(APPEND notices ${notices_${part}})
+    endif()
+endforeach()
+list(JOIN notices " " notices)
 
 # The other files depend on the built program or on the prefix, which `cmake --install --prefix` may still change.
 install(CODE "
@@ -25,6 +36,8 @@ install(CODE "
     set(SANDSTORE_SBINDIR [[${CMAKE_INSTALL_SBINDIR}]])
     set(SANDSTORE_SYSCONFDIR [[${CMAKE_INSTALL_SYSCONFDIR}]])
     set(SANDSTORE_DATADIR [[${CMAKE_INSTALL_DATADIR}]])
+    set(SANDSTORE_NOTICES ${notices})
+    set(SANDSTORE_DOCDIR [[${CMAKE_INSTALL_DOCDIR}]])
     set(SANDSTORE_MANDIR [[${CMAKE_INSTALL_MANDIR}]])
     include([[${CMAKE_CURRENT_LIST_DIR}/install-generated.cmake]])" COMPONENT runtime)
 

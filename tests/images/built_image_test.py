@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """A built image, from outside: built_image_test.py IMAGE. What is in it, how it wants to be run, what it says about
 itself. tests/containers/run calls this; how a cluster of it behaves is tested there."""
-import gzip
 import hashlib
 import io
 import json
@@ -14,6 +13,7 @@ import tarfile
 import unittest
 
 sys.dont_write_bytecode = True
+import notices  # noqa: E402
 import spdx  # noqa: E402
 
 IMAGE = ""
@@ -145,8 +145,8 @@ class Image(unittest.TestCase):
                      "libnet-domain-tld-perl"):
             self.assertEqual(name in packages, modules["SEARCH"] == "on", name)
         self.assertTrue(any(re.match(r"libc6-dev", name) for name in packages), packages)
-        for name in packages:
-            self.assertTrue(gzip.decompress(self.content(f"/usr/share/doc/{name}/copyright.gz")), name)
+        files = {name.removeprefix("/usr/share/doc/"): content for name, (_, content) in self.files.items()}
+        self.assertEqual(list(notices.faults(files, packages | {"sandstore"})), [])
 
 
 if __name__ == "__main__":

@@ -71,7 +71,7 @@ class Dockerfile(unittest.TestCase):
 
     def test_every_file_it_needs_is_in_the_context(self):
         allowed = {line[1:] for line in text_of(".dockerignore").splitlines() if line.startswith("!")}
-        needed = set(re.findall(r"(?<![\w/])(?:/source/)?(scripts/[\w.-]+)", "\n".join(instructions())))
+        needed = set(re.findall(r"(?<![\w/])(?:/source/)?(scripts/[\w./-]+)", "\n".join(instructions())))
         needed.update(re.findall(r"include\((scripts/[\w.-]+)[/)]", text_of("CMakeLists.txt")))
         self.assertIn("scripts/image-root", needed)
         folders = set(re.findall(r"sandstore_(?:engine_)?library\((\w+)[/ ]",
