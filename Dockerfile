@@ -15,11 +15,20 @@ ARG TOOLS
 ARG MOUNT
 ARG TLS
 ARG SEARCH
+# full: everything is optimized, as for a release. default: as `make run` compiles, in half the time. dev: unoptimized.
+ARG BUILD=full
+RUN case "$BUILD" in default | dev | full) ;; *) echo "BUILD=$BUILD: expected default, dev or full" >&2; exit 2 ;; esac
+# The lean profile exists for its size, so it is always a full build. Only TLS=off needs a second build of curl.
 RUN set -- "PROFILE=$PROFILE" "COMMUNICATOR=$COMMUNICATOR" "DISCOVERY=$DISCOVERY" "REPLICATOR=$REPLICATOR" \
         "CHUNK_STORE=$CHUNK_STORE" "TRACE=$TRACE" "TOOLS=$TOOLS" "MOUNT=$MOUNT" "TLS=$TLS" "SEARCH=$SEARCH" \
     && /source/scripts/build-profile "$@" \
     && printf '%s\n' "$@" | sed 's/^/-DSANDSTORE_/' >/selection \
-    && sed -n '/^-DSANDSTORE_PROFILE=lean$/p' /selection >/compilation
+    && sed -n '/^-DSANDSTORE_PROFILE=lean$/p' /selection >/compilation \
+    && if [ "$PROFILE" = lean ]; then BUILD=full; fi \
+    && echo "-DSANDSTORE_BUILD=$BUILD" >>/compilation \
+    && if [ "$BUILD" = full ]; then echo CXX=g++; else \
+        echo CXX=clang++-16 && /source/scripts/build-profile --selection "$@" | sed -n 's/.*TLS=on.*/ONLY_TLS=on/p'; \
+    fi >/environment
 
 # --- Build: what changes least comes first, so that a changed source compiles and does nothing more -------------------
 FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS build
@@ -27,10 +36,17 @@ FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS build
 ARG TARGETARCH
 COPY scripts/setup /source/scripts/setup
 RUN /source/scripts/setup --static ${TARGETARCH}
+# Clang compiles faster, and g++ gives the smaller program. A cross build always uses g++.
+COPY --from=selection /environment /environment
+RUN if grep -q clang /environment; then \
+        apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends clang-16; \
+    fi
 COPY scripts/static-libraries /source/scripts/static-libraries
-RUN /source/scripts/static-libraries /libraries ${TARGETARCH} \
+RUN env $(cat /environment) /source/scripts/static-libraries /libraries ${TARGETARCH} \
     && cd /tmp && apt-get download -q "busybox-static${TARGETARCH:+:$TARGETARCH}" \
     && dpkg -x busybox-static_*.deb /busybox && rm busybox-static_*.deb
+# Huge pages for the heap save the compiler page faults.
+ENV GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 COPY CMakeLists.txt /source/
 COPY messages /source/messages
 COPY runtime /source/runtime
@@ -46,9 +62,10 @@ COPY scripts/cmake /source/scripts/cmake
 # First everything that depends neither on the profile nor on the commit: with another one of these, the program is
 # linked anew, and that is all. Only the lean profile compiles differently, for link-time optimization.
 COPY --from=selection /compilation /compilation
-RUN xargs -a /compilation cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
+RUN env $(cat /environment) xargs -a /compilation \
+        cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
         -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown \
-    && cmake --build /build --target sandstore_apps_sandstore sandstore_apps_search
+    && cmake --build /build --parallel "$(nproc)" --target sandstore_apps_sandstore sandstore_apps_search
 COPY scripts/image-root scripts/licenses scripts/sbom scripts/sbom.awk /source/scripts/
 COPY scripts/packaging/licenses /source/scripts/packaging/licenses
 COPY LICENSE /source/
@@ -56,7 +73,7 @@ COPY --from=selection /selection /selection
 ARG SANDSTORE_COMMIT=unknown
 ARG CREATED=1970-01-01T00:00:00Z
 RUN xargs -a /selection cmake -DSANDSTORE_COMMIT="$SANDSTORE_COMMIT" /build \
-    && cmake --build /build --target sandstore \
+    && cmake --build /build --parallel "$(nproc)" --target sandstore \
     && /source/scripts/image-root /build /libraries /image "$CREATED"
 
 # --- What the containers run ------------------------------------------------------------------------------------------

@@ -217,15 +217,18 @@ image up size sbom shell monitoring-up search-up check-arm64: \
 image up size sbom shell monitoring-up search-up check-arm64: export CREATED = \
     $(shell TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd 2>/dev/null)
 export $(OPTIONS)
+ifneq ($(BUILD),)
+    export IMAGE_BUILD := $(BUILD)
+endif
 # What scripts/compose runs: files of scripts/deploy/. docker-compose.yaml itself needs etcd.
 DEPLOY ?= $(if $(filter REPLICATOR=noop,$(SELECTED)),single-node,$(if $(filter DISCOVERY=static,$(SELECTED)),static))
 export DEPLOY
 
-image: ## build the container image
+image: ## build the container image, fully optimized
 	@$(call needs,scripts/image,scripts/image build)
 
 up: ## start the cluster in containers and run the smoke check; DEPLOY="five-nodes zones" adds to it
-	@$(if $(SELECTION),$(call needs,scripts/image,scripts/image build))
+	@$(if $(SELECTION)$(BUILD),$(call needs,scripts/image,IMAGE_BUILD=$${IMAGE_BUILD:-default} scripts/image build))
 	@scripts/compose up -d
 	@scripts/compose await-smoke
 

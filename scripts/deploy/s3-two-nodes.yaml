@@ -28,7 +28,10 @@ x-node-environment: &node-environment
 services:
   node-1:
     <<: *node
-    build: .
+    build:
+      context: .
+      args:
+        BUILD: ${IMAGE_BUILD:-default}
     environment:
       <<: *node-environment
       NODE_ID: node-1

@@ -26,6 +26,7 @@ x-node: &node
     args:
       SANDSTORE_COMMIT: ${SANDSTORE_COMMIT:-unknown}
       CREATED: ${CREATED:-1970-01-01T00:00:00Z}
+      BUILD: ${IMAGE_BUILD:-default}
       PROFILE: ${PROFILE:-}
       COMMUNICATOR: ${COMMUNICATOR:-}
       DISCOVERY: ${DISCOVERY:-}

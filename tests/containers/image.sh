@@ -27,6 +27,7 @@ get_image() {
         export SANDSTORE_IMAGE=sandstore:test-$$
         images+=("$SANDSTORE_IMAGE")
         # As for a new user: `up` builds the image, and pulls nothing of ours.
+        export IMAGE_BUILD=${IMAGE_BUILD:-default}
         quietly "build" "${compose[@]}" up --no-start
         down
     fi

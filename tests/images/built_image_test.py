@@ -69,7 +69,7 @@ class Image(unittest.TestCase):
         profile = self.config["Labels"]["sandstore.profile"]
         build = json.loads(docker("run", "--rm", IMAGE, "version", "--json", check=True).stdout)["build"]
         if not os.environ.get("SANDSTORE_TEST_LINK_IMAGE") and not os.environ.get("SANDSTORE_TEST_IMAGE"):
-            self.assertEqual(build, "full", "the Dockerfile optimizes everything")
+            self.assertEqual(build, "full" if profile == "lean" else os.environ.get("IMAGE_BUILD", "full"))
         if build == "full":  # The limits are for what is published. Unoptimized code is several times as large.
             self.assertLessEqual(self.inspected["Size"], BYTES_MAX.get(profile, OTHER_PROFILES_BYTES_MAX))
         self.assertLessEqual(len(self.inspected["RootFS"]["Layers"]), 4)

@@ -60,14 +60,29 @@ class Dockerfile(unittest.TestCase):
             self.assertEqual(instructions().count(f"ARG {name}"), 2, f"{name}: once to build with, once for the label")
             self.assertIn(f'"{name}=${name}"', selection)
 
+    def select(self, **arguments):
+        """What the first stage passes on to the compilation."""
+        command = " && ".join(line[len("RUN "):] for line in instructions() if re.match("RUN (case|set)", line))
+        local = re.sub(r"/(selection|compilation|environment)", r"\1", command.replace("/source/", f"{SOURCE_DIR}/"))
+        with tempfile.TemporaryDirectory(prefix="sandstore-test-") as folder:
+            subprocess.run(["sh", "-c", local], cwd=folder, check=True, capture_output=True,
+                           env={"PATH": os.environ["PATH"], **arguments})
+            return (text_of(f"{folder}/compilation") + text_of(f"{folder}/environment")).split()
+
     def test_only_the_lean_profile_compiles_differently(self):
-        command = next(line for line in instructions() if line.startswith("RUN set --"))[len("RUN "):]
-        for profile, expected in (("", ""), ("static", ""), ("lean", "-DSANDSTORE_PROFILE=lean\n")):
-            with tempfile.TemporaryDirectory(prefix="sandstore-test-") as folder:
-                local = re.sub(r"/(selection|compilation)", r"\1", command.replace("/source/", f"{SOURCE_DIR}/"))
-                subprocess.run(["sh", "-c", local], cwd=folder, check=True, capture_output=True,
-                               env={"PATH": os.environ["PATH"], "PROFILE": profile, "CHUNK_STORE": "memory"})
-                self.assertEqual(text_of(f"{folder}/compilation"), expected)
+        full = ["-DSANDSTORE_BUILD=full", "CXX=g++"]
+        for profile in ("", "static", "minimal"):
+            self.assertEqual(self.select(BUILD="full", PROFILE=profile, CHUNK_STORE="memory"), full)
+        for build in ("default", "full"):
+            self.assertEqual(self.select(BUILD=build, PROFILE="lean"), ["-DSANDSTORE_PROFILE=lean", *full])
+
+    def test_compose_compiles_as_make_run_does_and_a_release_optimizes_everything(self):
+        self.assertIn("ARG BUILD=full", instructions())
+        self.assertIn("BUILD: ${IMAGE_BUILD:-default}", text_of("docker-compose.yaml"))
+        quick = ["-DSANDSTORE_BUILD=default", "CXX=clang++-16"]
+        self.assertEqual(self.select(BUILD="default"), [*quick, "ONLY_TLS=on"])
+        self.assertEqual(self.select(BUILD="default", PROFILE="minimal"), quick)
+        self.assertRaises(subprocess.CalledProcessError, self.select, BUILD="fast")
 
     def test_every_file_it_needs_is_in_the_context(self):
         allowed = {line[1:] for line in text_of(".dockerignore").splitlines() if line.startswith("!")}
