@@ -264,10 +264,6 @@ CharacterSet case_insensitive_range(char32_t first, char32_t last, bool is_unico
     return CharacterSet(std::move(ranges));
 }
 
-CharacterSet unicode_14_characters() {
-    return set_of_definition("! Cn age=15.0");
-}
-
 std::optional<CharacterSet> java_character_class(std::string_view name, bool ignores_case, bool is_unicode) {
     std::string definition = class_definition(name, is_unicode);
     if (definition.empty()) return std::nullopt;

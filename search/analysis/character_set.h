@@ -41,8 +41,6 @@ CharacterSet case_insensitive_range(char32_t first, char32_t last, bool is_unico
 // The set that \p{name} stands for, or nothing for an unknown name. `is_unicode` is UNICODE_CHARACTER_CLASS.
 std::optional<CharacterSet> java_character_class(std::string_view name, bool ignores_case, bool is_unicode);
 
-CharacterSet unicode_14_characters();  // The code points that Unicode 14.0 assigns.
-
 // One line for each script ("sc=LATIN 0041..005A 00AA"), block ("blk=") and needed binary property ("is=").
 // Names are in upper case, without separators. Generated from data/unicode_properties.txt.
 std::string_view unicode_properties();

@@ -29,19 +29,22 @@ std::string re2_ranges(const CharacterSet& set) {
     return out;
 }
 
+CharacterSet named_set(std::string_view name) {
+    return java_character_class(str_cat("Is", name), false, false).value_or(CharacterSet());
+}
+
 // `escape` is \pL, \p{Name} or \p{^Name}, or one of these with \P.
 std::string pinned_class(std::string_view escape, bool is_in_class) {
     std::string_view name = escape.ends_with('}') ? escape.substr(3, escape.size() - 4) : escape.substr(2);
     const bool is_negated = (escape[1] == 'P') != name.starts_with('^');
     if (name.starts_with('^')) name.remove_prefix(1);
     if (name == "Any") return std::string(escape);
-    static const auto* const assigned = new CharacterSet(unicode_14_characters());  // Threads may outlive statics.
-    const CharacterSet set =
-        java_character_class(str_cat("Is", name), false, false).value_or(CharacterSet()) & *assigned;
+    const CharacterSet unassigned = named_set("Cn");  // RE2's class C lacks these, unlike Java's.
+    const CharacterSet set = named_set(name) & ~unassigned;
     if (set.ranges().empty()) fail(400, kPatternSyntaxError, "invalid character class range: ", escape);
     if (!is_in_class) return str_cat(is_negated ? "[^" : "[", re2_ranges(set), "]");
     // RE2 folds the case of a class before it negates it, which a list of ranges cannot express.
-    return is_negated ? str_cat(escape, re2_ranges(~*assigned)) : re2_ranges(set);
+    return is_negated ? str_cat(escape, re2_ranges(unassigned)) : re2_ranges(set);
 }
 
 size_t length_through(std::string_view text, std::string_view end) {

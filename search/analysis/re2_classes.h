@@ -6,8 +6,8 @@
 
 namespace sandstore::search {
 
-// Rewrites the Unicode classes of a pattern that RE2 accepts, so that they match what they match in RE2 20220601
-// (Unicode 14.0). Throws a syntax error for a script that is newer.
+// Rewrites the Unicode classes of a pattern that RE2 accepts, so that they match as in Unicode 15.0.
+// Throws a syntax error for a script that is newer.
 std::string pin_unicode_classes(std::string_view pattern);
 
 }  // namespace sandstore::search

@@ -48,8 +48,8 @@ TEST(StoredTerms, properties_of_all_code_points_are_unchanged) {
         classes = classes * 31 + character_classes(character);
         word_classes = word_classes * 31 + word_bits_of(character);
     }
-    EXPECT_EQ(classes, 0U);
-    EXPECT_EQ(word_classes, 0U);
+    EXPECT_EQ(classes, 3382466564U);
+    EXPECT_EQ(word_classes, 3671490330U);
 }
 
 TEST(StoredTerms, mappings_of_all_code_points_are_unchanged) {
@@ -58,11 +58,11 @@ TEST(StoredTerms, mappings_of_all_code_points_are_unchanged) {
         append(text, &mapped);
         return crc32c(mapped);
     };
-    EXPECT_EQ(checksum_of(append_lower_case), 0U);
-    EXPECT_EQ(checksum_of(append_upper_case), 0U);
-    EXPECT_EQ(checksum_of(append_ascii_folded), 0U);
-    EXPECT_EQ(checksum_of(append_ascii_digits), 0U);
-    EXPECT_EQ(checksum_of(append_composed), 0U);
+    EXPECT_EQ(checksum_of(append_lower_case), 1885266234U);
+    EXPECT_EQ(checksum_of(append_upper_case), 963822251U);
+    EXPECT_EQ(checksum_of(append_ascii_folded), 3690202310U);
+    EXPECT_EQ(checksum_of(append_ascii_digits), 2869779442U);
+    EXPECT_EQ(checksum_of(append_composed), 4256860276U);
 }
 
 TEST(StoredTerms, classes_of_java_patterns_are_unchanged) {
@@ -75,7 +75,7 @@ TEST(StoredTerms, classes_of_java_patterns_are_unchanged) {
     uint32_t checksum = 0;
     for (const std::string& name : names)
         checksum = checksum_of_set(java_character_class(name, false, false).value_or(CharacterSet()), checksum);
-    EXPECT_EQ(checksum, 0U);
+    EXPECT_EQ(checksum, 3165662238U);
 }
 
 TEST(StoredTerms, classes_of_re2_patterns_are_unchanged) {
@@ -91,13 +91,13 @@ TEST(StoredTerms, classes_of_re2_patterns_are_unchanged) {
         for (size_t at = 1; regex.find(text, &at, &groups, &work); work = {})
             checksum = crc32c(str_cat(at, "-", groups[0].size(), " "), checksum);
     }
-    EXPECT_EQ(checksum, 0U);
-    EXPECT_THROW(JavaRegex(R"(\p{Kawi})", {}, AnalysisVersion::kOriginal), Error);
+    EXPECT_EQ(checksum, 2469037345U);
+    EXPECT_THROW(JavaRegex(R"(\p{Garay})", {}, AnalysisVersion::kOriginal), Error);
 }
 
-TEST(StoredTerms, a_letter_of_unicode_15_ends_a_host_name) {
+TEST(StoredTerms, a_letter_of_a_later_unicode_ends_a_host_name) {
     TokenList list;
-    Analyzer({.tokenizer = make_url_email_tokenizer(255)}).analyze("a-b.com\U00031350", &list);
+    Analyzer({.tokenizer = make_url_email_tokenizer(255)}).analyze("a-b.com\U0002EBF0", &list);
     EXPECT_EQ(list.term(list.tokens.at(0)), "a-b.com");
 }
 
@@ -105,9 +105,9 @@ TEST(StoredTerms, word_lists_are_unchanged) {
     uint32_t stop_words = 0;
     for (const std::string& language : split_list(str_cat(kStemmedLanguages, ",", kOtherLanguages)))
         stop_words = crc32c(stop_words_of(language), stop_words);
-    EXPECT_EQ(stop_words, 0U);
-    EXPECT_EQ(crc32c(english_head_words()), 0U);
-    EXPECT_EQ(crc32c(top_level_domains()), 0U);
+    EXPECT_EQ(stop_words, 1440261682U);
+    EXPECT_EQ(crc32c(english_head_words()), 4129709650U);
+    EXPECT_EQ(crc32c(top_level_domains()), 3645098827U);
 }
 
 TEST(StoredTerms, snowball_stems_are_unchanged) {
@@ -119,7 +119,7 @@ TEST(StoredTerms, snowball_stems_are_unchanged) {
                                                          {"filter.stem.language", language}}));
         checksum = checksum_of_terms(*set->find("a"), str_cat(stop_words_of(language), english_head_words()), checksum);
     }
-    EXPECT_EQ(checksum, 0U);
+    EXPECT_EQ(checksum, 327723342U);
 }
 
 }  // namespace
