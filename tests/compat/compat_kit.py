@@ -16,7 +16,8 @@ from search_kit import serve_search
 
 FILES_ONLY = "f1eee8d"  # It has no feature levels, tables, buckets or encryption.
 WITH_TABLES = "fd27732"  # It has no search and no etcd API.
-WITH_SERVICES = ("584177c6",)
+WITH_PAGES = ("b98a408c",)  # They also have open blocks, directory buckets and backups on S3.
+WITH_SERVICES = ("584177c6", *WITH_PAGES)
 RELEASES = (FILES_ONLY, WITH_TABLES, *WITH_SERVICES)
 
 

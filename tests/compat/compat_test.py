@@ -20,6 +20,7 @@ from compat_kit import (
     FILES_ONLY,
     HERE,
     RELEASES,
+    WITH_PAGES,
     WITH_SERVICES,
     WITH_TABLES,
     Cli,
@@ -32,7 +33,7 @@ from compat_kit import (
 )
 from harness import BINARY_DIR, SANDSTORE, SOURCE_DIR, data_parent, main, run, wait_until
 from load import Load, Streams
-from make_fixtures import CODED
+from make_fixtures import CODED, SERVED, UNREGISTERED, vault_variables
 from services_data import LATER_SEARCH_REQUESTS, check_services, clients_of
 
 
@@ -157,7 +158,7 @@ class StoredData(CompatTest):
                 check_services(self, cli)
                 with clients_of(cli) as clients:
                     clients.search.ok("POST", "/closed/_close")
-                    for request in LATER_SEARCH_REQUESTS:
+                    for request in () if release in WITH_PAGES else LATER_SEARCH_REQUESTS:
                         reason = clients.search.refused(400, "illegal_argument_exception", "PUT", *request)
                         self.assertIn("needs feature level 12", reason)
                     self.raise_features(cluster)
@@ -170,7 +171,7 @@ class StoredData(CompatTest):
                 cluster.await_equal_state()
 
     def test_state_moves_to_disk_only_after_raise_features_and_survives_kills(self):
-        for release in RELEASES:
+        for release in RELEASES[:-len(WITH_PAGES)]:
             with self.subTest(release):
                 services = release in WITH_SERVICES
                 cluster = self.cluster_from(release, "cluster", s3=True, services=services, **{"state-cache": 0})
@@ -210,6 +211,28 @@ class StoredData(CompatTest):
                 self.assertEqual((served.body, served.headers["x-amz-meta-kind"]), (b"file", "object"))
                 self.assert_all_writable(cli)
                 stop(cluster)
+
+    def test_paged_node_opens_and_its_backup_on_s3_restores(self):
+        for release, is_restored in itertools.product(WITH_PAGES, (False, True)):
+            with self.subTest(release=release, is_restored=is_restored):
+                if is_restored:
+                    vault = start(self.cluster_from(release, "vault", 1, s3=True))
+                    cluster = start(self.own(cluster_of(SANDSTORE, 1, s3=True, services=True)))
+                    Cli(SANDSTORE, cluster, **vault_variables(vault))(
+                        "backup", "restore", f"--encryption-key-file={unpacked(release)}/master.key", "s3://vault/site")
+                else:
+                    cluster = start(self.cluster_from(release, "paged", 1, s3=True, services=True))
+                    self.assertRegex(cluster.nodes[0].get("/metrics")[1], rb"state_page_reads_total [1-9]")
+                    self.assertEqual(s3_of(cluster).get("open/object").body, UNREGISTERED)
+                cli, s3 = Cli(SANDSTORE, cluster), s3_of(cluster)
+                self.assert_files(cli)
+                self.assert_later_data(cli, s3)
+                self.assertEqual({key: s3.get(f"served/{key}").body for key in s3.keys("served")}, SERVED)
+                self.assertEqual(s3.get("served/object").headers["x-amz-meta-kind"], "object")
+                check_services(self, cli, is_restored=is_restored)
+                self.raise_features(cluster)
+                self.assert_all_writable(cli)
+                cli("fsck")
 
     def test_blobs_of_an_open_block_are_registered(self):
         for variant in make_grants.VARIANTS:
@@ -296,7 +319,7 @@ class Programs(CompatTest):
     def test_programs_of_the_releases_work(self):
         cluster = start(self.own(cluster_of(SANDSTORE)))
         self.raise_features(cluster)
-        for release in (FILES_ONLY, WITH_TABLES):  # 584177c6 has the same load.cc and row_load.cc as fd27732.
+        for release in (FILES_ONLY, WITH_TABLES):  # Later ones have the same load.cc and row_load.cc as fd27732.
             for load in (Load(cluster, 2, f"/load-{release}"), Streams(cluster, 1, f"/streams-{release}")):
                 with self.subTest(release=release, load=load.MODE):
                     load.command[0] = os.path.join(BINARY_DIR, "tests", f"{release}_load")
@@ -308,7 +331,7 @@ class Programs(CompatTest):
                     "--table=rows", "--rows=20", "--bytes=8"])
         self.assertEqual(done.returncode, 0, done.stderr.decode())
         self.assertEqual(json.loads(done.stdout)["rows"], 20)
-        for release in WITH_SERVICES:
+        for release in WITH_SERVICES[:1]:  # Likewise for these two programs.
             printed = Cli(os.path.join(BINARY_DIR, "tests", f"{release}_example"), cluster)()
             self.assertEqual(printed, b"/example.txt: Hello, file\ngreeting: Hello, key\n")
             Cli(os.path.join(BINARY_DIR, "tests", f"{release}_checks"), cluster)("sinks", cluster.servers())

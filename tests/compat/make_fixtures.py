@@ -14,6 +14,7 @@ import tempfile
 from compat_kit import (
     FILES_ONLY,
     HERE,
+    WITH_PAGES,
     WITH_SERVICES,
     Cli,
     cluster_of,
@@ -29,9 +30,12 @@ from compat_kit import (
 )
 from etcd_kit import b64
 from harness import spawn, wait_until
+from s3_kit import KEY, SECRET
 from services_data import clients_of, write_services_first, write_services_second
 
 CODED = pattern("coded", 200_000)
+SERVED = {"object": pattern("served object", 9000), "file": pattern("served file", 9000)}
+UNREGISTERED = pattern("unregistered", 9000)
 USED_SEGMENT_BYTES_MAX = 256 << 10
 SNAPSHOT_LOG_MIB = 16  # The lowest --snapshot-log-size.
 # Nothing in a fixture is secret.
@@ -194,6 +198,41 @@ def record_encrypted(release, program, target):
         cluster.close()
 
 
+def vault_variables(cluster):
+    return {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{cluster.nodes[0].s3_port}", "AWS_ACCESS_KEY_ID": KEY,
+            "AWS_SECRET_ACCESS_KEY": SECRET}
+
+
+def record_paged(release, program, target):
+    """One node with its state in pages and a directory bucket, killed with an open block. A second node holds an
+    encrypted backup of it in a bucket."""
+    cluster = cluster_of(program, 1, s3=True, services=True, **{"state-cache": 0})
+    vault = cluster_of(program, 1, s3=True)
+    try:
+        s3_of(start(vault)).put("vault")
+        cli, s3 = Cli(program, start(cluster), **vault_variables(vault)), s3_of(cluster)
+        write_first_half(cli, s3)
+        write_services_first(cli)
+        cli("fs", "mkdir", "/served")
+        assert s3.serve("served", "/served").status == 200
+        s3.put("served/object", SERVED["object"], x_amz_meta_kind="object")
+        snapshot(cli, "node-1")
+        cli.put("/served/file", SERVED["file"])
+        write_second_half(cli, s3)
+        finish_services(release, cli)
+        cli("backup", "create", f"--encryption-key-file={target}/master.key", "s3://vault/site")
+        s3.put("open")
+        s3.put("open/empty")
+        s3.put("open/object", UNREGISTERED)
+        cluster.nodes[0].kill()
+        stop(vault)
+        keep_directories(cluster, f"{target}/paged")
+        keep_directories(vault, f"{target}/vault")
+    finally:
+        cluster.close()
+        vault.close()
+
+
 def pack(release, folder):
     for path in pathlib.Path(folder).rglob("*"):
         if path.is_file() and path.stat().st_size:
@@ -215,6 +254,8 @@ def main(release):
             sources["row_load.cc"] = "bench/row_load.cc"
         if release in WITH_SERVICES:
             sources.update({"example.cc": "client/example/main.cc", "checks.cc": "tests/library/checks.cc"})
+        if release in WITH_PAGES:
+            record_paged(release, program, target)
         os.mkdir(f"{target}/programs")
         for name, source in sources.items():
             pathlib.Path(target, "programs", name).write_bytes(git("show", f"{release}:{source}"))

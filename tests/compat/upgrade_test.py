@@ -124,6 +124,9 @@ class Upgrade(CompatTest):
     def test_rolling_upgrade_from_584177c6(self):
         self.roll("584177c6")
 
+    def test_rolling_upgrade_from_b98a408c(self):
+        self.roll("b98a408c")
+
     def test_nodes_of_both_versions_catch_up_from_each_other(self):
         for release in RELEASES:
             with self.subTest(release):
