@@ -155,10 +155,11 @@ void NodeMemory::note_shortage(MemoryUse use) {
         own.short_since_us = now_us;
 }
 
-// Some requests cannot wait, so a share that is nearly full counts before the first of them is refused.
+// Some requests cannot wait, so a share that is nearly full counts before the first of them is refused. Search's
+// responses are large, and never wait.
 bool NodeMemory::is_contended(MemoryUse use) const {
-    return steady_clock_us() < account(use).short_until_us ||
-           used(use) > share(use) - share(use) / kGuaranteedShareDivisor;
+    const uint64_t margin = share(use) / (use == MemoryUse::kSearchRequests ? 2 : kGuaranteedShareDivisor);
+    return steady_clock_us() < account(use).short_until_us || used(use) > share(use) - margin;
 }
 
 // A request that is too large by itself says nothing about the share.
