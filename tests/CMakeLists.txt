@@ -351,6 +351,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
                 sandstore_process_test(search_${name} search/${name}_test.py)
             endforeach()
             sandstore_process_test(cluster_election cluster/election_test.py)
+            sandstore_process_test(search_budgets search/budgets_test.py)
+            sandstore_process_test(search_growth search/growth_test.py)
             sandstore_process_test(cluster_ports cluster/ports_test.py)
             sandstore_process_test(cluster_meeting_points cluster/meeting_points_test.py)
         endif()

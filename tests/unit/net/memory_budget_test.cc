@@ -171,6 +171,39 @@ TEST(MemoryOfConnections, operators_and_peers_come_through_when_nothing_is_left)
     EXPECT_TRUE(test.loop.until([&] { return test.puts() == before + 1; }));
 }
 
+TEST(MemoryOfConnections, an_answered_put_does_not_count_although_its_bytes_are_kept) {
+    Node test;
+    TestNode client(test.loop);
+    for (size_t sent = 1; sent <= 10; ++sent) {
+        test.put(client, 8 * kMiB);
+        ASSERT_TRUE(test.loop.until([&] { return test.puts() == sent; }));
+        const Message& put = test.node->host.delivered.back();
+        Message reply = message_of(pb::ChunkPutReply());
+        reply->set_reply_to(put->request_id());
+        test.node->send(put->from_node(), pb::ACTOR_CLIENT, std::move(reply));
+    }
+    EXPECT_EQ(test.waits(), 0U);
+}
+
+TEST(MemoryOfConnections, the_responses_of_one_client_leave_room_for_others) {
+    Node test;
+    RawSocket greedy(test.node->transport->port());
+    std::string requests = client_hello_bytes();
+    for (uint64_t id = 1; id <= 20; ++id) {
+        Message request;
+        request->mutable_chunk_get()->set_length(8 * kMiB);
+        request->set_to_actor(pb::ACTOR_CHUNKS);
+        request->set_request_id(id);
+        requests += frame_bytes(std::move(request));
+    }
+    greedy.send(requests);
+    ASSERT_TRUE(test.loop.until([&] { return test.node->host.count(Body::kChunkGet) >= 2; }));
+    TestNode client(test.loop);
+    test.put(client, 8 * kMiB);
+    ASSERT_TRUE(test.loop.until([&] { return test.puts() == 1; }));
+    EXPECT_EQ(test.waits(), 0U);
+}
+
 TEST(MemoryOfConnections, answers_that_nobody_reads_count_until_they_are_gone) {
     Node test;
     RawSocket lazy(test.node->transport->port());

@@ -34,6 +34,26 @@ TEST_F(LimitedMemory, shares_follow_the_limit_unless_they_are_set) {
     EXPECT_EQ(memory.share(MemoryUse::kS3Cache), 5U);
 }
 
+TEST_F(LimitedMemory, every_share_keeps_growing_with_the_limit) {
+    memory.set_limit(uint64_t{256} << 30);
+    for (size_t use = 0; use < kMemoryUses; ++use)
+        EXPECT_GE(memory.share(static_cast<MemoryUse>(use)), memory.limit() / 16) << use;
+}
+
+TEST_F(LimitedMemory, a_share_is_starved_from_a_refusal_until_a_large_grant) {
+    const MemoryReservation held = reservation(MemoryUse::kTransfers, 30);
+    MemoryReservation next = reservation(MemoryUse::kTransfers);
+    EXPECT_FALSE(next.grow_or_refuse(100 * kAccountMiB));
+    EXPECT_FALSE(memory.is_contended(MemoryUse::kTransfers)) << "that request could never fit";
+    EXPECT_FALSE(next.grow_or_refuse(30 * kAccountMiB));
+    EXPECT_TRUE(memory.is_contended(MemoryUse::kTransfers));
+    EXPECT_TRUE(next.try_grow(100));
+    EXPECT_TRUE(memory.is_starved(MemoryUse::kTransfers, 0));
+    EXPECT_FALSE(memory.is_starved(MemoryUse::kTransfers, 60'000'000));
+    EXPECT_TRUE(next.try_grow(kAccountMiB));
+    EXPECT_FALSE(memory.is_starved(MemoryUse::kTransfers, 0));
+}
+
 TEST_F(LimitedMemory, a_reservation_must_fit_its_share_and_the_free_memory) {
     MemoryReservation work = reservation(MemoryUse::kSearchWork);
     EXPECT_FALSE(work.try_grow(81 * kAccountMiB));

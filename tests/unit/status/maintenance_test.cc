@@ -327,6 +327,15 @@ TEST(Maintenance, a_member_at_its_memory_limit_is_named) {
     EXPECT_TRUE(may_be_stopped(status, "node-2").yes) << "a restart with a higher limit is a way out";
 }
 
+TEST(Maintenance, a_starved_memory_share_is_named) {
+    pb::ClusterStatus status = cluster_of(3);
+    pb::MemoryAccountStatus::Share* share = status.mutable_nodes(1)->mutable_memory()->mutable_account()->add_shares();
+    share->set_use("clients");
+    EXPECT_TRUE(cluster_health(status).yes);
+    share->set_starved(true);
+    EXPECT_TRUE(cluster_health(status).why.starts_with("node-2: the memory share clients stays exhausted"));
+}
+
 TEST(Maintenance, without_a_leader_nothing_may_be_stopped_and_nothing_serves) {
     pb::ClusterStatus status = cluster_of(3);
     status.clear_leader_id();
