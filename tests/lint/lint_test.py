@@ -1,4 +1,7 @@
 """scripts/lint, with the project's configuration and the real linters, on small trees of its own."""
+import contextlib
+import io
+import runpy
 import shutil
 import subprocess
 import tempfile
@@ -120,6 +123,68 @@ class LintTest(unittest.TestCase):
         self.write("tests/clean.sh", "#!/bin/sh\ntrue\n")
         self.assertIn("shellcheck 1", self.lint(0, "tests"))
         self.assertIn("is not in the project", self.lint(1, "misspelled"))
+
+
+class GateSelectionTest(unittest.TestCase):
+    """Which C++ files --recent selects. As in CI, origin/main is at the last commit unless a test says otherwise."""
+
+    SOURCES = tuple(f"apps/file{number:02}.cc" for number in range(16))
+
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+        (self.root / "scripts").mkdir()
+        script = shutil.copy(SOURCE_DIR / "scripts/lint", self.root / "scripts")
+        self.select = runpy.run_path(script)["recent_and_rotating"]
+        self.git("init", "--quiet", "--initial-branch=main")
+        self.parent = ""
+        self.commit(0, dict.fromkeys(self.SOURCES, '#include "wide.h"') | {"scripts/lint-exempt.txt": ""}, count=150)
+
+    def git(self, *arguments, text=None):
+        subprocess.run(["git", "-C", self.root, *arguments], input=text, text=True, check=True)
+
+    def commit(self, hour, files=None, count=1, publish=True):
+        """Adds `count` commits, of which the first writes the files."""
+        header = f"commit refs/heads/main\ncommitter test <test@localhost> {10**9 + 3600 * hour} +0000\ndata 0\n"
+        changes = "".join(f"M 644 inline {name}\ndata {len(text)}\n{text}\n" for name, text in (files or {}).items())
+        self.git("fast-import", "--quiet", text=header + self.parent + changes + header * (count - 1))
+        self.parent = "from refs/heads/main^0\n"
+        self.git("reset", "--quiet", "--hard")
+        if publish:
+            self.git("update-ref", "refs/remotes/origin/main", "HEAD")
+
+    def always_selected(self, hour, publish=True):
+        """The files that are selected whichever share is due."""
+        first = set(self.select(self.SOURCES))
+        self.commit(hour, publish=publish)
+        return first.intersection(self.select(self.SOURCES))
+
+    def test_first_of_many_commits_is_checked(self):
+        self.commit(100, {"apps/file03.cc": "changed"}, count=300)
+        self.assertEqual(self.always_selected(123), {"apps/file03.cc"})
+        self.assertEqual(self.always_selected(125), set())
+
+    def test_dates_do_not_exempt_a_commit(self):
+        self.commit(0, {"apps/file03.cc": "changed"}, count=90)
+        self.commit(500)
+        self.assertEqual(self.always_selected(500), {"apps/file03.cc"})
+
+    def test_everything_beyond_main_is_checked(self):
+        self.commit(0, {"apps/file03.cc": "changed"}, count=300, publish=False)
+        self.commit(500, publish=False)
+        self.assertEqual(self.always_selected(500, publish=False), {"apps/file03.cc"})
+
+    def test_shares_cover_the_includers_of_a_header_in_turn(self):
+        selected = []
+        for _ in range(8):
+            self.commit(100, {"wide.h": "int changed();"})
+            selected += self.select(self.SOURCES)
+        self.assertCountEqual(selected, self.SOURCES)
+
+    def test_new_rules_or_a_short_history_select_everything(self):
+        self.assertCountEqual(self.always_selected(1), self.SOURCES)
+        self.commit(100, {".clang-tidy": "changed"})
+        self.assertCountEqual(self.always_selected(100), self.SOURCES)
 
 
 if __name__ == "__main__":
