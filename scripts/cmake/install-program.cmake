@@ -13,8 +13,8 @@ install(FILES ${PROJECT_SOURCE_DIR}/scripts/packaging/sysusers.conf
         DESTINATION lib/sysusers.d RENAME sandstore.conf COMPONENT runtime)
 
 # The licence notices to install (scripts/licenses). Shared libraries count too, because their headers contain code.
-set(notices libboost-dev libevent-dev libfmt-dev libgflags-dev libisal-dev libjemalloc-dev libjsoncpp-dev libleveldb-dev
-    libprotobuf-dev libsnappy-dev libspdlog-dev libyaml-cpp-dev zlib1g-dev)
+set(notices libboost-dev libc6-dev libevent-dev libfmt-dev libgflags-dev libisal-dev libjemalloc-dev libjsoncpp-dev
+    libleveldb-dev libprotobuf-dev libsnappy-dev libspdlog-dev libyaml-cpp-dev zlib1g-dev)
 set(notices_curl libcurl4-openssl-dev)
 set(notices_fuse libfuse3-dev)
 set(notices_openssl libnghttp2-dev libpugixml-dev libssl-dev)
