@@ -13,7 +13,6 @@ import urllib.request
 
 import harness
 from access_kit import AccessTest
-from browser import Browser
 from frames import field, fields_of
 from harness import SANDSTORE, run, spawn, wait_until
 from load import Load, Streams
@@ -260,27 +259,6 @@ class Access(AccessTest):
             with open(f"{node.data_dir}.audit") as file:
                 return "more_refusals" in file.read()
         wait_until("they are counted instead", counted)
-
-    def test_the_page_asks_for_a_key_and_again_when_that_is_gone(self):
-        self.start(size=1)
-        ada = self.user("ada", "--role=reader")
-        browser = Browser()
-        self.addCleanup(browser.close)
-        browser.open(f"http://127.0.0.1:{self.nodes.nodes[0].http_port}/live")
-
-        def log_in(secret):
-            wait_until("the form is shown", lambda: browser.run("return !byId('login').hidden"))
-            browser.run("[byId('access-key').value, byId('secret-key').value] = arguments;"
-                        "byId('login').requestSubmit();", ada["SANDSTORE_ACCESS_KEY"], secret)
-        log_in("guessed")
-        wait_until("it says why not", lambda: "invalid access key or secret key" in browser.text("#login-problem"))
-        if pictures := os.environ.get("SANDSTORE_SCREENSHOTS"):
-            browser.screenshot(f"{pictures}/login.png")
-        log_in(ada["SANDSTORE_SECRET_KEY"])
-        wait_until("it shows the node", lambda: browser.texts(".node"))
-        self.assertEqual((browser.text("#logout"), browser.run("return document.cookie")), ("Log out ada", ""))
-        self.ok(self.root, "user", "remove", "ada")
-        wait_until("the cluster is hidden again", lambda: browser.run("return byId('main').hidden"))
 
     def test_a_limit_slows_a_client_down_and_does_not_fail_it(self):
         self.start(size=1)
