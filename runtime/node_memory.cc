@@ -42,6 +42,7 @@ constexpr std::array<ShareRule, kMemoryUses> kShareRules = {{
     {"indexing", 2, 8, kNoShareBound},
     {"raft_logs", 1, 1, kNoShareBound},
     {"chunks", 4, 32, 256},
+    {"slow_clients", 4, 1, kNoShareBound},
     {"search_cache", 4, 1, 128},
     {"s3_cache", 1, 1, kNoShareBound},
 }};
@@ -83,6 +84,11 @@ void NodeMemory::set_share(MemoryUse use, uint64_t bytes) {
     account(use).share = std::min(bytes, kUnlimited);
 }
 
+uint64_t NodeMemory::used(MemoryUse use) const {
+    const uint64_t all = account(use).used;
+    return all - std::min(all, set_aside(use));
+}
+
 // Kept free for the guaranteed parts of the shares, for growth between two samples, and for the kernel.
 uint64_t NodeMemory::reserve_bytes() const {
     return std::min(limit_ / 5, 256 * kShareMebibyte + limit_ / 32);
@@ -121,7 +127,7 @@ bool NodeMemory::try_take(MemoryUse use, uint64_t bytes) {
     Account& own = account(use);
     const uint64_t share = own.share;
     for (uint64_t before = own.used;;) {
-        if (bytes > share || before > share - bytes) return false;
+        if (bytes > share || before > share - bytes + own.set_aside) return false;
         const bool is_guaranteed =
             before + bytes <= share / kGuaranteedShareDivisor || (before == 0 && bytes <= kFirstReservationBytesMax);
         if (!is_guaranteed && used() + bytes + reserve_bytes() > limit_) {
@@ -155,11 +161,10 @@ void NodeMemory::note_shortage(MemoryUse use) {
         own.short_since_us = now_us;
 }
 
-// Some requests cannot wait, so a share that is nearly full counts before the first of them is refused. Search's
-// responses are large, and never wait.
+// Search's responses are large and cannot wait, so its share counts before the first of them is refused.
 bool NodeMemory::is_contended(MemoryUse use) const {
-    const uint64_t margin = share(use) / (use == MemoryUse::kSearchRequests ? 2 : kGuaranteedShareDivisor);
-    return steady_clock_us() < account(use).short_until_us || used(use) > share(use) - margin;
+    return steady_clock_us() < account(use).short_until_us ||
+           (use == MemoryUse::kSearchRequests && used(use) > share(use) / 2);
 }
 
 // A request that is too large by itself says nothing about the share.
@@ -168,6 +173,28 @@ bool NodeMemory::is_starved(MemoryUse use, uint64_t duration_us) const {
     const uint64_t now_us = steady_clock_us();
     return since_us != 0 && now_us >= since_us + duration_us && now_us < account(use).short_until_us &&
            (used(use) >= share(use) / 2 || is_exhausted());
+}
+
+bool SlowClientMemory::may_wait(MemoryUse use, uint64_t bytes, bool has_moved) {
+    const bool was_set_aside = is_set_aside();
+    resize(0);
+    use_ = use;
+    if (memory_.used(MemoryUse::kSlowClients) + bytes <= memory_.share(MemoryUse::kSlowClients) && !memory_.is_short())
+        resize(bytes);
+    if (is_set_aside() && !was_set_aside && memory_.has_waiters()) memory_.wake();
+    stalled_us_ = has_moved ? 0 : stalled_us_ + kCheckUs;
+    return stalled_us_ < kStalledUs || is_set_aside() || !(memory_.is_contended(use) || memory_.is_exhausted());
+}
+
+void SlowClientMemory::end_wait() {
+    if (is_set_aside()) resize(0);
+    stalled_us_ = 0;
+}
+
+void SlowClientMemory::resize(uint64_t bytes) {
+    memory_.account(use_).set_aside += bytes - bytes_;
+    memory_.account(MemoryUse::kSlowClients).used += bytes - bytes_;
+    bytes_ = bytes;
 }
 
 // --- Waiting

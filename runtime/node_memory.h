@@ -35,6 +35,7 @@ enum class MemoryUse : uint8_t {
     kIndexing,        // Documents that have not been flushed.
     kRaftLogs,        // Caches and indexes of all Raft logs, which the ResourceMonitor limits.
     kChunks,          // Chunks that wait for the disk, which the ChunkService limits.
+    kSlowClients,     // Memory of other uses whose clients are not reading it (SlowClientMemory).
     kSearchCache,
     kS3Cache,
 };
@@ -42,9 +43,6 @@ inline constexpr size_t kMemoryUses = static_cast<size_t>(MemoryUse::kS3Cache) +
 
 // What an HTTP connection takes with its buffers, its TLS state and a small request.
 inline constexpr uint64_t kHttpConnectionBytes = 64 << 10;
-
-// A client that moves no byte for this long is disconnected if its request holds contended memory.
-inline constexpr uint64_t kStalledClientUs = 2'000'000;
 
 std::string_view name_of(MemoryUse use);  // As in metrics: "search_cache".
 
@@ -61,8 +59,9 @@ class NodeMemory {
     void set_share(MemoryUse use, uint64_t bytes);  // Overrides the derived share.
     uint64_t limit() const { return limit_; }
     uint64_t share(MemoryUse use) const { return account(use).share; }  // kUnlimited without a limit or an override.
-    uint64_t used(MemoryUse use) const { return account(use).used; }
-    uint64_t used() const { return charged_ + uncharged_; }  // By the whole process.
+    uint64_t used(MemoryUse use) const;                                 // Without what is set aside.
+    uint64_t set_aside(MemoryUse use) const { return account(use).set_aside; }  // By SlowClientMemory.
+    uint64_t used() const { return charged_ + uncharged_; }                     // By the whole process.
     uint64_t waits(MemoryUse use) const { return account(use).waits; }
     uint64_t refusals(MemoryUse use) const { return account(use).refusals; }
 
@@ -96,12 +95,14 @@ class NodeMemory {
 
  private:
     friend class MemoryProbe;
+    friend class SlowClientMemory;
     friend class MemoryReservation;
     friend class MemoryWait;
 
     struct Account {
         std::atomic<uint64_t> share = kUnlimited;
         std::atomic<uint64_t> used = 0;
+        std::atomic<uint64_t> set_aside = 0;  // A part of `used`.
         std::atomic<uint64_t> waits = 0;
         std::atomic<uint64_t> refusals = 0;
         std::atomic<uint64_t> short_since_us = 0;  // Both by the steady clock. 0: no shortage.
@@ -170,6 +171,34 @@ class MemoryReservation {
     NodeMemory* memory_;
     MemoryUse use_;
     uint64_t bytes_ = 0;
+};
+
+// The memory of a request that waits for its client. It is set aside: it counts against kSlowClients instead of its own
+// share, so that no other request waits for it. A slow reader looks like a stopped one for seconds, so a client is
+// disconnected only if that is impossible. For the event loop.
+class SlowClientMemory {
+ public:
+    static constexpr uint64_t kCheckUs = 250'000;
+    static constexpr uint64_t kStalledUs = 2'000'000;
+
+    explicit SlowClientMemory(NodeMemory& memory = node_memory()) : memory_(memory) {}
+    SlowClientMemory(const SlowClientMemory&) = delete;
+    SlowClientMemory& operator=(const SlowClientMemory&) = delete;
+    ~SlowClientMemory() { end_wait(); }
+
+    // Call it every kCheckUs of the wait; counting calls keeps a pause of this node from counting against the client.
+    // `bytes` are charged to `use` already, and 0 sets nothing aside. Returns false if the client must be disconnected.
+    [[nodiscard]] bool may_wait(MemoryUse use, uint64_t bytes, bool has_moved);
+    void end_wait();
+    bool is_set_aside() const { return bytes_ != 0; }
+
+ private:
+    void resize(uint64_t bytes);
+
+    NodeMemory& memory_;
+    MemoryUse use_ = MemoryUse::kSlowClients;
+    uint64_t bytes_ = 0;
+    uint64_t stalled_us_ = 0;
 };
 
 // The result of MemoryReservation::grow_when_free(). Destroying the waiting coroutine cancels the wait.

@@ -12,7 +12,6 @@ constexpr uint32_t kStreamWindowBytes = 256 << 10;
 constexpr int32_t kConnectionWindowBytes = 16 << 20;  // It is returned at once; the streams do the accounting.
 constexpr size_t kWriteBytes = 32 << 10;
 constexpr int kWritesPerTurn = 8;
-constexpr uint64_t kCallStallCheckUs = 500'000;
 constexpr uint64_t kSweepUs = 30'000'000;
 
 Connection& connection_at(void* self) {
@@ -206,7 +205,7 @@ void Connection::sweep() {
 }
 
 void Connection::watch_for_stalls() {
-    if (!stall_timer_.running()) stall_timer_.start_us(kCallStallCheckUs);
+    if (!stall_timer_.running()) stall_timer_.start_us(SlowClientMemory::kCheckUs);
 }
 
 // A call that only waits for its turn on a slow connection is not stalled.
@@ -215,14 +214,13 @@ void Connection::end_stalled_calls() {
     const bool has_drained = std::exchange(socket_bytes_, socket_bytes) != socket_bytes && !output_.empty();
     const bool is_reading = std::exchange(has_sent_data_, false) || has_drained;
     const bool is_sending = std::exchange(has_received_data_, false);
-    const bool is_contended = node_memory().is_contended(server_.memory_use_);
     for (auto& [id, stream] : streams_) {
         if (!stream.waits_for_client()) continue;
         watch_for_stalls();
         const bool has_window = nghttp2_session_get_stream_remote_window_size(session(), id) > 0;
         const bool has_turn_coming = stream.is_input_reserved_ ? is_sending : is_reading && has_window;
-        stream.stalled_us_ = has_turn_coming ? 0 : stream.stalled_us_ + kCallStallCheckUs;
-        if (stream.stalled_us_ <= kStalledClientUs || !is_contended) continue;
+        const bool has_moved = std::exchange(stream.has_sent_, false) || has_turn_coming;
+        if (stream.slow_memory_.may_wait(server_.memory_use_, stream.output_bytes_, has_moved)) continue;
         is_broken_ |= !output_.empty() && !is_reading;  // The reset could not be sent.
         nghttp2_submit_rst_stream(session(), NGHTTP2_FLAG_NONE, id, NGHTTP2_INTERNAL_ERROR);
     }

@@ -211,7 +211,8 @@ ssize_t Stream::take_output(uint8_t* to, size_t bytes_max, uint32_t* flags) {
         output_.pop_front();
     }
     moved_bytes_ += taken;
-    stalled_us_ = 0;
+    has_sent_ = true;
+    if (!waits_for_client()) slow_memory_.end_wait();
     connection_.has_sent_data_ = true;
     charge_memory();
     if (was_full && output_bytes_ <= kQueuedBytesMax) connection_.ready_.push_back(id_);

@@ -33,6 +33,7 @@ class Stream {
     std::function<void()> on_input;  // For a handler that also waits for other things. It may be called needlessly.
 
     Task<> send(Payload bytes);  // Messages with their prefixes, or any part of them.
+    bool is_memory_set_aside() const { return slow_memory_.is_set_aside(); }
     bool is_answered() const { return is_answered_; }
     // Ends the call, after what was sent. `reason` goes into the trailer sandstore-reason. Later calls do nothing.
     void finish(Code code, std::string_view message = "", std::string_view reason = "");
@@ -72,7 +73,8 @@ class Stream {
     bool is_closed_ = false;
     size_t moved_bytes_ = 0;  // Since the last sweep.
     bool was_stalled_ = false;
-    uint64_t stalled_us_ = 0;  // Of waiting for the client without progress.
+    bool has_sent_ = false;  // Since the connection last looked for stalled calls.
+    SlowClientMemory slow_memory_;
     bool is_input_reserved_ = false;
     size_t unreserved_bytes_ = 0;  // Its part of Server::unreserved_bytes_.
     MemoryReservation memory_;

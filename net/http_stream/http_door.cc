@@ -22,7 +22,6 @@ constexpr size_t kReadBytes = 64 << 10;
 constexpr size_t kTurnBytes = 256 << 10;    // Then the other connections have their turn, and the actors.
 constexpr size_t kRequestBytes = 16 << 10;  // What a request counts for in that.
 constexpr size_t kPiecesPerWrite = 64;
-constexpr uint64_t kStallCheckUs = 250'000;
 constexpr uint64_t kLingerUs = 5'000'000;
 constexpr uint64_t kEvictAfterUs = 100'000;  // A new connection has this long to send its request.
 constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooLarge = 431;
@@ -174,7 +173,8 @@ void HttpExchange::end_request() {
     if (quota_ != nullptr && idle_since_us_ == 0) --quota_->used;
     idle_since_us_ = door_.net_.host.now_us();
     quota_ = nullptr;
-    memory_use_.reset();
+    held_memory_ = {};
+    slow_memory_.end_wait();
     headers_ = {};
     pacer_ = nullptr;
     console_caller_.reset();
@@ -363,6 +363,7 @@ Task<> HttpExchange::write(Payload bytes) {
             throw ConnectionLost("the client disconnected");
         }
     }
+    slow_memory_.end_wait();
 }
 
 void HttpExchange::note_moved(size_t bytes) {
@@ -381,14 +382,13 @@ size_t HttpExchange::unacknowledged_bytes() const {
 
 // Without events: for the loop's next turn.
 Task<> HttpExchange::wait(short events) {
-    const bool holds_memory = memory_use_ && (events == EV_WRITE || *memory_use_ != MemoryUse::kTransfers);
+    const auto [use, held_bytes] = held_memory_;
     bytes_in_turn_ = 0;
     std::optional<size_t> queued_bytes;
-    // Checks are counted instead of time, so that a pause of this node does not count against the client.
-    for (uint64_t stalled_us = 0;; stalled_us += kStallCheckUs) {
+    while (true) {
         const Awaited<bool> woken;
         const uint64_t since_us = door_.net_.host.now_us();
-        const uint64_t timeout_us = holds_memory ? std::min(patience_us_, kStallCheckUs) : patience_us_;
+        const uint64_t timeout_us = held_bytes != 0 ? std::min(patience_us_, SlowClientMemory::kCheckUs) : patience_us_;
         on_wake_ = woken.callback();
         awaited_events_ = events;
         if (events != 0) event_add((events == EV_READ ? readable_ : writable_).get(), nullptr);
@@ -398,8 +398,9 @@ Task<> HttpExchange::wait(short events) {
         if (!in_time && timeout_us == patience_us_) throw ConnectionLost("timeout: the client is too slow");
         patience_us_ -= std::min(patience_us_, door_.net_.host.now_us() - since_us);
         if (in_time) co_return;
-        if (const size_t now = unacknowledged_bytes(); std::exchange(queued_bytes, now) != now) stalled_us = 0;
-        if (stalled_us >= kStalledClientUs && memory_use_ && node_memory().is_contended(*memory_use_)) {
+        const size_t now_queued = unacknowledged_bytes();
+        const bool has_moved = std::exchange(queued_bytes, now_queued) != now_queued;
+        if (!slow_memory_.may_wait(use, events == EV_WRITE ? held_bytes : 0, has_moved)) {
             door_.net_.count_refused("stalled_client");
             throw ConnectionLost("the client has stalled, and other requests need its memory");
         }

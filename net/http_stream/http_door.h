@@ -64,9 +64,10 @@ class HttpExchange {
     // For this request: the quota that welcome() charges, and header lines for its response. Both must outlive it.
     void set_quota(RequestQuota* quota) { quota_ = quota; }
     void set_headers(std::string_view lines) { headers_ = lines; }
-    // For this request: the use that it is charged to. While that is contended, a client that moves nothing for
-    // kStalledClientUs is disconnected. The body of an upload (kTransfers) may pause, because it cannot be resumed.
-    void set_memory_use(MemoryUse use) { memory_use_ = use; }
+    // Declares the memory that this request holds, which must not keep others waiting while its client stalls
+    // (SlowClientMemory). An upload declares none, because it could not be resumed.
+    void set_memory(MemoryUse use, uint64_t bytes) { held_memory_ = {use, bytes}; }
+    bool is_memory_set_aside() const { return slow_memory_.is_set_aside(); }
     size_t unacknowledged_bytes() const;  // In the socket. A slow reader lowers it long before the socket is writable.
     void demand_client() const;           // For long work that neither reads nor sends: it still waits.
 
@@ -129,7 +130,8 @@ class HttpExchange {
     Pacer pacer_;
     std::optional<ConsoleCaller> console_caller_;
     RequestQuota* quota_ = nullptr;
-    std::optional<MemoryUse> memory_use_;
+    std::pair<MemoryUse, uint64_t> held_memory_ = {};
+    SlowClientMemory slow_memory_;
     std::string_view headers_;
     uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
     size_t bytes_in_turn_ = 0;

@@ -254,7 +254,6 @@ Task<> download_file(Call& call) {
     s3::ByteRange left;
     std::string headers = describe_download(call, path, file, &left);
     if (call.method() == "HEAD") co_return co_await call.exchange.answer(call.code, headers, left.length, Payload());
-    call.exchange.set_memory_use(MemoryUse::kTransfers);
     co_await transfer.admit(left.length);
     uint64_t length = transfer.next_piece_bytes(left.length);
     if (left.length > length) {
@@ -281,6 +280,7 @@ Task<> download_file(Call& call) {
             co_await open_file(call, path, pb::STATUS_ENOENT);
             checked_us = call.router.now_us();
         }
+        call.exchange.set_memory(MemoryUse::kTransfers, transfer.reserved_bytes());
         if (call.exchange.is_answered()) {
             co_await call.exchange.send(std::move(piece));
         } else {

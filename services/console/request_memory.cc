@@ -27,7 +27,7 @@ uint64_t memory_of_request(const Call& call, std::string_view route) {
 
 Task<> reserve_request_memory(Call& call, std::string_view route) {
     const uint64_t bytes = memory_of_request(call, route);
-    if (bytes != 0) call.exchange.set_memory_use(MemoryUse::kApiRequests);
+    call.exchange.set_memory(MemoryUse::kApiRequests, bytes);
     return s3::reserve_or_slow_down(&call.memory, bytes);
 }
 

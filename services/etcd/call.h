@@ -83,6 +83,7 @@ class Call {
     Task<> send_part(Payload part, uint64_t whole_bytes);
     virtual Task<> end_stream() { co_return; }
     Task<> refuse(Error error);
+    virtual bool is_memory_set_aside() const { return exchange.is_memory_set_aside(); }  // See SlowClientMemory.
     int http_status() const { return http_status_; }
     static void grow_or_fail(MemoryReservation* memory, size_t to_bytes);  // For a response that must be buffered.
     // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the
@@ -108,6 +109,7 @@ class Call {
     // Waits for the memory of a request of `bytes`, which the call then holds. Throws if there is none in time.
     Task<> hold_request(size_t bytes);
     void end_request(size_t bytes, bool is_stream);  // Its size is known now. A stream may last for days.
+    uint64_t request_memory_bytes() const { return memory_.bytes(); }
     bool is_public() const { return access_ == Access::kPublic; }
     void note_received(size_t bytes) { caller_.uncharged_bytes += bytes; }
 

@@ -12,7 +12,6 @@ constexpr std::string_view kJsonHeaders = "Content-Type: application/json\r\nX-C
 
 Task<> JsonCall::read_request(bool is_stream) {
     const size_t bytes_max = is_public() ? kPublicRequestBytesMax : kBodyBytesMax;
-    exchange.set_memory_use(MemoryUse::kEtcdRequests);
     if (is_stream) exchange.detect_dead_client();
     while (std::max<uint64_t>(body_.size(), head.content_length.value_or(0)) <= bytes_max) {
         // A long body of unknown length counts as the longest: bodies that waited half read could block each other.
@@ -44,6 +43,7 @@ bool JsonCall::next_request(Proto* request, size_t batch_max) {
 
 Task<> JsonCall::write(Output kind, Payload bytes, uint64_t) {
     const MemoryReservation memory(MemoryUse::kEtcdRequests, bytes.size());
+    exchange.set_memory(MemoryUse::kEtcdRequests, memory.bytes() + request_memory_bytes());
     if (kind == Output::kReply)
         co_return co_await exchange.answer(http_status(), kJsonHeaders, memory.bytes(), std::move(bytes));
     if (!is_answered()) co_await exchange.begin_stream(kJsonHeaders);

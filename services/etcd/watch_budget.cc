@@ -24,8 +24,8 @@ Task<> WatchBudget::Claim::wait_for(const AsyncClock& clock, size_t bytes) {
     const Deadline never(clock);
     const Mutex::Lock turn = co_await budget_.waiters_.lock(never);
     while (!fits(bytes)) {
-        node_memory().note_shortage(MemoryUse::kEtcdRequests);
-        co_await budget_.released_.wait(Deadline(clock, kStalledClientUs / 2));
+        const bool is_released = co_await budget_.released_.wait(Deadline(clock, SlowClientMemory::kStalledUs / 2));
+        if (!is_released) node_memory().note_shortage(MemoryUse::kEtcdRequests);
     }
     resize(bytes);
 }

@@ -301,13 +301,21 @@ class WatchStream {
             watch.last_sent_us = shared_.dispatcher.now_us();
             memory.resize(0);
             claim.shrink_to(events.bytes());
-            co_await call_.send(events.finish(response));
+            const Task<> sending = call_.send(events.finish(response));
+            std::optional<Task<>> releasing;
+            if (!sending.is_done()) releasing.emplace(release_once_set_aside(&claim));
+            co_await sending;
             claim.shrink_to(0);
             first_unsent = query;
         }
         if (watch.place.failure) throw Error(*watch.place.failure);
         shared_.watches.catch_up(&watch.place, query.from_revision());
         if (watch.place.is_behind) watch.place.wake();
+    }
+
+    Task<> release_once_set_aside(WatchBudget::Claim* claim) {
+        while (!call_.is_memory_set_aside()) co_await shared_.clock.sleep(SlowClientMemory::kCheckUs / 2);
+        claim->shrink_to(0);
     }
 
     // Leaves `event` as it was.

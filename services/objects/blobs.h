@@ -94,6 +94,7 @@ class BlobReader {
                uint64_t length, pb::Consistency level = pb::CONSISTENCY_QUORUM);
 
     bool is_done() const { return left_ == 0 && !ahead_; }
+    uint64_t reserved_bytes() const { return transfer_.reserved_bytes(); }
     Task<Piece> next();  // Throws kObjectChanged if a file no longer has the bytes of this version.
 
  private:

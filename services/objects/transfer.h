@@ -39,6 +39,7 @@ class Transfer {
     uint64_t next_piece_bytes(uint64_t left_bytes);
     // Awaits the `read` of such a piece. Pieces get shorter while many bytes are on their way.
     Task<Payload> fetch(Task<Payload> read, uint64_t bytes);
+    uint64_t reserved_bytes() const { return base_.bytes() + extra_.bytes(); }
 
  private:
     void set_extra(uint64_t bytes);

@@ -52,8 +52,8 @@ Task<std::string> Call::read() {
 
 Task<std::string> Call::read_document(uint64_t bytes_max) {
     expect_body(authorize_document(bytes_max), {400, "MaxMessageLengthExceeded"});
-    exchange.set_memory_use(MemoryUse::kS3Requests);
     co_await reserve_for_document(&memory, decoder_->length().value_or(body_bytes_left_));
+    exchange.set_memory(MemoryUse::kS3Requests, memory.bytes());
     ContentCheck check(request.headers, pb::CHECKSUM_NONE);
     std::string document;
     while (true) {

@@ -51,8 +51,8 @@ class Page {
 
     // What follows the marker. `within`: the row of that very key to go on at, if it is not done with.
     Task<> read(std::string marker, std::string within) {
-        call_.exchange.set_memory_use(MemoryUse::kS3Requests);
         co_await reserve_or_slow_down(&call_.memory, most_ * kListedEntryBytes);
+        call_.exchange.set_memory(MemoryUse::kS3Requests, call_.memory.bytes());
         const std::string_view common = common_prefix(marker, list.prefix(), list.delimiter());
         if (!common.empty()) {
             within = behind_prefix(common);

@@ -140,15 +140,16 @@ Task<> send_object(Call& call) {
         call.add_header(names_of(object.checksum_kind()).header, checksum_text(object));
         call.add_header("x-amz-checksum-type", checksum_type(object));
     }
-    call.exchange.set_memory_use(MemoryUse::kTransfers);
     // The first piece comes before the head: what cannot be read at all is an error, and no short body.
     BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length,
                       call.reading.level);
     BlobReader::Piece piece = co_await reader.next();
     if (!reader.is_done() && !call.file_lease && can_lease(call)) co_await lease_same_file(call);
+    call.exchange.set_memory(MemoryUse::kTransfers, reader.reserved_bytes());
     co_await call.answer(code, range.length, readable(std::move(piece), key));
     while (!reader.is_done()) {
         piece = co_await reader.next();
+        call.exchange.set_memory(MemoryUse::kTransfers, reader.reserved_bytes());
         co_await call.exchange.send(readable(std::move(piece), key));
     }
 }

@@ -244,8 +244,8 @@ Task<> upload_part(Call& call) {
 Task<> list_parts(Call& call) {
     const uint32_t most = call.request.count("max-parts", kPartsListedMax, kPartsListedMax);
     uint32_t last = call.request.count("part-number-marker", 0, kPartsMax);
-    call.exchange.set_memory_use(MemoryUse::kS3Requests);
     co_await reserve_or_slow_down(&call.memory, most * kListedPartMemoryBytes);
+    call.exchange.set_memory(MemoryUse::kS3Requests, call.memory.bytes());
     const pb::ObjectsRead found =
         co_await call.store.parts(*call.bucket, call.request.key, upload_of(call), last, most + 1);
     demand(found.refusal());

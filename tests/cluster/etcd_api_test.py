@@ -51,11 +51,11 @@ class EtcdApi(AccessTest):
         for key in keys:
             gateway.put(key, "v" * 100_000)
         request = {"create_request": {**prefix("wide/"), "prev_kv": True}}
-        watches = [self.enterContext(gateway.watch(request)) for _ in range(16)]
+        watches = [self.enterContext(gateway.watch(request)) for _ in range(12)]
         small = self.enterContext(gateway.watch({"create_request": {"key": b64("small")}}))
         self.assertTrue(all(watch.next()["created"] for watch in (*watches, small)))
-        revision = gateway.ok("kv/deleterange", prefix("wide/"))["header"]["revision"]
-        for _ in range(30):  # The other watches are never read.
+        gateway.ok("kv/deleterange", prefix("wide/"))
+        for _ in range(30):  # The other watches are not read yet.
             gateway.put("small", "v")
             self.assertEqual(small.next()["events"][0]["kv"], gateway.get("small"))
 
@@ -64,17 +64,9 @@ class EtcdApi(AccessTest):
             while len(seen) < len(keys):
                 seen += [event["prev_kv"]["key"] for event in watch.next()["events"]]
             return seen
-        # A watcher that reads gets its turn: the stalled ones before it lose their connections.
-        request["create_request"]["start_revision"] = revision
-        with gateway.watch(request) as late:
-            self.assertTrue(late.next()["created"])
-            self.assertEqual(deleted_keys(late), list(map(b64, keys)))
-
-        def resume(_):
-            with gateway.watch(request) as watch:
-                return watch.next()["created"] and deleted_keys(watch)
+        self.assertEqual(deleted_keys(watches.pop()), list(map(b64, keys)))  # It does not wait for the others.
         with concurrent.futures.ThreadPoolExecutor(len(watches)) as pool:
-            for seen in pool.map(resume, watches):
+            for seen in pool.map(deleted_keys, watches):
                 self.assertEqual(seen, list(map(b64, keys)))
 
     def test_a_watcher_can_resume_from_every_header(self):

@@ -199,8 +199,9 @@ void Call::set_outcome(const Error* failure) {
 
 void Call::hold(size_t bytes) {
     const uint64_t wanted = shared.buffered_bytes + bytes;
+    const uint64_t set_aside = node_memory().set_aside(MemoryUse::kSearchRequests) / kCopiesOfHeldBytes;
     if (held_bytes_ + bytes > kSmallCallBytes &&
-        (wanted > shared.buffered_bytes_max || !memory_.grow_or_refuse(kCopiesOfHeldBytes * bytes))) {
+        (wanted > shared.buffered_bytes_max + set_aside || !memory_.grow_or_refuse(kCopiesOfHeldBytes * bytes))) {
         const bool is_alone_too_large = held_bytes_ + bytes > shared.buffered_bytes_max;
         if (!is_alone_too_large) node_memory().note_shortage(MemoryUse::kSearchRequests);
         Error error(429, "circuit_breaking_exception",
@@ -212,7 +213,8 @@ void Call::hold(size_t bytes) {
         throw Error(error.with("durability", is_alone_too_large ? "PERMANENT" : "TRANSIENT"));
     }
     held_bytes_ += bytes;
-    if (exchange_ != nullptr && held_bytes_ > kSmallCallBytes) exchange_->set_memory_use(MemoryUse::kSearchRequests);
+    if (exchange_ != nullptr && held_bytes_ > kSmallCallBytes)
+        exchange_->set_memory(MemoryUse::kSearchRequests, held_bytes_);
     shared.buffered_bytes = wanted;
     memory_.resize(kCopiesOfHeldBytes * held_bytes_);
 }

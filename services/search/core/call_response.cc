@@ -100,7 +100,7 @@ Task<> Call::send(std::string bytes, std::string_view content_type, int status, 
     add_header("Content-Type", content_type);
     add_header("X-Content-Type-Options", "nosniff");
     if (is_gzipped) add_header("Content-Encoding", "gzip");
-    exchange_->set_memory_use(MemoryUse::kSearchRequests);
+    exchange_->set_memory(MemoryUse::kSearchRequests, memory_.bytes());
     co_await exchange_->answer(status, headers_, length, Payload(std::move(bytes)));
 }
 

@@ -54,6 +54,24 @@ TEST_F(LimitedMemory, a_share_is_starved_from_a_refusal_until_a_large_grant) {
     EXPECT_FALSE(memory.is_starved(MemoryUse::kTransfers, 0));
 }
 
+TEST_F(LimitedMemory, a_stalled_client_is_disconnected_only_if_its_memory_cannot_be_set_aside) {
+    const auto outlasts_a_stall = [](SlowClientMemory& client, bool has_moved) {
+        for (uint64_t us = 0; us < SlowClientMemory::kStalledUs; us += SlowClientMemory::kCheckUs) {
+            if (!client.may_wait(MemoryUse::kTransfers, 40 * kAccountMiB, has_moved)) return false;
+        }
+        return true;
+    };
+    MemoryReservation held = reservation(MemoryUse::kTransfers, 40);
+    SlowClientMemory first(memory), second(memory);
+    EXPECT_TRUE(outlasts_a_stall(first, false));
+    EXPECT_TRUE(held.try_grow(40 * kAccountMiB));
+    EXPECT_TRUE(outlasts_a_stall(second, false)) << "nobody needs its memory";
+    EXPECT_FALSE(reservation(MemoryUse::kTransfers).grow_or_refuse(40 * kAccountMiB));
+    EXPECT_TRUE(outlasts_a_stall(first, false));
+    EXPECT_TRUE(outlasts_a_stall(second, true));
+    EXPECT_FALSE(outlasts_a_stall(second, false));
+}
+
 TEST_F(LimitedMemory, a_reservation_must_fit_its_share_and_the_free_memory) {
     MemoryReservation work = reservation(MemoryUse::kSearchWork);
     EXPECT_FALSE(work.try_grow(81 * kAccountMiB));
