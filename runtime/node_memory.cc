@@ -236,7 +236,8 @@ void NodeMemory::resume_waiters() {
 }
 
 bool MemoryWait::await_ready() {
-    return (bytes_ == 0 || reservation_->memory_->account(reservation_->use_).waiters.empty()) && try_grant();
+    const std::list<MemoryWait*>& waiters = reservation_->memory_->account(reservation_->use_).waiters;
+    return (bytes_ == 0 || waiters.empty() || (has_priority_ && !waiters.front()->has_priority_)) && try_grant();
 }
 
 void MemoryWait::await_suspend(std::coroutine_handle<> waiter) {
@@ -244,7 +245,9 @@ void MemoryWait::await_suspend(std::coroutine_handle<> waiter) {
     NodeMemory::Account& account = memory.account(reservation_->use_);
     waiter_ = waiter;
     deadline_ = std::chrono::steady_clock::now() + std::chrono::microseconds(timeout_us_);
-    place_ = account.waiters.insert(account.waiters.end(), this);
+    const auto next =
+        has_priority_ ? std::ranges::find(account.waiters, false, &MemoryWait::has_priority_) : account.waiters.end();
+    place_ = account.waiters.insert(next, this);
     ++account.waits;
     ++memory.waiter_count_;
     memory.wake();  // Another thread may have released memory since await_ready().
@@ -321,6 +324,10 @@ bool MemoryReservation::reclaim_or_refuse(uint64_t bytes) {
 
 MemoryWait MemoryReservation::grow_when_free(uint64_t bytes, uint64_t timeout_us) {
     return {this, bytes, timeout_us};
+}
+
+MemoryWait MemoryReservation::grow_first(uint64_t bytes) {
+    return {this, bytes, kWaitUs, true};
 }
 
 MemoryProbe::MemoryProbe(MemoryUse use, Measure measure, NodeMemory& memory)

@@ -108,7 +108,7 @@ class NodeMemory {
         std::atomic<uint64_t> short_since_us = 0;  // Both by the steady clock. 0: no shortage.
         std::atomic<uint64_t> short_until_us = 0;
         bool is_overridden = false;
-        std::list<MemoryWait*> waiters;  // Oldest first. For the event loop.
+        std::list<MemoryWait*> waiters;  // By priority, then oldest first. For the event loop.
     };
 
     Account& account(MemoryUse use) { return accounts_[static_cast<size_t>(use)]; }
@@ -164,6 +164,8 @@ class MemoryReservation {
     // `co_await` on the event loop waits, in order of arrival, until `bytes` more fit, and gives false after the
     // timeout. More than the whole share is granted as the whole share. The reservation must not move meanwhile.
     [[nodiscard]] MemoryWait grow_when_free(uint64_t bytes, uint64_t timeout_us = kWaitUs);
+    // The same, but ahead of those waits: for work that is small, or that holds memory until it gets more.
+    [[nodiscard]] MemoryWait grow_first(uint64_t bytes);
 
  private:
     friend class MemoryWait;
@@ -204,8 +206,8 @@ class SlowClientMemory {
 // The result of MemoryReservation::grow_when_free(). Destroying the waiting coroutine cancels the wait.
 class MemoryWait {
  public:
-    MemoryWait(MemoryReservation* reservation, uint64_t bytes, uint64_t timeout_us)
-        : reservation_(reservation), bytes_(bytes), timeout_us_(timeout_us) {}
+    MemoryWait(MemoryReservation* reservation, uint64_t bytes, uint64_t timeout_us, bool has_priority = false)
+        : reservation_(reservation), bytes_(bytes), timeout_us_(timeout_us), has_priority_(has_priority) {}
     ~MemoryWait() { leave_queue(); }
 
     bool await_ready();
@@ -221,6 +223,7 @@ class MemoryWait {
     MemoryReservation* reservation_;
     uint64_t bytes_;
     uint64_t timeout_us_;
+    bool has_priority_;
     bool is_granted_ = false;
     std::chrono::steady_clock::time_point deadline_;
     std::coroutine_handle<> waiter_;  // Not null while it is queued.

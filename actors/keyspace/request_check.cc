@@ -107,7 +107,7 @@ void add_contents(const Etcd::TxnRequest& request, TxnContents* contents) {
             const Etcd::DeleteRangeRequest& removal = operation.request_delete_range();
             if (operation.has_request_range() || operation.request_put().prev_kv() || removal.prev_kv()) {
                 ++contents->reads;
-                contents->reads_spans |= !operation.request_range().range_end().empty() || !removal.range_end().empty();
+                contents->reads_spans |= !returns_one_key(operation.request_range()) || !removal.range_end().empty();
             }
             if (operation.has_request_range()) contents->is_serializable &= operation.request_range().serializable();
             if (operation.has_request_txn()) add_contents(operation.request_txn(), contents);

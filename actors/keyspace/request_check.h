@@ -11,6 +11,10 @@ namespace sandstore::keyspace {
 pb::KeyspaceResult::Refusal check_request(const pb::Etcd::RangeRequest& request);
 pb::KeyspaceResult::Refusal check_request(const pb::Etcd::TxnRequest& request, size_t value_bytes_max = kValueBytesMax);
 
+inline bool returns_one_key(const pb::Etcd::RangeRequest& request) {  // At most.
+    return request.range_end().empty() || request.limit() == 1 || request.count_only();
+}
+
 // What the branches of a transaction contain, at any depth.
 struct TxnContents {
     int operations = 0;  // Including comparisons.
@@ -19,7 +23,7 @@ struct TxnContents {
     bool puts = false;
     bool deletes = false;
     int reads = 0;                // Ranges, and puts and deletes that ask for prev_kv.
-    bool reads_spans = false;     // One of them has a range_end.
+    bool reads_spans = false;     // One of them may return several keys.
     bool is_serializable = true;  // Every range allows a stale read.
 
     bool writes() const { return puts || deletes; }

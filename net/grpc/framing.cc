@@ -36,6 +36,10 @@ std::optional<size_t> MessageReader::next_length() const {
     return from_big_endian(std::string_view(buffer_).substr(taken_ + 1, kPrefixBytes - 1));
 }
 
+bool MessageReader::has_message() const {
+    return buffered_bytes() >= kPrefixBytes + next_length().value_or(0);
+}
+
 MessageReader::Result MessageReader::next(size_t bytes_max, std::string* message) {
     const std::string_view rest = std::string_view(buffer_).substr(taken_);
     if (rest.size() < kPrefixBytes) return Result::kIncomplete;

@@ -20,6 +20,7 @@ class MessageReader {
     void append(std::string_view bytes);
     Result next(size_t bytes_max, std::string* message);
     std::optional<size_t> next_length() const;  // Nothing: its prefix is incomplete.
+    bool has_message() const;
     size_t buffered_bytes() const { return buffer_.size() - taken_; }
     size_t memory_bytes() const { return buffer_.capacity(); }
 

@@ -35,7 +35,7 @@ Stream::Stream(Connection& connection, int32_t id)
 
 Stream::~Stream() {
     task_.reset();
-    connection_.server_.unreserved_bytes_ -= unreserved_bytes_;
+    connection_.server_.unreserved_bytes_ -= unreserved_input_.bytes();
     if (is_welcome_ && --connection_.welcome_streams_ == 0) exchange().end_request();
 }
 
@@ -47,22 +47,23 @@ void Stream::welcome() {
     if (!std::exchange(is_welcome_, true) && connection_.welcome_streams_++ == 0) exchange().welcome();
 }
 
-// A client sends its first window unasked, so those bytes cannot wait for the share, and may take half of it in any
-// case. Small calls may overdraw the share a little, so that keepalives pass when large calls use all of it.
+// A client sends its first window unasked, so a large message cannot wait for the share. It counts as a buffer of the
+// connection until its handler has a reservation. Small calls may overdraw the share a little, so that keepalives pass
+// when large calls use all of it.
 bool Stream::charge_memory() {
     Server& server = connection_.server_;
-    const size_t input_bytes = is_input_reserved_ ? 0 : reader_.memory_bytes();
-    server.unreserved_bytes_ -= std::exchange(unreserved_bytes_, input_bytes > kSmallStreamBytes ? input_bytes : 0);
-    server.unreserved_bytes_ += unreserved_bytes_;
-    const size_t bytes = kStreamOverheadBytes + 4 * head_bytes_ + input_bytes + output_bytes_;
-    const bool shrinks = bytes <= memory_.bytes();
-    const bool fits = shrinks || memory_.try_grow(bytes - memory_.bytes());
-    memory_.resize(bytes);
     const NodeMemory& memory = node_memory();
     const uint64_t share = memory.share(server.memory_use_);
-    if (unreserved_bytes_ != 0 && !shrinks)
-        return server.unreserved_bytes_ <= share / 2 && (fits || !memory.is_exhausted());
-    return fits || memory.used(server.memory_use_) - server.unreserved_bytes_ <= share + share / kOverdraftShare;
+    const size_t input_bytes = is_input_reserved_ ? 0 : reader_.memory_bytes();
+    const size_t large_bytes = input_bytes > kSmallStreamBytes ? input_bytes : 0;
+    server.unreserved_bytes_ += large_bytes - unreserved_input_.bytes();
+    const bool input_fits = large_bytes <= unreserved_input_.bytes() ||
+                            server.unreserved_bytes_ <= (memory.is_exhausted() ? share / kOverdraftShare : share);
+    unreserved_input_.resize(large_bytes);
+    const size_t bytes = kStreamOverheadBytes + 4 * head_bytes_ + input_bytes - large_bytes + output_bytes_;
+    const bool shrinks = bytes <= memory_.bytes();
+    memory_.resize(bytes);
+    return input_fits && (shrinks || memory.used(server.memory_use_) <= share + share / kOverdraftShare);
 }
 
 void Stream::note_input_reserved() {
@@ -71,7 +72,7 @@ void Stream::note_input_reserved() {
 }
 
 bool Stream::waits_for_client() const {
-    return output_bytes_ > kSmallStreamBytes || is_input_reserved_;
+    return output_bytes_ > kSmallStreamBytes || (is_input_reserved_ && !has_message());
 }
 
 bool Stream::note_sweep() {

@@ -25,6 +25,7 @@ class Stream {
 
     MessageReader::Result next_message(size_t bytes_max, std::string* message);         // Does not wait.
     std::optional<size_t> next_message_bytes() const { return reader_.next_length(); }  // Gives the client no window.
+    bool has_message() const { return reader_.has_message(); }
     // The handler has reserved memory for that message, so the rest of it cannot be refused.
     void note_input_reserved();
     // After kIncomplete: waits for more bytes, or returns false if the client has finished sending.
@@ -76,7 +77,7 @@ class Stream {
     bool has_sent_ = false;  // Since the connection last looked for stalled calls.
     SlowClientMemory slow_memory_;
     bool is_input_reserved_ = false;
-    size_t unreserved_bytes_ = 0;  // Its part of Server::unreserved_bytes_.
+    MemoryReservation unreserved_input_{MemoryUse::kConnections};  // Its part of Server::unreserved_bytes_.
     MemoryReservation memory_;
     std::function<void(bool)> resume_;
     std::optional<LoopTimer> deadline_;

@@ -40,13 +40,13 @@ Task<pb::KeyspaceResult> Call::change(pb::ChangeKeyspace request) {
     const size_t likely_bytes = shared.keyspace.bounds_results() ? likely_result_bytes_of(request.txn()) : 0;
     const size_t result_bytes = likely_bytes != 0 ? likely_bytes : result_bytes_of(request.txn());
     request.set_result_bytes_max(likely_bytes);
-    const MemoryReservation for_result = co_await reserve_for_read(result_bytes);
+    const MemoryReservation for_result = co_await reserve_for_read(result_bytes, likely_bytes != 0);
     caller_.outcome =
         make_status(pb::STATUS_UNAVAILABLE, "the connection was closed before the write was acknowledged");
     KeyspaceClient::Guard guard = std::bind_front(&Call::guard_attempt, this);
     pb::KeyspaceResult result = co_await shared.keyspace.change(std::move(request), std::move(guard));
     caller_.outcome.Clear();
-    owes_value_ = likely_bytes != 0 && !result.deferred().empty();
+    owes_value_ = likely_bytes != 0 && result.deferred_size() == 1;
     if (result_bytes != 0) co_await await_turn_for(result);
     co_return result;
 }
@@ -58,7 +58,8 @@ Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) 
     for (size_t likely_bytes = likely_result_bytes_of(request);; likely_bytes = 0) {
         request.set_result_bytes_max(likely_bytes);
         for_result.resize(0);
-        for_result = co_await reserve_for_read(likely_bytes != 0 ? likely_bytes : result_bytes_of(request));
+        for_result = co_await reserve_for_read(likely_bytes != 0 ? likely_bytes : result_bytes_of(request),
+                                               likely_bytes != 0 || request.continues());
         result = co_await shared.keyspace.read(request, allow_stale, guard);
         if (likely_bytes == 0 || result.refusal() != pb::KeyspaceResult::RESPONSE_TOO_LARGE) break;
     }
@@ -73,6 +74,7 @@ Task<> Call::await_turn_for(const pb::KeyspaceResult& result) {
 
 Task<> Call::reply(Payload response, int status) {
     const size_t bytes = response.size();
+    request_permit_.reset();
     http_status_ = status;
     caller_.uncharged_bytes += bytes;
     return write(Output::kReply, std::move(response), bytes);
@@ -80,6 +82,7 @@ Task<> Call::reply(Payload response, int status) {
 
 Task<> Call::send(Payload message) {
     const size_t bytes = message.size();
+    request_permit_.reset();
     if (is_settled_) {
         const MemoryReservation waiting(MemoryUse::kEtcdRequests, bytes);
         co_await charge_stream();

@@ -85,10 +85,10 @@ class Call {
     Task<> refuse(Error error);
     virtual bool is_memory_set_aside() const { return exchange.is_memory_set_aside(); }  // See SlowClientMemory.
     int http_status() const { return http_status_; }
-    static void grow_or_fail(MemoryReservation* memory, size_t to_bytes);  // For a response that must be buffered.
+    void grow_or_fail(MemoryReservation* memory, size_t to_bytes) const;  // For a response that must be buffered.
     // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the
-    // result is then counted, but not refused.
-    Task<MemoryReservation> reserve_for_read(size_t bytes);
+    // result is then counted, but not refused. `has_priority`: the read is small, or its call holds earlier pages.
+    Task<MemoryReservation> reserve_for_read(size_t bytes, bool has_priority = false);
     // Call before rendering a result (runtime/async/loop_share.h).
     Task<> await_turn_for(const pb::KeyspaceResult& result);
 
@@ -102,13 +102,14 @@ class Call {
  protected:
     enum class Output { kReply, kMessage, kPart };
     static constexpr size_t kPublicRequestBytesMax = 4096;
-    static constexpr size_t kSmallRequestBytes = 4096;  // Never waits, so that keepalives pass large calls.
-    static constexpr size_t kCopiesOfRequest = 4;       // Its bytes, their parsed forms, and a copy for retries.
+    static constexpr size_t kUnreservedInputBytes = kHttpConnectionBytes;
+    static constexpr size_t kCopiesOfRequest = 4;  // Its bytes, their parsed forms, and a copy for retries.
 
     Call(Shared& gateway, HttpExchange& connection, const RequestHead& request_head, Encoding wire_encoding);
-    // Waits for the memory of a request of `bytes`, which the call then holds. Throws if there is none in time.
+    // Both wait for the memory of a request of `bytes`, and throw if there is none in time: to receive a large one, and
+    // to process one that is complete. Only the first lasts as long as a client pleases, so their queues are separate.
+    Task<> hold_input(size_t bytes);
     Task<> hold_request(size_t bytes);
-    void end_request(size_t bytes, bool is_stream);  // Its size is known now. A stream may last for days.
     uint64_t request_memory_bytes() const { return memory_.bytes(); }
     bool is_public() const { return access_ == Access::kPublic; }
     void note_received(size_t bytes) { caller_.uncharged_bytes += bytes; }
@@ -119,6 +120,7 @@ class Call {
     virtual Task<> write_error(Error error) = 0;
     virtual bool is_answered() const = 0;
 
+    Task<> hold(Semaphore* queue, size_t bytes);
     Task<> identify();
     Task<> guard_attempt();
     Task<> charge_stream();
@@ -130,8 +132,8 @@ class Call {
     Need need_;  // Empty without a keeper.
     bool is_settled_ = false;
     MemoryReservation memory_{MemoryUse::kEtcdRequests};
-    Semaphore::Permit request_permit_;
-    bool owes_value_ = false;  // Its write is applied, and one value for the response has yet to be read.
+    Semaphore::Permit request_permit_;  // Until the response begins.
+    bool owes_value_ = false;           // Its write is applied, and one value for the response has yet to be read.
     int http_status_ = kOk;
 };
 

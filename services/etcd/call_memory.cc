@@ -8,8 +8,8 @@ namespace sandstore::etcd {
 namespace {
 
 constexpr size_t kSingleKeyBytes = 32 << 10;
-// What one read has reserved, as JSON. It is not refused afterwards.
-constexpr size_t kRenderedPageBytesMax = kRangePageBytesMax / 3 * 4;
+constexpr int kSingleKeyReadsMax = 4;
+constexpr size_t kSmallCallBytes = 16 << 10;  // Always granted, so that keepalives pass when large calls use the rest.
 
 [[noreturn]] void fail_without_memory() {
     fail(Code::kResourceExhausted, kTooManyRequests,
@@ -30,50 +30,64 @@ size_t result_bytes_of(const pb::Etcd::TxnRequest& request) {
 
 size_t likely_result_bytes_of(const pb::ReadKeyspace& request) {
     if (!request.has_page()) return likely_result_bytes_of(request.txn());
-    return request.page().range_end().empty() ? kSingleKeyBytes : 0;
+    return keyspace::returns_one_key(request.page()) ? kSingleKeyBytes : 0;
 }
 
 // A failed compare-and-swap returns a value like the one that it has sent.
 size_t likely_result_bytes_of(const pb::Etcd::TxnRequest& request) {
     const keyspace::TxnContents contents = keyspace::contents_of(request);
-    return contents.reads == 1 && !contents.reads_spans ? kSingleKeyBytes + request.ByteSizeLong() : 0;
+    return contents.reads != 0 && contents.reads <= kSingleKeyReadsMax && !contents.reads_spans
+               ? kSingleKeyBytes + request.ByteSizeLong()
+               : 0;
 }
 
-Task<> Call::hold_request(size_t bytes) {
-    if (request_permit_) co_return;
-    if (bytes > kSmallRequestBytes) {
-        const Task<Semaphore::Permit> turn =
-            shared.request_bytes.acquire(kCopiesOfRequest * bytes, Deadline(shared.clock, MemoryReservation::kWaitUs));
+Task<> Call::hold(Semaphore* queue, size_t bytes) {
+    if (bytes > kSmallCallBytes) {
+        const Task<Semaphore::Permit> turn = queue->acquire(bytes, Deadline(shared.clock, MemoryReservation::kWaitUs));
         if (!turn.is_done()) node_memory().note_shortage(MemoryUse::kEtcdRequests);
         request_permit_ = co_await turn;
         if (!request_permit_) fail_without_memory();
-        memory_ = co_await reserve_for_read(kCopiesOfRequest * bytes);
+        memory_.resize(0);
+        memory_ = co_await reserve_for_read(bytes, true);
     }
-    memory_.resize(kCopiesOfRequest * bytes);
+    memory_.resize(bytes);
 }
 
-void Call::end_request(size_t bytes, bool is_stream) {
-    memory_.resize(kCopiesOfRequest * bytes);
-    if (is_stream) request_permit_.reset();
+Task<> Call::hold_input(size_t bytes) {
+    if (!request_permit_) co_await hold(&shared.input_bytes, bytes);
 }
 
-void Call::grow_or_fail(MemoryReservation* memory, size_t to_bytes) {
-    if (to_bytes > std::max<uint64_t>(memory->bytes(), kRenderedPageBytesMax) &&
+Task<> Call::hold_request(size_t bytes) {
+    return hold(&shared.request_bytes, kCopiesOfRequest * bytes);
+}
+
+void Call::grow_or_fail(MemoryReservation* memory, size_t to_bytes) const {
+    if (to_bytes > std::max<uint64_t>(memory->bytes(), kSmallCallBytes) && !owes_value_ &&
         !memory->grow_or_refuse(to_bytes - memory->bytes()))
         fail_without_memory();
     memory->resize(to_bytes);
 }
 
-Task<MemoryReservation> Call::reserve_for_read(size_t bytes) {
+Task<MemoryReservation> Call::reserve_for_read(size_t bytes, bool has_priority) {
     MemoryReservation reservation(MemoryUse::kEtcdRequests);
     if (bytes == 0) co_return reservation;
     // A response that has begun cannot be refused, so it waits for as long as its client does.
     while (true) {
-        const bool is_granted = co_await reservation.grow_when_free(bytes);
+        // A new read leaves room for a page. Otherwise first pages could fill the share, and no range could continue.
+        // The first read of an idle gateway asks for no more than it needs, which a full node still grants.
+        const size_t room =
+            node_memory().used(MemoryUse::kEtcdRequests) < kRangePageBytesMax / 2 ? 0 : kRangePageBytesMax;
+        bool is_granted = false;
+        if (has_priority) {
+            is_granted = co_await reservation.grow_first(bytes);
+        } else {
+            is_granted = co_await reservation.grow_when_free(bytes + room);
+        }
         if (is_granted) break;
         if (!is_answered() && !owes_value_) fail_without_memory();
         demand_client();
     }
+    reservation.resize(bytes);
     co_return reservation;
 }
 

@@ -16,8 +16,8 @@ inline constexpr size_t kEventPageBytesMax = kRangePageBytesMax + keyspace::kVal
 size_t result_bytes_of(const pb::ReadKeyspace& request);
 size_t result_bytes_of(const pb::Etcd::TxnRequest& request);
 
-// For a request that returns a single key: what that usually takes. The keyspace withholds a larger result, which is
-// then read with the full reservation. 0 for other requests.
+// For a request that returns a few single keys: what they usually take. The keyspace withholds a larger result, which
+// is then read with the full reservation. 0 for other requests.
 size_t likely_result_bytes_of(const pb::ReadKeyspace& request);
 size_t likely_result_bytes_of(const pb::Etcd::TxnRequest& request);
 

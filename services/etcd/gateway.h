@@ -52,6 +52,7 @@ struct Shared {
     WatchBudget watch_budget;
     // Requests that filled the share would all wait for the memory of their results.
     Semaphore request_bytes{node_memory().share(MemoryUse::kEtcdRequests) / 8 * 3};
+    Semaphore input_bytes{node_memory().share(MemoryUse::kEtcdRequests) / 4};
 };
 
 // The HttpDoor that calls it must be destroyed first, and the router last.

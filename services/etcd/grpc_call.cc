@@ -27,11 +27,14 @@ std::optional<std::string> GrpcCall::next_message() {
 
 Task<> GrpcCall::read_request(bool is_stream) {
     if (!is_public()) message_bytes_max_ = is_stream ? kBatchBytes : kGrpcRequestBytesMax;
-    for (bool may_follow = true, is_held = false; !is_stream;) {
-        const std::optional<size_t> bytes = stream_.next_message_bytes();
-        if (bytes && *bytes <= message_bytes_max_ && !std::exchange(is_held, true)) {
-            co_await hold_request(*bytes);
-            if (*bytes > kSmallRequestBytes) stream_.note_input_reserved();
+    for (bool may_follow = true; !is_stream;) {
+        const size_t bytes = stream_.next_message_bytes().value_or(0);
+        if (bytes <= message_bytes_max_) {
+            if (bytes > kUnreservedInputBytes && !stream_.has_message()) {
+                co_await hold_input(bytes);
+                stream_.note_input_reserved();
+            }
+            if (stream_.has_message()) co_await hold_request(bytes);
         }
         message_ = next_message();
         if (message_) break;

@@ -15,11 +15,12 @@ Task<> JsonCall::read_request(bool is_stream) {
     if (is_stream) exchange.detect_dead_client();
     while (std::max<uint64_t>(body_.size(), head.content_length.value_or(0)) <= bytes_max) {
         // A long body of unknown length counts as the longest: bodies that waited half read could block each other.
-        co_await hold_request(
-            head.content_length.value_or(body_.size() > kSmallRequestBytes ? bytes_max : body_.size()));
+        if (head.content_length.value_or(body_.size()) > kUnreservedInputBytes)
+            co_await hold_input(head.content_length.value_or(bytes_max));
+        exchange.set_memory(MemoryUse::kEtcdRequests, request_memory_bytes());
         const std::string piece = co_await exchange.read();
         if (piece.empty()) {
-            end_request(body_.size(), is_stream);
+            co_await hold_request(body_.size());
             // A connection that has proved nothing can still be closed to make room for another.
             if (!is_public()) welcome();
             co_return;

@@ -35,7 +35,7 @@ Task<pb::KeyspaceResult> read_lease(Call& call, int64_t id, const char* action) 
             bytes += sizeof(std::string) + key.size();
             keys.Add(std::move(key));
         }
-        Call::grow_or_fail(&memory, bytes);
+        call.grow_or_fail(&memory, bytes);
         read.set_lease_keys_from(page.next_key());
         if (!page.next_key().empty()) continue;
         if (page.refusal() == pb::KeyspaceResult::NONE) *page.mutable_lease()->mutable_keys() = std::move(keys);
@@ -117,7 +117,7 @@ Task<> lease_list(Call& call) {
             read.mutable_leases_from()->set_id(static_cast<int64_t>(static_cast<uint64_t>(id) + 1));
         }
         if (!call.is_grpc()) co_await call.send_part(writer.take(), 0);
-        Call::grow_or_fail(&memory, writer.bytes());
+        call.grow_or_fail(&memory, writer.bytes());
     } while (page.more());
     *response.mutable_header() = call.shared.keyspace.header(page.revision());
     const Payload rest = writer.finish(response);

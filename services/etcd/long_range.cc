@@ -119,7 +119,7 @@ Task<bool> write_sorted(Call& call, const Etcd::RangeRequest& request, int64_t r
             bytes -= kSortedPairOverheadBytes + sorted.extract(std::prev(sorted.end())).value().ByteSizeLong();
             has_more = true;
         }
-        Call::grow_or_fail(&memory, bytes);
+        call.grow_or_fail(&memory, bytes);
     }
     while (!sorted.empty()) {
         for (const size_t end = writer->bytes() + LoopShare::kSmallStepBytes;
@@ -139,7 +139,7 @@ Task<bool> write_range(Call& call, const Etcd::RangeRequest& request, int64_t re
     RangePages pages(call, request, revision);
     while (!pages.is_done()) {
         co_await pages.write_next(writer);
-        Call::grow_or_fail(&memory, writer->bytes());
+        call.grow_or_fail(&memory, writer->bytes());
     }
     co_return pages.has_more();
 }
@@ -170,7 +170,7 @@ class TxnCompletion {
             Payload inner = co_await operation(branch[i], response->mutable_responses(i));
             wrapper.add(std::move(inner));
             writer.add(wrapper.finish(empty));
-            Call::grow_or_fail(&memory, writer.bytes());
+            call_.grow_or_fail(&memory, writer.bytes());
         }
         response->clear_responses();
         co_return writer.finish(*response);

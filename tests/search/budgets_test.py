@@ -94,7 +94,7 @@ class Budgets(ClusterTest):
             for upload in uploads:
                 upload.sendall(piece)
             if turn == 0:
-                wait_until("the uploads have buffers", lambda: used(self.node, "transfers") >= len(uploads) * MIB * 0.75)
+                wait_until("all have buffers", lambda: used(self.node, "transfers") >= len(uploads) * MIB * 0.75)
                 self.assertLess(used(self.node, "transfers"), len(uploads) * MIB)
         self.assertEqual({response_of(upload)[0] for upload in uploads}, {200})
         self.assertEqual(metric(self.node, "chunk_put_bytes_total"), len(uploads) * length)
@@ -115,6 +115,22 @@ class Budgets(ClusterTest):
         request = raw_request("POST /v3/kv/txn", update(b"key", VALUE))
         statuses = in_parallel(lambda _: response_of(self.send(self.node.etcd_port, request))[0], 12)
         self.assertEqual(set(statuses), {200})
+
+    def test_unfinished_etcd_bodies_delay_no_small_write(self):
+        self.start(256)
+        request = raw_request("POST /v3/kv/put", {"key": b64(b"key"), "value": b64(VALUE)})
+        slow = [self.send(self.node.etcd_port, request[:1000]) for _ in range(4)]
+        self.assertEqual(self.clients.etcd("put", key=b64(b"small"), value=b64(VALUE[:5000]))[0], 200)
+        for client in slow:
+            client.sendall(request[1000:])
+            self.assertEqual(response_of(client)[0], 200)
+
+    def test_the_first_pages_of_many_etcd_ranges_leave_room_for_the_next(self):
+        self.start(128)
+        for number in range(4):
+            self.assertEqual(self.clients.etcd("put", key=b64(b"k%d" % number), value=b64(VALUE[:300_000]))[0], 200)
+        responses = self.etcd_burst("range", [{"key": b64(b"k"), "range_end": b64(b"l")}] * 60)
+        self.assertEqual({(status, body.count(b'"key"')) for status, body in responses}, {(200, 4)})
 
     def test_a_value_beyond_the_small_reservation_is_returned_whole(self):
         self.start(1024)
@@ -155,40 +171,43 @@ class Budgets(ClusterTest):
 
     # --- Clients that have stopped reading
 
-    def stall(self, port, request, share):
-        """Adds clients that read nothing, until one has had to wait for `share` or was refused."""
-        def is_short():
-            return sum(by_label(self.node, f"sandstore_memory_share_{kind}_total")[share] for kind in ("waits", "refusals"))
-        for _ in range(240):
-            if b" 429 " in self.send(port, request, receive_buffer=4096).recv(20) or is_short():
-                return
-        self.fail(f"{share} was not exhausted")
-
     def test_stalled_readers_give_way(self):
         self.start(128)
         s3, node = self.clients.s3(), self.node
-        s3.put("data/large", LARGE[:8 * MIB])
+        s3.put("data/large", VALUE)
+        self.nodes.put("/large", VALUE)
         self.create_table("rows")
         self.put_row("rows", VALUE)
         self.assertEqual(self.clients.etcd("put", key=b64(b"key"), value=b64(VALUE))[0], 200)
+        self.clients.search("PUT", "/books", {"mappings": {"dynamic": False}})
+        self.assertEqual(self.clients.search("PUT", "/books/_doc/1?refresh", DOCUMENT).status, 201)
+        # Each count is more than the service's share and the share for slow clients hold together.
+        for share, count, port, request in (
+                ("api_requests", 12, node.http_port,
+                 raw_request("GET /api/tables/rows/row?key=key", **self.clients.console().session)),
+                ("etcd_requests", 45, node.etcd_port, raw_request("POST /v3/kv/range", {"key": b64(b"key")}))):
+            with self.subTest(share):
+                stalled = [self.stall(port, request) for _ in range(count)]
+                self.assertEqual(response_of(self.send(port, request))[0], 200)
+                self.assertEqual(response_of(stalled[0])[0], 200)
+                for client in stalled:
+                    client.close()
+                wait_until("nothing is set aside", lambda: used(node, "slow_clients") == 0)
+        self.assertGreater(by_label(node, "sandstore_net_refused_total")["stalled_client"], 0)
         for share, port, request in (
                 ("transfers", node.s3_port, s3.raw_head("GET", "data/large")),
-                ("api_requests", node.http_port,
-                 raw_request("GET /api/tables/rows/row?key=key", **self.clients.console().session)),
-                ("etcd_requests", node.etcd_port, raw_request("POST /v3/kv/range", {"key": b64(b"key")}))):
+                ("transfers", node.http_port,
+                 raw_request("GET /api/files/content?path=/large", **self.clients.console().session)),
+                ("search_requests", node.search_port, raw_request("GET /books/_search"))):
             with self.subTest(share):
-                self.stall(port, request, share)
-                self.assertEqual(response_of(self.send(port, request))[0], 200)
+                client = self.stall(port, request)
+                wait_until("it is set aside", lambda share=share: used(node, "slow_clients") and not used(node, share))
+                self.assertEqual(response_of(client)[0], 200)
 
-    def test_stalled_search_clients_give_way(self):
-        self.start(256)
-        self.clients.search("PUT", "/books", {"mappings": {"dynamic": False}})
-        for number in range(4):
-            self.assertEqual(self.clients.search("PUT", f"/books/_doc/{number}?refresh", DOCUMENT).status, 201)
-        request = raw_request("GET /books/_search")
-        self.stall(self.node.search_port, request, "search_requests")
-        wait_until("their memory is released", lambda: used(self.node, "search_requests") <= 48 * MIB)
-        self.assertEqual(response_of(self.send(self.node.search_port, request))[0], 200)
+    def stall(self, port, request):
+        client = self.send(port, request, receive_buffer=4096)
+        self.assertEqual(client.recv(12, socket.MSG_PEEK), b"HTTP/1.1 200")
+        return client
 
 
 if __name__ == "__main__":
