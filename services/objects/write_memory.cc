@@ -12,7 +12,9 @@ constexpr size_t kBlobChunkBytesMax = 4 << 20;
 constexpr size_t kMergeShareDivisor = 8;
 constexpr size_t kGrantPerReceivedByte = 4;
 // Sending more at once would only overflow the queues to other nodes, however much memory there is.
-constexpr size_t kStoreWindowBytes = 96 << 20;
+constexpr size_t kStoreWindowBytes = 64 << 20;
+constexpr size_t kSmallStoreWindowBytes = 32 << 20;
+constexpr size_t kSmallStoreBytes = 1 << 20;
 constexpr size_t kMergeWindowBytes = 16 << 20;
 constexpr uint64_t kGrantFirstPauseUs = 1'000;
 constexpr uint64_t kGrantPauseMaxUs = 16'000;
@@ -23,6 +25,7 @@ constexpr uint64_t kGrantWaitMaxUs = 2'000'000;
 WriteMemory::WriteMemory(const Router& router, size_t bytes_max)
     : router_(router),
       store_window_(kStoreWindowBytes),
+      small_store_window_(kSmallStoreWindowBytes),
       chunk_bytes_(std::clamp(std::bit_floor(bytes_max / 2), kFreeBytes, kBlobChunkBytesMax)),
       merging_bytes_max_(std::clamp(bytes_max / kMergeShareDivisor, chunk_bytes_, kMergeWindowBytes)),
       filling_bytes_max_(bytes_max - std::min(bytes_max, merging_bytes_max_)) {}
@@ -44,10 +47,16 @@ Task<bool> WriteMemory::grow_to_fill(Grant* grant, size_t chunk_bytes, uint64_t 
 
 Task<Semaphore::Permit> WriteMemory::turn_to_store(const Grant& grant) {
     if (grant.bytes() == 0) co_return nullptr;
-    Semaphore::Permit permit =
-        co_await store_window_.acquire(grant.bytes(), Deadline(router_, router_.world().timeout_us));
-    if (!permit) fail(kSlowDown, "Uploads arrive faster than the cluster stores them. Try again.");
-    co_return permit;
+    const uint64_t patience_us = router_.world().timeout_us / 8 * 7;
+    const uint64_t queued_us = router_.now_us();
+    Semaphore& window = grant.bytes() <= kSmallStoreBytes ? small_store_window_ : store_window_;
+    const Semaphore::Permit permit = co_await window.acquire(grant.bytes(), Deadline(router_));
+    // In an outage, each upload in the queue would otherwise wait for the timeouts of all before it.
+    if (router_.now_us() > std::max(queued_us, stored_at_us_) + patience_us)
+        fail(kSlowDown, "The cluster is not storing the uploads that came before this one. Try again.");
+    co_return Semaphore::Permit(this, [this, permit, until_us = router_.now_us() + patience_us](void*) {
+        if (router_.now_us() < until_us) stored_at_us_ = router_.now_us();
+    });
 }
 
 Task<WriteMemory::Grant> WriteMemory::grant_to_merge(size_t bytes) {

@@ -52,19 +52,22 @@ class WriteMemory {
     size_t chunk_bytes() const { return chunk_bytes_; }
     size_t used_bytes() const { return filling_bytes_ + merging_bytes_; }
 
-    // Enlarges `grant`, in which an upload collects a chunk of `chunk_bytes`, in proportion to the bytes that its client
-    // has sent so far. Returns false if there is no memory. Waits briefly if some is about to be freed.
+    // Enlarges `grant`, in which an upload collects a chunk of `chunk_bytes`, in proportion to what its client has
+    // sent so far. Returns false if there is no memory. Waits briefly if some is about to be freed.
     Task<bool> grow_to_fill(Grant* grant, size_t chunk_bytes, uint64_t received_bytes);
     // Returns memory to merge a chunk. Waits only for other merges, whose speed no client controls.
     Task<Grant> grant_to_merge(size_t bytes);
     // Notes, for the lifetime of the result, that `grant` only waits for the cluster.
     Grant note_storing(const Grant& grant) { return {&storing_bytes_, grant.bytes()}; }
-    // Waits until the bytes of `grant` may be sent to the cluster. Throws SlowDown after the cluster's timeout.
+    // Waits until the bytes of `grant` may be sent to the cluster. Throws SlowDown only if the cluster has
+    // finished no store for about its timeout.
     Task<Semaphore::Permit> turn_to_store(const Grant& grant);
 
  private:
     const Router& router_;
     Semaphore store_window_;
+    Semaphore small_store_window_;  // So that small objects do not queue behind large ones.
+    uint64_t stored_at_us_ = 0;     // When a store last ended before its timeout.
     const size_t chunk_bytes_;
     const size_t merging_bytes_max_;
     const size_t filling_bytes_max_;
