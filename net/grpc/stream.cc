@@ -134,6 +134,7 @@ bool Stream::add_header(std::string_view name, std::string_view value) {
     if (head_bytes_ > RequestParser::kHeadBytesMax) return false;
     if (name == ":method") head_.method = value;
     if (name == ":path") head_.target = value;
+    if (name == ":authority") head_.headers.emplace("host", value);
     if (!name.starts_with(':')) head_.headers.emplace(name, value);
     return true;
 }

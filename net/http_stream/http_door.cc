@@ -12,7 +12,9 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "net/address.h"
 #include "net/http/http_words.h"
+#include "runtime/node_addresses.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -157,6 +159,18 @@ Task<> HttpExchange::serve() {
 
 event_base* HttpExchange::loop() const {
     return door_.net_.base;
+}
+
+std::string HttpExchange::address_for_client(const std::string& address, const RequestHead& request) const {
+    constexpr std::string_view kMappedIpv4 = "[::ffff:";
+    if (!is_machine_local(address) || is_machine_local(request.header("host"))) return address;
+    SocketAddress own{.length = sizeof(sockaddr_storage)};
+    if (getsockname(socket_, reinterpret_cast<sockaddr*>(&own.storage), &own.length) != 0) return address;
+    std::string host = to_string(own);
+    host.erase(host.rfind(':'));
+    if (host.starts_with(kMappedIpv4)) host = host.substr(kMappedIpv4.size(), host.size() - kMappedIpv4.size() - 1);
+    const std::string reached = host + address.substr(address.rfind(':'));
+    return is_machine_local(reached) ? address : reached;
 }
 
 void HttpExchange::welcome() {

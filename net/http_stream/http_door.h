@@ -51,6 +51,9 @@ class HttpExchange {
 
     RequestHead& head() { return parser_->head(); }
     const std::string& remote() const { return remote_; }
+    // A node's `address` (host:port) for this client. If only this machine could use it, and the client is elsewhere,
+    // it gets the host that the client has connected to. A client of a forwarded port counts as local by its Host.
+    std::string address_for_client(const std::string& address, const RequestHead& request) const;
     bool is_secure() const { return channel_->secure(); }
     const PeerIdentity& peer() const { return channel_->peer(); }  // Empty unless the port asks for certificates.
     event_base* loop() const;

@@ -122,7 +122,13 @@ Task<> member_list(Call& call) {
     const std::map<std::string, std::string>& addresses = call.shared.keyspace.world().nodes;
     wire::MemberListResponse response;
     *response.mutable_header() = plain_header(call);
-    for (const auto& [node, url] : urls) {
+    for (auto [node, url] : urls) {
+        const auto known = addresses.find(node);
+        const std::string address =
+            known == addresses.end() ? "localhost:0" : call.exchange.address_for_client(known->second, call.head);
+        // A gateway that listens on all addresses is reached at its node's host.
+        if (const size_t no_host = url.find("//:"); no_host != std::string::npos)
+            url.insert(no_host + 2, address.substr(0, address.rfind(':')));
         wire::Member& member = *response.add_members();
         member.set_id(member_id_of(node));
         member.set_name(node);
@@ -130,9 +136,8 @@ Task<> member_list(Call& call) {
         const bool upgrades = call.exchange.is_secure() && url.starts_with(kPlain);
         member.add_clienturls(upgrades ? str_cat("https:", url.substr(kPlain.size())) : url);
         // The call needs no token, so a cluster with authentication keeps its internal addresses to itself.
-        const auto address = addresses.find(node);
-        if (address == addresses.end() || call.shared.options.keeper) continue;
-        member.add_peerurls(str_cat("tcp://", address->second));
+        if (known == addresses.end() || call.shared.options.keeper) continue;
+        member.add_peerurls(str_cat("tcp://", address));
     }
     co_await call.reply(response);
 }

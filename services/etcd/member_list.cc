@@ -26,18 +26,18 @@ Task<MemberList::Urls> MemberList::urls() {
 Task<> MemberList::refresh() {
     const std::string& self = world_.dispatcher.node_id();
     std::map<std::string, std::string> members = world_.nodes;
-    members.try_emplace(self, "localhost:0");  // Until it knows the cluster's members.
+    members.try_emplace(self);  // Until it knows the cluster's members.
     std::erase_if(urls_, [&members](const auto& entry) { return !members.contains(entry.first); });
     std::vector<Task<>> queries;
     for (const auto& [node, address] : members) {
-        if (!world_.is_down(node) || !urls_.contains(node)) queries.push_back(ask_member(node, address));
+        if (!world_.is_down(node) || !urls_.contains(node)) queries.push_back(ask_member(node));
     }
     for (const Task<>& query : queries) co_await query;
     fresh_until_us_ = world_.dispatcher.now_us() + kMembersFreshUs;
     for (const auto& resume : std::exchange(waiting_, {})) resume(true);
 }
 
-Task<> MemberList::ask_member(std::string node, std::string address) {
+Task<> MemberList::ask_member(std::string node) {
     pb::ClusterStatusRequest request;
     request.set_local(true);
     const Awaited<Message> answer;
@@ -47,10 +47,6 @@ Task<> MemberList::ask_member(std::string node, std::string address) {
     const Message reply = co_await answer;
     if (reply->cluster_status().nodes().empty()) co_return;
     std::string url = reply->cluster_status().nodes(0).etcd_api_url();
-    // A gateway that listens on all addresses is reached at the host by which its peers reach the node.
-    if (const size_t no_host = url.find("//:"); no_host != std::string::npos) {
-        url.insert(no_host + 2, address.substr(0, address.rfind(':')));
-    }
     if (url.empty()) {
         urls_.erase(node);
     } else {

@@ -24,7 +24,7 @@ class MemberList {
 
  private:
     Task<> refresh();
-    Task<> ask_member(std::string node, std::string address);
+    Task<> ask_member(std::string node);
 
     const cluster::World& world_;
     Urls urls_;

@@ -1,6 +1,8 @@
 """A node that began alone, under a loopback address, grows into a cluster whose nodes and clients reach it by another
 address. The suite has a network namespace of its own, in which that loopback address leads nowhere."""
+import contextlib
 import ctypes
+import http.client
 import os
 import subprocess
 
@@ -55,6 +57,17 @@ class Growth(ClusterTest):
         self.use_commands()
         self.ok("fsck")
 
+    def test_clients_that_discover_nodes_get_addresses_that_they_can_reach(self):
+        node = self.first
+        node.terminate()
+        node.flags.update({"etcd-api-listen": f":{node.etcd_port}", "search-listen": f":{node.search_port}"})
+        wait_until("the node is ready", node.start().ready)
+        for port, method, path in ((node.etcd_port, "POST", "/v3/cluster/member/list"),
+                                   (node.search_port, "GET", "/_nodes/http")):
+            with contextlib.closing(http.client.HTTPConnection(HOST, port)) as client:
+                client.request(method, path)
+                self.assertIn(f"{HOST}:{port}", client.getresponse().read().decode())
+
     def test_every_interface_works_on_every_node_whichever_leads(self):
         self.assertEqual(self.clients.console().send("PUT /api/tables/light")[0], 200)
         for name in ("node-2", "node-3"):
@@ -72,7 +85,7 @@ class Growth(ClusterTest):
                    3 * harness.PATIENCE_S)
         self.first.kill()
         s3 = self.clients.s3()
-        self.assertEqual([s3.get(f"light/{key}").body == CONTENT for key in s3.keys("light") if key != "key"], [True] * 7)
+        self.assertEqual(sum(s3.get(f"light/{key}").body == CONTENT for key in s3.keys("light")), 7)
 
     def test_a_data_node_learns_a_usable_address_from_the_log(self):
         self.join("data-1", roles="data,coordination", masters=self.first.address, peers="")

@@ -188,18 +188,23 @@ Json ShardView::routing_json(size_t copy, std::string_view index) const {
 
 // --- The view
 
-Task<ClusterView> load_cluster_view(Call& call) {
+static ClusterView view_for_caller(const Call& call, pb::ClusterStatus status) {
     ClusterView view;
     view.self = call.shared.router.world().dispatcher.node_id();
-    view.status = co_await call.shared.router.status(false);
-    co_return view;
+    view.status = std::move(status);
+    for (pb::NodeStatus& node : *view.status.mutable_nodes()) node.set_address(call.address_for_client(node.address()));
+    return view;
+}
+
+Task<ClusterView> load_cluster_view(Call& call) {
+    pb::ClusterStatus status = co_await call.shared.router.status(false);
+    co_return view_for_caller(call, std::move(status));
 }
 
 Task<ClusterView> load_managed_view(Call& call, bool is_local) {
     if (is_local) co_return co_await load_cluster_view(call);
-    ClusterView view;
-    view.self = call.shared.router.world().dispatcher.node_id();
-    view.status = co_await call.shared.router.status_with_leader();
+    pb::ClusterStatus status = co_await call.shared.router.status_with_leader();
+    ClusterView view = view_for_caller(call, std::move(status));
     view.demand_manager();
     co_return view;
 }

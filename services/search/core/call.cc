@@ -244,6 +244,10 @@ Task<> Call::compute(size_t bytes, std::function<void()> work) {
     }
 }
 
+std::string Call::address_for_client(const std::string& address) const {
+    return exchange_ == nullptr ? address : exchange_->address_for_client(address, exchange_->head());
+}
+
 void Call::demand_client() const {
     if (exchange_ != nullptr) exchange_->demand_client();
 }

@@ -132,6 +132,7 @@ class Call {
     // Runs `work`, which handles about `bytes`: at once up to kInlineBytesMax, and otherwise on the WorkerPool.
     Task<> compute(size_t bytes, std::function<void()> work);
     void demand_client() const;  // For long waits: throws ConnectionLost if the client has gone.
+    std::string address_for_client(const std::string& address) const;  // As HttpExchange's.
 
     Shared& shared;
 
