@@ -182,6 +182,7 @@ bool SlowClientMemory::may_wait(MemoryUse use, uint64_t bytes, bool has_moved) {
     if (memory_.used(MemoryUse::kSlowClients) + bytes <= memory_.share(MemoryUse::kSlowClients) && !memory_.is_short())
         resize(bytes);
     if (is_set_aside() && !was_set_aside && memory_.has_waiters()) memory_.wake();
+    if (is_set_aside() && on_set_aside) on_set_aside();
     stalled_us_ = has_moved ? 0 : stalled_us_ + kCheckUs;
     return stalled_us_ < kStalledUs || is_set_aside() || !(memory_.is_contended(use) || memory_.is_exhausted());
 }

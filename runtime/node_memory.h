@@ -192,9 +192,11 @@ class SlowClientMemory {
     // `bytes` are charged to `use` already, and 0 sets nothing aside. Returns false if the client must be disconnected.
     [[nodiscard]] bool may_wait(MemoryUse use, uint64_t bytes, bool has_moved);
     void end_wait();
-    bool is_set_aside() const { return bytes_ != 0; }
+
+    std::function<void()> on_set_aside;  // For an owner that counts the memory in a budget of its own.
 
  private:
+    bool is_set_aside() const { return bytes_ != 0; }
     void resize(uint64_t bytes);
 
     NodeMemory& memory_;

@@ -34,7 +34,7 @@ class Stream {
     std::function<void()> on_input;  // For a handler that also waits for other things. It may be called needlessly.
 
     Task<> send(Payload bytes);  // Messages with their prefixes, or any part of them.
-    bool is_memory_set_aside() const { return slow_memory_.is_set_aside(); }
+    SlowClientMemory& slow_memory() { return slow_memory_; }
     bool is_answered() const { return is_answered_; }
     // Ends the call, after what was sent. `reason` goes into the trailer sandstore-reason. Later calls do nothing.
     void finish(Code code, std::string_view message = "", std::string_view reason = "");

@@ -70,7 +70,7 @@ class HttpExchange {
     // Declares the memory that this request holds, which must not keep others waiting while its client stalls
     // (SlowClientMemory). An upload declares none, because it could not be resumed.
     void set_memory(MemoryUse use, uint64_t bytes) { held_memory_ = {use, bytes}; }
-    bool is_memory_set_aside() const { return slow_memory_.is_set_aside(); }
+    SlowClientMemory& slow_memory() { return slow_memory_; }
     size_t unacknowledged_bytes() const;  // In the socket. A slow reader lowers it long before the socket is writable.
     void demand_client() const;           // For long work that neither reads nor sends: it still waits.
 

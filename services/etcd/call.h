@@ -83,7 +83,7 @@ class Call {
     Task<> send_part(Payload part, uint64_t whole_bytes);
     virtual Task<> end_stream() { co_return; }
     Task<> refuse(Error error);
-    virtual bool is_memory_set_aside() const { return exchange.is_memory_set_aside(); }  // See SlowClientMemory.
+    virtual SlowClientMemory& slow_memory() { return exchange.slow_memory(); }
     int http_status() const { return http_status_; }
     void grow_or_fail(MemoryReservation* memory, size_t to_bytes) const;  // For a response that must be buffered.
     // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the

@@ -15,7 +15,7 @@ class GrpcCall final : public Call {
     Task<bool> await_requests() override { return stream_.await_input(); }
     void notify_of_requests(const std::function<void()>& notify) override { stream_.on_input = notify; }
     void welcome() override { stream_.welcome(); }
-    bool is_memory_set_aside() const override { return stream_.is_memory_set_aside(); }
+    SlowClientMemory& slow_memory() override { return stream_.slow_memory(); }
 
  private:
     bool next_request(Proto* request, size_t batch_max) override;

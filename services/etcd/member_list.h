@@ -15,7 +15,7 @@ namespace sandstore::etcd {
 
 class MemberList {
  public:
-    using Urls = std::map<std::string, std::string>;  // By node id.
+    using Urls = std::map<std::string, std::string>;  // By node id. No host: the gateway listens on all addresses.
 
     explicit MemberList(const cluster::World& world) : world_(world) {}
 

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "runtime/async/scope_exit.h"
 #include "runtime/text.h"
 #include "services/etcd/call.h"
 #include "services/etcd/call_memory.h"
@@ -301,21 +302,15 @@ class WatchStream {
             watch.last_sent_us = shared_.dispatcher.now_us();
             memory.resize(0);
             claim.shrink_to(events.bytes());
-            const Task<> sending = call_.send(events.finish(response));
-            std::optional<Task<>> releasing;
-            if (!sending.is_done()) releasing.emplace(release_once_set_aside(&claim));
-            co_await sending;
+            call_.slow_memory().on_set_aside = [&claim] { claim.shrink_to(0); };
+            const ScopeExit forget([this] { call_.slow_memory().on_set_aside = nullptr; });
+            co_await call_.send(events.finish(response));
             claim.shrink_to(0);
             first_unsent = query;
         }
         if (watch.place.failure) throw Error(*watch.place.failure);
         shared_.watches.catch_up(&watch.place, query.from_revision());
         if (watch.place.is_behind) watch.place.wake();
-    }
-
-    Task<> release_once_set_aside(WatchBudget::Claim* claim) {
-        while (!call_.is_memory_set_aside()) co_await shared_.clock.sleep(SlowClientMemory::kCheckUs / 2);
-        claim->shrink_to(0);
     }
 
     // Leaves `event` as it was.
