@@ -14,7 +14,7 @@
 namespace sandstore {
 namespace {
 
-// Frames on their way in: a few of the largest at a time, or an eighth of a large budget.
+// Frames on their way in: a few of the largest at a time, or 1/32 of a large budget.
 constexpr size_t kReceivingMax = size_t{48} << 20;
 constexpr size_t kFrameBytesMax = kFrameHeaderBytes + kFrameBodyBytesMax + kFramePayloadBytesMax;
 static_assert(kFrameBytesMax <= MemoryBudget::kBytesMin / 2);
@@ -74,7 +74,7 @@ void MemoryCharge::give_back() {
 
 MemoryBudget::MemoryBudget(event_base* base, MetricsRegistry& metrics, size_t bytes_max)
     : bytes_max_(std::max(bytes_max, kBytesMin)),
-      receiving_max_(std::clamp(kReceivingMax, bytes_max_ / 8, bytes_max_ / 2)),
+      receiving_max_(std::clamp(kReceivingMax, bytes_max_ / 32, bytes_max_ / 2)),
       account_(std::make_shared<MemoryAccount>()),
       waits_(metrics.counter("sandstore_memory_waits_total",
                              "Times that reading from a client was paused because the memory budget was exhausted.")),

@@ -112,7 +112,7 @@ class Limits(ClusterTest):
         self.assertEqual(cluster.cat("/f"), content)
 
     def test_half_sent_frames_cost_little(self):
-        cluster = self.cluster().start()
+        cluster = self.cluster(**{"memory-limit": "16GiB"}).start()
         target = cluster.await_leader()
         cluster.put("/kept", b"kept")
         before = resident_bytes(target)

@@ -56,7 +56,7 @@ class Delegations(MountTest):
         archive = f"{self.nodes.folder}/tree.tar"
         checked("tar", "cf", archive, "--format=posix", "-C", str(self.source), ".")
         tar, rsync = ["tar", "xpf", archive, "-C"], ["rsync", "-a", f"{self.source}/"]
-        plain = ["tar", "--overwrite", *tar[1:]]  # Without O_EXCL.
+        plain = ["tar", "xpf", archive, "--overwrite", "-C"]  # Without O_EXCL.
         for name, writer, reader, command in (("a", self.plain, self.eager, plain), ("b", self.eager, self.plain, tar),
                                               ("c", self.eager, self.plain, rsync)):
             with self.subTest(mount=writer.name, command=command[0]):

@@ -185,10 +185,13 @@ class Copies(S3Test):
         self.assertEqual(checked.returncode, 0, checked.stdout.decode())
 
     def test_chunks_are_the_same_while_stalled_uploads_hold_all_buffers(self):
-        cluster = start_with_s3(self.cluster(size=1))
+        cluster = start_with_s3(self.cluster(size=1, **{"memory-limit": "1GiB"}))
         s3, content = S3(cluster.nodes[0].s3_port), os.urandom(5 * MIB)
         s3.put("bucket")
-        for number in range(40):
+        for number in range(192 + 12):
+            if number == 192:  # Each holds 768 KiB.
+                full = b'share_used_bytes{use="transfers"} %d' % (144 * MIB)
+                wait_until("the buffers are full", lambda full=full: full in cluster.nodes[0].get("/metrics")[1])
             stalled = self.enterContext(s3.connect())
             stalled.sendall(s3.raw_head("PUT", f"bucket/stalled-{number}", content_length=8 * MIB) + bytes(140_000))
         wait_until("12 uploads found no buffer", lambda: chunk_count(cluster) == 12)
