@@ -2,6 +2,8 @@
 
 #include <gflags/gflags.h>
 
+#include <algorithm>
+
 #include "apps/common/memory_flags.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_routes.h"
@@ -13,6 +15,7 @@
 #include "net/http/browsers.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
+#include "runtime/flag_environment.h"
 #include "runtime/text.h"
 #include "services/api/cluster_api.h"
 #include "services/objects/blob_registration.h"
@@ -71,9 +74,10 @@ s3::World world_of(const NodeDoors& node) {
 }
 
 s3::StoreOptions store_options() {
+    const uint64_t budget_bytes = parse_size(flag_value("memory_budget")).value_or(NodeMemory::kUnlimited);
     return {.inline_bytes_max = parse_size(FLAGS_s3_inline_size).value(),
             .inline_memory_bytes = parse_size(FLAGS_s3_inline_memory).value(),
-            .transfer_memory_bytes = s3::transfer_buffer_bytes(),
+            .transfer_memory_bytes = std::min(s3::transfer_buffer_bytes(), budget_bytes / 2),
             .cache_bytes = share_from_flag(MemoryUse::kS3Cache, "s3_cache"),
             .reclaim_delay_us = parse_duration_us(FLAGS_s3_reclaim_delay).value(),
             .day_us = parse_duration_us(FLAGS_s3_day).value()};

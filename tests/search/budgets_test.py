@@ -34,11 +34,11 @@ def update(key, value):
 
 
 class Budgets(ClusterTest):
-    def start(self, limit_mib, size=1):
+    def start(self, limit_mib, size=1, **flags):
         """With several nodes, `self.node` leads no group."""
         if harness.SANITIZED and limit_mib < 1024:
             self.skipTest("a sanitizer alone takes more memory than the limit")
-        self.nodes = self.cluster(size=size, **{"debug-faults": "true"})
+        self.nodes = self.cluster(size=size, **{"debug-faults": "true", **flags})
         self.node = self.nodes.nodes[-1]
         self.node.flags.update({"memory-limit": f"{limit_mib}MiB", **({"election-priority": 0} if size > 1 else {})})
         self.clients = Overload(self.nodes)
@@ -143,6 +143,14 @@ class Budgets(ClusterTest):
             self.assertEqual((status, json.dumps(response).count(f'"{value}"')), (200, 1), path)
 
     # --- The limit holds
+
+    def test_a_memory_budget_that_is_set_also_bounds_transfers(self):
+        self.start(4096, **{"memory-budget": "64MiB"})
+        self.clients.s3().put("data/large", LARGE)
+        for _ in range(16):
+            self.stall(self.node.s3_port, self.clients.s3().raw_head("GET", "data/large"))
+        shares = by_label(self.node, "sandstore_memory_share_used_bytes")
+        self.assertLessEqual(shares["transfers"] + shares["slow_clients"], 32 * MIB)
 
     def test_a_burst_for_one_large_etcd_value_stays_within_the_limit(self):
         self.start(128)
