@@ -74,9 +74,8 @@ Task<MemoryReservation> Call::reserve_for_read(size_t bytes, bool has_priority) 
     // A response that has begun cannot be refused, so it waits for as long as its client does.
     while (true) {
         // A new read leaves room for a page. Otherwise first pages could fill the share, and no range could continue.
-        // The first read of an idle gateway asks for no more than it needs, which a full node still grants.
-        const size_t room =
-            node_memory().used(MemoryUse::kEtcdRequests) < kRangePageBytesMax / 2 ? 0 : kRangePageBytesMax;
+        // An exhausted node grants too little for both.
+        const size_t room = node_memory().is_exhausted() ? 0 : kRangePageBytesMax;
         bool is_granted = false;
         if (has_priority) {
             is_granted = co_await reservation.grow_first(bytes);
