@@ -70,7 +70,10 @@ void Call::grow_or_fail(MemoryReservation* memory, size_t to_bytes) const {
 
 Task<MemoryReservation> Call::reserve_for_read(size_t bytes, bool has_priority) {
     MemoryReservation reservation(MemoryUse::kEtcdRequests);
-    if (bytes == 0) co_return reservation;
+    // One large call can hold all that an exhausted node grants, and must not keep single keys from being read.
+    const bool is_light = bytes <= 2 * kSingleKeyBytes && node_memory().used(MemoryUse::kEtcdRequests) <
+                                                              node_memory().share(MemoryUse::kEtcdRequests) / 2;
+    if (bytes == 0 || is_light) co_return MemoryReservation(MemoryUse::kEtcdRequests, bytes);
     // A response that has begun cannot be refused, so it waits for as long as its client does.
     while (true) {
         // A new read leaves room for a page. Otherwise first pages could fill the share, and no range could continue.
