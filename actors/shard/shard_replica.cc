@@ -128,6 +128,8 @@ void ShardReplica::on_timer(uint32_t tag, Context& context) {
 
 void ShardReplica::end(Context& context) {
     constexpr std::string_view kWhy = "the replica has stopped on this node";
+    for (size_t at = 0; decision_ && !decision_->is_committed && at < decision_->replies.size(); ++at)
+        writes_[at].was_proposed = true;
     decision_.reset();
     engine_job_ = pb::ShardJob::CLOSE;
     refuse_all(kWhy, context);
@@ -402,6 +404,7 @@ void ShardReplica::answer(const Call& call, pb::ShardReply reply, Payload payloa
 void ShardReplica::refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context) {
     pb::ShardReply reply;
     *reply.mutable_status() = make_status(code, why);
+    reply.set_not_applied(call.request.kind() == pb::ShardCall::WRITE && !call.was_proposed);
     answer(call, std::move(reply), {}, context);
 }
 

@@ -97,6 +97,7 @@ void ShardReplica::on_append_reply(const Message& message, Context& context) {
         decision_->is_committed = true;
         return note_head(decision_->next);
     }
+    const bool was_last_change = decision_->changes.empty();  // Only that one commits the batch.
     decision_.reset();
     if (status.code() == pb::STATUS_OK) {
         succeed(kAppend);
@@ -113,7 +114,8 @@ void ShardReplica::on_append_reply(const Message& message, Context& context) {
         return;
     }
     // If the batch was committed after all, the next decision finds these requests' results in it.
-    const bool may_be_logged = status.code() != pb::STATUS_NOT_LEADER && !message->request_failed().not_sent();
+    const bool may_be_logged =
+        was_last_change && status.code() != pb::STATUS_NOT_LEADER && !message->request_failed().not_sent();
     for (size_t at = 0; may_be_logged && at < count; ++at) writes_[at].was_proposed = true;
     retry_later(kAppend, context);
     if (has_failed_for_long(kAppend, context)) {
