@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -19,6 +20,9 @@ START_TIMEOUT_S = 60
 LOG_TAIL_LINES = 40
 GRPC_PORT_OFFSET = 10_000
 PACKAGES = {"minio": "minio-server=2025.01.20.14.49.07", "weed": "seaweedfs=4.18"}
+MINIO_SETTINGS = {"MINIO_ROOT_USER": s3_kit.KEY, "MINIO_ROOT_PASSWORD": s3_kit.SECRET, "MINIO_UPDATE": "off",
+                  "MINIO_CALLHOME_ENABLE": "off", "MINIO_BROWSER": "off",
+                  "MINIO_CI_CD": "on"}  # Allows drives on the root file system.
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "sandstore" / "peers"
 
 
@@ -26,9 +30,10 @@ def prefix_of(program: str) -> Path:
     return CACHE / PACKAGES[program].replace("=", "-")
 
 
-def install() -> None:
+def install(programs: Iterable[str] = PACKAGES) -> None:
     """Downloads the packages that are not cached yet."""
-    for program, package in PACKAGES.items():
+    for program in programs:
+        package = PACKAGES[program]
         if (prefix_of(program) / "bin" / program).exists():
             continue
         if shutil.which("micromamba") is None:
@@ -56,10 +61,8 @@ def start_minio(stack: ExitStack, folder: Path) -> list[int]:
     drives = [f"http://{network_namespace.ADDRESS}:{port}{home}/drive" for port, home in homes.items()]
     for port, home in homes.items():
         (home / "drive").mkdir(parents=True)
-        start_node(stack, home, "minio", ["server", f"--address=:{port}", *drives], {
-            "MINIO_ROOT_USER": s3_kit.KEY, "MINIO_ROOT_PASSWORD": s3_kit.SECRET, "MINIO_STORAGE_CLASS_STANDARD": "EC:1",
-            "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_BROWSER": "off",
-            "MINIO_CI_CD": "on"})  # Allows drives on the root file system.
+        start_node(stack, home, "minio", ["server", f"--address=:{port}", *drives],
+                   MINIO_SETTINGS | {"MINIO_STORAGE_CLASS_STANDARD": "EC:1"})
 
     def writes_all_drives(port: int) -> bool:
         """A node reports itself healthy while it still writes only two of the three fragments."""

@@ -17,7 +17,8 @@ LOADS = {"light": {"groups": 2, "clients": 3, "journals": 2, "pause_ms": 50},
 
 def parse(arguments):
     parser = argparse.ArgumentParser(
-        prog="scripts/chaos", description="Inject faults into a cluster under load, heal it, and verify its data.",
+        prog="scripts/chaos", description="Inject faults into a cluster under load, heal it, and verify its data. "
+        "To hold one fault and check availability instead, see `scripts/chaos --hold all --help`.",
         epilog="faults: " + "; ".join(f"{kind}: {what}" for kind, (_, _, _, what) in schedule.KINDS.items()) +
                ". Exit status: 0 all checks passed, 1 a check failed, 2 usage error or missing prerequisite, "
                "130 interrupted (and healed).")
@@ -88,6 +89,9 @@ def make_cluster(options):
 
 
 def main(arguments):
+    if any(argument.partition("=")[0] == "--hold" for argument in arguments):
+        from held_faults import command
+        return command.main(arguments)
     options = parse(arguments)
     faults = schedule.draw(options.seed, options.duration_s, options.nodes, options.kinds, options.mode)
     text = schedule.to_text(options.seed, options.duration_s, options.nodes, options.kinds, options.mode, faults)
