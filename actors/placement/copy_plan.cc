@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/chunk/chunk_file.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -67,6 +68,7 @@ std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& 
     const bool has_leaver =
         std::ranges::any_of(chunk.places, [&](const std::string& node) { return !nodes.homes.contains(node); });
     const auto counts = [&](const std::string& node) {
+        if (chunk.unable.contains(node) && chunk.places.size() + chunk.unable.size() <= kChunkReplicasMax) return false;
         return nodes.stays(node) && (!has_leaver || nodes.answers(node));
     };
     const auto staying = static_cast<size_t>(std::ranges::count_if(chunk.places, counts));

@@ -16,6 +16,8 @@ struct ChunkCopies {
     std::set<std::string> holders;    // Nodes with an intact copy on disk; of those that answer.
     uint32_t own_number = 0;          // How many copies there shall be; 0: as many as of each chunk.
     bool computable = false;          // From the other parts of its stripe.
+    std::set<std::string> unable =
+        {};  // Nodes that have failed to make their copy for lack of a working disk with space.
 
     bool can_be_copied() const { return !holders.empty() || computable; }
 };

@@ -89,6 +89,10 @@ void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Con
         if (context.now_us() - told_at_us_ >= kTellEveryUs) report(context);
     } else {
         chunk.refused.insert(copy.node);
+        const auto node = nodes_.all().find(copy.node);
+        const bool is_unable =
+            status.code() == pb::STATUS_ENOSPC || (node != nodes_.all().end() && !node->second.takes_writes);
+        if (is_unable && !chunk.copies.holders.contains(copy.node)) chunk.copies.unable.insert(copy.node);
         round.moving.erase(copy.key);
         round.report.set_problem(str_cat(copy.node, ": ", status.message()));
     }

@@ -36,9 +36,18 @@ TEST_F(MoverOfPartsTest, a_lost_part_is_made_anew_where_it_was) {
     EXPECT_EQ(fetches, Names{"node-2 1001"});
 }
 
-TEST_F(MoverOfPartsTest, while_a_part_is_lost_the_others_are_needed) {
+TEST_F(MoverOfPartsTest, a_lost_part_of_a_full_node_is_rebuilt_on_one_with_space) {
     hold("node-2", {});
     full = {"node-2"};
+    add_fourth_node();
+    lead();
+    EXPECT_EQ(round().fewer(), 0u);
+    EXPECT_EQ(fetches, (Names{"node-2 1001", "node-4 1001"}));
+}
+
+TEST_F(MoverOfPartsTest, while_a_part_is_lost_the_others_are_needed) {
+    hold("node-2", {});
+    full = {"node-1", "node-2", "node-3"};
     lead();
     const pb::CopiesReport report = round();
     EXPECT_EQ(report.fewer(), 1u);
