@@ -1,6 +1,7 @@
 #include "client/calls.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "runtime/metrics.h"
 #include "runtime/node_addresses.h"
@@ -11,6 +12,7 @@ namespace sandstore {
 namespace {
 
 constexpr unsigned kRedirectsInARow = 2;
+constexpr size_t kHedgesMax = 2;       // In flight. Under overload every read is slow, and more would add to it.
 constexpr unsigned kFullDisksMax = 3;  // Answers that a disk is full, before a mutation of unknown outcome ends.
 
 }  // namespace
@@ -100,6 +102,32 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
                        call.request.actor == pb::ACTOR_FILES ? settings_.group : 0);
     const RequestId request = context.ask(door, std::move(message), timeout_us);
     attempts_[request] = id;
+    call.attempt = request;
+    if (call.request.hedge) call.hedge_timer = context.arm_timer(call.request.hedge->delay_us, kTimerTag, id);
+}
+
+void Calls::send_hedge(uint64_t id, Call& call, Context& context) {
+    CallRequest::Hedge hedge = std::move(*std::exchange(call.request.hedge, std::nullopt));
+    if (hedges_.size() >= kHedgesMax) return;
+    const Address server(destination_of(hedge.server), hedge.actor);
+    hedges_[context.ask(server, std::move(hedge.message), call.request.attempt_timeout_us)] = id;
+}
+
+// A hedge that fails changes nothing.
+std::optional<CallEnd> Calls::on_hedge_reply(Message reply) {
+    const auto hedge = hedges_.extract(reply->reply_to());
+    if (hedge.empty() || status_of_reply(reply).code() != pb::STATUS_OK) return std::nullopt;
+    const auto call = calls_.extract(hedge.mapped());
+    if (call.empty()) return std::nullopt;
+    attempts_.erase(call.mapped().attempt);
+    return CallEnd{call.mapped().request.owner, {}, std::move(reply)};
+}
+
+PeerTable::Rank Calls::rank_of(const std::string& server, uint64_t now_us) const {
+    const auto peer = settings_.peers.find(server);
+    const auto rank = peer == settings_.peers.end() ? PeerTable::Rank::kHealthy : peers_.rank_for_chunks(peer->second);
+    const bool is_avoided = avoided_.contains(server) || finder_.distrusted(server, now_us);
+    return is_avoided ? std::max(rank, PeerTable::Rank::kImpaired) : rank;
 }
 
 // Inside a node, an unknown address is not dialed: on a client's connection the request would lack the node's
@@ -121,7 +149,7 @@ void Calls::use_own_addresses(Message& reply) const {
 // Not one that failed a moment ago, where there is a choice.
 const std::string& Calls::any_server(Call& call, uint64_t now_us) const {
     for (size_t step = 0; step < finder_.size(); ++step) {
-        if (!finder_.distrusted(finder_.server(call.any_index + step), now_us)) {
+        if (!distrusted(finder_.server(call.any_index + step), now_us)) {
             call.any_index += step;
             break;
         }
@@ -139,8 +167,10 @@ void Calls::pause(uint64_t id, Call& call, uint64_t delay_us, Context& context) 
 
 std::optional<CallEnd> Calls::on_timer(uint64_t call_id, Context& context) {
     const auto found = calls_.find(call_id);
-    if (found == calls_.end() || !found->second.waiting) return std::nullopt;
+    if (found == calls_.end()) return std::nullopt;
     Call& call = found->second;
+    if (std::exchange(call.hedge_timer, 0) != 0) send_hedge(call_id, call, context);
+    if (!call.waiting) return std::nullopt;
     const bool nowhere = call.request.target != CallRequest::Target::kOneServer && finder_.empty();
     if (nowhere) call.last_error = "no servers are configured";
     if (nowhere || context.now_us() >= call.request.until_us) return end_out_of_time(call_id);
@@ -150,12 +180,17 @@ std::optional<CallEnd> Calls::on_timer(uint64_t call_id, Context& context) {
 
 std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
     const auto attempt_of = attempts_.find(reply->reply_to());
-    if (attempt_of == attempts_.end()) return std::nullopt;
+    if (attempt_of == attempts_.end()) return on_hedge_reply(std::move(reply));
     const uint64_t id = attempt_of->second;
     attempts_.erase(attempt_of);
     Call& call = calls_.at(id);
     use_own_addresses(reply);
     const pb::Status status = status_of_reply(reply);
+    if (call.hedge_timer != 0) context.cancel_timer(std::exchange(call.hedge_timer, 0));
+    if (call.request.actor == pb::ACTOR_FILES && status.code() == pb::STATUS_OK && settings_.peers.empty()) {
+        avoided_.clear();
+        for (const pb::Member& node : reply->advice().avoid()) avoided_.insert(node.address());
+    }
     const bool from_runtime = reply->body_case() == pb::Envelope::kRequestFailed;
     // A limit says when. Going elsewhere, or beginning anew, would only use up more of it.
     if (status.code() == pb::STATUS_RESOURCE_EXHAUSTED && status.retry_after_ms() != 0) {

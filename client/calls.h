@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -12,6 +13,7 @@
 #include "client/settings.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
+#include "runtime/peer_table.h"
 
 namespace sandstore {
 
@@ -34,6 +36,14 @@ struct CallRequest {
     uint64_t until_us = 0;            // The call ends by then.
     uint64_t attempt_timeout_us = 0;  // 0: as configured.
     uint64_t delay_us = 0;            // Before the first attempt.
+    // For a read from one server: a request with the same result, which is sent too if the first takes long.
+    struct Hedge {
+        std::string server;
+        pb::ActorKind actor;
+        Message message;
+        uint64_t delay_us;
+    };
+    std::optional<Hedge> hedge;
 };
 
 struct CallEnd {
@@ -57,7 +67,12 @@ class Calls {
 
     // Half to all of retry_min * 2^failures, at most retry_max, or `longest_us` where that is given.
     uint64_t backoff_us(unsigned failures, Context& context, uint64_t longest_us = 0) const;
-    bool distrusted(std::string_view server, uint64_t now_us) const { return finder_.distrusted(server, now_us); }
+    // A client inside a node shares that node's view. Any other learns from the leader's responses whom to avoid.
+    void set_view(const pb::PeerView& view) { peers_.set(view); }
+    PeerTable::Rank rank_of(const std::string& server, uint64_t now_us) const;
+    bool distrusted(std::string_view server, uint64_t now_us) const {
+        return rank_of(std::string(server), now_us) >= PeerTable::Rank::kImpaired;
+    }
     const LeaderFinder& finder() const { return finder_; }
     // Why the latest attempt to open a session failed; empty if it succeeded or none has ended.
     const std::string& session_error() const { return session_error_; }
@@ -74,10 +89,14 @@ class Calls {
         bool outcome_unknown = false;
         bool waiting = false;  // For a timer, not for a reply.
         std::string last_error;
+        RequestId attempt = 0;
+        TimerId hedge_timer = 0;
     };
     enum class Next : uint8_t { kEnd, kAtOnce, kAfterPause };
 
     void attempt(uint64_t id, Call& call, Context& context);
+    void send_hedge(uint64_t id, Call& call, Context& context);
+    std::optional<CallEnd> on_hedge_reply(Message reply);
     std::string destination_of(const std::string& server) const;
     void use_own_addresses(Message& reply) const;
     const std::string& any_server(Call& call, uint64_t now_us) const;
@@ -90,6 +109,9 @@ class Calls {
     LeaderFinder finder_;
     std::unordered_map<uint64_t, Call> calls_;          // By call id. Looked up only, never walked.
     std::unordered_map<RequestId, uint64_t> attempts_;  // Request under way -> call id.
+    std::unordered_map<RequestId, uint64_t> hedges_;    // Likewise. Their calls may have ended.
+    PeerTable peers_;
+    std::set<std::string> avoided_;  // Addresses, as the leader has advised.
     uint64_t next_call_ = 1;
     size_t next_in_turn_ = 0;
     std::string session_error_;

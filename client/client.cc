@@ -61,6 +61,7 @@ struct Client::Inside {
 Client::Client(ClientOptions options) : options_(std::move(options)), inside_(std::make_unique<Inside>()) {
     EventRuntime& runtime = inside_->runtime;
     TransportOptions transport = TransportOptions::of_client(pb::Hello::CLIENT);
+    transport.equal_servers = options_.servers;
     if (const ClientStatus status = configure_security(options_, &transport); !status.ok()) {
         runtime.dispatcher().add_actor(
             {LocalAddress{pb::ACTOR_CLIENT}, [status] { return std::make_unique<FailingActor>(status); }});
@@ -84,6 +85,7 @@ Client::Client(ClientOptions options) : options_(std::move(options)), inside_(st
     start.set_retry_min_ms(options_.retry_min_ms);
     start.set_retry_max_ms(options_.retry_max_ms);
     start.set_read_any_node(options_.read_any_node);
+    start.set_hedges_reads(true);
     start.set_group(options_.group);
     start.set_detects_level_0(options_.group == 0);
     runtime.dispatcher().send(Address(pb::ACTOR_CLIENT), message_of(std::move(start)));

@@ -19,6 +19,8 @@ void ClientActor::receive(Message message, Context& context) {
     switch (message->body_case()) {
         case pb::Envelope::kStartClient:
             return on_start_client(message->start_client(), context);
+        case pb::Envelope::kPeerView:
+            return calls_.set_view(message->peer_view());
         case pb::Envelope::kTimerFired:
             return on_timer_fired(message->timer_fired(), context);
         case pb::Envelope::kDrain:
@@ -104,6 +106,7 @@ void ClientActor::on_start_client(const pb::StartClient& start, Context& context
     settings_.retry_max_us =
         std::max(settings_.retry_min_us, milliseconds_or(start.retry_max_ms(), defaults.retry_max_us));
     settings_.read_any_node = start.read_any_node();
+    settings_.hedges_reads = start.hedges_reads();
     settings_.group = start.group();
     mutations_.set_detects_level_0(start.detects_level_0());
     settings_.peers.clear();

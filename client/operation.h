@@ -95,8 +95,9 @@ class Operation {
     }
     // Once, to the chunk service of one server; `bytes` is how much travels, which takes time.
     void call_chunks(uint64_t tag, const std::string& server, Message message, uint64_t bytes, Work& work,
-                     pb::ActorKind actor = pb::ACTOR_CHUNKS) {
+                     pb::ActorKind actor = pb::ACTOR_CHUNKS, std::optional<CallRequest::Hedge> hedge = std::nullopt) {
         CallRequest request;
+        if (work.settings.hedges_reads) request.hedge = std::move(hedge);
         request.owner = owner(tag);
         request.target = CallRequest::Target::kOneServer;
         request.actor = actor;

@@ -77,8 +77,10 @@ class ReadChunkOperation final : public Operation {
             get.set_ticket(read_.place().ticket());
             get.set_offset(bytes_.size());
             get.set_length(part_bytes_);
+            auto hedge = hedge_at(sources_, tried_, get, &read_.place().stripe());
             if (source.computes) *get.mutable_stripe() = read_.place().stripe();
-            return call_chunks(kGet, source.server, message_of(std::move(get)), part_bytes_, work, source.actor());
+            return call_chunks(kGet, source.server, message_of(std::move(get)), part_bytes_, work, source.actor(),
+                               std::move(hedge));
         }
         if (may_come_back_ && time_left(work)) {
             errors_.clear();

@@ -232,6 +232,7 @@ bool ReadOperation::plan(const pb::Extent& extent, Work& work) {
     piece.chunk_offset = chunk_offset;
     if (extent.data().empty()) {
         piece.sources = sources_of(extent.chunk(), work.calls, work.context);
+        if (read_.every_copy()) std::ranges::stable_sort(piece.sources, {}, &ChunkSource::computes);
         if (extent.chunk().has_stripe()) piece.stripe = std::make_shared<const pb::Stripe>(extent.chunk().stripe());
     } else {
         piece.bytes = Payload::copy_of(std::string_view(extent.data()).substr(from - extent.offset(), until - from));
@@ -275,8 +276,10 @@ void ReadOperation::fetch(size_t index, Work& work) {
     get.set_offset(piece.chunk_offset);
     get.set_length(piece.length);
     const ChunkSource& source = piece.sources[piece.tried++];
+    auto hedge = read_.every_copy() ? std::nullopt : hedge_at(piece.sources, piece.tried, get, piece.stripe.get());
     if (source.computes) *get.mutable_stripe() = *piece.stripe;
-    call_chunks(tag(Step::kGet, index), source.server, message_of(std::move(get)), piece.length, work, source.actor());
+    call_chunks(tag(Step::kGet, index), source.server, message_of(std::move(get)), piece.length, work, source.actor(),
+                std::move(hedge));
 }
 
 void ReadOperation::on_bytes(size_t index, CallEnd end, Work& work) {

@@ -36,6 +36,7 @@ struct ClientSettings {
     bool read_any_node = false;                // Queries go to all servers in turn, not only to the leader.
     uint32_t group = 0;                        // Whose door is asked.
     std::map<std::string, std::string> peers;  // Of a client inside a node: their ids by address.
+    bool hedges_reads = false;
 };
 
 }  // namespace sandstore

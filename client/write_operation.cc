@@ -303,13 +303,13 @@ void WriteOperation::store_waiting(Work& work) {
     }
 }
 
-// The first replica takes the bytes and forwards them: better not one that did not answer a moment ago.
+// The first replica takes the bytes and forwards them, so it should be near and healthy.
 void WriteOperation::put_trusted_first(pb::ChunkPlace* place, const Work& work) const {
-    for (int i = 0; i < place->addresses_size(); ++i) {
-        if (work.calls.distrusted(place->addresses(i), work.context.now_us())) continue;
-        if (!is_server_address(place->addresses(i))) continue;
-        return begin_with(i, place);
-    }
+    const auto rank = [&work](const std::string& address) {
+        return std::pair(!is_server_address(address), work.calls.rank_of(address, work.context.now_us()));
+    };
+    begin_with(static_cast<int>(std::ranges::min_element(place->addresses(), {}, rank) - place->addresses().begin()),
+               place);
 }
 
 void WriteOperation::store(size_t index, Work& work) {

@@ -11,13 +11,16 @@ constexpr uint64_t kWarnDays = 14;
 
 }  // namespace
 
-CertificateWatch::CertificateWatch(NetContext& net, std::shared_ptr<Security> security)
+CertificateWatch::CertificateWatch(NetContext& net, std::shared_ptr<Security> security, bool is_node)
     : net_(net),
       security_(std::move(security)),
+      is_node_(is_node),
       expiry_(net.host.metrics().gauge("sandstore_tls_certificate_expires_seconds",
                                        "Expiry time of this process's TLS certificate, as a Unix timestamp.")),
       timer_(net.base, [this] { look(); }) {
     look();
+    if (is_node_) timer_.start_us(0);  // The StatusService does not exist yet.
+    has_started_ = true;
 }
 
 void CertificateWatch::look() {
@@ -29,7 +32,21 @@ void CertificateWatch::look() {
     }
     expiry_.set(static_cast<double>(files.expires_us / 1'000'000));
     warn_of_end(files.expires_us);
+    if (is_node_ && has_started_) report_end(files.expires_us);
     timer_.start_us(kLookIntervalUs);
+}
+
+void CertificateWatch::report_end(uint64_t expires_us) {
+    const uint64_t now_us = net_.host.wall_us();
+    Message report;
+    report->set_from_actor(pb::PORT_TRANSPORT);
+    report->set_to_actor(pb::ACTOR_STATUS);
+    pb::ReportedProblem& problem = *report->mutable_reported_problem();
+    problem.set_kind(pb::ReportedProblem::CERTIFICATE_EXPIRES);
+    problem.set_detail(expires_us <= now_us ? "has expired"
+                                            : str_cat("expires in ", (expires_us - now_us) * 24 / kDayUs, " h"));
+    if (expires_us != 0 && expires_us <= now_us + kWarnDays * kDayUs) problem.set_lifetime_us(3 * kLookIntervalUs);
+    net_.host.deliver(std::move(report));
 }
 
 void CertificateWatch::warn_of_end(uint64_t expires_us) {

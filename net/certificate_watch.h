@@ -9,16 +9,19 @@ namespace sandstore {
 
 class CertificateWatch {
  public:
-    CertificateWatch(NetContext& net, std::shared_ptr<Security> security);
+    CertificateWatch(NetContext& net, std::shared_ptr<Security> security, bool is_node = false);
 
  private:
     void look();
+    void report_end(uint64_t expires_us);
     void warn_of_end(uint64_t expires_us);
 
     NetContext& net_;
     std::shared_ptr<Security> security_;
+    const bool is_node_;  // It has a StatusService to report to.
     Gauge& expiry_;
     uint64_t warned_of_us_ = 0;  // The end that was warned of.
+    bool has_started_ = false;
     LoopTimer timer_;
 };
 

@@ -63,12 +63,15 @@ void Link::set_address(const std::string& address) {
 }
 
 void Link::retry_now() {
+    // An attempt from before the peer came back may be waiting to repeat its SYN.
+    if (std::exchange(has_timed_out_, false) && state_ == State::kDialing) return dial();
     if (state_ == State::kWaiting) dial();
 }
 
 void Link::dial() {
     retry_timer_.stop();
     state_ = State::kDialing;
+    dialed_us_ = net_.host.now_us();
     DialOptions dial;
     dial.connect_timeout_us = options_.connect_timeout_us;
     dial.hello_timeout_us = options_.hello_timeout_us;
@@ -85,6 +88,9 @@ void Link::dial() {
 
 void Link::on_dialed(Dialer::Result result) {
     dialer_.reset();
+    const bool was_slow = net_.host.now_us() - dialed_us_ >= options_.connect_timeout_us / 2;
+    has_timed_out_ = config_.keep_up && !result.connection && was_slow;
+    takes_probes_ = result.reply.takes_probes();
     // A client whose key is refused need not try again.
     if (result.reply.status().code() == pb::STATUS_EPERM && !config_.keep_up) {
         for (Message& message : std::exchange(pending_, {})) {
@@ -182,7 +188,7 @@ void Link::on_flushed(Connection&) {
 void Link::send(Message message) {
     if (state_ == State::kUp) return send_now(std::move(message));
     if (state_ == State::kIdle && !address_.empty()) dial();
-    if (state_ == State::kDialing && config_.wait_for_connection) return hold(std::move(message));
+    if (state_ == State::kDialing && config_.wait_for_connection && !has_timed_out_) return hold(std::move(message));
     const std::string why = problem_.empty() ? str_cat("not connected to ", config_.node) : problem_;
     give_back(std::move(message), "not_connected", pb::STATUS_UNAVAILABLE, why);
 }
@@ -195,6 +201,14 @@ void Link::hold(Message message) {
     }
     pending_bytes_ += bytes;
     pending_.push_back(std::move(message));
+}
+
+std::vector<Message> Link::take_pending(pb::ActorKind to) {
+    std::vector<Message> taken;
+    pending_bytes_ = 0;
+    for (Message& message : std::exchange(pending_, {}))
+        message->to_actor() == to ? taken.push_back(std::move(message)) : hold(std::move(message));
+    return taken;
 }
 
 void Link::send_pending() {

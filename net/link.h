@@ -49,7 +49,10 @@ class Link : private ConnectionOwner {
 
     void set_address(const std::string& address);  // Another one than before: leaves the old connection.
     void retry_now();                              // There is reason to believe that it works now.
+    void connect() { dial(); }                     // An idle link, before it has anything to send.
     void send(Message message);
+    std::vector<Message> take_pending(pb::ActorKind to);  // Those that wait for the connection.
+    bool takes_probes() const { return takes_probes_; }   // From the latest handshake.
 
     const std::string& node() const { return config_.node; }
     pb::Hello::Kind kind() const { return config_.kind; }
@@ -83,6 +86,9 @@ class Link : private ConnectionOwner {
     LinkOwner& owner_;
     State state_ = State::kIdle;
     std::string server_id_;  // From the latest handshake.
+    bool takes_probes_ = false;
+    uint64_t dialed_us_ = 0;
+    bool has_timed_out_ = false;  // The last attempt to connect, so messages do not wait for the next one.
     std::string address_;
     std::unique_ptr<Dialer> dialer_;
     std::shared_ptr<Connection> connection_;

@@ -33,6 +33,7 @@ class Listener {
 
     void set_wait(WaitUs wait_us) { wait_us_ = std::move(wait_us); }
     [[nodiscard]] std::string listen(std::string_view address);  // Empty, or what went wrong.
+    void accept_waiting() { accept_some(); }                     // Before close(), which would reset those connections.
     void close();
     bool listening() const { return socket_ >= 0; }
     uint16_t port() const { return port_; }  // The real one when the system chose it.

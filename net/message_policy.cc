@@ -74,6 +74,7 @@ Travels between_nodes(Body body) {
         case Body::kGroupsCensus:
         case Body::kShardCall:
         case Body::kShardTrim:
+        case Body::kPeerProbe:
             return Travels::kFreely;
 
         case Body::kRequestFailed:
@@ -100,6 +101,9 @@ Travels between_nodes(Body body) {
 
         case Body::kPropose:  // What is proposed was looked at by the same program (actors/state/known.h).
         case Body::kJobHealth:
+        case Body::kStartPeers:
+        case Body::kPeerView:
+        case Body::kReportedProblem:
         case Body::kTimerFired:
         case Body::kPeerUp:
         case Body::kPeerDown:
@@ -221,6 +225,7 @@ bool is_open_to_peers(pb::ActorKind actor) {
         case pb::ACTOR_GROUPS:
         case pb::ACTOR_BALANCER:
         case pb::ACTOR_SHARDS:
+        case pb::ACTOR_PEERS:
             return true;
         default:
             return false;
@@ -258,12 +263,15 @@ bool is_control_message(const pb::Envelope& envelope) {
         case Body::kGroupsAlive:
         case Body::kClusterFacts:
             return true;
+        case Body::kPeerProbe:
+            return !envelope.peer_probe().over_bulk();
         default:
             return false;
     }
 }
 
 std::string refuse_from_client(const pb::Envelope& envelope) {
+    if (envelope.has_relay()) return "a client may not send relayed messages";
     if (envelope.reply_to() == 0 && (!envelope.has_shard_call() || is_open_to_clients(envelope.shard_call()))) {
         for (const auto& allowed : kClientRequests) {
             if (allowed.body == envelope.body_case() && allowed.actor == envelope.to_actor()) return "";

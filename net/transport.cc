@@ -13,6 +13,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kDrainTimeoutUs = 1'000'000;  // For the Drain message.
+constexpr uint64_t kHeadStartUs = 4'000, kSecureHeadStartUs = 30'000, kNextRivalUs = 200'000;
 constexpr LocalAddress kSelf{pb::PORT_TRANSPORT, 0};
 
 // What has meaning on one side of the wire only is not sent.
@@ -43,6 +44,7 @@ Transport::Transport(event_base* base, PortHost& host, TransportOptions options)
           net_, [this](int socket, std::string remote) { on_accept(socket, std::move(remote)); },
           options_.accepted_below),
       retire_timer_(base, [this] { retire_due(); }),
+      race_timer_(base, [this] { dial_rival(); }),
       drain_timer_(base,
                    [this] {
                        if (const auto done = std::exchange(drained_, nullptr)) done();
@@ -51,7 +53,7 @@ Transport::Transport(event_base* base, PortHost& host, TransportOptions options)
     names_.software_version = options_.software_version;
     if (options_.security != nullptr) {
         net_.security = options_.security.get();
-        certificates_ = std::make_unique<CertificateWatch>(net_, options_.security);
+        certificates_ = std::make_unique<CertificateWatch>(net_, options_.security, options_.has_peer_monitor);
         plain_gauge_ = &host.metrics().gauge("sandstore_net_plain_connections",
                                              "Open inbound connections without TLS, when TLS is optional.");
     }
@@ -263,18 +265,57 @@ void Transport::send_to_server(Message message) {
             return undeliverable(message, "too_many_servers", pb::STATUS_RESOURCE_EXHAUSTED,
                                  "connected to too many servers");
         }
-        LinkConfig config;
-        config.node = node;
-        config.kind = options_.client_kind;
-        config.keep_up = false;
-        config.queue_bytes_max = options_.bulk_queue_bytes_max;
-        config.idle_timeout_us = options_.server_idle_us;
-        auto link = make_link(std::move(config));
-        link->set_address(node.substr(1));
-        found = servers_.emplace(node, std::move(link)).first;
+        if (servers_.empty() && options_.equal_servers.size() > 1) begin_race(node);
+        found = servers_.emplace(node, make_server_link(node)).first;
     }
     strip_for_wire(&message.envelope());
     found->second->send(std::move(message));
+}
+
+std::unique_ptr<Link> Transport::make_server_link(const std::string& node) {
+    LinkConfig config;
+    config.node = node;
+    config.kind = options_.client_kind;
+    config.keep_up = false;
+    config.queue_bytes_max = options_.bulk_queue_bytes_max;
+    config.idle_timeout_us = options_.server_idle_us;
+    auto link = make_link(std::move(config));
+    link->set_address(node.substr(1));
+    return link;
+}
+
+// --- A client's first connection. A frozen server accepts it, and never completes the handshake.
+
+void Transport::begin_race(const std::string& node) {
+    const bool needs_proofs = options_.security != nullptr || options_.credentials != nullptr;
+    first_server_ = node;
+    race_timer_.start_us(needs_proofs ? kSecureHeadStartUs : kHeadStartUs);
+}
+
+void Transport::dial_rival() {
+    const std::vector<std::string>& all = options_.equal_servers;
+    const auto first = servers_.find(first_server_);
+    if (first == servers_.end() || first->second->idle()) return first_server_.clear();
+    const size_t start = std::ranges::find(all, first_server_.substr(1)) - all.begin();
+    for (size_t step = 1; step < all.size() && servers_.size() < options_.servers_max; ++step) {
+        const std::string node = "@" + all[(start + step) % all.size()];
+        std::string problem;
+        if (servers_.contains(node) || !parse_address(node.substr(1), &problem)) continue;
+        servers_.emplace(node, make_server_link(node)).first->second->connect();
+        return race_timer_.start_us(kNextRivalUs);
+    }
+}
+
+void Transport::end_race(const Link& winner) {
+    race_timer_.stop();
+    const auto first = servers_.find(std::exchange(first_server_, {}));
+    if (first == servers_.end()) return;
+    for (const Message& request : first->second->take_pending(pb::ACTOR_FILES)) {
+        Message redirect = request_failed(pb::STATUS_NOT_LEADER, "another server responded first");
+        redirect->mutable_request_failed()->set_not_sent(true);
+        redirect->mutable_request_failed()->mutable_status()->set_leader_address(winner.node().substr(1));
+        net_.host.reply(reply_to(request), kSelf, std::move(redirect));
+    }
 }
 
 // Called from handle() only, never from inside a link.
@@ -363,10 +404,18 @@ void Transport::start_self_probe() {
 constexpr pb::ActorKind kPeerListeners[] = {pb::ACTOR_RAFT,     pb::ACTOR_FILES, pb::ACTOR_STATUS, pb::ACTOR_CHUNKS,
                                             pb::ACTOR_REPAIRER, pb::ACTOR_MOVER, pb::ACTOR_CODER,  pb::ACTOR_BALANCER};
 
+constexpr pb::ActorKind kMonitoredPeerListeners[] = {pb::ACTOR_PEERS, pb::ACTOR_STATUS};
+
+std::span<const pb::ActorKind> Transport::peer_listeners() const {
+    if (options_.has_peer_monitor) return kMonitoredPeerListeners;
+    return kPeerListeners;
+}
+
 void Transport::tell_actors_up(const std::string& node) {
-    for (pb::ActorKind actor : kPeerListeners) {
+    for (pb::ActorKind actor : peer_listeners()) {
         pb::PeerUp up;
         up.set_node_id(node);
+        up.set_takes_probes(peers_.at(node).control->takes_probes());
         Message message = message_of(std::move(up));
         message->set_from_actor(kSelf.actor);
         message->set_to_actor(actor);
@@ -375,7 +424,7 @@ void Transport::tell_actors_up(const std::string& node) {
 }
 
 void Transport::tell_actors_down(const std::string& node, const std::string& why) {
-    for (pb::ActorKind actor : kPeerListeners) {
+    for (pb::ActorKind actor : peer_listeners()) {
         pb::PeerDown down;
         down.set_node_id(node);
         down.set_reason(why);
@@ -387,6 +436,7 @@ void Transport::tell_actors_down(const std::string& node, const std::string& why
 }
 
 void Transport::on_link_up(Link& link) {
+    if (!first_server_.empty()) end_race(link);
     if (link.kind() != pb::Hello::PEER_CONTROL) return;
     tell_actors_up(link.node());
     peers_.at(link.node()).bulk->retry_now();

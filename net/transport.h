@@ -10,7 +10,7 @@
 //   any envelope with to_node: a node id; "~N", the client connection N of this node; "@host:port", a server, dialled
 //                     when needed and left when idle. Our own node id leads back to this node.
 // Messages out
-//   PeerUp, PeerDown  for the control link to a peer, to RaftNode, FileService, StatusService, ChunkService, Repairer
+//   PeerUp, PeerDown  for the control link to a peer, to the PeerMonitor and the StatusService
 //   DuplicateNode     to Bootstrap
 //   RequestFailed     for a request that cannot be sent (UNAVAILABLE, or RESOURCE_EXHAUSTED for a full queue);
 //                     PortHost::node_unreachable when a connection breaks under requests that are under way
@@ -24,6 +24,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -58,10 +59,6 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
 
     const std::map<std::string, std::string>& members() const { return members_; }  // Their addresses by id.
     const std::string& founding() const { return names_.founding; }  // The cluster incarnation. Empty: not known yet.
-    bool is_connected(const std::string& node) const {
-        const auto found = peers_.find(node);
-        return found != peers_.end() && found->second.control->up();
-    }
     size_t inbound_connections() const { return inbound_.size(); }
 
  private:
@@ -85,6 +82,10 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void send_to_peer(Message message);
     void undeliverable(const Message& message, std::string_view reason, pb::StatusCode code, const std::string& why);
     void forget_idle_servers();
+    std::unique_ptr<Link> make_server_link(const std::string& node);
+    void begin_race(const std::string& node);
+    void dial_rival();
+    void end_race(const Link& winner);
 
     // Peers.
     void add_peer(const std::string& id, const std::string& address);
@@ -94,6 +95,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void retire_later(const std::string& id);
     void retire_due();
     void start_self_probe();
+    std::span<const pb::ActorKind> peer_listeners() const;
     void tell_actors_up(const std::string& node);
     void tell_actors_down(const std::string& node, const std::string& why);
     void on_link_up(Link& link) override;
@@ -140,6 +142,8 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     LoopTimer retire_timer_;
     std::map<std::string, Peer> peers_;
     std::map<std::string, std::unique_ptr<Link>> servers_;  // By "@host:port".
+    std::string first_server_;  // Until any connection is up; see TransportOptions::equal_servers.
+    LoopTimer race_timer_;
     std::map<uint64_t, std::unique_ptr<Inbound>> inbound_;
     uint64_t last_inbound_ = 0;
     size_t clients_ = 0;  // Without operators.

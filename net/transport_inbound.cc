@@ -113,6 +113,7 @@ pb::Status Transport::admit(const pb::Hello& hello) {
 void Transport::on_inbound_hello(Inbound& inbound) {
     const pb::Hello& hello = inbound.hello();
     pb::HelloReply reply = answer_hello(hello, names_);
+    reply.set_takes_probes(options_.has_peer_monitor);
     if (reply.status().code() == pb::STATUS_OK) *reply.mutable_status() = check_certificate(inbound);
     if (!options_.gate || hello.kind() == pb::Hello::PROBE) return conclude_hello(inbound, std::move(reply));
     if (reply.status().code() == pb::STATUS_OK) {

@@ -28,6 +28,12 @@ struct TransportOptions {
     // returns true, the waiting requests fail with EACCES instead of UNAVAILABLE, which callers would retry.
     std::function<bool(const std::string& address, bool refused)> give_up_after_dial = nullptr;
 
+    // A node's PeerMonitor gets the news about connections, and decides what the other actors hear.
+    bool has_peer_monitor = false;
+    // Of a client that any of these servers can send to the leader. If its first connection is slow to come up, the
+    // next server is dialed too (RFC 8305), and the waiting requests are redirected to whichever responds first.
+    std::vector<std::string> equal_servers = {};
+
     // What a program calls itself where it is nobody's peer: CLIENT or OPERATOR.
     pb::Hello::Kind client_kind = pb::Hello::CLIENT;
     // Of what clients make this node hold (memory_budget.h). 0: not limited.

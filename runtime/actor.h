@@ -25,7 +25,7 @@ class Context {
 
     // --- Inputs: constant during one delivery -----------------------------------------------------------------------
     virtual uint64_t now_us() const = 0;   // Monotonic; starts anywhere.
-    virtual uint64_t wall_us() const = 0;  // Since 1970; may jump.
+    virtual uint64_t wall_us() const = 0;  // Since 1970, as a majority of the nodes confirms it; may jump.
     virtual LocalAddress self() const = 0;
     virtual uint64_t random() = 0;  // This actor's own stream.
 

@@ -96,7 +96,7 @@ class Dispatcher::ContextOfTurn final : public Context {
         : dispatcher_(dispatcher), cell_(cell), recorder_(recorder), cause_(dispatcher.delivered_) {}
 
     uint64_t now_us() const override { return dispatcher_.turn_now_us_; }
-    uint64_t wall_us() const override { return dispatcher_.turn_wall_us_; }
+    uint64_t wall_us() const override { return dispatcher_.turn_wall_us(cell_); }
     LocalAddress self() const override { return cell_.spec.address; }
     uint64_t random() override { return cell_.random.next(); }
 
@@ -190,7 +190,10 @@ Dispatcher::Dispatcher(Options options, const Clock& clock, Logger& logger, Metr
     metrics.declare(kDroppedName, kDroppedHelp, "counter");
     metrics.declare(kRestartsName, kRestartsHelp, "counter");
     turn_now_us_ = clock_.monotonic_us();
-    turn_wall_us_ = clock_.wall_us();
+    turn_wall_us_ = turn_own_wall_us_ = clock_.wall_us();
+    pb::PeerView alone;
+    alone.set_node_id(options_.node_id);
+    peers_.set(std::move(alone));
 }
 
 Dispatcher::~Dispatcher() = default;
@@ -263,7 +266,8 @@ RequestId Dispatcher::open_request(const Address& to, LocalAddress asker, uint32
     (*message)->set_request_id(id);
     (*message)->set_deadline_us(deadline_us);
     const bool local = to.node.empty() || to.node == options_.node_id;
-    open_requests_[{asker, id}] = {local ? std::string() : to.node, incarnation};
+    open_requests_[{asker, id}] = {local ? std::string() : to.node, incarnation,
+                                   (*message)->has_cluster_status_request()};
     schedule(deadline_us, Due::Kind::kRequest, asker, id, incarnation);
     return id;
 }
@@ -278,7 +282,7 @@ void Dispatcher::route(Message message) {
                   request_failed(pb::STATUS_UNAVAILABLE, "this process has no connection to other nodes"));
             return;
         }
-        transport->handle(std::move(message));
+        if (!peers_.has_detours() || take_detour(message)) transport->handle(std::move(message));
         return;
     }
     deliver(std::move(message));
@@ -299,13 +303,16 @@ void Dispatcher::tell_other_instances(const Message& news) {
 
 void Dispatcher::deliver(Message message) {
     if (!message->to_node().empty()) message->clear_to_node();
+    if (message->has_relay() && !accept_relayed(message)) return;
     const LocalAddress to{message->to_actor(), message->to_instance()};
     if (message->reply_to() != 0 && !close_request(message)) return;
     if (to.actor == pb::ACTOR_EXTERNAL) {
+        if (message->has_peer_view()) return adopt_view(std::move(*message->mutable_peer_view()));
         outside_inbox_.push_back(std::move(message));
         return;
     }
-    const bool is_peer_news = message->has_peer_up() || message->has_peer_down();
+    const bool is_peer_news =
+        message->has_peer_up() || message->has_peer_down() || (message->has_peer_view() && to.actor == pb::ACTOR_RAFT);
     if (is_peer_news && to.instance == 0) [[unlikely]]
         tell_other_instances(message);
     if (Cell* cell = find(to); cell != nullptr) {
@@ -389,10 +396,10 @@ void Dispatcher::overflow(Cell& cell, Message message) {
     }
 }
 
-void Dispatcher::node_unreachable(std::string_view node, std::string_view why) {
+void Dispatcher::fail_requests(const std::function<bool(const OpenRequest&)>& is_lost, std::string_view why) {
     std::vector<RequestKey> lost;
     for (const auto& [key, request] : open_requests_) {
-        if (request.to_node == node) lost.push_back(key);
+        if (is_lost(request)) lost.push_back(key);
     }
     // The table has no order; the failures must come in one.
     std::sort(lost.begin(), lost.end(), [](const RequestKey& a, const RequestKey& b) {
@@ -422,7 +429,8 @@ void Dispatcher::count_drop(std::string_view reason, const Message& message) {
 bool Dispatcher::run(size_t messages_max, uint64_t budget_us) {
     const uint64_t started_us = clock_.monotonic_us();
     turn_now_us_ = started_us;
-    turn_wall_us_ = clock_.wall_us();
+    turn_own_wall_us_ = clock_.wall_us();
+    turn_wall_us_ = peers_.confirmed_wall_us(turn_own_wall_us_, started_us);
     run_outside_inbox();
     size_t done = 0;
     while (!ready_.empty() && done < messages_max && !stop_reason_) {
@@ -462,6 +470,11 @@ bool Dispatcher::run(size_t messages_max, uint64_t budget_us) {
     }
     hurried_ = false;
     return has_work() && !stop_reason_;
+}
+
+// Only the PeerMonitor sees the machine's own clock, which it compares with those of the peers.
+uint64_t Dispatcher::turn_wall_us(const Cell& cell) const {
+    return cell.spec.address.actor == pb::ACTOR_PEERS ? turn_own_wall_us_ : turn_wall_us_;
 }
 
 void Dispatcher::set_recorder(NodeRecorder* recorder) {
@@ -521,7 +534,7 @@ void Dispatcher::dispatch(Cell& cell, Message message) {
 void Dispatcher::take_turn(Cell& cell, Message message) {
     ActorRecorder* of_effects = nullptr;
     if (cell.recorder != nullptr) {
-        cell.recorder->deliver(delivered_, turn_now_us_, turn_wall_us_, cell.random.draws(), message);
+        cell.recorder->deliver(delivered_, turn_now_us_, turn_wall_us(cell), cell.random.draws(), message);
         if (cell.recorder->wants_effects()) of_effects = cell.recorder;
     } else if (recorder_ != nullptr) {
         recorder_->record(delivered_, turn_now_us_, message);

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "runtime/actor.h"
+#include "runtime/peer_table.h"
 #include "runtime/random.h"
 #include "runtime/ring_queue.h"
 
@@ -82,9 +83,14 @@ class Dispatcher final : public PortHost {
     // `done` is called from run() with the reply, or with RequestFailed.
     void ask(const Address& to, Message message, uint64_t timeout_us, std::function<void(Message)> done);
 
+    // The latest view of this node's PeerMonitor. Requests to silent peers fail at once, and messages to relayed peers
+    // take their detour (dispatcher_peers.cc).
+    const PeerTable& peers() const { return peers_; }
+    uint64_t own_wall_us() const { return clock_.wall_us(); }  // Without the correction of wall_us().
+
     // --- PortHost
     uint64_t now_us() const override { return clock_.monotonic_us(); }
-    uint64_t wall_us() const override { return clock_.wall_us(); }
+    uint64_t wall_us() const override { return peers_.confirmed_wall_us(clock_.wall_us(), clock_.monotonic_us()); }
     void deliver(Message message) override;
     void reply(const ReplyTo& to, LocalAddress from, Message message) override;
     void node_unreachable(std::string_view node, std::string_view why) override;
@@ -123,6 +129,7 @@ class Dispatcher final : public PortHost {
     struct OpenRequest {
         std::string to_node;  // Empty: local.
         uint32_t incarnation;
+        bool awaits_silent_peer;
     };
     struct TimerFacts {
         uint32_t tag = 0;
@@ -145,6 +152,11 @@ class Dispatcher final : public PortHost {
     Cell* find(LocalAddress address);
     Port* find_port(LocalAddress address);
     void route(Message message);
+    bool take_detour(Message& message);
+    bool accept_relayed(Message& message);
+    void adopt_view(pb::PeerView view);
+    void fail_requests(const std::function<bool(const OpenRequest&)>& is_lost, std::string_view why);
+    uint64_t turn_wall_us(const Cell& cell) const;
     void enqueue(Cell& cell, Message message);
     void tell_other_instances(const Message& news);
     bool close_request(const Message& reply);
@@ -173,6 +185,7 @@ class Dispatcher final : public PortHost {
     NodeRecorder* recorder_ = nullptr;
     std::function<void(const Message&)> observer_;
 
+    PeerTable peers_;
     std::map<LocalAddress, std::unique_ptr<Cell>> cells_;
     std::vector<std::vector<Cell*>> cell_table_;  // By actor kind, then instance: the hot lookup.
     std::map<LocalAddress, Port*> ports_;
@@ -191,6 +204,7 @@ class Dispatcher final : public PortHost {
 
     uint64_t turn_now_us_ = 0;
     uint64_t turn_wall_us_ = 0;
+    uint64_t turn_own_wall_us_ = 0;
     uint64_t delivered_ = 0;
     std::optional<std::string> stop_reason_;
     uint64_t stop_cause_ = 0;

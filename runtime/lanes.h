@@ -20,6 +20,9 @@ constexpr Lane lane_of(pb::Envelope::BodyCase body) {
         case pb::Envelope::kRequestFailed:
         case pb::Envelope::kPeerUp:
         case pb::Envelope::kPeerDown:
+        case pb::Envelope::kStartPeers:
+        case pb::Envelope::kPeerProbe:
+        case pb::Envelope::kPeerView:
         case pb::Envelope::kDrain:
         case pb::Envelope::kDiskReply:
         case pb::Envelope::kLogPersisted:

@@ -61,6 +61,7 @@ constexpr ActorNames kActorNames[] = {
     {pb::ACTOR_GROUP_LOGS, "group-logs", "GroupLogs"},
     {pb::ACTOR_BALANCER, "balancer", "Balancer"},
     {pb::ACTOR_SHARDS, "shards", "ShardService"},
+    {pb::ACTOR_PEERS, "peers", "PeerMonitor"},
     {pb::ACTOR_RESOURCES, "resources", "ResourceMonitor"},
     {pb::ACTOR_ETCD_POLLER, "etcd", "EtcdPoller"},
     {pb::ACTOR_STATUS, "status", "StatusService"},

@@ -168,6 +168,10 @@ namespace sandstore {
     X(RunRepair, run_repair)                         \
     X(AccessCall, access_call)                       \
     X(AccessReply, access_reply)                     \
+    X(StartPeers, start_peers)                       \
+    X(PeerProbe, peer_probe)                         \
+    X(PeerView, peer_view)                           \
+    X(ReportedProblem, reported_problem)             \
     X(Hello, hello)                                  \
     X(HelloReply, hello_reply)
 

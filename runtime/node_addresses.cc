@@ -42,6 +42,9 @@ bool is_machine_local(std::string_view address) {
 }
 
 void visit_node_addresses(pb::Envelope* response, const NodeAddressVisitor& visit) {
+    if (response->has_advice()) {
+        for (pb::Member& node : *response->mutable_advice()->mutable_avoid()) visit(node.id(), node.mutable_address());
+    }
     if (response->has_mutation_result()) {
         visit_leader_hint(response->mutable_mutation_result(), visit);
     } else if (response->has_query_result()) {

@@ -354,6 +354,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             sandstore_process_test(search_budgets search/budgets_test.py)
             sandstore_process_test(search_growth search/growth_test.py)
             sandstore_process_test(cluster_ports cluster/ports_test.py)
+            sandstore_process_test(cluster_lasting_faults cluster/lasting_faults_test.py)
             sandstore_process_test(cluster_meeting_points cluster/meeting_points_test.py)
         endif()
         sandstore_process_test(console console/console_test.py)
@@ -370,7 +371,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
             recover recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve timing
-            mount_delegation top transfer volumes invalid_utf8
+            mount_delegation top transfer volumes invalid_utf8 held_faults
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()

@@ -93,6 +93,8 @@ void FileService::receive(Message message, Context& context) {
             return admission_.set_limits(message->group_limits());
         case pb::Envelope::kTimerFired:
             return on_timer_fired(context);
+        case pb::Envelope::kPeerView:
+            return on_peer_view(message->peer_view());
         case pb::Envelope::kPeerUp:
             members_changed();
             return nodes_.set_up(message->peer_up().node_id(), true);
@@ -146,6 +148,7 @@ void FileService::on_start_files(const pb::StartFiles& start, Context& context) 
 void FileService::on_role_changed(const pb::RoleChanged& role, Context& context) {
     role_known_ = true;
     role_ = role;
+    if (auto report = commits_.note_success()) context.send(pb::ACTOR_STATUS, message_of(std::move(*report)));
     knew_leader_ = knew_leader_ || !role.leader_id().empty();
     plan_housekeeping(context);
     // A term has one leader, and that leader counts: no two chunks get the same id. The count goes on when the same
@@ -154,6 +157,17 @@ void FileService::on_role_changed(const pb::RoleChanged& role, Context& context)
     allocation_term_ = role.term();
     next_number_ = 1;
     members_changed();
+}
+
+void FileService::on_peer_view(const pb::PeerView& view) {
+    nodes_.set_view(view);
+    advice_.Clear();
+    for (const auto& [id, node] : nodes_.all()) {
+        if (!nodes_.is_avoided(id) || advice_.avoid_size() == kReplicasMax) continue;
+        pb::Member& avoided = *advice_.add_avoid();
+        avoided.set_id(id);
+        avoided.set_address(node.address);
+    }
 }
 
 FileService::Origin FileService::origin_of(const Message& request, const Context& context) {
@@ -415,6 +429,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
     if (!take_pending(message, &pending)) return;
     const pb::ProposeReply& outcome = message->propose_reply();
     if (outcome.status().code() != pb::STATUS_OK) {
+        if (outcome.status().code() == pb::STATUS_RESOURCE_EXHAUSTED) note_stalled_commit(context);
         return refuse(pending.origin, status_for_client(outcome.status()), context);
     }
     Message reply;
@@ -422,6 +437,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
         return refuse(pending.origin, pb::STATUS_INTERNAL, "cannot parse the result", context);
     }
     note_clock(reply->mutation_result().clock_us(), context);
+    if (auto report = commits_.note_success()) context.send(pb::ACTOR_STATUS, message_of(std::move(*report)));
     if (reply->mutation_result().session_id() != 0 && !level_0_) {
         reply->mutable_mutation_result()->set_feature_level(feature_level_);
     }
@@ -450,6 +466,10 @@ void FileService::on_read_index_reply(const Message& message, Context& context) 
     // An index beyond the log dates from before a forced recovery: the state machine reports that at once.
     const bool waits = watched != 0 && watched == outcome.index();
     pending.query.set_minimum_index(outcome.index() + (waits ? 1 : 0));
+    // A keepalive must not wait behind a large delete. This leader has applied every entry that was acknowledged, and
+    // none of the others can expire a lease that is renewed in time (actors/keyspace/lease_renewals.h).
+    if (pending.query.read_keyspace().renews() && is_leader() && !is_clock_unknown())
+        pending.query.clear_minimum_index();
     if (pending.origin.asker.deadline_us != 0 && pending.origin.asker.deadline_us <= context.now_us()) {
         return refuse(pending.origin, pb::STATUS_DEADLINE_EXCEEDED, "the read timed out", context);
     }
@@ -475,13 +495,21 @@ void FileService::on_request_failed(const Message& message, Context& context) {
     Pending pending;
     if (!take_pending(message, &pending)) return;
     if (pending.confirms) return on_confirmation(message, std::move(pending), context);
+    if (pending.origin.kind == Kind::kMutation) note_stalled_commit(context);
     refuse(pending.origin, status_for_client(message->request_failed().status()), context);
+}
+
+void FileService::note_stalled_commit(Context& context) {
+    auto report =
+        commits_.note_failure(pb::ReportedProblem::LOG_STUCK, str_cat(context.self().instance), "", context.now_us());
+    if (report) context.send(pb::ACTOR_STATUS, message_of(std::move(*report)));
 }
 
 // --- Refusals --------------------------------------------------------------------------------------------------------
 
 void FileService::answer(const Origin& origin, pb::StatusCode code, Message reply, Context& context) {
     if (metrics_) metrics_->observe(origin.operation, code, context.now_us() - origin.since_us);
+    if (!advice_.avoid().empty() && code == pb::STATUS_OK) *reply->mutable_advice() = advice_;
     context.reply(origin.asker, std::move(reply));
 }
 

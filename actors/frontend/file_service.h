@@ -32,6 +32,7 @@
 #include "actors/state/outcome.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
+#include "runtime/failure_streak.h"
 #include "runtime/features.h"
 #include "runtime/request_metrics.h"
 #include "runtime/ring_queue.h"
@@ -154,11 +155,15 @@ class FileService final : public Actor {
     void on_clock_failed(const pb::Status& status, Context& context);
     void resume_waiting(Context& context);
     void refuse_waiting(const pb::Status& status, Context& context);
+    void on_peer_view(const pb::PeerView& view);
+    void note_stalled_commit(Context& context);
     static Origin origin_of(const Message& request, const Context& context);
 
     bool started_ = false;
     pb::StartFiles settings_;
     ChunkNodes nodes_;
+    pb::NodeAdvice advice_;  // For clients.
+    FailureStreak commits_;  // Of this term.
     pb::RaftConfiguration configuration_;
     Placement placement_{nodes_};
     bool own_copies_ = false;  // Some file or directory has a number of copies of its own.

@@ -79,6 +79,8 @@ void GroupHost::receive(Message message, Context& context) {
             report_health(context);
             if (early_groups_) on_groups_changed(*std::exchange(early_groups_, std::nullopt), context);
             return go_on(context);
+        case pb::Envelope::kPeerView:
+            return peers_.set(message->peer_view());
         case pb::Envelope::kGroupsChanged:
             return on_groups_changed(message, context);
         case pb::Envelope::kClusterView:

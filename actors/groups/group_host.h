@@ -49,6 +49,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/disk/disk_call.h"
+#include "runtime/peer_table.h"
 
 namespace sandstore {
 
@@ -290,6 +291,7 @@ class GroupHost final : public Actor {
     std::map<uint32_t, Raise> raises_;     // Groups that are led here and are below the cluster's level.
 
     GroupPulse pulse_;
+    PeerTable peers_;
     TimerId beat_ = 0;
     uint64_t spread_at_us_ = 0;
     google::protobuf::RepeatedPtrField<pb::GroupsHere::Voters> voters_;  // Of the groups that are wanted.

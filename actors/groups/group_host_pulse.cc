@@ -20,7 +20,8 @@ void GroupHost::beat(Context& context) {
     beat_ = running_.empty() ? 0 : context.arm_timer(beat_us, kBeatTimer);
     std::map<std::string, std::vector<uint32_t>> to_wake = watch_.next_to_wake(wanted_);
     const bool never_leads = settings_->raft().has_election_priority() && settings_->raft().election_priority() == 0;
-    const uint32_t led = never_leads || watch_.is_disk_full() ? kWantsNoLeadership : static_cast<uint32_t>(led_.size());
+    const bool declines = never_leads || watch_.is_disk_full() || peers_.should_not_lead();
+    const uint32_t led = declines ? kWantsNoLeadership : static_cast<uint32_t>(led_.size());
     for (const auto& [node, neighbour] : pulse_.neighbours()) {
         pb::GroupsAlive alive;
         if (const auto groups = to_wake.find(node); groups != to_wake.end()) {

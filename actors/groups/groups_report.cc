@@ -38,6 +38,10 @@ struct JudgedReplica {
     bool is_opening = false;     // Its node is up, but it has not said yet whether it has them.
 
     bool counts() const { return trouble.empty(); }
+    bool is_alive() const {  // It is up and has kept its data, though it may not count now.
+        return !is_down && trouble != condition_text(pb::REPLICA_LOST) &&
+               trouble != condition_text(pb::REPLICA_DAMAGED) && trouble != condition_text(pb::REPLICA_NO_VOTE);
+    }
     bool nearly_counts() const { return counts() || is_transient; }
     // Of a shard. Its documents can be read without a majority.
     bool has_documents() const { return !replica->witness() && !is_down && !is_rebuilding && !is_opening; }
@@ -73,7 +77,10 @@ class GroupsJudge {
         const bool lacks_documents =
             group.has_shard() && std::ranges::none_of(replicas_, &JudgedReplica::nearly_has_documents);
         if (!serves) {
-            note(report_.mutable_unavailable(), group, [this] { return troubles(); });
+            pb::GroupsReport::Finding* unavailable = report_.mutable_unavailable();
+            note(unavailable, group, [this] { return troubles(); });
+            if (has_either_majority([](const JudgedReplica& each) { return each.is_alive(); }))
+                unavailable->set_with_live_majority(unavailable->with_live_majority() + 1);
         } else if (lacks_documents) {
             note(report_.mutable_unavailable(), group,
                  [this] { return str_cat("no data replica has all documents: ", troubles()); });

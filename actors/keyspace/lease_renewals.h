@@ -14,8 +14,8 @@ namespace sandstore::keyspace {
 
 class LeaseRenewals {
  public:
-    static constexpr size_t kBatch = 500;             // Leases for which a command is worth proposing.
-    static constexpr size_t kLeasesMax = 4 * kBatch;  // Further keepalives go through the log.
+    static constexpr size_t kBatch = 500;              // Leases for which a command is worth proposing.
+    static constexpr size_t kLeasesMax = 32 * kBatch;  // Further keepalives go through the log.
 
     // Completes the result of a linearizable time-to-live query, and renews the lease if the query asks for that.
     // `clock_us` is the leader's cluster clock.

@@ -26,6 +26,7 @@ inline constexpr uint32_t kBucketQuotaLevel =
     feature::kBucketQuota;  // Also version ids named in advance, and puts with several blobs.
 // Every gateway enforces a bucket's quota this long after it was set (services/objects/bucket_quota.h).
 inline constexpr uint64_t kQuotaKnownEverywhereUs = 220'000;
+inline constexpr uint64_t kBucketCacheMaxUs = 3'000'000;  // Of Bucket.cache_us, which adds to that time.
 inline constexpr size_t kObjectKeyBytesMax = 1024;
 // Content up to this size is inline whatever --s3-inline-memory says, because a blob takes more memory.
 inline constexpr uint64_t kAlwaysInlineBytes = 256;

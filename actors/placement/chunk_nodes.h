@@ -12,6 +12,7 @@
 #include "messages/chunk.pb.h"
 #include "messages/cluster.pb.h"
 #include "messages/raft.pb.h"
+#include "runtime/peer_table.h"
 #include "runtime/usable_capacity.h"
 
 namespace sandstore {
@@ -51,6 +52,7 @@ class ChunkNodes {
     // there is one, discovery decides. Discovery's addresses go before those that the log keeps.
     void set_configuration(const pb::RaftConfiguration& configuration);
     void set_up(std::string_view node, bool up);
+    void set_view(const pb::PeerView& view) { peers_.set(view); }
     // What others than members say is ignored once there are members.
     void set_stats(const pb::ChunkStats& stats);
     // A chunk was placed there: it counts as load until the node, which must be known, reports.
@@ -62,6 +64,7 @@ class ChunkNodes {
     bool all_take_parts(const pb::ChunkPlace& place) const;    // The nodes there.
     uint64_t disk_total_bytes() const;                         // Over all members that have reported.
     uint64_t disk_free_bytes() const;
+    bool is_avoided(std::string_view node) const { return peers_.rank_for_chunks(node) >= PeerTable::Rank::kImpaired; }
     UsableCapacity usable_capacity() const;  // Of the members that are up.
 
     // The result refers to `node` and to this object, and is valid until the next change to either.
@@ -78,6 +81,7 @@ class ChunkNodes {
     Node* known_or_new(std::string_view node);
 
     Nodes nodes_;
+    PeerTable peers_;
     NodeLabels labels_;
     FailureDomains domains_;
     uint64_t labels_version_ = 0;

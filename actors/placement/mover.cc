@@ -25,6 +25,8 @@ void Mover::receive(Message message, Context& context) {
             return on_configuration_changed(message->configuration_changed(), context);
         case Body::kClusterView:
             return on_cluster_view(message->cluster_view(), context);
+        case Body::kPeerView:
+            return nodes_.set_view(message->peer_view());
         case Body::kPeerUp:
             return on_peer(message->peer_up().node_id(), true, context);
         case Body::kPeerDown:

@@ -44,6 +44,16 @@ void exclude_crowded(const SpreadRule& rule, const Locations& chosen, std::vecto
     }
 }
 
+void exclude_avoided(const ChunkNodes& nodes, std::vector<Home>* homes) {
+    const auto is_better = [&nodes](const Home& home) {
+        return home.state == Home::State::kFree && !nodes.is_avoided(home.id);
+    };
+    if (std::ranges::none_of(*homes, is_better)) return;
+    for (Home& home : *homes) {
+        if (home.state == Home::State::kFree && !is_better(home)) home.state = Home::State::kOut;
+    }
+}
+
 }  // namespace
 
 // A node that has not said how much it holds counts as the fullest, so that it is not flooded before it does.
@@ -69,7 +79,9 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     std::vector<std::tuple<bool, bool, bool>> shortcomings;  // Of each home: down, full, unwanted.
     for (const Home& home : homes) {
         const ChunkNodes::Node& node = nodes_.all().find(home.id)->second;
-        shortcomings.emplace_back(!node.serves(), node.full(), is_among(wish.avoid, home.id));
+        // A stripe waits for all its nodes. Replicas need only a majority, so they keep their spread over zones.
+        const bool is_unwanted = is_among(wish.avoid, home.id) || (wish.parity > 0 && nodes_.is_avoided(home.id));
+        shortcomings.emplace_back(!node.serves(), node.full(), is_unwanted);
         if (!node.serves()) continue;
         ++up;
         up_with_room += !node.full();
@@ -101,6 +113,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
             homes[at].state = shortcomings[at] == best ? Home::State::kFree : Home::State::kOut;
         }
         exclude_crowded(rule, locations, &homes);
+        exclude_avoided(nodes_, &homes);
         Home& chosen = homes[strategy_->choose(chunk, homes)];
         chosen.state = Home::State::kTaken;
         locations.push_back(location_of_home(chosen));
@@ -130,6 +143,7 @@ std::optional<std::string> Placement::choose_another(const Vacancy& vacancy, con
         home.state =
             has_piece && !vacancy.gone.contains(std::string(home.id)) ? Home::State::kTaken : Home::State::kOut;
     }
+    exclude_avoided(nodes_, &homes);
     const std::string chosen(homes[strategy_->choose(vacancy.chunk, homes)].id);
     nodes_.promise(chosen, vacancy.chunk_bytes);
     return chosen;
@@ -151,7 +165,7 @@ std::string Placement::stripe_obstacle(uint32_t data, uint32_t parity, Among amo
     for (const auto& [id, node] : nodes_.all()) {
         if (!node.is_member) continue;
         members.push_back({id, node.zone, node.rack});
-        if (node.serves() && !node.full()) writable.push_back(members.back());
+        if (node.serves() && !node.full() && !nodes_.is_avoided(id)) writable.push_back(members.back());
     }
     const size_t parts = data + parity;
     const SpreadRule rule = nodes_.domains().rule_for_stripe(data, parity);

@@ -57,6 +57,7 @@ void NoOpReplicator::receive(Message message, Context& context) {
             return cache_.drop_up_to(std::min(applier_.applied_index(), commit_index_));
         case pb::Envelope::kPeerUp:
         case pb::Envelope::kPeerDown:
+        case pb::Envelope::kPeerView:
             return;  // There are no peers that matter.
         default:
             context.unexpected(message);

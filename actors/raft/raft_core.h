@@ -110,6 +110,9 @@ class RaftCore {
     // Full: what room is left is for entries that free space or govern. Exhausted: for terms and votes.
     void on_disk_space(RaftInput input, bool full, bool exhausted);
     void on_disk_space(RaftInput input, bool full) { on_disk_space(input, full, full); }
+    // The node is slow, lacks a link or is about to stop, so it hands leadership over and is offered none. It still
+    // votes and stands for election, because it may be the only node that can win.
+    void on_reluctance(RaftInput input, bool is_reluctant);
     // What this node has left. A follower passes it on to its leader.
     void on_resources(RaftInput input, const pb::NodeResources& resources);
     // The state is damaged, and needs a snapshot of at least this entry (raft_node_repair.cc). 0: it is sound again.
@@ -381,6 +384,7 @@ class RaftCore {
     uint64_t told_removed_at_ = 0;  // A newer configuration, committed at this index, is without this node.
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.
     uint64_t repair_index_ = 0;
+    bool is_reluctant_ = false;
     bool disk_full_ = false;
     bool disk_exhausted_ = false;
     std::optional<pb::NodeResources> node_resources_;          // For the leader.

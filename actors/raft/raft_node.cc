@@ -140,6 +140,16 @@ void RaftNode::receive(Message message, Context& context) {
             return on_peer_up(message->peer_up(), context);
         case pb::Envelope::kPeerDown:
             return on_peer_down(message->peer_down(), context);
+        case pb::Envelope::kPeerView: {
+            const pb::NodeCondition& own = message->peer_view().condition();
+            if (core_ == nullptr) return;
+            const auto is_member = [&](const pb::PeerView::Peer& relayed) {
+                return context.self().instance == 0 || core_->configuration().is_member(relayed.id());
+            };
+            const bool lacks_link = std::ranges::any_of(message->peer_view().peers(), is_member);
+            core_->on_reluctance(input(context), own.slow() || own.stopping() || lacks_link);
+            return carry_out(context);
+        }
         case pb::Envelope::kTimerFired:
             if (message->timer_fired().tag() == kFactsTimer) return on_facts_timer(context);
             if (message->timer_fired().tag() == kReclaimTimer) return on_reclaim_timer(context);

@@ -77,7 +77,7 @@ void RaftCore::on_heartbeat(std::string_view from, const pb::Heartbeat& heartbea
     reply.set_disk_full(disk_full_);
     reply.set_repair_index(repair_index_);
     if (node_resources_) *reply.mutable_resources() = *node_resources_;
-    reply.set_disk_slow(is_disk_slow(input_.now_us));
+    reply.set_disk_slow(is_disk_slow(input_.now_us) || is_reluctant_);
     // Without lease reads a node that restarts does not wait for what it may have promised.
     if (options_.lease_reads && confirms) reply.set_promise_us(options_.election_timeout_min_us);
     reply.set_waits_for_operator(options_.ask_to_rejoin);

@@ -27,6 +27,14 @@ void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
     finish_event();
 }
 
+void RaftCore::on_reluctance(RaftInput input, bool is_reluctant) {
+    start_event(input);
+    if (is_reluctant != is_reluctant_ && asleep_) wake_leader();
+    is_reluctant_ = is_reluctant;
+    if (is_reluctant && is_leader() && !peers_.empty()) stir();
+    finish_event();
+}
+
 void RaftCore::on_resources(RaftInput input, const pb::NodeResources& resources) {
     start_event(input);
     const ReplicaResources before = resources_;
@@ -180,7 +188,7 @@ void RaftCore::look_after_leadership() {
         return;
     }
     const uint64_t timeout_us = options_.election_timeout_max_us;
-    if (repair_index_ != 0 && input_.now_us - transfer_tried_us_ >= kSettledAfter * timeout_us) {
+    if ((repair_index_ != 0 || is_reluctant_) && input_.now_us - transfer_tried_us_ >= kSettledAfter * timeout_us) {
         if (const std::string successor = best_successor(); !successor.empty()) return begin_transfer(successor);
     }
     if (input_.now_us - leader_since_us_ < kSettledAfter * timeout_us) return;

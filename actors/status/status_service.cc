@@ -44,6 +44,10 @@ void StatusService::receive(Message message, Context& context) {
             return on_operator_request(std::move(message), context);
         case pb::Envelope::kJobHealth:
             return failing_jobs_.note(message->job_health(), context);
+        case pb::Envelope::kReportedProblem:
+            return problems_.note(message->reported_problem(), context.now_us());
+        case pb::Envelope::kPeerView:
+            return peers_.set(message->peer_view());
         case pb::Envelope::kRepairState:
             repair_state_ = std::move(*message->mutable_repair_state());
             return;

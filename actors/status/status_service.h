@@ -15,6 +15,8 @@
 //      CopiesReport          from the Mover, where this node leads.
 //      GroupsHere            from GroupHost.
 //      JobHealth             from this node's background jobs.
+//      ReportedProblem       from this node's front ends, groups and transport.
+//      PeerView              from the PeerMonitor.
 //      PeerUp, PeerDown      from PORT_TRANSPORT.
 //      RaftStatus, StateHash, ClusterStatus, GroupsReport (or RequestFailed): answers to its own requests;
 //                            MembershipChanged, StatusReply, SnapshotSaved: to those of operators.
@@ -44,11 +46,13 @@
 #include "actors/status/operator_requests.h"
 #include "actors/status/profile_registrar.h"
 #include "actors/status/raft_gauges.h"
+#include "actors/status/reported_problems.h"
 #include "actors/status/status_history.h"
 #include "actors/status/status_timeouts.h"
 #include "actors/status/vote_promoter.h"
 #include "messages/cluster.pb.h"
 #include "runtime/actor.h"
+#include "runtime/peer_table.h"
 
 namespace sandstore {
 
@@ -133,6 +137,8 @@ class StatusService final : public Actor {
     uint64_t own_stats_at_us_ = 0;                       // When this node's came last; 0: none yet.
     pb::RepairState repair_state_;
     FailingJobs failing_jobs_;
+    ReportedProblems problems_;
+    PeerTable peers_;
     pb::MemoryStatus memory_;
     pb::MemoryAccountStatus memory_account_;
     pb::CopiesReport copies_report_;  // Without rounds unless this node leads.

@@ -93,6 +93,11 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
             str_cat("the chunk store has not responded for ", silent_us / 1'000'000, " s"));
     }
     failing_jobs_.add_to(&line);
+    problems_.add_to(&line, context.now_us());
+    if (peers_.version() != 0) {
+        auto& peers = *(*line.mutable_view() = peers_.view()).mutable_peers();
+        peers.erase(std::ranges::remove(peers, pb::PeerView::DIRECT, &pb::PeerView::Peer::route).begin(), peers.end());
+    }
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;
     if (!memory_.limit_source().empty()) *line.mutable_memory() = memory_;
     if (memory_account_.limit_bytes() != 0) *line.mutable_memory()->mutable_account() = memory_account_;
@@ -129,6 +134,14 @@ void StatusService::ask_member(uint64_t id, Gathering& gathering, const pb::Memb
                                pb::ClusterStatusRequest request, Context& context) {
     if (member.id() == self_id()) return;
     gathering.nodes[member.id()] = line_of(member);
+    // A caller that has set a timeout gets it, and a probe for a twin must not rest on an earlier verdict.
+    const pb::PeerView::Peer& peer = peers_.peer(member.id());
+    const bool is_patient = request.node_timeout_ms() != kStatusNodeTimeoutDefaultMs || !gathering.probed.empty();
+    if (peer.route() == pb::PeerView::SILENT && peer.lost() && !is_patient) {
+        pb::NodeStatus& line = gathering.nodes[member.id()];
+        line.set_slow(peers_up_.contains(member.id()));
+        return line.set_detail(line.slow() ? "connected, but no response to probes" : "no response to probes");
+    }
     request.set_local(true);
     request.clear_probe_member();
     ++gathering.unanswered;

@@ -18,6 +18,8 @@ void StripeService::receive(Message message, Context& context) {
             node_id_ = message->start_stripes().node_id();
             if (message->start_stripes().memory_bytes() != 0) bytes_max_ = message->start_stripes().memory_bytes();
             return;
+        case Body::kPeerView:
+            return peers_.set(message->peer_view());
         case Body::kChunkGet:
             return on_chunk_get(message, context);
         case Body::kStripeWrite:
@@ -85,6 +87,8 @@ void StripeService::on_chunk_get(const Message& message, Context& context) {
         const auto& nodes = read.get.stripe().parts(static_cast<int>(part)).nodes();
         for (auto node = nodes.rbegin(); node != nodes.rend(); ++node) read.untried.emplace_back(part, *node);
     }
+    std::ranges::stable_sort(read.untried, std::greater<>(),
+                             [this](const auto& source) { return peers_.rank_for_chunks(source.second); });
     read_more(number, context);
 }
 

@@ -21,6 +21,7 @@
 
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
+#include "runtime/peer_table.h"
 
 namespace sandstore {
 
@@ -86,6 +87,7 @@ class StripeService final : public Actor {
     bool is_full() const { return reads_.size() + writes_.size() >= kRequestsMax || bytes_ > bytes_max_; }
 
     uint64_t bytes_max_ = kBytesMax;
+    PeerTable peers_;
     std::string node_id_;  // From the start on.
     uint64_t next_number_ = 1;
     std::map<uint64_t, Read> reads_;

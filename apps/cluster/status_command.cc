@@ -29,6 +29,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
+#include "services/status/problems.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
 
@@ -221,9 +222,12 @@ void print_status(const pb::ClusterStatus& status) {
     print_roles(status);
     if (FLAGS_memory_shares) print_memory(status);
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());
-    if (const Verdict verdict = cluster_serves(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());
-    if (const Verdict verdict = copies_are_intact(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());
-    for (const std::string& warning : warnings(status)) std::printf("\nwarning: %s\n", warning.c_str());
+    std::string verdicts;
+    for (const Verdict& verdict : {cluster_serves(status), copies_are_intact(status)}) {
+        if (!verdict.yes) str_append(&verdicts, "\n", verdict.why, "\n");
+    }
+    const std::string problems = problems_text(problems_of(status), verdicts);
+    std::printf("%s%s%s", verdicts.c_str(), verdicts.empty() && !problems.empty() ? "\n" : "", problems.c_str());
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
 }
 

@@ -57,6 +57,7 @@ struct NodeOptions {
     bool open_metrics = true;             // They need no key.
     std::vector<std::string> http_hosts;  // Names with dots under which the HTTP port is reached.
 
+    std::optional<uint64_t> shutdown_delay_us;                 // Nothing: as long as the load balancers need.
     uint32_t status_timeout_ms = kStatusNodeTimeoutDefaultMs;  // For each other node's part of a cluster status.
 
     uint64_t election_timeout_ms = kElectionTimeoutDefaultMs;  // Of each election, drawn from here

@@ -12,6 +12,8 @@
 #include "apps/common/subcommands.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/terminal/units.h"
+#include "client/table.h"
+#include "messages/buckets.pb.h"
 #include "runtime/text.h"
 
 DEFINE_string(quota_bytes, "", "maximum total size of the files below the directory, such as 10GiB; none: no limit");
@@ -30,6 +32,17 @@ bool read_bound(const std::string& text, std::optional<std::string>* value) {
     if (!number || *number == 0) return false;
     *value = str_cat(*number);
     return value->value().size() <= TreeUsage::kDigitsMax;
+}
+
+// How long any gateway may go on enforcing a bucket's earlier quota.
+uint64_t bucket_quota_delay_us(Client& client) {
+    const Result<pb::RowsRead> buckets = Table(client, kBucketsTable).read(Table::all());
+    if (!buckets.ok() || buckets->more()) return kQuotaKnownEverywhereUs + kBucketCacheMaxUs;
+    uint64_t cache_us = 0;
+    for (const pb::TableRow& row : buckets->rows()) {
+        if (pb::Bucket bucket; bucket.ParseFromString(row.value())) cache_us = std::max(cache_us, bucket.cache_us());
+    }
+    return kQuotaKnownEverywhereUs + cache_us;
 }
 
 void set_bound(Client& client, const std::string& path, std::string_view name, const std::optional<std::string>& value,
@@ -70,7 +83,7 @@ int quota_set(int argc, char** argv) {
         if (!FLAGS_quota_bytes.empty()) set_bound(client, path, TreeUsage::kBytesMax, bytes, errors);
         if (!FLAGS_quota_inodes.empty()) set_bound(client, path, TreeUsage::kInodesMax, inodes, errors);
         if (tidy_path(path).starts_with(kBlobsDirectory))
-            std::this_thread::sleep_for(std::chrono::microseconds(kQuotaKnownEverywhereUs));
+            std::this_thread::sleep_for(std::chrono::microseconds(bucket_quota_delay_us(client)));
     }
     return errors.exit_status();
 }

@@ -52,6 +52,7 @@ HttpDoor::Options etcd_api_door_options(const DescriptorPlan& descriptors) {
 
 HttpDoor::Options with_grpc(HttpDoor::Options options, grpc::Server* server) {
     options.serve_http2 = std::bind_front(&grpc::Server::serve, server);
+    options.drain_http2 = std::bind_front(&grpc::Server::drain, server);
     options.prepare_channel = [](Channel& channel) {
         if (auto* tls = dynamic_cast<TlsChannel*>(&channel)) tls->expect_grpc();
     };
@@ -98,12 +99,7 @@ std::string problem_with_etcd_api_flags() {
 std::shared_ptr<void> open_etcd_api(const NodeDoors& node, cluster::Router& router) {
     if (FLAGS_etcd_api_listen.empty()) return nullptr;
     auto service = std::make_shared<EtcdApiService>(node, router, etcd_api_door_options(node.descriptors));
-    node.http.on_shutdown = [weak = std::weak_ptr(service)] {
-        if (const auto running = weak.lock()) {
-            running->door.listener().close();
-            running->grpc_server.drain();
-        }
-    };
+    node.http.add_door(&service->door);
     const std::string problem = service->door.listener().listen(FLAGS_etcd_api_listen);
     if (problem.empty()) return service;
     throw std::runtime_error(str_cat(problem, " (use --etcd-api-listen to choose another address)"));

@@ -70,7 +70,10 @@ s3::World world_of(const NodeDoors& node) {
             .make_client = [] { return std::make_unique<ClientActor>(); },
             .sleep = std::bind_front(sleep_on, node.runtime.base()),
             .random = random_bytes,
-            .is_connected = std::bind_front(&Transport::is_connected, &node.transport)};
+            .is_connected =
+                [&peers = node.runtime.dispatcher().peers()](const std::string& id) {
+                    return !peers.peer(id).id().empty() && peers.rank_for_chunks(id) != PeerTable::Rank::kUnreachable;
+                }};
 }
 
 s3::StoreOptions store_options() {
@@ -150,6 +153,7 @@ struct Doors {
             s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
                             std::bind_front(&MinioRoutes::serve, &minio_routes));
             start_sweeper();
+            http.add_door(&*s3_door);
             Listener& listener = s3_door->listener();
             const std::string problem = listener.listen(FLAGS_s3_listen);
             if (!problem.empty())

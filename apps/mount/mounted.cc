@@ -114,6 +114,7 @@ class Mounted {
                           std::make_unique<Transport>(runtime_.base(), dispatcher, std::move(transport)));
         add_bucket_view(runtime_, settings_.timeout_us);
         pb::StartClient start;
+        start.set_hedges_reads(true);
         for (const std::string& server : settings_.servers) start.add_servers(server);
         dispatcher.send(Address(pb::ACTOR_CLIENT), message_of(std::move(start)));
     }

@@ -23,6 +23,7 @@
 #include "actors/log/group_logs.h"
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
+#include "actors/peers/peer_monitor.h"
 #include "actors/placement/mover.h"
 #include "actors/raft/feature_level.h"
 #include "actors/root/file_state_machine.h"
@@ -34,6 +35,7 @@
 #include "apps/common/modules.h"
 #include "apps/node/debug_faults.h"
 #include "apps/node/encrypt_directory.h"
+#include "apps/node/graceful_stop.h"
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
 #include "apps/node/state_port.h"
@@ -49,8 +51,10 @@
 #include "runtime/message_of.h"
 #include "runtime/process_metrics.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 #include "runtime/version.h"
 #include "services/status/http_server.h"
+#include "services/status/problem_gauges.h"
 
 namespace sandstore {
 
@@ -58,11 +62,11 @@ namespace {
 
 constexpr int kLogDiskThreads = 1;  // Its requests take effect in the order sent.
 
-// A graceful shutdown waits at most so long for each step. It must end within a second.
+// Once its requests are finished, a graceful shutdown waits at most so long for each step: a second in all.
 constexpr uint64_t kHandOverUs = 400'000;    // For other nodes to take over as leaders.
 constexpr uint64_t kChunkDrainUs = 150'000;  // For chunks that are being stored, and their index.
 constexpr uint64_t kDrainUs = 100'000;       // For queued messages.
-constexpr uint64_t kExitUs = 750'000;        // For queued disk requests, counted from the signal.
+constexpr uint64_t kExitUs = 750'000;        // For queued disk requests, counted from the first step.
 
 constexpr size_t kConnectionsKept = 128;  // At most, for operators and peers.
 constexpr uint64_t kPeerQueueShareOfMemory = 8;
@@ -122,6 +126,8 @@ struct Node::Parts {
     EventPtr on_new_key;
     std::future<std::string> key_change;  // While one is under way.
     EventPtr on_look;                     // At the data directory, and at a change of the key.
+    std::optional<Task<>> problem_gauges;
+    std::optional<Task<>> shutdown;
     bool stopping = false;
     uint64_t stopping_since_us = 0;
     size_t hand_over_steps = 0;  // Requests that the shutdown still waits for.
@@ -145,6 +151,7 @@ void add_actors(Dispatcher& dispatcher) {
     add(pb::ACTOR_STRIPES, static_cast<StripeService*>(nullptr));
     add(pb::ACTOR_CODER, static_cast<Coder*>(nullptr));
     add(pb::ACTOR_STATUS, static_cast<StatusService*>(nullptr));
+    add(pb::ACTOR_PEERS, static_cast<PeerMonitor*>(nullptr));
     add(pb::ACTOR_GROUPS, static_cast<GroupHost*>(nullptr));
     add(pb::ACTOR_BALANCER, static_cast<Balancer*>(nullptr));
     add(pb::ACTOR_RESOURCES, static_cast<ResourceMonitor*>(nullptr));
@@ -277,6 +284,19 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     send(status);
 }
 
+// A peer is silent only well after Raft has given up on it, so --election-timeout also sets the tolerance for stalls.
+pb::StartPeers peer_settings(const NodeOptions& options) {
+    constexpr uint64_t kProbeIntervalUs = 250'000, kSilenceMinUs = 2'000'000;
+    const uint64_t silence_us = std::max<uint64_t>(kSilenceMinUs, options.election_timeout_ms * 2'000);
+    pb::StartPeers start;
+    start.set_node_id(options.node_id);
+    start.set_interval_us(kProbeIntervalUs);
+    start.set_silent_rounds(static_cast<uint32_t>(silence_us / kProbeIntervalUs));
+    start.add_disks(escape_invalid_utf8(options.data_directory));
+    for (const std::string& directory : options.chunk_directories) start.add_disks(escape_invalid_utf8(directory));
+    return start;
+}
+
 void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
     const std::string instance_id = str_format("%016llx", static_cast<unsigned long long>(random_seed_of_system()));
     send_configuration(dispatcher, options, instance_id);
@@ -388,7 +408,7 @@ std::string Node::start() {
     if (const std::string problem = keep_closed(options_); !problem.empty()) return problem;
     parts_ = std::make_unique<Parts>(options_, logger_, metrics_);
     add_process_metrics(metrics_, {version_number(), version_commit(), build_profile()},
-                        [parts = parts_.get()] { return parts->runtime.dispatcher().wall_us(); });
+                        [parts = parts_.get()] { return parts->runtime.dispatcher().own_wall_us(); });
     EventRuntime& runtime = parts_->runtime;
     Dispatcher& dispatcher = runtime.dispatcher();
     std::string error;
@@ -413,6 +433,8 @@ std::string Node::start() {
     parts_->memory_limit =
         std::make_unique<MemoryLimitWatcher>(runtime.base(), dispatcher, options_, resource_limits(options_));
     send_start(dispatcher, options_);
+    dispatcher.send(pb::ACTOR_PEERS, message_of(peer_settings(options_)));
+    parts_->problem_gauges.emplace(export_problems(runtime.base(), dispatcher));
     for (const Module* module : modules()) {
         if (module->start) module->start(dispatcher, options_);
     }
@@ -429,6 +451,7 @@ std::string Node::listen() {
     TransportOptions transport_options = transport_options_for(descriptors);
     transport_options.software_version = version_number();
     transport_options.memory_budget_bytes = options_.memory_budget_bytes;
+    transport_options.has_peer_monitor = true;
     transport_options.gate = gates.frames;
     parts_->transport = &runtime.own_port(
         {pb::PORT_TRANSPORT}, std::make_unique<Transport>(runtime.base(), dispatcher, std::move(transport_options)));
@@ -490,8 +513,13 @@ void Node::stop() {
     if (std::exchange(parts_->stopping, true)) return parts_->runtime.stop();
     logger_.write(LogLevel::kInfo, parts_->runtime.dispatcher().wall_us(), "main", "Stopping", {});
     parts_->stopping_since_us = parts_->runtime.dispatcher().now_us();
-    parts_->http->close_listener();
-    if (options_.single_node) return drain();
+    parts_->shutdown.emplace(shut_down());
+}
+
+Task<> Node::shut_down() {
+    co_await finish_serving(parts_->runtime, *parts_->http, options_.shutdown_delay_us);
+    parts_->stopping_since_us = parts_->runtime.dispatcher().now_us();
+    if (options_.single_node) co_return drain();
     Dispatcher& dispatcher = parts_->runtime.dispatcher();
     pb::ClusterStatusRequest request;
     request.set_local(true);

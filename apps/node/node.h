@@ -8,6 +8,7 @@
 #include "apps/common/node_options.h"
 #include "runtime/logging.h"
 #include "runtime/metrics.h"
+#include "runtime/task.h"
 
 namespace sandstore {
 
@@ -22,13 +23,14 @@ class Node {
     [[nodiscard]] std::string start();
     // Serves until stop() or SIGTERM or SIGINT: empty; or until it must not go on: the reason.
     [[nodiscard]] std::string run();
-    // Ends run() soon, in a fraction of a second: a leader hands leadership over, then queued messages are written.
+    // Ends run() gracefully: finishes serving (graceful_stop.h), hands leadership over, and writes queued messages.
     void stop();
 
  private:
     struct Parts;
     std::string listen();                            // On both ports. As start().
-    uint64_t time_left_us(uint64_t limit_us) const;  // Of `limit_us` since stop(); at least 1.
+    uint64_t time_left_us(uint64_t limit_us) const;  // Of `limit_us` since serving ended; at least 1.
+    Task<> shut_down();
     void hand_over(uint32_t group);
     void end_hand_over_step();
     void drain();

@@ -40,6 +40,8 @@ DEFINE_string(cluster_id, "", "name of the cluster; empty: take it from discover
 DEFINE_string(listen, ":8080", "listen address for peers and clients");
 DEFINE_string(http_listen, ":9400",
               "listen address for the web console, the REST API, /livez, /readyz, /status and /metrics");
+DEFINE_string(shutdown_delay, "auto",
+              "time to keep serving after SIGTERM while /readyz fails; auto: three checks of a load balancer, if any");
 DEFINE_string(data_dir, "/var/lib/sandstore", "directory for this node's data; each node needs its own");
 DEFINE_string(peers, "",
               "static list of the founding members: id=host:port,...; a node that it does not name joins them");
@@ -111,6 +113,9 @@ const FlagRule kNodeIdRule("node_id", {"letters, digits, '-', '_', '.'; at most 
                                        [](std::string_view id) { return id.empty() || is_node_name(id); }});
 const FlagRule kClusterIdRule("cluster_id", {"letters, digits, '-', '_', '.'",
                                              [](std::string_view id) { return id.empty() || is_cluster_name(id); }});
+const FlagRule kShutdownDelayRule("shutdown_delay", {"auto, or a duration such as 15s", [](std::string_view text) {
+                                                         return text == "auto" || parse_duration_us(text).has_value();
+                                                     }});
 const FlagRule kListenRule("listen", listen_address());
 const FlagRule kHttpListenRule("http_listen", listen_address());
 const FlagRule kSnapshotLogRule("snapshot_log_size", size_between(0, uint64_t{1} << 40));
@@ -159,7 +164,9 @@ const CommandSpec& spec() {
         .name = "node",
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
-        .groups = {{"Node", {"config", "node_id", "cluster_id", "data_dir", "listen", "http_listen", "status_timeout"}},
+        .groups = {{"Node",
+                    {"config", "node_id", "cluster_id", "data_dir", "listen", "http_listen", "status_timeout",
+                     "shutdown_delay"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
@@ -178,7 +185,7 @@ const CommandSpec& spec() {
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
         .required = {"node_id"},
-        .notes = "SIGTERM shuts the node down gracefully within a second; a leader transfers leadership first.",
+        .notes = "On SIGTERM the node leaves its load balancer, transfers leadership and finishes its requests.",
         .absent = absent_node_flags(),
         .read_config = read_config_file,
     };
@@ -192,6 +199,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.new_cluster_id = cluster_name_alias(process_environment());
     options.listen = FLAGS_listen;
     options.http_listen = FLAGS_http_listen;
+    options.shutdown_delay_us = parse_duration_us(FLAGS_shutdown_delay);
     options.status_timeout_ms = status_timeout_ms_from_flags();
     options.data_directory = FLAGS_data_dir;
     options.keeps_copy_on_write = FLAGS_keep_copy_on_write;

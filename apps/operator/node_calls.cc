@@ -86,6 +86,8 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStat
     const uint64_t attempt_us = std::max(
         kStatusAttemptMinUs, StatusTimeouts::of(request.node_timeout_ms(), request.state_hash()).response_us());
     error->clear();
+    std::optional<pb::ClusterStatus> of_minority;  // Is returned unless another server reaches the majority.
+    size_t minority_server = 0;
     for (size_t tried = 0; tried < servers_.size(); ++tried) {
         const uint64_t started_us = now_us();
         if (started_us >= deadline_us) break;
@@ -94,7 +96,11 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStat
         const pb::Status& status =
             reply->has_cluster_status() ? reply->cluster_status().status() : reply->request_failed().status();
         if (reply->has_cluster_status() && status.code() == pb::STATUS_OK) {
-            return std::move(*reply->mutable_cluster_status());
+            const auto is_cut_off = [](const pb::NodeStatus& node) { return node.view().cut_off(); };
+            const pb::ClusterStatus& found = reply->cluster_status();
+            if (!found.leader_id().empty() || std::ranges::none_of(found.nodes(), is_cut_off))
+                return std::move(*reply->mutable_cluster_status());
+            if (!of_minority) std::tie(of_minority, minority_server) = std::tie(found, current_);
         }
         if (status.code() == pb::STATUS_EACCES) {  // The others would say the same.
             *error = str_cat(kDenied, status.message());
@@ -103,7 +109,8 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStat
         str_append(error, error->empty() ? "" : "; ", server(), ": ", status.message());
         current_ = (current_ + 1) % servers_.size();
     }
-    return std::nullopt;
+    if (of_minority) current_ = minority_server;
+    return of_minority;
 }
 
 void NodeCalls::learn(const pb::ClusterStatus& status) {

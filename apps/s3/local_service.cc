@@ -51,7 +51,8 @@ pb::NodeStatus node_with_s3() {
         if (!node && is_denied(error)) throw std::runtime_error(error);
         if (!node) continue;
         node->set_address(server);
-        if (!node->s3_url().empty()) return *node;
+        const bool serves = !node->view().cut_off() && !node->view().condition().stopping();
+        if (serves && !node->s3_url().empty()) return *node;
         responding.push_back(server);
     }
     if (!responding.empty()) {

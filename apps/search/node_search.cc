@@ -181,6 +181,7 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store,
         if (FLAGS_search_listen.empty()) service->start_when_cluster_uses_search();
     }
     if (!FLAGS_search_listen.empty()) {
+        node.http.add_door(&service->started().door);
         const std::string problem = service->started().door.listener().listen(FLAGS_search_listen);
         if (!problem.empty())
             throw std::runtime_error(str_cat(problem, " (use --search-listen to choose another address)"));

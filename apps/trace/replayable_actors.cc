@@ -10,6 +10,7 @@
 #include "actors/log/group_logs.h"
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
+#include "actors/peers/peer_monitor.h"
 #include "actors/placement/mover.h"
 #include "actors/root/file_state_machine.h"
 #include "actors/status/status_service.h"
@@ -41,6 +42,7 @@ const std::map<std::string, ReplayableActor>& replayable_actors() {
             {"GroupLogs", pb::ACTOR_GROUP_LOGS, make<GroupLogs>},
             {"LogStore", pb::ACTOR_LOG, make<LogStore>},
             {"Mover", pb::ACTOR_MOVER, make<Mover>},
+            {"PeerMonitor", pb::ACTOR_PEERS, make<PeerMonitor>},
             {"Repairer", pb::ACTOR_REPAIRER, make<Repairer>},
             {"ResourceMonitor", pb::ACTOR_RESOURCES, make<ResourceMonitor>},
             {"SnapshotStore", pb::ACTOR_SNAPSHOTS, make<SnapshotStore>},

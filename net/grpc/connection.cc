@@ -156,6 +156,11 @@ void Connection::turn(bool is_readable) {
     for (const int32_t id : std::exchange(ready_, {})) {
         if (!remove_if_closed(id) && !is_broken_) find(id)->advance();
     }
+    if (server_.is_draining_) {
+        for (auto& [id, stream] : streams_) {
+            if (std::exchange(stream.is_open_ended_, false)) stream.abort(Code::kUnavailable, "the node is stopping");
+        }
+    }
     flush();
     std::erase_if(ready_, remove_if_closed);
     is_in_turn_ = false;

@@ -9,10 +9,12 @@ Task<> Server::serve(HttpExchange& exchange, int socket, Channel& channel, std::
     const Awaited<bool> ended;
     Connection connection(*this, exchange, socket, channel, ended.callback());
     connection.receive(std::exchange(input, {}));
+    if (is_draining_) connection.go_away();
     co_await ended;
 }
 
 void Server::drain() {
+    is_draining_ = true;
     for (Connection* connection : connections_) connection->go_away();
 }
 

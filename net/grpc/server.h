@@ -31,6 +31,7 @@ class Server {
     std::string buffer_ = std::string(kReadBytes, '\0');  // All connections read into it.
     size_t unreserved_bytes_ = 0;                         // Of large messages that wait for their handlers.
     std::set<Connection*> connections_;
+    bool is_draining_ = false;
 };
 
 }  // namespace sandstore::grpc

@@ -22,6 +22,7 @@ class Stream {
     HttpExchange& exchange() const;  // Of the whole connection: for its address and certificate.
     // Until then the call must keep moving, and its connection may be closed to make room for another.
     void welcome();
+    void set_open_ended() { is_open_ended_ = true; }  // Server::drain() ends it, and the client resumes it elsewhere.
 
     MessageReader::Result next_message(size_t bytes_max, std::string* message);         // Does not wait.
     std::optional<size_t> next_message_bytes() const { return reader_.next_length(); }  // Gives the client no window.
@@ -69,6 +70,7 @@ class Stream {
     Fields trailers_;  // Not empty: the call is finished.
     bool has_input_ended_ = false;
     bool is_answered_ = false;
+    bool is_open_ended_ = false;
     bool is_welcome_ = false;
     bool lacks_memory_ = false;
     bool is_closed_ = false;

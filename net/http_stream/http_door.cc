@@ -26,6 +26,9 @@ constexpr size_t kRequestBytes = 16 << 10;  // What a request counts for in that
 constexpr size_t kPiecesPerWrite = 64;
 constexpr uint64_t kLingerUs = 5'000'000;
 constexpr uint64_t kEvictAfterUs = 100'000;  // A new connection has this long to send its request.
+// At a shutdown: how long an active client has for its next request, and a request for its authentication.
+constexpr uint64_t kNextRequestUs = 250'000, kUnwelcomeAtStopUs = 2'000'000;
+constexpr uint64_t kStalledAtStopUs = 5'000'000;  // A client that neither sends nor reads delays no shutdown longer.
 constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooLarge = 431;
 
 }  // namespace
@@ -68,6 +71,23 @@ void HttpDoor::on_accept(int socket, std::string remote) {
         return;
     }
     connections_.emplace(socket, std::make_unique<HttpExchange>(*this, socket, std::move(remote)));
+}
+
+void HttpDoor::stop_accepting() {
+    listener_.accept_waiting();
+    listener_.close();
+    is_draining_ = true;
+    if (options_.drain_http2) options_.drain_http2();
+}
+
+bool HttpDoor::is_busy() const {
+    return std::ranges::any_of(connections_, [now_us = net_.host.now_us()](const auto& entry) {
+        const HttpExchange& exchange = *entry.second;
+        if (exchange.task_->is_done() || exchange.is_open_ended_ || exchange.is_lingering_) return false;
+        if (exchange.awaited_events_ != 0 && now_us > exchange.awaited_since_us_ + kStalledAtStopUs) return false;
+        const uint64_t patience_us = exchange.is_serving_ ? kUnwelcomeAtStopUs : kNextRequestUs;
+        return exchange.idle_since_us_ == 0 || now_us < exchange.idle_since_us_ + patience_us;
+    });
 }
 
 void HttpDoor::drain() {
@@ -136,16 +156,20 @@ Task<> HttpExchange::serve() {
         patience_us_ = door_.options_.unwelcome_patience_us;
         co_await greet();
         const bool is_http2 = co_await read_http2_preface();
+        is_serving_ = is_http2;
         if (is_http2) co_await door_.options_.serve_http2(*this, socket_, *channel_, std::move(input_));
         for (bool goes_on = !is_http2; goes_on;) {
             goes_on = co_await read_head();
             if (!goes_on) break;
             idle_since_us_ = door_.net_.host.now_us();
             patience_us_ = door_.options_.unwelcome_patience_us;
+            is_serving_ = true;
+            if (door_.on_request) door_.on_request(*this);
             co_await door_.handler_(*this);
+            is_serving_ = is_open_ended_ = false;
             end_request();
             patience_us_ = door_.options_.patience_us;
-            goes_on = is_answered_ && unsent_ == 0 && head().keep_alive && !door_.is_draining_;
+            goes_on = is_answered_ && unsent_ == 0 && head().keep_alive;
         }
         co_await linger();
     } catch (const ConnectionLost& lost) {
@@ -324,6 +348,7 @@ Task<> HttpExchange::write_paced(Payload head, Payload body, Slice first) {
 
 // A socket that is closed while more comes resets the connection, and the client loses the answer with it.
 Task<> HttpExchange::linger() {
+    is_lingering_ = true;
     channel_->say_goodbye();
     ::shutdown(socket_, SHUT_WR);
     idle_since_us_ = door_.net_.host.now_us();
@@ -398,6 +423,7 @@ size_t HttpExchange::unacknowledged_bytes() const {
 Task<> HttpExchange::wait(short events) {
     const auto [use, held_bytes] = held_memory_;
     bytes_in_turn_ = 0;
+    awaited_since_us_ = door_.net_.host.now_us();
     std::optional<size_t> queued_bytes;
     while (true) {
         const Awaited<bool> woken;

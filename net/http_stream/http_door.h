@@ -63,6 +63,8 @@ class HttpExchange {
 
     // Until this is said of a request, it may be ended to make room for another connection, as if that were idle.
     void welcome();
+    // The response lasts until the client leaves, and the client resumes it elsewhere. A shutdown does not wait for it.
+    void set_open_ended() { is_open_ended_ = true; }
     void end_request();  // Makes the connection idle again. Only a server of HTTP/2 has to call it.
     // For this request: the quota that welcome() charges, and header lines for its response. Both must outlive it.
     void set_quota(RequestQuota* quota) { quota_ = quota; }
@@ -127,6 +129,7 @@ class HttpExchange {
     EventPointer writable_;
     LoopTimer timer_;
     short awaited_events_ = 0;
+    uint64_t awaited_since_us_ = 0;
     std::function<void(bool)> on_wake_;
     std::optional<RequestParser> parser_;
     std::string input_;
@@ -139,6 +142,9 @@ class HttpExchange {
     uint64_t patience_us_ = 0;  // Waiting for the client uses it up; bytes that move give it back.
     size_t bytes_in_turn_ = 0;
     uint64_t idle_since_us_ = 0;  // 0: a request is being served.
+    bool is_serving_ = false;     // A handler runs.
+    bool is_open_ended_ = false;
+    bool is_lingering_ = false;
     bool expects_continue_ = false;
     bool is_answered_ = false;
     uint64_t unsent_ = 0;
@@ -162,12 +168,18 @@ class HttpDoor {
         std::function<void(Channel&)> prepare_channel = {};  // Before the TLS handshake.
         // Takes over a connection that begins with the HTTP/2 preface. `input` has been read from it already.
         std::function<Task<>(HttpExchange&, int socket, Channel&, std::string input)> serve_http2 = {};
+        std::function<void()> drain_http2 = {};  // Has those connections end after their calls in progress.
     };
 
     HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);
 
+    std::function<void(HttpExchange&)> on_request;  // Sees each head before the handler does. It may be null.
     Listener& listener() { return listener_; }
     void add_connections(size_t count) { options_.connections_max += count; }
+    // The steps of a graceful shutdown. After the first, every response closes its connection.
+    void end_keep_alive() { is_draining_ = true; }
+    void stop_accepting();
+    bool is_busy() const;  // A request is in progress, or is likely to be on its way.
     // Stops accepting, and closes each connection once it has no request in progress.
     void drain();
     void close_connections();  // Destroys their handlers. Not from a handler.

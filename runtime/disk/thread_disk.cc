@@ -184,6 +184,11 @@ Message ThreadDisk::execute(const Message& request) {
     } catch (const std::bad_alloc&) {
         reply.set_error(ENOMEM);
     }
+    if (threads_ == 1) {
+        const auto& operations = request->disk_request().operations();
+        if (std::ranges::any_of(operations, &pb::DiskOperation::has_sync)) syncs_.note(reply.elapsed_us());
+        if (reply.total_bytes() != 0) reply.set_sync_us(syncs_.fastest_us());
+    }
     return message_of(std::move(reply), std::move(read));
 }
 

@@ -21,6 +21,7 @@
 
 #include "runtime/actor.h"
 #include "runtime/disk/disk_files.h"
+#include "runtime/disk/recent_syncs.h"
 #include "runtime/spin.h"
 
 struct event;
@@ -72,6 +73,7 @@ class ThreadDisk final : public Port {
     const int threads_;
     const Serve serve_;
     std::optional<DiskFiles> files_;
+    RecentSyncs syncs_;    // Only of a port with one worker, which owns it.
     FileDescriptor wake_;  // An eventfd: there are answers.
     event* wake_event_ = nullptr;
     event* hand_over_event_ = nullptr;  // Not of a descriptor: made active when requests wait for a sleeping worker.

@@ -9,6 +9,7 @@ namespace {
 
 constexpr uint64_t kAskUs = 700'000;  // Less than a client waits for its hello's answer, or for a status.
 constexpr uint64_t kCutOffUs = 2'000'000;
+constexpr uint64_t kKeptFreshUs = 600'000'000;
 constexpr uint64_t kRenewalPauseUs = 50'000;
 
 const pb::Status& status_in(const Message& reply) {
@@ -33,6 +34,8 @@ void ask_first_group(Dispatcher& dispatcher, Message request, uint64_t timeout_u
 
 bool DirectoryCache::is_fresh() {
     const uint64_t now_us = dispatcher_.now_us();
+    used_us_ = now_us;
+    if (!is_kept_fresh_) keep_fresh();
     const bool fresh = now_us < fresh_until_us_;
     if (fresh && now_us + kFreshUs / 2 >= fresh_until_us_ && !asking_ && !is_cut_off()) ask();
     return fresh;
@@ -48,12 +51,35 @@ void DirectoryCache::renew(uint64_t patience_us, std::function<void(bool)> done)
     if (!asking_) ask();
 }
 
+Message DirectoryCache::question() const {
+    pb::Query query;
+    query.set_any_node(dispatcher_.peers().trusts_own_replicas());
+    *query.mutable_read_identities() = directory_.question();
+    return message_of(std::move(query));
+}
+
+// Between distant nodes, one read at a time cannot keep up with the lease. These reads overlap, so they only confirm
+// that nothing has changed.
+void DirectoryCache::keep_fresh() {
+    is_kept_fresh_ = dispatcher_.peers().distance_us() != 0 && dispatcher_.now_us() < used_us_ + kKeptFreshUs;
+    if (!is_kept_fresh_) return;
+    after_(kFreshUs / 4, [this] { keep_fresh(); });
+    const auto confirm = [this, asked_us = dispatcher_.now_us()](const pb::Status&, const Message& reply) {
+        if (!reply->query_result().has_identities()) return;
+        const pb::Identities& found = reply->query_result().identities();
+        const pb::ReadIdentities known = directory_.question();
+        if (found.version() == known.version() && found.groups_version() == known.groups_version()) {
+            fresh_until_us_ = std::max(fresh_until_us_, asked_us + kFreshUs);
+        } else if (!asking_) {
+            ask();
+        }
+    };
+    ask_first_group(dispatcher_, question(), kAskUs, confirm);
+}
+
 void DirectoryCache::ask() {
     asking_ = true;
-    pb::Query query;
-    query.set_any_node(true);
-    *query.mutable_read_identities() = directory_.question();
-    ask_first_group(dispatcher_, message_of(std::move(query)), kAskUs,
+    ask_first_group(dispatcher_, question(), kAskUs,
                     [this, asked_us = dispatcher_.now_us(), covered = waiting_.size()](
                         const pb::Status&, const Message& reply) { on_answer(reply, asked_us, covered); });
 }
@@ -65,12 +91,13 @@ void DirectoryCache::on_answer(const Message& reply, uint64_t asked_us, size_t c
     cut_off_until_us_ = known ? 0 : now_us + kCutOffUs;
     if (known) {
         directory_.update(reply->query_result().identities());
-        fresh_until_us_ = asked_us + kFreshUs;
+        fresh_until_us_ = std::max(fresh_until_us_, asked_us + kFreshUs);
     }
     std::vector<Waiter> ended;
     size_t position = 0;
     for (Waiter& waiter : std::exchange(waiting_, {})) {
-        const bool ends = known ? position++ < covered_waiters : waiter.until_us <= now_us + kRenewalPauseUs;
+        const bool gives_up = waiter.until_us <= now_us + kRenewalPauseUs || dispatcher_.peers().view().cut_off();
+        const bool ends = known ? position++ < covered_waiters : gives_up;
         (ends ? ended : waiting_).push_back(std::move(waiter));
     }
     for (const Waiter& waiter : ended) waiter.done(known);

@@ -45,6 +45,8 @@ class DirectoryCache {
         std::function<void(bool)> done;
     };
 
+    Message question() const;
+    void keep_fresh();
     void ask();
     void on_answer(const Message& reply, uint64_t asked_us, size_t covered_waiters);
 
@@ -52,6 +54,8 @@ class DirectoryCache {
     const Scheduler after_;
     Directory directory_;
     uint64_t fresh_until_us_ = 0;
+    uint64_t used_us_ = 0;
+    bool is_kept_fresh_ = false;
     uint64_t cut_off_until_us_ = 0;
     bool asking_ = false;          // A read is in flight, or its retry is scheduled.
     std::vector<Waiter> waiting_;  // Oldest first.

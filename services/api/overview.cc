@@ -7,12 +7,11 @@
 #include "services/api/calls.h"
 #include "services/status/departure.h"
 #include "services/status/maintenance.h"
+#include "services/status/problems.h"
 #include "services/status/status_json.h"
 
 namespace sandstore::api {
 namespace {
-
-constexpr uint64_t kLowSpaceDivisor = 10;  // Less than a tenth is free.
 
 struct Remedy {
     const char* label;
@@ -30,11 +29,10 @@ constexpr Remedy kShrinkRemedy{"Accept the smaller size", "POST", "/cluster/shri
 constexpr Remedy kEndMaintenanceRemedy{"End maintenance mode", "POST", "/cluster/maintenance/disable",
                                        "cluster:Rebalance", false};
 
-void add_problem(Json::Value* problems, const char* kind, const char* severity, const std::string& message,
-                 std::string_view advice, std::initializer_list<const Remedy*> remedies = {},
-                 const std::string& node = "") {
+void add_problem(Json::Value* problems, std::string_view kind, const char* severity, const std::string& message,
+                 std::string_view advice, const std::vector<const Remedy*>& remedies, const std::string& node = "") {
     Json::Value& problem = problems->append(Json::objectValue);
-    problem["kind"] = kind;
+    problem["kind"] = std::string(kind);
     problem["severity"] = severity;
     problem["message"] = message;
     problem["advice"] = std::string(advice);
@@ -64,24 +62,20 @@ std::string with_warnings(std::string advice, const pb::ClusterStatus& status, c
 }
 
 // Without a leader no call can help.
-void add_node_problems(const pb::ClusterStatus& status, const Json::Value& node, Json::Value* problems) {
-    const bool has_leader = !status.leader_id().empty();
+std::vector<const Remedy*> remedies_for(const Problem& problem, const pb::ClusterStatus& status) {
+    const pb::NodeStatus* leader = best_informed(status);
+    if (status.leader_id().empty() || leader == nullptr) return {};
+    const bool is_active = std::ranges::count(leader->raft().configuration().leaving(), problem.node) == 0;
+    if (problem.kind == "node_down" && is_active) return {&kDrainRemedy};
+    if (problem.kind == "low_space") return {&kRebalanceRemedy};
+    if (problem.kind == "maintenance") return {&kEndMaintenanceRemedy};
+    if (problem.kind != "under_replicated") return {};
+    if (problem.message == node_shortage(status)) return {&kShrinkRemedy};
+    return {leader->copies_report().maintenance() ? &kEndMaintenanceRemedy : nullptr, &kRepairRemedy};
+}
+
+void add_drain_notice(const pb::ClusterStatus& status, const Json::Value& node, Json::Value* problems) {
     const std::string id = node["id"].asString();
-    const uint64_t total = node["disk_total_bytes"].asUInt64(), free = node["disk_free_bytes"].asUInt64();
-    if (!node["up"].asBool()) {
-        add_problem(
-            problems, "node_down", "warning", id + " is down",
-            with_warnings("Start the node. If it is permanently lost, drain it and then remove it.", status, id),
-            {has_leader && node["state"] == "active" ? &kDrainRemedy : nullptr}, id);
-    } else if (has_leader && !node["ready"].asBool()) {
-        add_problem(problems, "node_not_ready", "warning", str_cat(id, " is not ready: ", node["not_ready"].asString()),
-                    "If this lasts, check the node's log and run `sandstore doctor`.", {}, id);
-    }
-    if (node["up"].asBool() && free < total / kLowSpaceDivisor) {
-        add_problem(problems, "low_space", "warning", str_cat(id, " has ", free * 100 / total, "% free disk space"),
-                    "Delete data, add a disk or a node, or rebalance if other nodes have more free space.",
-                    {has_leader ? &kRebalanceRemedy : nullptr}, id);
-    }
     if (node["state"] == "draining") {
         add_problem(problems, "draining", "info", str_cat(id, " is draining: ", node["waits_for"].asString()),
                     "Wait until its data has moved to other nodes.", {&kUndrainRemedy}, id);
@@ -89,35 +83,6 @@ void add_node_problems(const pb::ClusterStatus& status, const Json::Value& node,
         add_problem(problems, "drained", "info", id + " is drained",
                     with_warnings("Remove the node, or undo the drain to use it again.", status, id),
                     {&kRemoveRemedy, &kUndrainRemedy}, id);
-    }
-}
-
-void add_cluster_problems(const pb::ClusterStatus& status, const pb::CopiesReport& copies, Json::Value* problems) {
-    if (const Verdict serves = cluster_serves(status); !serves.yes) {
-        add_problem(problems, "unavailable", "critical", serves.why,
-                    "Start the nodes that are down, or free the disk space or memory that is exhausted. If a majority "
-                    "is permanently lost, see docs/operations/disaster-recovery.md.");
-    }
-    if (const std::string shortage = node_shortage(status); !shortage.empty()) {
-        add_problem(problems, "under_replicated", "warning", shortage,
-                    "Add a node or undo a drain. If you accept the smaller size instead, the data keeps its lower "
-                    "redundancy and is reported as healthy.",
-                    {&kShrinkRemedy});
-    }
-    if (const std::string repairs = awaited_repairs(status); !repairs.empty()) {
-        add_problem(problems, "under_replicated", copies.none() > 0 ? "critical" : "warning", repairs,
-                    "Missing replicas are rebuilt automatically if enough nodes are up. Start the nodes that are down, "
-                    "or add one.",
-                    {copies.maintenance() ? &kEndMaintenanceRemedy : nullptr, &kRepairRemedy});
-    }
-    for (const std::string& warning : warnings(status)) {
-        if (!warning.starts_with("maintenance mode"))
-            add_problem(problems, "warning", "warning", warning, "Run `sandstore doctor` for details.");
-    }
-    if (copies.maintenance()) {
-        add_problem(problems, "maintenance", "warning",
-                    "maintenance mode is on: replicas on unreachable nodes are not replaced",
-                    "End maintenance mode when the work is done.", {&kEndMaintenanceRemedy});
     }
 }
 
@@ -146,11 +111,16 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     const bool has_leader = !status.leader_id().empty();
     Json::Value json;
     Json::Value& problems = json["problems"] = Json::arrayValue;
-    add_cluster_problems(status, copies, &problems);
+    for (const Problem& problem : problems_of(status)) {
+        const std::string advice =
+            problem.kind == "node_down" ? with_warnings(problem.advice, status, problem.node) : problem.advice;
+        add_problem(&problems, problem.kind, problem.severity(), problem.message, advice, remedies_for(problem, status),
+                    problem.node);
+    }
     uint64_t nodes = 0, nodes_up = 0, total = 0, free = 0, data = 0;
     for (const Json::Value& node : nodes_of(status)) {
         if (node["state"] == "outside") continue;
-        add_node_problems(status, node, &problems);
+        add_drain_notice(status, node, &problems);
         ++nodes;
         nodes_up += node["up"].asUInt();
         total += node["disk_total_bytes"].asUInt64();

@@ -124,11 +124,16 @@ Task<Message> GroupClient::deliver(const Message& request, Retries& retries) {
     const bool is_stale = request->query().stale() && !data_replicas_.empty();
     const bool is_write = request->mutation().session_id() != 0;
     const LocalAddress files{pb::ACTOR_FILES, record_.id()};
+    const uint64_t began_us = world_.dispatcher.now_us();
     for (int redirects = 0;;) {
         if (retries.guard) co_await retries.guard();
         if (is_dropped) co_return request_failed(pb::STATUS_ESTALE, "the table was dropped");
         const uint64_t timeout_us = std::min(kAttemptTimeoutUs, retries.backoff.deadline.left_us());
         if (timeout_us == 0) co_return timed_out(retries);
+        if (world_.dispatcher.now_us() > began_us + kCutOffPatienceUs && is_cut_off()) {
+            retries.last_error = kCutOff;
+            co_return timed_out(retries);
+        }
         const std::string node = is_stale ? data_replicas(Order::kRead).front() : leader_;
         Message reply = co_await calls_.ask(node, files, request.clone(), timeout_us);
         const pb::Status& status = status_of(reply);
@@ -151,6 +156,12 @@ Task<Message> GroupClient::deliver(const Message& request, Retries& retries) {
 }
 
 // --- Finding the leader
+
+bool GroupClient::is_cut_off() const {
+    const PeerTable& peers = world_.dispatcher.peers();
+    const auto is_lost = [&peers](const pb::GroupReplica& replica) { return peers.peer(replica.node()).lost(); };
+    return peers.view().cut_off() && 2 * std::ranges::count_if(record_.replicas(), is_lost) >= record_.replicas_size();
+}
 
 // Returns whether the guess has moved away from `node`, by its hint or through a concurrent request.
 bool GroupClient::follow_hint(const std::string& node, const pb::Status& status) {
@@ -210,9 +221,11 @@ std::vector<std::string> GroupClient::data_replicas(Order order) {
     for (Replica& replica : data_replicas_) {
         const bool is_down = world_.is_down(replica.node);
         if (is_down) replica.avoided_until_us = now_us + kReplicaAvoidedUs;  // It will need a moment to start.
-        const bool is_preferred = order == Order::kWrite && replica.node == leader_;
-        uint64_t rank = is_preferred ? 0 : replica.node == world_.dispatcher.node_id() ? 1 : 2;
-        if (replica.is_joining) rank = 3;
+        const PeerTable::Rank health = world_.dispatcher.peers().rank_for_replicas(replica.node);
+        const bool is_preferred =
+            order == Order::kWrite && replica.node == leader_ && health < PeerTable::Rank::kImpaired;
+        uint64_t rank =
+            is_preferred ? 0 : 1 + static_cast<uint64_t>(replica.is_joining ? PeerTable::Rank::kUnreachable : health);
         if (now_us < replica.avoided_until_us) rank = replica.avoided_until_us + is_down;
         ranked.emplace_back(order == Order::kStable ? 0 : rank, &replica.node);
     }

@@ -10,6 +10,10 @@
 
 namespace sandstore::cluster {
 
+// A node that has been cut off from a majority fails its requests after this time, so that clients try another node.
+inline constexpr uint64_t kCutOffPatienceUs = 300'000;
+inline constexpr std::string_view kCutOff = "this node reaches no majority, and has no leader";
+
 // The attempts of one request, across all groups that it visits.
 struct Retries {
     using Guard = std::function<Task<>()>;  // Runs before each attempt, and throws to withdraw the request.
@@ -27,7 +31,7 @@ class GroupClient {
  public:
     enum class Order : uint8_t {
         kStable,  // The same on every node, with joining replicas last.
-        kRead,    // This node first, and failed or unreachable nodes last.
+        kRead,    // This node first, then its zone, and failed, slow or unreachable nodes last.
         kWrite,   // The same, but the leader first.
     };
 
@@ -42,10 +46,12 @@ class GroupClient {
     const pb::Group& record() const { return record_; }
     const std::string& leader() const { return leader_; }  // The best guess.
     bool is_local() const { return is_local_; }            // This node has a replica.
+    bool is_cut_off() const;  // This node has lost the majority of both this group and the root group.
 
     // For requests that any replica with data can serve, and that the caller sends itself.
     std::vector<std::string> data_replicas(Order order);
-    void note_failure(const std::string& node);  // Puts the node last for some seconds, and looks the group up again.
+    void note_failure(
+        const std::string& node);  // Puts its replica last for some seconds, and looks the group up again.
     void note_success(const std::string& node, const std::string& leader);
 
     // For the Router.

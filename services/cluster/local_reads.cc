@@ -9,9 +9,14 @@ namespace {
 constexpr uint64_t kPatienceUs = 250'000;
 constexpr uint64_t kAvoidedUs = 1'000'000;  // After a failure: not every read is to wait for one.
 
+uint64_t local_read_patience_us(const Dispatcher& dispatcher) {
+    return kPatienceUs + 3 * dispatcher.peers().distance_us();
+}
+
 }  // namespace
 
 Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
+    if (!dispatcher_.peers().trusts_own_replicas()) co_return std::nullopt;
     Replica& replica = replicas_[group];
     if (dispatcher_.now_us() < replica.avoided_until_us) co_return std::nullopt;
     const Awaited<std::optional<uint64_t>> confirmed;
@@ -21,7 +26,8 @@ Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
     if (index || planted("local-read-unconfirmed")) {
         query->mutable_query()->set_minimum_index(index.value_or(0));
         const Awaited<Message> answer;
-        dispatcher_.ask(Address(pb::ACTOR_STATE_MACHINE, group), std::move(query), kPatienceUs, answer.callback());
+        dispatcher_.ask(Address(pb::ACTOR_STATE_MACHINE, group), std::move(query), local_read_patience_us(dispatcher_),
+                        answer.callback());
         Message reply = co_await answer;
         // A range may have moved, but the root group's refusals are final.
         const pb::QueryResult& result = reply->query_result();
@@ -38,7 +44,8 @@ Task<> LocalReads::keep_asking(uint32_t group, Replica& replica) {
     while (!replica.waiting.empty()) {
         const auto waiting = std::exchange(replica.waiting, {});
         const Awaited<Message> answer;
-        dispatcher_.ask(Address(pb::ACTOR_RAFT, group), message_of(pb::ReadIndex()), kPatienceUs, answer.callback());
+        dispatcher_.ask(Address(pb::ACTOR_RAFT, group), message_of(pb::ReadIndex()),
+                        local_read_patience_us(dispatcher_), answer.callback());
         const Message reply = co_await answer;
         std::optional<uint64_t> index;
         if (reply->has_read_index_reply() && reply->read_index_reply().status().code() == pb::STATUS_OK) {

@@ -23,6 +23,7 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
         if (!client_nodes_) world_.dispatcher.add_actor({address, world_.make_client});
         client_nodes_ = world_.nodes;
         pb::StartClient start;
+        start.set_hedges_reads(true);
         start.set_retry_min_ms(kRootRetryMinMs);
         start.set_retry_max_ms(kRootRetryMaxMs);
         for (const auto& [id, at] : world_.nodes) {
@@ -33,7 +34,14 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
         }
         world_.dispatcher.send(address, message_of(std::move(start)));
     }
-    return ask_once(world_, "", address, std::move(request), timeout_us == 0 ? world_.timeout_us : timeout_us);
+    const PeerTable& peers = world_.dispatcher.peers();
+    if (!world_.is_outside && std::exchange(client_view_, peers.version()) != peers.version())
+        world_.dispatcher.send(address, message_of(peers.view()));
+    if (timeout_us == 0) timeout_us = world_.timeout_us;
+    const bool needs_leader =
+        !request->query().stale() && !request->client_read().stale() && !request->client_read().has_hint();
+    if (needs_leader && peers.view().cut_off()) timeout_us = std::min(timeout_us, kCutOffPatienceUs);
+    return ask_once(world_, "", address, std::move(request), timeout_us);
 }
 
 Task<Message> Router::ask_root(Message request, pb::StatusCode tolerated, uint64_t timeout_us) {

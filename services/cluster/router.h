@@ -114,6 +114,7 @@ class Router final : public AsyncClock {
     LocalReads local_reads_;
     std::map<std::string, Table> tables_;
     std::optional<std::map<std::string, std::string>> client_nodes_;  // Those that the ClientActor was started with.
+    uint64_t client_view_ = 0;  // The version of the PeerTable that the ClientActor has.
     uint64_t row_bytes_ = 0;
     uint64_t forgot_us_ = 0;
     Errands lookups_;

@@ -48,7 +48,9 @@ Task<Location> Router::locate(std::string table, GroupClient::Order order) {
     const bool needs_all = order == GroupClient::Order::kStable && !world_.is_outside;
     if (needs_all || known->ranges.empty() || now_us() > known->asked_us + kLocationFreshUs) {
         known->asked_us = now_us();
-        if (world_.is_outside) {  // A client has no copy of the root group's state.
+        if (!needs_all && !known->ranges.empty() && !world_.dispatcher.peers().trusts_own_replicas()) {
+            learn_in_background(table, false);
+        } else if (world_.is_outside) {  // A client has no copy of the root group's state.
             co_await try_to_learn(table, false);
         } else {
             const Message reply = co_await ask_node("", pb::ACTOR_FILES, 0, groups_query(table, true));

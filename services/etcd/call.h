@@ -67,6 +67,7 @@ class Call {
     virtual Task<bool> await_requests() { co_return false; }  // After an empty batch. False: none will follow.
     virtual void notify_of_requests(const std::function<void()>&) {}
     virtual void demand_client() const {}  // For long waits. A gRPC call is destroyed when its client leaves.
+    virtual void set_open_ended() = 0;     // As HttpExchange::set_open_ended().
     virtual void welcome() = 0;  // As HttpExchange::welcome(). read_request() does it unless the call is public.
     bool is_grpc() const { return encoding == Encoding::kProtobuf; }
     bool needs_leader() const { return head.header(is_grpc() ? "hasleader" : "grpc-metadata-hasleader") == "true"; }

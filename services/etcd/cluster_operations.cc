@@ -23,6 +23,7 @@ Etcd::Header plain_header(const Call& call) {
 }
 
 Task<bool> is_serving(Call& call) {
+    if (call.shared.dispatcher.peers().view().condition().stopping()) co_return false;
     try {
         const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
         co_return result.refusal() == pb::KeyspaceResult::NONE;
@@ -83,7 +84,8 @@ Task<> health_watch(Call& call) {
 }
 
 Task<> status(Call& call) {
-    const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
+    const bool has_no_leader = call.shared.keyspace.is_cut_off();
+    const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace(), has_no_leader);
     demand(result.refusal());
     wire::StatusResponse response;
     *response.mutable_header() = call.shared.keyspace.header(result.revision());
@@ -91,7 +93,8 @@ Task<> status(Call& call) {
     response.set_dbsize(result.size_bytes());
     response.set_dbsizeinuse(result.size_bytes());
     response.set_dbsizequota(call.shared.options.limits.quota_bytes());
-    response.set_leader(member_id_of(call.shared.keyspace.leader()));
+    response.set_leader(has_no_leader ? 0 : member_id_of(call.shared.keyspace.leader()));
+    if (has_no_leader) response.add_errors(std::string(kNoLeader));
     response.set_raftindex(result.applied_index());
     response.set_raftappliedindex(result.applied_index());
     response.set_raftterm(response.header().raft_term());

@@ -116,6 +116,9 @@ Task<> dispatch(Call& call) {
     refuse_browsers(call.head);
     const Route& route = call.is_grpc() ? grpc_route_of(call.head) : route_of(call.head);
     call.operation = route.name;
+    if (route.run == watch || route.run == health_watch || (route.takes_stream() && call.is_grpc()))
+        call.set_open_ended();
+    if (call.needs_leader() && call.shared.keyspace.is_cut_off()) fail(Code::kUnavailable, kNoLeader, cluster::kCutOff);
     co_await call.admit(route.access);
     co_await call.read_request(route.takes_stream());
     co_await route.run(call);
@@ -153,6 +156,7 @@ Task<> Gateway::run(Call& call) {
         failure = error;
     }
     if (failure) co_await call.refuse(*failure);
+    errors_.note(call.operation, call.http_status(), shared_.dispatcher);
     const bool is_open_ended = call.operation == "Watch" || (call.is_grpc() && call.is_message_stream);
     if (is_open_ended && call.http_status() == Call::kOk) co_return;  // Its duration is no latency.
     Histogram*& durations = durations_[{call.operation, call.http_status()}];

@@ -15,6 +15,7 @@
 #include "net/grpc/stream.h"
 #include "runtime/async/loop_share.h"
 #include "services/access/gatekeeper.h"
+#include "services/cluster/service_errors.h"
 #include "services/etcd/keyspace_client.h"
 #include "services/etcd/member_list.h"
 #include "services/etcd/watch_budget.h"
@@ -68,6 +69,7 @@ class Gateway {
     Task<> run(Call& call);
 
     Shared shared_;
+    cluster::ServiceErrors errors_{"etcd"};
     std::map<std::pair<std::string_view, int>, Histogram*> durations_;  // By operation and HTTP status.
 };
 

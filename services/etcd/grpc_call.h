@@ -14,6 +14,7 @@ class GrpcCall final : public Call {
     Task<> read_request(bool is_stream) override;
     Task<bool> await_requests() override { return stream_.await_input(); }
     void notify_of_requests(const std::function<void()>& notify) override { stream_.on_input = notify; }
+    void set_open_ended() override { stream_.set_open_ended(); }
     void welcome() override { stream_.welcome(); }
     SlowClientMemory& slow_memory() override { return stream_.slow_memory(); }
 

@@ -14,6 +14,7 @@ class JsonCall final : public Call {
 
     Task<> read_request(bool is_stream) override;
     void demand_client() const override { exchange.demand_client(); }
+    void set_open_ended() override { exchange.set_open_ended(); }
     void welcome() override { exchange.welcome(); }
     Task<> end_stream() override;
 

@@ -67,7 +67,8 @@ Task<pb::KeyspaceResult> KeyspaceClient::keep_alive(int64_t lease, Guard guard) 
 }
 
 bool KeyspaceClient::uses_local_replica() const {
-    return now_us() >= avoid_local_until_us_ && group_ && group_->is_local();
+    if (!group_ || !group_->is_local()) return false;
+    return is_cut_off() || (now_us() >= avoid_local_until_us_ && world_.dispatcher.peers().trusts_own_replicas());
 }
 
 void KeyspaceClient::avoid_local_replica() {
@@ -78,7 +79,11 @@ Task<pb::KeyspaceResult> KeyspaceClient::read(pb::ReadKeyspace request, bool all
     cluster::Retries retries(Deadline(router_, kTimeoutUs), std::move(guard));
     Message message;
     *message->mutable_query()->mutable_read_keyspace() = std::move(request);
-    if (allow_stale && revision_seen_ != 0 && uses_local_replica()) {
+    if (allow_stale && !group_ && is_cut_off()) {
+        const cluster::Location known = co_await router_.locate(keyspace::kTable, cluster::GroupClient::Order::kRead);
+        if (known.group && !group_) use_group(known.group);
+    }
+    if (allow_stale && (revision_seen_ != 0 || is_cut_off()) && uses_local_replica()) {
         if (retries.guard) co_await retries.guard();
         const Awaited<Message> answer;
         world_.dispatcher.ask(Address(pb::ACTOR_STATE_MACHINE, group()), message.clone(), kLocalReadTimeoutUs,
@@ -86,8 +91,8 @@ Task<pb::KeyspaceResult> KeyspaceClient::read(pb::ReadKeyspace request, bool all
         Message reply = co_await answer;
         const pb::KeyspaceResult& result = reply->query_result().keyspace();
         // The client may have its revision from another node, which is ahead of this replica.
-        if (result.revision() >= revision_seen_ && result.term() >= term_seen_ &&
-            result.refusal() != pb::KeyspaceResult::FUTURE_REVISION &&
+        const bool is_current = result.revision() >= revision_seen_ && result.term() >= term_seen_;
+        if ((is_current || is_cut_off()) && result.refusal() != pb::KeyspaceResult::FUTURE_REVISION &&
             result.refusal() != pb::KeyspaceResult::NOT_OPEN && reply->has_query_result()) {
             note(result);
             co_return std::move(*reply->mutable_query_result()->mutable_keyspace());
@@ -172,7 +177,11 @@ Task<> KeyspaceClient::find_group(Deadline deadline) {
         if (error.code == cluster::kNoSpace) fail(Code::kResourceExhausted, kNoSpace, why);
         fail(Code::kFailedPrecondition, why);
     }
-    if (std::exchange(group_, found) == found) co_return;
+    use_group(found);
+}
+
+void KeyspaceClient::use_group(const cluster::GroupPointer& found) {
+    if (std::exchange(group_, found) == found) return;
     // A table that is created again has other revisions, so clients must see it as another etcd cluster.
     StateHasher identity(StateHasher::Kind::kGroup);
     for (const pb::RaftStorage& founder : found->record().founders()) identity.add(founder.storage());

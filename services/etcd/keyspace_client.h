@@ -28,7 +28,7 @@ class KeyspaceClient {
     // After the error kTimedOut the change may or may not have been applied. After any other, it was not.
     Task<pb::KeyspaceResult> change(pb::ChangeKeyspace request, Guard guard = nullptr);
     // Is linearizable. With `allow_stale`, this node's replica may answer if it has every revision that this client has
-    // seen. KeyspaceResult.lease_left_us is as of the reply.
+    // seen, or if the node is cut off. KeyspaceResult.lease_left_us is as of the reply.
     Task<pb::KeyspaceResult> read(pb::ReadKeyspace request, bool allow_stale = false, Guard guard = nullptr);
     // One attempt, at this node's replica if it has one. Returns nothing if it fails or no event comes in `wait_us`.
     Task<std::optional<pb::KeyspaceResult>> read_events(pb::ReadKeyspace::Events events, uint64_t wait_us,
@@ -43,12 +43,14 @@ class KeyspaceClient {
     // 0 until the table is found. It changes if the table is dropped.
     uint32_t group() const { return group_ ? group_->record().id() : 0; }
     std::string leader() const { return group_ ? group_->leader() : ""; }  // The best guess.
+    bool is_cut_off() const { return group_ ? group_->is_cut_off() : world_.dispatcher.peers().view().cut_off(); }
     const cluster::World& world() const { return world_; }
     uint64_t now_us() const { return router_.now_us(); }
 
  private:
     Task<Message> ask(Message& request, cluster::Retries& retries);
     Task<> find_group(Deadline deadline);
+    void use_group(const cluster::GroupPointer& found);
     bool uses_local_replica() const;
     void note(const pb::KeyspaceResult& result);
 

@@ -30,6 +30,7 @@ Task<> MemberList::refresh() {
     std::erase_if(urls_, [&members](const auto& entry) { return !members.contains(entry.first); });
     std::vector<Task<>> queries;
     for (const auto& [node, address] : members) {
+        if (world_.dispatcher.peers().peer(node).route() == pb::PeerView::SILENT) continue;
         if (!world_.is_down(node) || !urls_.contains(node)) queries.push_back(ask_member(node));
     }
     for (const Task<>& query : queries) co_await query;

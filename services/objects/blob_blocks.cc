@@ -18,6 +18,7 @@ constexpr uint64_t kBlockFillUs = 1'000'000;
 constexpr uint64_t kLastPutsUs = 2'000'000;  // A put that takes longer is fenced.
 constexpr uint64_t kBlockWaitUs = 500'000;   // Then the put reserves its blob.
 constexpr uint64_t kRefusalPauseUs = 1'000'000;
+constexpr uint64_t kDistantIdleUs = 30'000'000;  // Between distant nodes, blocks stay ready for so long after a put.
 constexpr size_t kRotationsMax = 64;
 constexpr size_t kBlocksPerRotation = 2;  // One takes puts while the other is closed.
 
@@ -41,12 +42,14 @@ struct BlobBlocks::Block {
     std::vector<pb::ChunkPlace> unused_chunks;
     ConditionVariable changed;  // It is full, or its last put has ended.
     bool is_closing = false;
+    std::optional<Task<>> prefetch;
 };
 
 // The blocks of one bucket.
 struct BlobBlocks::Rotation {
     std::string table;
     uint64_t epoch = 0;
+    uint64_t used_us = 0;
     std::deque<std::shared_ptr<Block>> open;
     bool is_refused = false;
     bool has_ended = false;
@@ -57,11 +60,15 @@ struct BlobBlocks::Rotation {
 BlobBlocks::BlobBlocks(ObjectStore& store) : store_(store) {}
 BlobBlocks::~BlobBlocks() = default;
 
+uint64_t BlobBlocks::distance_us() const {
+    return store_.router().world().dispatcher.peers().distance_us();
+}
+
 // --- Puts
 
 Task<std::shared_ptr<BlobBlocks::Block>> BlobBlocks::take_block(BucketPointer bucket) {
     const std::string table = bucket->table();
-    for (const Deadline deadline(store_.router(), kBlockWaitUs); !deadline.has_passed();) {
+    for (const Deadline deadline(store_.router(), kBlockWaitUs + 8 * distance_us()); !deadline.has_passed();) {
         auto found = rotations_.find(table);
         if (found == rotations_.end() || found->second->has_ended) {
             std::erase_if(rotations_, [](const auto& other) { return other.second->has_ended; });
@@ -71,6 +78,7 @@ Task<std::shared_ptr<BlobBlocks::Block>> BlobBlocks::take_block(BucketPointer bu
         }
         const std::shared_ptr<Rotation> rotation = found->second;
         rotation->epoch = std::max(rotation->epoch, bucket->settings.epoch());
+        rotation->used_us = store_.router().now_us();
         if (!rotation->task) rotation->task.emplace(rotate(*rotation));
         for (const std::shared_ptr<Block>& block : rotation->open) {
             if (block->puts == kBlobsPerEntryMax) continue;
@@ -133,7 +141,7 @@ Task<std::optional<pb::ObjectChanged>> BlobBlocks::put(BucketPointer bucket, std
 Task<> BlobBlocks::rotate(Rotation& rotation) {
     try {
         pb::ChangeBlobs first;
-        first.set_opened(1);
+        first.set_opened(distance_us() == 0 ? 1 : kBlocksPerRotation);
         co_await send(rotation, std::move(first));
         for (uint64_t fill_us = kFirstBlockFillUs; !rotation.open.empty(); fill_us = kBlockFillUs) {
             co_await close_first(rotation, fill_us);
@@ -156,7 +164,7 @@ Task<> BlobBlocks::close_first(Rotation& rotation, uint64_t fill_us) {
     block->is_in_doubt = block->is_in_doubt || block->puts_in_flight > 0;
     pb::ChangeBlobs request = std::exchange(block->closing, {});
     if (!block->is_in_doubt) request.add_closed(block->record.id());
-    if (block->puts > 1) {
+    if (block->puts > 1 || (distance_us() != 0 && store_.router().now_us() < rotation.used_us + kDistantIdleUs)) {
         request.set_opened(static_cast<uint32_t>(kBlocksPerRotation - rotation.open.size()));
     } else if (!rotation.open.empty() && rotation.open.front()->puts == 0) {
         request.add_closed(rotation.open.front()->record.id());
@@ -172,7 +180,9 @@ Task<> BlobBlocks::send(Rotation& rotation, pb::ChangeBlobs request) {
     const pb::MutationResult result = co_await change_blobs(store_.router(), rotation.table, std::move(request));
     for (const pb::BlobBlock& opened : result.blocks()) {
         rotation.open.push_back(std::make_shared<Block>(store_, opened));
-        rotation.open.back()->coding = result.coding();
+        Block& block = *rotation.open.back();
+        block.coding = result.coding();
+        if (distance_us() != 0) block.prefetch.emplace(block.writer.prefetch_places());
     }
     if (opens) rotation.is_refused = result.blocks().empty();
     rotation.changed.notify_all();

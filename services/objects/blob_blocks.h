@@ -26,6 +26,7 @@ class BlobBlocks {
     struct Block;
     struct Rotation;
 
+    uint64_t distance_us() const;
     Task<std::shared_ptr<Block>> take_block(BucketPointer bucket);
     Task<> rotate(Rotation& rotation);
     Task<> close_first(Rotation& rotation, uint64_t fill_us);

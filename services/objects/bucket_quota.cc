@@ -64,7 +64,7 @@ class BucketQuotas::Hold {
 // --- Limits
 
 Task<> BucketQuotas::read(std::shared_ptr<Known> known) {
-    const uint64_t fresh_until_us = router_.now_us() + Buckets::kFreshUs;
+    const uint64_t fresh_until_us = router_.now_us() + known->fresh_us;
     Message question;
     *question->mutable_query()->mutable_stat_file_system()->mutable_at() = known->directory;
     const bool is_served = known->directory.inode() != 0;
@@ -95,10 +95,18 @@ Task<> BucketQuotas::read_and_wake(std::shared_ptr<Known> known) {
     for (const auto& wake : std::exchange(known->waiters, {})) wake(has_succeeded);
 }
 
+Task<> BucketQuotas::keep_fresh(std::shared_ptr<Known> known) {
+    while (router_.now_us() < known->used_us + Buckets::kKeptFreshUs) {
+        co_await router_.sleep(known->fresh_us / 3);
+        if (!known->is_reading_ahead) co_await read_and_wake(known);
+    }
+    known->used_us = 0;
+}
+
 void BucketQuotas::read_ahead(const std::string& name) {
     const auto found = known_.find(name);
     if (found == known_.end() || found->second->is_reading_ahead) return;
-    if (router_.now_us() + Buckets::kFreshUs / 2 >= found->second->fresh_until_us)
+    if (router_.now_us() + found->second->fresh_us / 2 >= found->second->fresh_until_us)
         errands_.add(read_and_wake(found->second));
 }
 
@@ -112,7 +120,10 @@ Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
     }
     const std::shared_ptr<Known> known = entry;
     const uint64_t began_us = router_.now_us();
+    known->fresh_us = bucket->fresh_us();
     read_ahead(bucket->settings.name());
+    if (router_.world().dispatcher.peers().distance_us() != 0 && std::exchange(known->used_us, began_us) == 0)
+        errands_.add(keep_fresh(known));
     if (began_us >= known->fresh_until_us && known->is_reading_ahead) {
         const Awaited<bool> woken;
         known->waiters.emplace_back(woken.callback());
@@ -144,7 +155,8 @@ Task<> BucketQuotas::set_limit(BucketPointer bucket, std::optional<uint64_t> byt
     const pb::At directory = quota_directory(*bucket);
     if (bytes) co_await set_attribute(directory, TreeUsage::kBytesMax, *bytes);
     if (objects) co_await set_attribute(directory, TreeUsage::kInodesMax, *objects);
-    co_await router_.world().sleep(kQuotaKnownEverywhereUs);
+    bucket = co_await buckets_.reread(bucket);  // Another gateway may have raised its cache time.
+    co_await router_.sleep(bucket->known_everywhere_us());
 }
 
 // --- Usage

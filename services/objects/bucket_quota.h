@@ -1,7 +1,7 @@
 // Bucket quotas, as a gateway sees them. actors/objects/object_quota.h describes the protocol.
 //
 // The limits are stored as the quota of the bucket's blob directory, so `sandstore quota set` and backups cover them.
-// A gateway trusts the limits that it has read for Buckets::kFreshUs and reads ahead, as it does for bucket settings.
+// A gateway trusts the limits that it has read for Bucket::fresh_us() and reads ahead, as it does for bucket settings.
 // A directory bucket has the quota of the directory that it serves, and its ranges only bound the parts of uploads.
 // Everything here throws Error when the cluster does not respond.
 #pragma once
@@ -21,7 +21,7 @@ class BucketQuotas {
     };
     using Sender = std::function<Task<pb::ObjectChanged>(const pb::ChangeObject&)>;
 
-    explicit BucketQuotas(Router& router) : router_(router) {}
+    BucketQuotas(Router& router, Buckets& buckets) : router_(router), buckets_(buckets) {}
 
     // Returns the bucket's limits; a field that is 0 has none. Parts have a separate allowance of the same size.
     Task<pb::ObjectUsage> limit(BucketPointer bucket);
@@ -44,7 +44,9 @@ class BucketQuotas {
         pb::At directory;
         pb::ObjectUsage limit;
         pb::Quota own;  // Of that directory.
+        uint64_t fresh_us = Buckets::kFreshUs;
         uint64_t fresh_until_us = 0;
+        uint64_t used_us = 0;  // Not 0 while keep_fresh() runs.
         bool is_reading_ahead = false;
         std::vector<std::function<void(bool)>> waiters;  // For the end of that read.
     };
@@ -52,11 +54,13 @@ class BucketQuotas {
 
     Task<> read(std::shared_ptr<Known> known);
     Task<> read_and_wake(std::shared_ptr<Known> known);
+    Task<> keep_fresh(std::shared_ptr<Known> known);
     Task<> set_attribute(pb::At directory, std::string_view name, uint64_t value);
     Task<Usage> usage_between(std::string table, std::string from, std::string to);
     Task<> release_hold(std::string table, pb::ChangeObject release);
 
     Router& router_;
+    Buckets& buckets_;
     std::map<std::string, std::shared_ptr<Known>> known_;  // By bucket name.
     Errands errands_;
 };

@@ -1,6 +1,8 @@
 #include "services/objects/buckets.h"
 
 #include "actors/objects/object_keys.h"
+#include "runtime/async/scope_exit.h"
+#include "runtime/features.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 
@@ -8,7 +10,8 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr const char* kFirstName = "0";  // Before it stands only the mark of a restore (apps/backup/table_export.h).
-constexpr uint64_t kKnownEverywhereUs = Buckets::kFreshUs + Buckets::kFreshUs / 10;
+constexpr uint64_t kRoundTripsCached = 16;
+constexpr size_t kKeptFreshMax = 256;
 constexpr size_t kIdBytes = 8;
 constexpr size_t kKnownMax = 10'000;
 constexpr uint32_t kOnlyRootDirectory = 0700;
@@ -62,6 +65,10 @@ Message make_directory(std::string_view path) {
 }
 
 }  // namespace
+
+uint64_t Bucket::fresh_us() const {
+    return std::clamp(settings.cache_us(), Buckets::kFreshUs, kBucketCacheMaxUs);
+}
 
 std::string Bucket::table() const {
     return bucket_table(settings.name(), settings.id());
@@ -135,13 +142,45 @@ Task<> Buckets::read_ahead(std::string name) {
     co_await read(std::move(name));
 }
 
+Task<> Buckets::keep_fresh(std::string name) {
+    const ScopeExit forget([&] { kept_fresh_.erase(name); });
+    while (router_.now_us() < kept_fresh_.at(name) + kKeptFreshUs) {
+        const BucketPointer bucket = co_await read(name);
+        if (!bucket || bucket->settings.deleted()) co_return;
+        const uint64_t longer_us = co_await longer_cache_us(bucket->fresh_us());
+        if (longer_us != 0) {
+            pb::Bucket settings = bucket->settings;
+            settings.set_cache_us(longer_us);
+            co_await replace(*bucket, settings);
+        }
+        co_await router_.find(bucket->table(), "", Deadline(router_, router_.world().timeout_us));
+        co_await router_.sleep(bucket->fresh_us() / 3);
+    }
+}
+
+// Returns 0 if `current_us` is long enough, or if a gateway of an earlier release would acknowledge a change too soon.
+Task<uint64_t> Buckets::longer_cache_us(uint64_t current_us) {
+    const uint64_t wanted_us =
+        std::min(kRoundTripsCached * router_.world().dispatcher.peers().distance_us(), kBucketCacheMaxUs);
+    if (3 * current_us >= 2 * wanted_us) co_return 0;
+    const pb::ClusterStatus own = co_await router_.status(true);
+    const bool is_allowed =
+        !own.nodes().empty() && own.nodes(0).raft().configuration().feature_level() >= feature::kBucketCacheTime;
+    co_return is_allowed ? wanted_us : 0;
+}
+
 // That there is none is never believed: so a new one need not wait.
 Task<BucketPointer> Buckets::find(std::string name, Reading* reading) {
+    if (router_.world().dispatcher.peers().distance_us() != 0 && known_.contains(name)) {
+        const bool has_room = kept_fresh_.size() < kKeptFreshMax || kept_fresh_.contains(name);
+        if (has_room && kept_fresh_.insert_or_assign(name, router_.now_us()).second) errands_.add(keep_fresh(name));
+    }
     if (const auto found = known_.find(name); found != known_.end()) {
         Known& known = found->second;
         const uint64_t age_us = router_.now_us() - known.asked_us;
-        if (BucketPointer bucket = known.bucket; bucket && !bucket->settings.deleted() && age_us < kFreshUs) {
-            if (age_us >= kFreshUs / 2 && !std::exchange(known.is_read_ahead, true)) errands_.add(read_ahead(name));
+        if (BucketPointer bucket = known.bucket; bucket && !bucket->settings.deleted() && age_us < bucket->fresh_us()) {
+            if (age_us >= bucket->fresh_us() / 2 && !std::exchange(known.is_read_ahead, true))
+                errands_.add(read_ahead(name));
             co_return bucket;
         }
     }
@@ -178,6 +217,8 @@ Task<BucketPointer> Buckets::create(pb::Bucket settings) {
     made.settings = std::move(settings);
     made.settings.set_id(to_hex(router_.world().random(kIdBytes)));
     made.settings.set_created_us(router_.wall_us());
+    const uint64_t cache_us = co_await longer_cache_us(kFreshUs);
+    made.settings.set_cache_us(cache_us);
     for (bool has_places = false;; has_places = true) {
         const BucketPointer other = co_await read(name);
         if (other && !other->settings.deleted()) {
@@ -224,13 +265,13 @@ Task<> Buckets::change(BucketPointer bucket, std::function<void(pb::Bucket*)> ed
         edit(&settings);
         is_changed = co_await replace(*bucket, settings);
     }
-    co_await router_.world().sleep(kKnownEverywhereUs);
+    co_await router_.world().sleep(bucket->known_everywhere_us());
 }
 
 Task<> Buckets::bury(std::string name) {
     const BucketPointer bucket = co_await read(name);
     if (!bucket || !bucket->settings.deleted()) co_return;
-    co_await router_.world().sleep(kKnownEverywhereUs);
+    co_await router_.world().sleep(bucket->known_everywhere_us());
     co_await remove_places(*bucket);
     co_await swap_row(name, bucket->version, "");
 }

@@ -4,6 +4,9 @@
 // A gateway believes what it has read for kFreshUs, and a change is acknowledged when more than that has passed: so it
 // holds at the next request on every node, as with identities (services/access/directory_cache.h). A bucket in use is
 // read again when half of that time is over, so that its requests need not all stop and ask.
+//
+// Between distant nodes a read takes longer than kFreshUs. A gateway then records a longer time in the bucket's row,
+// which every later change waits out, and keeps the buckets that it has used lately fresh.
 #pragma once
 
 #include <memory>
@@ -23,6 +26,8 @@ struct Bucket {
     std::optional<Policy> policy;
 
     bool is_directory() const { return settings.has_directory(); }  // See directory_store.h.
+    uint64_t fresh_us() const;                                      // How long its settings and quota are cached.
+    uint64_t known_everywhere_us() const { return fresh_us() + fresh_us() / 10; }
     std::string table() const;
     std::string_view document(const std::string& name) const;  // Empty: it has none.
 };
@@ -30,6 +35,7 @@ struct Bucket {
 class Buckets {
  public:
     static constexpr uint64_t kFreshUs = 200'000;
+    static constexpr uint64_t kKeptFreshUs = 600'000'000;  // After the last request, between distant nodes.
 
     explicit Buckets(Router& router) : router_(router) {}
 
@@ -59,6 +65,8 @@ class Buckets {
 
     Task<BucketPointer> read(std::string name, Reading* reading = nullptr);  // Null: there is no row.
     Task<> read_ahead(std::string name);
+    Task<> keep_fresh(std::string name);
+    Task<uint64_t> longer_cache_us(uint64_t current_us);
     Task<pb::RowsRead> read_rows(std::string from, std::string to, Reading* reading = nullptr);
     Task<bool> swap_row(std::string key, uint64_t version, std::string value);  // No value: it is removed.
     Task<> make_places(const Bucket& bucket);
@@ -66,6 +74,7 @@ class Buckets {
 
     Router& router_;
     std::map<std::string, Known> known_;
+    std::map<std::string, uint64_t> kept_fresh_;  // When each was last used.
     Errands errands_;
 };
 

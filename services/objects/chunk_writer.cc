@@ -15,17 +15,8 @@ namespace {
 
 constexpr uint64_t kPlacesPerRequestMax = 32;
 constexpr uint64_t kPlacedBytesPerRequestMax = uint64_t{8} << 20;
-// A stripe needs all of its nodes, and the leader places fragments on a hung node for as long as it is connected.
-constexpr uint64_t kSlowStripeFailureUs = 1'000'000;
-constexpr uint64_t kStripePauseUs = 10'000'000;
-
-// The first replica forwards the bytes to the others.
-void put_own_node_first(const std::string& node, pb::ChunkPlace* place) {
-    const auto own = static_cast<int>(std::ranges::find(place->replicas(), node) - place->replicas().begin());
-    if (own == place->replicas_size()) return;
-    place->mutable_replicas()->SwapElements(0, own);
-    place->mutable_addresses()->SwapElements(0, own);
-}
+constexpr uint64_t kPlacesPrefetched = 8;
+constexpr uint64_t kPrefetchedBytes = 256 << 10;
 
 void add_chunk(Message reply, pb::StoredBlob* stored) {
     pb::ChunkPlace& chunk = *stored->add_chunks() = std::move(*reply->mutable_client_write_reply()->mutable_place());
@@ -36,10 +27,12 @@ void add_chunk(Message reply, pb::StoredBlob* stored) {
 }  // namespace
 
 ChunkWriter::ChunkWriter(ObjectStore& store, std::string_view table)
-    : store_(store), router_(store.router()), directory_(blob_directory(table)) {}
+    : router_(store.router()), directory_(blob_directory(table)) {}
 
 Task<std::optional<ChunkWriter::Place>> ChunkWriter::take_place(uint64_t bytes, pb::Acknowledge acknowledge) {
-    const uint64_t rounded = std::bit_ceil(bytes);
+    // Between distant nodes, small chunks of any size share the prefetched placements.
+    const bool is_distant = router_.world().dispatcher.peers().distance_us() != 0;
+    const uint64_t rounded = std::bit_ceil(is_distant ? std::max(bytes, kPrefetchedBytes) : bytes);
     std::vector<Place>& spare = spare_places_[{rounded, acknowledge}];
     ++chunks_;
     if (!spare.empty()) {
@@ -60,11 +53,15 @@ Task<std::optional<ChunkWriter::Place>> ChunkWriter::take_place(uint64_t bytes, 
     if (bytes > given.chunk_bytes_max()) co_return last;
     for (pb::ChunkPlace& place : *given.mutable_places()) {
         if (last && rounded <= given.chunk_bytes_max()) spare.push_back(std::move(*last));
-        put_own_node_first(router_.world().dispatcher.node_id(), &place);
         last.emplace().set_part_bytes(given.part_bytes());
         *last->mutable_place() = std::move(place);
     }
     co_return last;
+}
+
+Task<> ChunkWriter::prefetch_places() {
+    chunks_ += kPlacesPrefetched;
+    co_await take_place(kPrefetchedBytes, pb::ACKNOWLEDGE_QUORUM);
 }
 
 Task<Message> ChunkWriter::put(Place place, Payload bytes, pb::Acknowledge acknowledge) {
@@ -90,7 +87,6 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_replicas(Payload bytes, p
 
 Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb::Coding coding) {
     if (coding.data() == 0 || bytes.size() < coding.data() * kCodedPartBytesMin) co_return std::nullopt;
-    if (router_.now_us() < store_.next_stripe_us_) co_return std::nullopt;
     pb::AllocateChunks request;
     request.set_count(coding.data() + coding.parity());
     request.set_chunk_bytes((bytes.size() + coding.data() - 1) / coding.data());
@@ -99,7 +95,6 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
     const Message placed = co_await router_.ask_root(message_of(std::move(request)), pb::STATUS_ENOSPC);
     const auto& places = placed->allocate_chunks_reply().places();
     if (places.empty() || bytes.size() > placed->allocate_chunks_reply().chunk_bytes_max()) co_return std::nullopt;
-    const Deadline slow(router_, kSlowStripeFailureUs);
     std::vector<Task<Message>> puts;
     for (Payload& fragment : fragments_of(bytes, coding.data(), coding.parity())) {
         Place place;
@@ -115,7 +110,6 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
         if (status_of(reply).code() == pb::STATUS_OK) add_chunk(std::move(reply), &stored);
     }
     if (stored.chunks_size() == places.size()) co_return stored;
-    if (slow.has_passed()) store_.next_stripe_us_ = router_.now_us() + kStripePauseUs;
     std::vector<pb::ChunkPlace> useless(stored.chunks().begin(), stored.chunks().end());
     co_await abandon_chunks(router_, std::move(useless));
     co_return std::nullopt;

@@ -19,9 +19,9 @@ class ChunkWriter {
     // Both return the length and the chunks once these are durable. They throw Error.
     // Returns nothing if the cluster wants shorter chunks, or has no room for a batch of them.
     Task<std::optional<pb::StoredBlob>> store_replicas(Payload bytes, pb::Acknowledge acknowledge);
-    // Returns nothing if the content is too short for `coding`, any fragment cannot be stored, or one of this gateway
-    // has timed out recently.
+    // Returns nothing if the content is too short for `coding`, or any fragment cannot be stored.
     Task<std::optional<pb::StoredBlob>> store_stripe(Payload bytes, pb::Coding coding);
+    Task<> prefetch_places();  // For a few small chunks, which saves each of them a round trip.
 
  private:
     using Place = pb::ClientWrite::Uncommitted;
@@ -29,7 +29,6 @@ class ChunkWriter {
     Task<std::optional<Place>> take_place(uint64_t bytes, pb::Acknowledge acknowledge);
     Task<Message> put(Place place, Payload bytes, pb::Acknowledge acknowledge);
 
-    ObjectStore& store_;
     Router& router_;
     const std::string directory_;
     std::map<std::pair<uint64_t, pb::Acknowledge>, std::vector<Place>> spare_places_;  // By the chunk's length.

@@ -37,7 +37,7 @@ class ObjectStore {
         : options_(options),
           router_(std::move(world)),
           buckets_(router_),
-          quotas_(router_),
+          quotas_(router_, buckets_),
           directories_(*this, router_),
           write_memory_(router_, options.transfer_memory_bytes),
           cache_(options.cache_bytes, router_.world().dispatcher.metrics()) {}
@@ -86,7 +86,6 @@ class ObjectStore {
     uint64_t inline_bytes_max(const BucketPointer& bucket, const std::string& key);
 
  private:
-    friend class ChunkWriter;
     friend class Transfer;
 
     Task<pb::ObjectsRead> read(std::string table, pb::ReadObjects question, Reading* reading = nullptr);
@@ -104,7 +103,6 @@ class ObjectStore {
     BlobCache cache_;
     std::set<std::string> changed_buckets_;
     uint64_t next_repair_us_ = 0;
-    uint64_t next_stripe_us_ = 0;  // Until then, new content is replicated.
     size_t transfers_ = 0;
     uint64_t read_buffer_bytes_ = 0;  // What they hold of StoreOptions::transfer_memory_bytes.
     size_t fetching_bytes_ = 0;       // Of their pieces that the cluster has yet to deliver.

@@ -54,6 +54,7 @@ Task<> Gateway::serve(HttpExchange& exchange) {
                                    {{"path", call.request.path}, {"error", failure->what()}});
     }
     if (failure) co_await call.refuse(*failure);
+    if (!failure || failure->code != cluster::kOverloaded) errors_.note(call.operation, call.code(), dispatcher_);
     measure(call, dispatcher_.now_us() - since_us);
 }
 

@@ -8,6 +8,7 @@
 
 #include "net/http_stream/http_door.h"
 #include "services/access/gatekeeper.h"
+#include "services/cluster/service_errors.h"
 #include "services/objects/object_store.h"
 #include "services/s3/protocol/signature.h"
 
@@ -71,6 +72,7 @@ class Gateway {
     const Directory only_root_;
     uint64_t requests_;
     std::map<std::string, std::shared_ptr<SigningKey>> keys_;  // By access key: the one that proved it last.
+    cluster::ServiceErrors errors_{"S3"};
     std::map<std::pair<std::string_view, int>, Histogram*> durations_;
     Counter& received_bytes_;
     Counter& sent_bytes_;

@@ -96,12 +96,16 @@ Task<> Gateway::serve(HttpExchange& exchange) {
     } catch (const std::exception&) {
         failure = current_error();
     }
+    // The last known catalog may lack an index that exists.
+    if (failure && failure->type == "index_not_found_exception" && shared_.catalog.stale_read_us() > call.since_us_)
+        failure.emplace(503, "cluster_manager_not_discovered_exception", "this node cannot read the list of indices");
     if (failure && !exchange.is_answered()) co_await call.refuse(*failure);
     observe(call);
 }
 
 void Gateway::observe(const Call& call) {
     const std::string_view operation = call.route_ == nullptr ? "Unknown" : call.route_->name;
+    errors_.note(operation, call.status_, shared_.router.world().dispatcher);
     Histogram*& durations = durations_[{operation, call.status_}];
     if (durations == nullptr) {
         durations = &shared_.router.world().dispatcher.metrics().histogram(

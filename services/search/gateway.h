@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "services/cluster/service_errors.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/core/call.h"
 #include "services/search/core/route_table.h"
@@ -55,6 +56,7 @@ class Gateway {
     Shared shared_;
     RouteTable<Route> routes_;
     uint64_t requests_ = 0;
+    cluster::ServiceErrors errors_{"search"};
     std::map<std::pair<std::string_view, int>, Histogram*> durations_;  // By operation and HTTP status.
 };
 

@@ -7,6 +7,7 @@
 #include "runtime/text.h"
 #include "services/status/history_json.h"
 #include "services/status/maintenance.h"
+#include "services/status/problems.h"
 #include "services/status/readiness.h"
 #include "services/status/rollout.h"
 #include "services/status/status_json.h"
@@ -88,14 +89,9 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
 
 HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
     if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
-    HttpAnswerText answer = verdict_answer(cluster_health(status), status, kServiceUnavailable);
-    for (const std::string& node : members_down(status)) {
-        const auto line = std::ranges::find(status.nodes(), node, &pb::NodeStatus::id);
-        const bool is_slow = line != status.nodes().end() && line->slow();
-        str_append(&answer.body, "warning: ", node, is_slow ? " is not responding in time" : " is down",
-                   "; check /health?maintenance before you stop another node\n");
-    }
-    return answer;
+    const Verdict verdict = cluster_health(status);
+    return text_answer(verdict.yes ? 200 : kServiceUnavailable,
+                       verdict.why + "\n" + problems_text(problems_of(status), verdict.why));
 }
 
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {

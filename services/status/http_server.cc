@@ -88,7 +88,16 @@ HttpServer::HttpServer(event_base* base, PortHost& host, std::string node_id, As
                                  error_answer(code, code == kBadRequest ? "malformed HTTP request"
                                                                         : "the request headers are too large"));
                  }},
-            std::bind_front(&HttpServer::serve, this)) {}
+            std::bind_front(&HttpServer::serve, this)) {
+    add_door(&door_);
+}
+
+// `sandstore health` asks for /readyz?verbose, and directs no traffic.
+void HttpServer::note_poll(HttpExchange& exchange) {
+    const RequestHead& head = exchange.head();
+    const bool is_poll = lists_word("/readyz /healthz /minio/health/ready /minio/health/cluster", head.path());
+    if (is_poll && head.query() != "verbose") polls_.note(exchange.remote(), host_.now_us());
+}
 
 void HttpServer::mount(Mount mount) {
     mount_ = std::move(mount);

@@ -19,6 +19,7 @@
 
 #include "messages/cluster.pb.h"
 #include "net/http_stream/http_door.h"
+#include "services/status/balancer_polls.h"
 #include "services/status/http_answers.h"
 
 namespace sandstore {
@@ -67,11 +68,15 @@ class HttpServer {
     [[nodiscard]] std::string listen(std::string_view address) { return door_.listener().listen(address); }
     uint16_t port() { return door_.listener().port(); }
     const std::vector<std::string>& hosts() const { return options_.hosts; }
-    void close_listener() {
-        door_.drain();
-        if (on_shutdown) on_shutdown();
+    void close_listener() { door_.drain(); }
+
+    // For the shutdown: this port's door, then those of the other front ends, which live as long as the loop runs.
+    void add_door(HttpDoor* door) {
+        doors_.push_back(door);
+        door->on_request = [this](HttpExchange& exchange) { note_poll(exchange); };
     }
-    std::function<void()> on_shutdown;  // Called by close_listener(), for a port that warns its clients.
+    const std::vector<HttpDoor*>& doors() const { return doors_; }
+    const BalancerPolls& polls() const { return polls_; }
 
     // Call these before the first request. `handler` runs on the loop and must not wait.
     void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
@@ -83,6 +88,7 @@ class HttpServer {
 
  private:
     Task<> serve(HttpExchange& exchange);
+    void note_poll(HttpExchange& exchange);
     std::optional<HttpAnswerText> refusal_of(HttpExchange& exchange) const;
     Task<HttpAnswerText> answer(HttpExchange& exchange);
     Task<HttpAnswerText> answer_status(HttpExchange& exchange, const StatusRoute& route);
@@ -99,6 +105,8 @@ class HttpServer {
     RequestQuota requests_;
     // /readyz?rollout has succeeded once. From then on it equals /readyz, or one node's failure would unready the rest.
     bool passed_rollout_ = false;
+    std::vector<HttpDoor*> doors_;
+    BalancerPolls polls_;
     HttpDoor door_;  // Its requests use all of the above.
 };
 

@@ -5,6 +5,7 @@
 
 #include "runtime/members.h"
 #include "runtime/text.h"
+#include "services/status/problems.h"
 #include "services/status/readiness.h"
 #include "services/status/replicated_data.h"
 
@@ -62,6 +63,13 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
     if (leader == nullptr) return {false, "the cluster has no leader: do not stop another node"};
     const auto needs = [&](const ReplicatedData& kind) { return kind.needs({status, *leader}, *node); };
     if (std::string problem = first_problem(needs); !problem.empty()) return {false, problem};
+    for (const pb::NodeStatus& other : status.nodes()) {
+        for (const pb::PeerView::Peer& peer : other.view().peers()) {
+            if (peer.via() != node_id) continue;
+            return {false, str_cat(node_id, " relays the messages between ", other.id(), " and ", peer.id(),
+                                   ", whose link is broken")};
+        }
+    }
     if (leader == node) {
         return {true,
                 str_cat(node_id,
@@ -132,6 +140,11 @@ uint64_t under_replicated_ranges(const pb::ClusterStatus& status) {
 Verdict cluster_health(const pb::ClusterStatus& status) {
     const Verdict serves = cluster_serves(status);
     if (!serves.yes) return serves;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        for (const Problem& problem : problems_of_node(node)) {
+            if (problem.is_critical) return {false, problem.message};
+        }
+    }
     const Verdict intact = copies_are_intact(status);
     return intact.yes ? serves : intact;
 }

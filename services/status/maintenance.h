@@ -37,7 +37,7 @@ std::string node_shortage(const pb::ClusterStatus& status);
 uint64_t under_replicated_chunks(const pb::ClusterStatus& status);
 uint64_t under_replicated_ranges(const pb::ClusterStatus& status);
 
-// cluster_serves() and copies_are_intact(): the verdict of GET /health.
+// cluster_serves(), copies_are_intact() and no critical problem on any node: the verdict of GET /health.
 Verdict cluster_health(const pb::ClusterStatus& status);
 
 // Whether a draining node, up or down, can be removed because other nodes have taken over all its data.

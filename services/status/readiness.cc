@@ -46,7 +46,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     const pb::RaftStatus& raft = node.raft();
     const bool started = node.up() && node.has_raft();
     const std::string waits = node.detail().empty() ? "the node is still starting" : node.detail();
-    const bool led = started && !raft.leader_id().empty();
+    const bool led = started && !raft.leader_id().empty() && !node.view().cut_off();
     const std::string leaderless = node.detail().empty() ? "no leader is known" : node.detail();
     std::string unheard = started ? unacknowledged(node.id(), raft) : waits;
     if (unheard.empty()) unheard = unrecorded_roles(node, raft.configuration());
@@ -56,8 +56,9 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     std::string disk;
     if (!started) disk = waits;
     const pb::ReplicasHere& replicas = node.groups().replicas();
-    if (raft.disk_full() || !replicas.disk_full().empty()) disk = "the disk is full: writes are rejected";
-    if (raft.disk_slow()) disk = "the disk is not responding";
+    if (raft.disk_slow() || has_hung_disk(node)) disk = "the disk is not responding";
+    const bool is_full = disk.empty() && has_full_log(node);
+    const bool stops = node.view().condition().stopping();
     const std::string& chunks = node.chunks().problem();
     const std::string memory = memory_problem(node);
     const bool brake = node.repair().deletions_stopped();
@@ -66,16 +67,35 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     };
     return {
         {"status", true, "ok"},
-        {"started", started, started ? "ok" : waits},
+        check("started",
+              stops     ? "the node is stopping"
+              : started ? ""
+                        : waits,
+              "ok"),
         {"leader", led, led ? raft.leader_id() : leaderless},
         check("acknowledged", unheard, raft.role() == pb::RoleChanged::LEADER ? "this node is the leader" : "ok"),
         {"applied", caught_up && level.empty(), level.empty() ? applied : level},
-        check("disk", disk, "ok"),
+        is_full ? ReadyCheck{"disk", true, "the disk is full: writes are rejected", true} : check("disk", disk, "ok"),
         check("chunks", chunks, "ok"),
         {"deletions", true, brake ? node.repair().problem() : "ok", brake},
         check("tables", started ? replicas.not_ready() : waits, "ok"),
         {"memory", true, memory.empty() ? "ok" : memory, !memory.empty()},
     };
+}
+
+bool has_full_log(const pb::NodeStatus& node) {
+    return node.raft().disk_full() || !node.groups().replicas().disk_full().empty();
+}
+
+bool has_hung_disk(const pb::NodeStatus& node) {
+    constexpr uint64_t kHungUs = 10'000'000;
+    return node.view().measures().disk_latency_us() >= kHungUs;
+}
+
+bool has_full_chunk_store(const pb::NodeStatus& node) {
+    constexpr uint64_t kChunkBytes = uint64_t{8} << 20;
+    const pb::ChunkStats& stats = node.chunks();
+    return stats.disk_total_bytes() > 0 && stats.disk_free_bytes() < stats.disk_reserve_bytes() + kChunkBytes;
 }
 
 std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfiguration& members) {

@@ -1,6 +1,6 @@
 // Whether a node is of use: the one rule behind /readyz, /health, /health?maintenance, the status page, `sandstore
 // status`, `cluster members` and `top`. A node is ready when its leader has its acknowledgements up to now, its table
-// replicas are in sync, and its log and its chunk store take writes. Judged from what the node says of itself (its
+// replicas are in sync, and its disks work, even if they are full. Judged from what the node says of itself (its
 // line of the status), to which its leader adds with each heartbeat what it has heard of the node.
 #pragma once
 
@@ -33,6 +33,11 @@ std::string not_ready(const pb::NodeStatus& node, std::string_view besides = "")
 
 // The same for a table in which its detail stands anyway: "not ready: ..."; empty also when it is down.
 std::string not_ready_remark(const pb::NodeStatus& node);
+
+// A node with full disks stays ready, because it serves reads and deletes.
+bool has_full_log(const pb::NodeStatus& node);
+bool has_full_chunk_store(const pb::NodeStatus& node);  // A chunk of the default size does not fit.
+bool has_hung_disk(const pb::NodeStatus& node);
 
 // Why the flags that a running node was started with differ from its profile in `members`. Empty: they do not.
 std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfiguration& members);

@@ -53,7 +53,7 @@ std::string hindrance(const LedCluster& cluster, const std::string& id) {
     const pb::NodeStatus* node = cluster.find(id);
     if (node == nullptr || (!node->up() && !node->slow())) return str_cat(id, " is down");
     if (!node->has_raft()) return str_cat(id, " is not responding");
-    if (node->raft().disk_full()) return str_cat("the disk of ", id, " is full");
+    if (has_full_log(*node)) return str_cat("the disk of ", id, " is full");
     if (node->raft().disk_slow()) return str_cat("the disk of ", id, " is not responding");
     if (std::string why = out_of_sync(cluster, *node); !why.empty()) return why;
     const std::string why = not_ready(*node, "tables");
@@ -128,12 +128,6 @@ bool counts_no_chunks(const pb::NodeStatus& leader) {
     return !leader.version().empty() && leader.raft().feature_level() == 0;
 }
 
-// Less than a chunk of the default size fits above the reserve.
-bool is_chunk_store_full(const pb::ChunkStats& stats) {
-    constexpr uint64_t kChunkBytes = uint64_t{8} << 20;
-    return stats.disk_total_bytes() > 0 && stats.disk_free_bytes() < stats.disk_reserve_bytes() + kChunkBytes;
-}
-
 // A new chunk is on a majority of its copies when it is acknowledged: so many nodes must be there that store some.
 std::string no_room_for_copies(const LedCluster& cluster, std::string_view leaving) {
     const pb::NodeStatus& leader = cluster.leader;
@@ -146,11 +140,12 @@ std::string no_room_for_copies(const LedCluster& cluster, std::string_view leavi
     const uint32_t most = std::max(leader.copies(), leader.copies_report().most_copies());
     const size_t copies = std::min<size_t>(most, nodes.size());
     const size_t needed = copies / 2 + 1;
+    // Where writes fail already, full disks must not forbid the restart that adds a disk.
+    const bool needs_space = leaving.empty() || no_room_for_copies(cluster, "").empty();
     std::string full;
     const auto able = [&](const std::string& id) {
         const pb::NodeStatus* node = id == leaving ? nullptr : cluster.find(id);
-        // Full disks must not forbid the restart that adds a disk.
-        if (node != nullptr && leaving.empty() && is_chunk_store_full(node->chunks())) {
+        if (node != nullptr && needs_space && has_full_chunk_store(*node)) {
             str_append(&full, full.empty() ? "; no free space on " : ", ", id);
             return false;
         }
@@ -312,7 +307,12 @@ class RangeData final : public ReplicatedData {
         const std::string dead =
             finding_text(report.unavailable(), lacks_documents ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
-        if (has_full_log(cluster)) return dead + ". Free some disk space";
+        if (std::ranges::any_of(cluster.status.nodes(), has_full_log)) return dead + ". Free some disk space";
+        // Forced recovery loses writes, which a node that is merely slow or cut off still has.
+        if (report.unavailable().with_live_majority() == report.unavailable().count() ||
+            std::ranges::any_of(cluster.status.nodes(), &pb::NodeStatus::slow)) {
+            return dead + ". Check the network and the disks of its nodes";
+        }
         if (lacks_documents) {
             return str_cat(dead,
                            ". Start the missing nodes. If none has all documents, `sandstore cluster recover-tables` "
@@ -364,12 +364,6 @@ class RangeData final : public ReplicatedData {
     }
 
  private:
-    static bool has_full_log(const LedCluster& cluster) {
-        return std::ranges::any_of(cluster.status.nodes(), [](const pb::NodeStatus& node) {
-            return !node.groups().replicas().disk_full().empty();
-        });
-    }
-
     static std::string unready_member(const LedCluster& cluster, std::string_view besides) {
         for (const pb::NodeStatus& node : cluster.status.nodes()) {
             const std::string& why = node.groups().replicas().not_ready();

@@ -9,6 +9,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
+#include "services/status/problems.h"
 #include "services/status/readiness.h"
 
 namespace sandstore {
@@ -358,6 +359,16 @@ std::string_view peer_state_name(pb::RaftPeerStatus::State state) {
     }
 }
 
+static Json::Value problem_json(const Problem& problem) {
+    Json::Value json;
+    json["kind"] = std::string(problem.kind);
+    json["severity"] = problem.severity();
+    if (!problem.node.empty()) json["node"] = problem.node;
+    json["message"] = problem.message;
+    json["advice"] = problem.advice;
+    return json;
+}
+
 Json::Value status_json(const pb::ClusterStatus& status) {
     Json::Value json(Json::objectValue);
     json["cluster_id"] = status.cluster_id();
@@ -370,6 +381,8 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     json["intact"] = verdict_json(copies_are_intact(status));
     json["warnings"] = Json::Value(Json::arrayValue);
     for (const std::string& warning : warnings(status)) json["warnings"].append(warning);
+    json["problems"] = Json::Value(Json::arrayValue);
+    for (const Problem& problem : problems_of(status)) json["problems"].append(problem_json(problem));
     if (status.has_groups() && status.groups().problem().empty()) json["ranges"] = ranges_json(status);
     for (const pb::NodeStatus& node : status.nodes()) {
         if (node.id() == status.leader_id()) json["copies"] = copies_json(status, node);

@@ -88,7 +88,7 @@ class FullDisk(ClusterTest):
     def test_a_put_that_cannot_succeed_fills_nobody_elses_disk(self):
         """One disk of three is full, and another node is away: what is stored on the third one is of no use."""
         cluster = self.small_disks(which=[1])
-        healthy, full, away = cluster.nodes
+        healthy, _, away = cluster.nodes
         away.kill()
         stored = lambda: len(volumes.chunks(healthy.data_dir))
         most = 0
@@ -165,7 +165,7 @@ class FullDisk(ClusterTest):
     def test_every_interface_reports_one_full_disk_while_another_node_is_down(self):
         """The nodes that are up are a majority, and those with free space are too, but no write can reach one."""
         cluster = self.small_disks(which=[1], cluster=serve_search(serve_etcd_api(self.cluster())))
-        healthy, _, away = cluster.nodes
+        healthy, full, away = cluster.nodes
         s3, search, etcd = S3(healthy.s3_port), Search(healthy.search_port), Gateway(healthy.etcd_port)
         console = http.client.HTTPConnection("127.0.0.1", healthy.http_port, timeout=PATIENCE_S)
         for client in (search, etcd, console):
@@ -221,6 +221,19 @@ class FullDisk(ClusterTest):
             search.refused(429, "cluster_block_exception", "PUT", f"/quiet/_doc/{number}", {})
         self.assertFalse(command("kv", "del", "first"))
         self.assertFalse(command("fs", "rm", "/0"))
+
+    def test_repair_gives_the_replicas_of_a_full_node_to_one_with_space(self):
+        cluster = self.small_disks(which=[1])
+        for number in range(DISK_MIB * 2**20 // FILE_BYTES + 2):
+            cluster.put(f"/{number}", os.urandom(FILE_BYTES))
+        first = cluster.nodes[0]
+        wait_until("replicas are missing", lambda: b"fewer than 3 replicas" in first.get("/health")[1])
+        self.assertEqual(first.get("/health?maintenance")[0], 412)
+        self.assertTrue(cluster.nodes[1].ready())
+        added = cluster.join("node-4").start()
+        done = cluster.sandstore("cluster", "add", added.node_id, added.address)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        wait_until("all chunks have three replicas", lambda: first.get("/health")[0] == 200)
 
     def test_nodes_start_again_on_full_disks(self):
         cluster = self.small_disks()

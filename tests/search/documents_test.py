@@ -212,9 +212,12 @@ class Failover(SearchTest):
         second.kill()
         lost = self.search.request("PUT", "/kept/_doc/3?timeout=1s", {"n": 3})
         self.assertEqual(lost.status, 503, lost.raw)
-        self.assertIn("the outcome is unknown", json.dumps(lost.body))
+        # Only a node that led the shard has logged the write.
+        self.assertRegex(json.dumps(lost.body), "the outcome is unknown|the write was not applied")
         second.start()
         wait_until("writes succeed again", lambda: self.search.request("PUT", "/kept/_doc/4", {}).status < 300)
+        if "not applied" in json.dumps(lost.body):
+            self.assertEqual(self.search.request("GET", "/kept/_doc/3").status, 404)
 
 
 if __name__ == "__main__":

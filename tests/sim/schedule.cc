@@ -208,6 +208,7 @@ const std::map<std::string, int64_t>& default_settings() {
         {"volume_bytes", 1024 * 1024},
         {"vacuum_percent", 30},
         {"encrypts_from", 0},  // Nodes have keys from this start of any of them on; 0: never.
+        {"probe_ms", 0},       // Not 0: nodes probe their peers at this interval.
         {"pages_state", 0},    // 1: state is on disk, and each node has a cache of another size.
         {"chunk_disks", 0},    // Of each node, for chunks; 0: they stand on the disk of its log.
         {"scrub", 0},          // Not 0: all chunks are verified all the time, and at the end bits flip on a disk.

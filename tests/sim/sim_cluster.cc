@@ -16,6 +16,7 @@
 #include "actors/log/log_store.h"
 #include "actors/log/snapshot_store.h"
 #include "actors/mount/mount_actor.h"
+#include "actors/peers/peer_monitor.h"
 #include "actors/placement/mover.h"
 #include "actors/raft/raft_node.h"
 #include "actors/root/file_state_machine.h"
@@ -142,8 +143,9 @@ SimCluster::SimCluster(int nodes, uint64_t seed, SimOptions options)
         check_step();
         if (after_step) after_step();
     };
-    network_.on_send = [this](const std::string& from, const std::string& to, const Message& message) {
-        if (message->from_instance() != 0) return;
+    network_.on_send = [this](const std::string& from, const std::string& hop, const Message& message) {
+        if (message->from_instance() != 0 || !message->relay().from().empty()) return;
+        const std::string& to = message->has_relay() ? message->relay().to() : hop;
         invariants_.on_send(from, message);
         conduct_.on_send(from, to, message, runtime_.now_us());
         promises_.on_send(from, to, message);
@@ -229,6 +231,15 @@ void SimCluster::start(const std::string& id) {
     snapshot_conduct_.node_started(id);
     watch(dispatcher, id);
     post_start_messages(dispatcher, id, level);
+    if (options_.probe_ms != 0) {
+        add<PeerMonitor>(dispatcher, pb::ACTOR_PEERS);
+        pb::StartPeers peers;
+        peers.set_node_id(id);
+        peers.set_interval_us(options_.probe_ms * 1000);
+        peers.set_silent_rounds(8);
+        peers.add_disks("/data");
+        dispatcher.send(pb::ACTOR_PEERS, message_of(std::move(peers)));
+    }
     if (options_.monitors_resources) {
         dispatcher.send(pb::ACTOR_RESOURCES, message_of(resource_limits_of(id, options_)));
     }
@@ -445,6 +456,7 @@ void SimCluster::add_client(const std::string& id) {
     add<ClientActor>(dispatcher, pb::ACTOR_CLIENT);
     watch(dispatcher, id);
     pb::StartClient start;
+    start.set_hedges_reads(options_.probe_ms != 0);
     for (const std::string& node : ids_) start.add_servers(SimNetwork::address_of(node));
     start.set_chunk_bytes_max(options_.client_chunk_bytes);
     start.set_attempt_timeout_ms(options_.attempt_timeout_ms);
@@ -602,7 +614,7 @@ void SimCluster::watch(Dispatcher& dispatcher, const std::string& id) {
     const bool is_node = disks_.contains(id);
     dispatcher.set_observer([this, id, is_node](const Message& message) {
         if (on_deliver) on_deliver(id, message);
-        if (is_node) clock_conduct_.on_deliver(id, message, runtime_.now_us(), runtime_.wall_us(id));
+        if (is_node) clock_conduct_.on_deliver(id, message, runtime_.now_us(), runtime_.node(id)->wall_us());
         // What is judged here are the files and the first group's log; tables are by what clients see of them.
         const pb::ActorKind to = message->to_actor();
         const bool is_of_tables = to == pb::ACTOR_GROUPS || to == pb::ACTOR_GROUP_LOGS || message->to_instance() != 0;

@@ -80,6 +80,7 @@ struct SimOptions {
     bool varied = false;              // Nodes have sizes of their own, up to four times these.
     bool monitors_resources = false;  // Nodes run a ResourceMonitor,
     std::map<std::string, uint64_t> memory_limits;  // with this limit, by node, and a ceiling of twice as much.
+    uint64_t probe_ms = 0;     // Not 0: nodes run a PeerMonitor with this interval, and clients hedge their reads.
     bool pages_state = false;  // Each start of a node draws a cache size, from nothing to all of the state.
 };
 

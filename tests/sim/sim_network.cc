@@ -124,11 +124,15 @@ void SimNetwork::tell(const std::string& to, const std::string& about, bool up) 
             if (found == members_.end()) return;
             if (!up) found->second.dispatcher->node_unreachable(about, "connection lost");
             if (found->second.is_client) return;
-            for (const pb::ActorKind actor : {pb::ACTOR_RAFT, pb::ACTOR_FILES, pb::ACTOR_STATUS, pb::ACTOR_CHUNKS,
-                                              pb::ACTOR_MOVER, pb::ACTOR_CODER, pb::ACTOR_BALANCER}) {
+            std::vector listeners = {pb::ACTOR_RAFT,  pb::ACTOR_FILES, pb::ACTOR_STATUS,  pb::ACTOR_CHUNKS,
+                                     pb::ACTOR_MOVER, pb::ACTOR_CODER, pb::ACTOR_BALANCER};
+            const bool has_monitor = found->second.dispatcher->actor({pb::ACTOR_PEERS}) != nullptr;
+            if (has_monitor) listeners = {pb::ACTOR_PEERS, pb::ACTOR_STATUS};
+            for (const pb::ActorKind actor : listeners) {
                 Message message;
                 if (up) {
                     message->mutable_peer_up()->set_node_id(about);
+                    message->mutable_peer_up()->set_takes_probes(has_monitor);
                 } else {
                     message->mutable_peer_down()->set_node_id(about);
                 }

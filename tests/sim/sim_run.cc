@@ -71,6 +71,7 @@ SimOptions options_of(const Schedule& schedule) {
     options.client_chunk_bytes = setting("chunk_bytes_max");
     options.volume_bytes = setting("volume_bytes");
     options.encrypts_from = setting("encrypts_from");
+    options.probe_ms = static_cast<uint64_t>(setting("probe_ms"));
     options.pages_state = setting("pages_state") != 0;
     options.chunk_disks = static_cast<uint32_t>(setting("chunk_disks"));
     options.vacuum_percent = static_cast<uint32_t>(setting("vacuum_percent"));
@@ -389,7 +390,7 @@ std::string Run::file_to_code() {
     pb::RangesToCode query;
     query.set_limit(1);
     // A leader whose clock was fast has changed files in what is the future of this one: they are not at rest.
-    query.set_changed_before_us(cluster_.runtime().wall_us(cluster_.leader()));
+    query.set_changed_before_us(cluster_.runtime().node(cluster_.leader())->wall_us());
     query.set_range_bytes_max(kSimRangeBytesMax);
     query.set_part_bytes_min(kSimPartBytesMin);
     pb::QueryResult result;

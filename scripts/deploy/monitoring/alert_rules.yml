@@ -363,6 +363,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full"
           description: "There is no free space for the log. No data is lost, but this node cannot accept writes."
           runbook: docs/operations/troubleshooting.md#a-full-disk
+      - alert: SandstoreProblem
+        expr: max by (kind, level, member) (sandstore_problems{job="sandstore"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster reports {{ $labels.kind }} {{ $labels.member }}"
+          description: "`sandstore status` shows this {{ $labels.level }} problem and its remedy."
+          runbook: docs/operations/troubleshooting.md#a-problem-is-listed
       - alert: SandstoreClockOff
         expr: abs(sandstore_time_seconds{job="sandstore"} - timestamp(sandstore_time_seconds{job="sandstore"})) > 1
         for: 2m

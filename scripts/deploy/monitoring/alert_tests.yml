@@ -574,6 +574,18 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreDiskFull", alertstate="firing"}) or vector(0)
         eval_time: 12m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreProblem
+    interval: 1m
+    input_series:
+      - series: 'sandstore_problems{job="sandstore", instance="node-1", kind="slow_disk", level="warning", member="node-2"}'
+        values: '0x10 1x30'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreProblem", alertstate="firing"}) or vector(0)
+        eval_time: 13m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreProblem", alertstate="firing"}) or vector(0)
+        eval_time: 18m
+        exp_samples: [{labels: '{}', value: 1}]
   - name: SandstoreClockOff
     interval: 1m
     input_series:

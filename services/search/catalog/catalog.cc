@@ -61,6 +61,10 @@ Catalog::Catalog(cluster::Router& router, Options options)
 
 Catalog::~Catalog() = default;
 
+uint64_t Catalog::stale_read_us() const {
+    return parts_->mirror.stale_read_us();
+}
+
 Task<MetadataPointer> Catalog::read_latest() {
     const CatalogPointer state = co_await parts_->mirror.read(false);
     co_return metadata_of(state);

@@ -42,6 +42,7 @@ class Catalog {
     Task<MetadataPointer> read_latest();
     // As read_latest(), but without a majority it returns the last known metadata after a short wait.
     Task<MetadataPointer> read();
+    uint64_t stale_read_us() const;      // When that last happened.
     MetadataPointer last_known() const;  // Never null.
 
     // `body` has "settings", "mappings" and "aliases", or is null; matching templates are applied. When it returns, the

@@ -50,6 +50,7 @@ Task<CatalogPointer> CatalogMirror::read(bool may_be_stale) {
     std::optional<Error> failure = co_await outcome;
     if (!failure) co_return state_;
     if (!may_be_stale || failure->status == 500) throw std::move(*failure);
+    stale_read_us_ = router_.now_us();
     if (has_loaded_) co_return state_;
     co_return co_await read_any_replica(std::move(*failure));
 }

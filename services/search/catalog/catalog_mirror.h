@@ -26,6 +26,7 @@ class CatalogMirror {
 
     // With `may_be_stale`, returns the last known state if the table does not answer in time. Throws Error.
     Task<CatalogPointer> read(bool may_be_stale);
+    uint64_t stale_read_us() const { return stale_read_us_; }  // When that last happened.
     // Never older than what read() has returned, also on a node that started without a majority.
     const CatalogPointer& last_known() const { return stale_state_ ? stale_state_ : state_; }
 
@@ -59,6 +60,7 @@ class CatalogMirror {
     std::set<std::string> undecoded_;  // The keys in which `copy_` is ahead of `state_`.
     CatalogPointer state_ = std::make_shared<CatalogState>();
     bool has_loaded_ = false;
+    uint64_t stale_read_us_ = 0;
     CatalogPointer stale_state_;  // Until it has loaded: what some replica had, without a majority.
 
     std::vector<Reader> current_readers_;  // Of the round in flight.

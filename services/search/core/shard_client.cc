@@ -49,10 +49,11 @@ bool is_shard_refusal(pb::StatusCode code) {
 // What the failed attempts of one request have shown.
 class ShardFailures {
  public:
-    void note(const std::string& node, const pb::Status& status, bool was_sent) {
+    void note(const std::string& node, const pb::Status& status, bool may_be_applied) {
         const pb::StatusCode code = status.code();
         const bool is_refusal = is_shard_refusal(code);
-        if (was_sent && !is_refusal && code != pb::STATUS_ENOENT) may_have_effect_ = true;
+        if (may_be_applied && !is_refusal && code != pb::STATUS_ENOENT && doubt_.empty())
+            doubt_ = str_cat(node, ": ", status.message());
         // A replica that refuses says more than one that is down.
         if (refusal_ != pb::STATUS_OK && !is_refusal) return;
         refusal_ = is_refusal ? code : pb::STATUS_OK;
@@ -60,16 +61,17 @@ class ShardFailures {
     }
     void begin_round() { refusal_ = pb::STATUS_OK; }
     pb::StatusCode refusal() const { return refusal_; }
-    bool may_have_effect() const { return may_have_effect_; }
+    bool may_have_effect() const { return !doubt_.empty(); }
 
     Error error(const IndexDefinition& index, uint32_t shard, bool is_write) const {
         const std::string name = str_cat("[", index.name, "][", shard, "] ");
-        const bool is_unknown = is_write && may_have_effect_;
+        const bool is_unknown = is_write && may_have_effect();
         if (refusal_ == pb::STATUS_ENOSPC && !is_unknown)
             return {429, "cluster_block_exception", str_cat(name, "has no room for writes (", why_, ")")};
         if (refusal_ != pb::STATUS_OK && !is_unknown)
             return {429, "rejected_execution_exception", str_cat(name, "rejected the request (", why_, ")")};
         Error error(503, std::string(kUnavailableShards), str_cat(name, "is not available (", why_, ")"));
+        if (is_unknown && doubt_ != why_) str_append(&error.reason, " after an earlier attempt (", doubt_, ")");
         if (is_write) error.reason += is_unknown ? kOutcomeUnknown : "; the write was not applied";
         return error.with("index", index.name).with("shard", str_cat(shard)).with("index_uuid", index.uuid);
     }
@@ -79,7 +81,7 @@ class ShardFailures {
  private:
     std::string why_ = "no node has a data replica";
     pb::StatusCode refusal_ = pb::STATUS_OK;
-    bool may_have_effect_ = false;
+    std::string doubt_;  // The first attempt that may have been applied.
 };
 
 // Sends one request to one node, and again with the index's definition if the replica asks for that.
@@ -152,6 +154,10 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 const std::string node = location.nodes[attempt];
                 // No response from a node that is down would turn a refusal into an unknown outcome.
                 if (failures.refusal() != pb::STATUS_OK && router_.world().is_down(node)) continue;
+                if (is_write && location.group->is_cut_off()) {
+                    failures.note(node, make_status(pb::STATUS_UNAVAILABLE, cluster::kCutOff), false);
+                    break;
+                }
                 call.set_kind(attempt < replicas ? kind : pb::ShardCall::LOCAL);
                 if (delivery.guard) co_await delivery.guard(is_retry);
                 const uint64_t left_us = until_us - std::min(until_us, router_.now_us());
@@ -173,7 +179,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                     co_return answer;
                 }
                 if (!answer.error) answer.node = node;
-                failures.note(node, status, !reply->request_failed().not_sent());
+                failures.note(node, status, !reply->request_failed().not_sent() && !reply->shard_reply().not_applied());
                 const bool lacks_majority = status.message().find("no majority") != std::string::npos;
                 lacks_leader = lacks_leader || lacks_majority;
                 if (call.kind() == pb::ShardCall::SEARCH && lacks_majority && !expects_recovery)
@@ -188,6 +194,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
             // One particular replica may be gone, or may take long to catch up, while its shard is healthy.
             const bool waits =
                 expects_recovery && failures.refusal() == pb::STATUS_OK && (options.node.empty() || lacks_leader);
+            if (location.group && location.group->is_cut_off()) break;
             if ((now_us + backoff.next_us() >= until_us && !waits) ||
                 (is_refused && !(is_write && failures.may_have_effect())))
                 break;

@@ -282,6 +282,23 @@ TEST(SimKeyspace, keepalives_hold_a_lease_across_a_leader_change_with_few_log_en
     EXPECT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 0);
 }
 
+// Applying takes no virtual time, so the test checks what a keepalive would wait for.
+TEST(SimKeyspace, a_keepalive_does_not_wait_for_entries_to_be_applied) {
+    KeyspaceRun run(7);
+    KeyspaceClient& client = run.client(run.follower());
+    pb::ChangeKeyspace grant;
+    grant.mutable_grant()->set_ttl(5);
+    const int64_t lease = run.finish(client.change(grant)).lease().id();
+    std::vector<uint64_t> awaited;
+    run.cluster().on_deliver = [&awaited](const std::string&, const Message& message) {
+        if (message->to_actor() == pb::ACTOR_STATE_MACHINE && message->query().read_keyspace().renews())
+            awaited.push_back(message->query().minimum_index());
+    };
+    EXPECT_EQ(run.finish(client.keep_alive(lease)).lease().ttl(), 5);
+    EXPECT_EQ(awaited, std::vector<uint64_t>{0});
+    run.cluster().on_deliver = nullptr;
+}
+
 TEST(SpanIndex, finds_the_spans_of_a_key_and_examines_few_others) {
     RandomStream dice(8, 8);
     std::vector<WatchHub::Watch> watches(4000);

@@ -46,6 +46,58 @@ TEST_F(ClientReadChunkTest, the_whole_chunk_comes_from_one_replica) {
     kit_->expect_nothing();
 }
 
+TEST_F(ClientReadChunkTest, a_slow_read_is_hedged_and_the_first_good_response_counts) {
+    pb::StartClient start = start_client({"a:1"});
+    start.set_hedges_reads(true);
+    kit_->deliver(message_of(start), kProgram);
+    for (const bool hedge_fails : {false, true}) {
+        const uint64_t request = ask({"b:1", "c:1"});
+        const Message first = take_get();
+        kit_->advance(kSecond / 10);
+        const Message second = take_get();
+        EXPECT_NE(first->to_node(), second->to_node());
+        hedge_fails ? fail(second, pb::STATUS_ENOENT) : serve(second, pattern(300));
+        EXPECT_EQ(answers(*kit_, request), hedge_fails ? 0u : 1u);
+        serve(first, pattern(300));
+        EXPECT_EQ(code_of(request), pb::STATUS_OK);
+        kit_->expect_nothing();
+    }
+}
+
+TEST_F(ClientReadChunkTest, a_node_that_the_leader_advises_against_is_asked_last) {
+    const uint64_t stat = kit_->request(stat_query("/"), kProgram, kSecond);
+    Message result = query_result();
+    result->mutable_advice()->add_avoid()->set_address("b:1");
+    kit_->answer(kit_->take(pb::Envelope::kQuery), std::move(result));
+    kit_->take_answer(stat);
+    for (int i = 0; i < 20; ++i) {
+        ask({"b:1", "c:1"});
+        EXPECT_EQ(take_get()->to_node(), "@c:1");
+    }
+}
+
+TEST_F(ClientReadChunkTest, a_node_reads_from_itself_then_its_zone_and_last_from_a_slow_peer) {
+    pb::StartClient start = start_client({"a:1"});
+    pb::PeerView view;
+    view.set_node_id("d");
+    for (const char* id : {"a", "b", "c", "d"}) {
+        pb::Member& member = *start.add_members();
+        member.set_id(id);
+        member.set_address(str_cat(id, ":1"));
+        if (id != view.node_id()) view.add_peers()->set_id(id);
+    }
+    view.mutable_peers(0)->mutable_condition()->set_slow(true);
+    view.mutable_peers(2)->set_same_zone(true);
+    kit_->deliver(message_of(start), kProgram);
+    kit_->deliver(message_of(view), kProgram);
+    ask({"a:1", "b:1", "c:1", "d:1"});
+    for (const char* id : {"d", "c", "b", "a"}) {
+        const Message get = take_get();
+        EXPECT_EQ(get->to_node(), id);
+        fail(get, pb::STATUS_ENOENT);
+    }
+}
+
 TEST_F(ClientReadChunkTest, a_replica_without_it_with_a_damaged_one_or_with_other_bytes_is_passed_over) {
     const uint64_t request = ask({"b:1", "c:1", "d:1", "e:1"});
     fail(take_get(), pb::STATUS_CORRUPTED);

@@ -462,10 +462,11 @@ TEST(HttpServer, a_check_can_be_left_out_and_an_unknown_one_is_refused) {
     EXPECT_EQ(web.asked.size(), asked);
 }
 
-TEST(HttpServer, a_node_whose_disk_is_full_or_hangs_is_not_ready) {
+TEST(HttpServer, a_node_is_ready_with_a_full_disk_but_not_with_a_hung_one) {
     Web web;
     web.status.mutable_nodes(0)->mutable_raft()->set_disk_full(true);
-    EXPECT_EQ(body_of(web.get("/readyz")), "the disk is full: writes are rejected\n");
+    EXPECT_EQ(body_of(web.get("/readyz")), "ok\n");
+    EXPECT_TRUE(has(web.get("/readyz?verbose"), "[!] disk: the disk is full"));
     web.status.mutable_nodes(0)->mutable_raft()->set_disk_full(false);
     web.status.mutable_nodes(0)->mutable_raft()->set_disk_slow(true);
     EXPECT_EQ(body_of(web.get("/readyz")), "the disk is not responding\n");

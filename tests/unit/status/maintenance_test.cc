@@ -4,7 +4,10 @@
 
 #include <functional>
 
+#include "runtime/failure_streak.h"
 #include "runtime/text.h"
+#include "services/status/balancer_polls.h"
+#include "services/status/problems.h"
 #include "services/status/readiness.h"
 #include "services/status/rollout.h"
 
@@ -66,6 +69,87 @@ TEST(Maintenance, any_one_of_three_healthy_nodes_may_be_stopped) {
     EXPECT_NE(leader.why.find("it is the leader"), std::string::npos) << leader.why;
     EXPECT_NE(leader.why.find("sandstore cluster transfer"), std::string::npos);
     EXPECT_EQ(cluster_serves(status).why, "the cluster is available; node-1 is the leader in term 4");
+}
+
+TEST(Maintenance, a_stop_must_leave_enough_nodes_with_space) {
+    pb::ClusterStatus status = cluster_of(3);
+    status.mutable_nodes(2)->mutable_chunks()->set_disk_total_bytes(1 << 30);
+    EXPECT_FALSE(may_be_stopped(status, "node-2").yes);
+    EXPECT_TRUE(may_be_stopped(status, "node-3").yes);
+    status.mutable_nodes(1)->mutable_chunks()->set_disk_total_bytes(1 << 30);
+    EXPECT_TRUE(may_be_stopped(status, "node-2").yes) << "writes fail already, and the restart adds a disk";
+}
+
+TEST(Maintenance, a_relay_may_not_be_stopped) {
+    pb::ClusterStatus status = cluster_of(3);
+    pb::PeerView::Peer& peer = *status.mutable_nodes(0)->mutable_view()->add_peers();
+    peer.set_id("node-2");
+    peer.set_via("node-3");
+    EXPECT_FALSE(may_be_stopped(status, "node-3").yes);
+    EXPECT_TRUE(may_be_stopped(status, "node-2").yes);
+}
+
+TEST(Problems, forced_recovery_is_not_recommended_while_a_majority_is_alive) {
+    pb::ClusterStatus status = cluster_of(3);
+    pb::GroupsReport::Finding& unavailable = *status.mutable_groups()->mutable_unavailable();
+    unavailable.set_count(1);
+    unavailable.add_examples()->set_table("table t");
+    EXPECT_NE(problems_text(problems_of(status), "").find("recover"), std::string::npos);
+    unavailable.set_with_live_majority(1);
+    EXPECT_EQ(problems_text(problems_of(status), "").find("recover"), std::string::npos);
+}
+
+TEST(Problems, each_kind_names_its_node_and_a_remedy) {
+    using Node = pb::NodeStatus;
+    using Report = pb::ReportedProblem;
+    const auto fill_data_directory = [](Node& node) {
+        node.mutable_chunks()->add_disks();
+        node.mutable_view()->mutable_measures()->set_data_total_bytes(1000);
+    };
+    const std::tuple<std::string_view, bool, std::function<void(Node&)>> faults[] = {
+        {"disk_failed", true, [](Node& node) { node.mutable_chunks()->add_disks()->set_problem("I/O error"); }},
+        {"disk_full", true, [](Node& node) { node.mutable_raft()->set_disk_full(true); }},
+        {"low_space", true, fill_data_directory},
+        {"clock_offset", true, [](Node& node) { node.mutable_view()->mutable_measures()->set_clock_disputed(true); }},
+        {"certificate_expires", true, [](Node& node) { node.add_problems()->set_kind(Report::CERTIFICATE_EXPIRES); }},
+        {"memory_exhausted", false, [](Node& node) { node.mutable_memory()->set_full(true); }},
+        {"log_stuck", false, [](Node& node) { node.add_problems()->set_kind(Report::LOG_STUCK); }},
+        {"service_errors", false, [](Node& node) { node.add_problems()->set_kind(Report::SERVICE_ERRORS); }},
+    };
+    EXPECT_TRUE(problems_of(cluster_of(3)).empty());
+    for (const auto& [kind, stays_healthy, inject] : faults) {
+        pb::ClusterStatus status = cluster_of(3);
+        inject(*status.mutable_nodes(1));
+        const std::vector<Problem> found = problems_of(status);
+        ASSERT_FALSE(found.empty()) << kind;
+        EXPECT_EQ(found.back().kind, kind);
+        EXPECT_NE(found.back().message.find("node-2"), std::string::npos) << kind;
+        EXPECT_TRUE(found.back().advice.ends_with('.')) << kind;
+        EXPECT_EQ(cluster_health(status).yes, stays_healthy) << kind;
+    }
+}
+
+TEST(Problems, only_failures_that_last_are_reported) {
+    FailureStreak streak;
+    const auto fails_at = [&streak](uint64_t second) {
+        return streak.note_failure(pb::ReportedProblem::SERVICE_ERRORS, "S3", "500", second * 1'000'000).has_value();
+    };
+    for (const uint64_t second : {100, 101, 102, 103, 200, 300, 305}) EXPECT_FALSE(fails_at(second)) << second;
+    EXPECT_TRUE(fails_at(310));
+    EXPECT_TRUE(streak.note_success().has_value());
+    EXPECT_FALSE(fails_at(311));
+    EXPECT_FALSE(streak.note_success().has_value());
+}
+
+TEST(BalancerPolls, a_stop_waits_for_three_checks_of_a_balancer_and_for_nobody_else) {
+    constexpr uint64_t kStopUs = 100'100'000;
+    BalancerPolls balancer;
+    BalancerPolls script;
+    for (uint64_t at_us = 90'000'000; at_us < kStopUs; at_us += 50'000) script.note("10.0.0.1:1", at_us);
+    EXPECT_FALSE(script.needs_time(kStopUs, kStopUs + 400'000));
+    for (uint64_t at_us = 90'000'000; at_us <= 106'000'000; at_us += 2'000'000) balancer.note("10.0.0.1:1", at_us);
+    EXPECT_TRUE(balancer.needs_time(kStopUs, 106'500'000));
+    EXPECT_FALSE(balancer.needs_time(kStopUs, 107'000'000));
 }
 
 TEST(Maintenance, a_slow_node_may_be_serving_and_is_not_counted_on) {

@@ -74,7 +74,8 @@ TEST(Readiness, a_disk_that_takes_no_writes_is_told_whichever_it_is) {
     EXPECT_EQ(not_ready(node), "the disk is not responding");
     node.mutable_raft()->set_disk_slow(false);
     node.mutable_raft()->set_disk_full(true);
-    EXPECT_EQ(not_ready(node), "the disk is full: writes are rejected");
+    node.mutable_chunks()->clear_problem();
+    EXPECT_EQ(not_ready(node), "") << "a full node serves reads and deletes";
 }
 
 TEST(Readiness, what_its_detail_says_anyway_is_not_said_twice) {

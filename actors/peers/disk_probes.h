@@ -1,0 +1,40 @@
+// Measures how fast this node's disks respond. A probe asks for the free space, so it writes nothing, but it waits
+// behind the disk's other requests. The log's disk also reports its recent syncs.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "actors/peers/recent_minimum.h"
+#include "messages/envelope.pb.h"
+#include "runtime/actor.h"
+
+namespace sandstore {
+
+class DiskProbes {
+ public:
+    void start(const pb::StartPeers& start);
+    void probe(Context& context);                                 // Once in each round.
+    bool on_reply(const Message& reply, const Context& context);  // False: it is no reply to a probe.
+
+    uint64_t latency_us() const;  // Of the slowest disk, sustained over several rounds.
+    void describe(pb::PeerView::Measures* measures) const;
+
+ private:
+    struct Disk {
+        LocalAddress port;
+        std::string directory;
+        RequestId request = 0;  // In flight since `asked_us`.
+        uint64_t asked_us = 0;
+        uint64_t last_us = 0;  // What the last probe took.
+        RecentMinimum recent = {};
+
+        uint64_t latency_us() const { return recent.value(); }
+    };
+
+    std::vector<Disk> disks_;
+    uint64_t data_total_bytes_ = 0;
+    uint64_t data_free_bytes_ = 0;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,82 @@
+// PeerMonitor: the node's one view of its peers and of itself (docs/design/faults.md). It probes all peers in rounds,
+// and decides who is silent, who needs a relay, whether its own disks are slow, and what the cluster's time is.
+//
+// In:  StartPeers        once, before any connection.
+//      PeerUp, PeerDown  from the transport.
+//      PeerProbe         from the other monitors.
+//      Drain             the node is about to stop.
+//      ClusterStatus     this node's own line, for the members, its zone and its logs' free space.
+//      QueryResult       the root group's clock, while the wall clocks are in dispute.
+//      DiskReply, RequestFailed, TimerFired
+// Out: PeerView          to the dispatcher and to the actors that choose nodes.
+//      PeerUp, PeerDown  to the actors that track peers. A silent peer is down. A relayed one is down only for Raft.
+//      PeerProbe, DiskRequest, ClusterStatusRequest
+//
+// Silence is counted in rounds, not in time, so a node that was itself paused blames nobody. Apart from the time, the
+// view only steers requests: no guarantee depends on it. It persists nothing.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "actors/peers/disk_probes.h"
+#include "actors/peers/majority_clock.h"
+
+namespace sandstore {
+
+class PeerMonitor final : public Actor {
+ public:
+    void receive(Message message, Context& context) override;
+
+ private:
+    struct Peer {
+        pb::PeerView::Route route = pb::PeerView::DOWN;
+        std::string via;
+        bool is_connected = false;
+        bool takes_probes = false;
+        bool is_silent = false;  // Until both connections answer again, or a new one is made.
+        uint32_t unanswered_rounds = 0;
+        pb::PeerProbe reply;  // The last one over the control connection.
+        pb::NodeCondition condition;
+        RecentMinimum round_trips;
+        std::optional<int64_t> clock_base_us;  // See MajorityClock.
+        std::optional<int64_t> confirmed_base_us;
+
+        bool is_reachable() const { return route == pb::PeerView::DIRECT || route == pb::PeerView::RELAYED; }
+        bool is_probed() const { return is_connected && takes_probes && !is_silent; }
+    };
+
+    void on_peer_up(const pb::PeerUp& up, Context& context);
+    void on_peer_down(const std::string& node, Context& context);
+    void on_probe(const std::string& node, const pb::PeerProbe& probe, Context& context);
+    void on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context& context);
+    void on_own_status(const pb::NodeStatus& own);
+    void begin_round(Context& context);
+    void send_probes(const std::string& only, Context& context);
+    pb::PeerProbe describe_self(const Context& context) const;
+
+    void judge_disks(Context& context);
+    void judge_clocks(const Context& context);
+    void choose_route(const std::string& node, Peer& peer, Context& context);
+    const pb::PeerProbe::Sighting* sighting(const std::string& via, const std::string& node) const;
+    pb::PeerView make_view() const;
+    void publish(bool is_due, Context& context);
+
+    pb::StartPeers settings_;
+    uint64_t rounds_ = 0;
+    std::map<std::string, Peer> peers_;  // The other members, and whoever else is connected.
+    std::set<std::string> members_;
+    std::set<std::string> voters_;
+    RequestId status_request_ = 0;
+    std::string zone_;
+    pb::NodeCondition condition_;
+    uint64_t slow_until_round_ = 0;
+    DiskProbes disks_;
+    MajorityClock clock_;
+    std::string published_;  // Without its measures.
+    std::optional<int64_t> published_base_us_;
+    bool has_unseated_leaders_ = false;
+};
+
+}  // namespace sandstore

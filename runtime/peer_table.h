@@ -1,0 +1,47 @@
+// Queries over a node's view of its peers, which the PeerMonitor publishes. Actors keep a copy, and front ends use the
+// dispatcher's. A node that the view does not list counts as healthy, so an empty table changes no decision.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "messages/peers.pb.h"
+
+namespace sandstore {
+
+// A wall clock within this distance of the cluster's time is correct.
+inline constexpr int64_t kClockToleranceUs = 1'000'000;
+
+class PeerTable {
+ public:
+    // From best to worst.
+    enum class Rank : uint8_t { kSelf, kSameZone, kHealthy, kRelayed, kImpaired, kUnreachable };
+
+    void set(pb::PeerView view);
+    const pb::PeerView& view() const { return view_; }
+    uint64_t version() const { return version_; }  // Rises with every set().
+
+    const pb::PeerView::Peer& peer(std::string_view node) const;  // The default instance for an unknown node.
+    bool has_detours() const { return has_detours_; }             // Some peer is silent or relayed.
+
+    Rank rank_for_chunks(std::string_view node) const;
+    // For the replica of a Raft group, which also falls behind on a full disk.
+    Rank rank_for_replicas(std::string_view node) const;
+    bool trusts_own_replicas() const { return rank_for_replicas(view_.node_id()) == Rank::kSelf; }
+    bool should_not_lead() const { return rank_for_chunks(view_.node_id()) != Rank::kSelf; }
+
+    // The round trip to the farthest peer, or 0 if all are in one data center.
+    uint64_t distance_us() const;
+    // Returns `own_wall_us`, unless that differs from the time that a majority of the nodes has confirmed.
+    uint64_t confirmed_wall_us(uint64_t own_wall_us, uint64_t monotonic_us) const;
+
+ private:
+    const pb::NodeCondition& condition_of(std::string_view node) const;
+
+    pb::PeerView view_;
+    uint64_t version_ = 0;
+    bool has_detours_ = false;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,49 @@
+#include "services/status/problem_gauges.h"
+
+#include <set>
+
+#include "net/sleep.h"
+#include "runtime/message_of.h"
+#include "runtime/metrics.h"
+#include "services/status/problems.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kProblemsEveryUs = 10'000'000;
+constexpr std::string_view kProblemsMetric = "sandstore_problems";
+constexpr std::string_view kProblemsHelp = "On the leader: the problems that /health lists.";
+
+Task<Message> ask_own_status(Dispatcher& dispatcher, bool local) {
+    constexpr uint64_t kStatusMaxUs = 30'000'000;
+    pb::ClusterStatusRequest request;
+    request.set_local(local);
+    const Awaited<Message> reply;
+    dispatcher.ask(pb::ACTOR_STATUS, message_of(request), kStatusMaxUs, reply.callback());
+    co_return co_await reply;
+}
+
+}  // namespace
+
+Task<> export_problems(event_base* base, Dispatcher& dispatcher) {
+    dispatcher.metrics().gauge(kProblemsMetric, kProblemsHelp,
+                               {{"kind", "unavailable"}, {"level", "critical"}, {"member", ""}});
+    std::multiset<Gauge*> raised;
+    while (true) {
+        co_await sleep_on(base, kProblemsEveryUs);
+        Message reply = co_await ask_own_status(dispatcher, true);
+        const bool leads = reply->cluster_status().leader_id() == dispatcher.node_id();
+        if (leads) reply = co_await ask_own_status(dispatcher, false);
+        if (reply->cluster_status().nodes().empty()) continue;
+        for (Gauge* gauge : std::exchange(raised, {})) gauge->set(0);
+        if (!leads) continue;
+        for (const Problem& problem : problems_of(reply->cluster_status())) {
+            const MetricLabels labels = {
+                {"kind", std::string(problem.kind)}, {"level", problem.severity()}, {"member", problem.node}};
+            Gauge* gauge = *raised.insert(&dispatcher.metrics().gauge(kProblemsMetric, kProblemsHelp, labels));
+            gauge->set(static_cast<double>(raised.count(gauge)));
+        }
+    }
+}
+
+}  // namespace sandstore

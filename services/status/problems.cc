@@ -1,0 +1,207 @@
+#include "services/status/problems.h"
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "runtime/members.h"
+#include "runtime/peer_table.h"
+#include "runtime/text.h"
+#include "services/status/maintenance.h"
+#include "services/status/readiness.h"
+#include "services/status/status_json.h"
+
+namespace sandstore {
+namespace {
+
+class NodeProblems {
+ public:
+    explicit NodeProblems(const pb::NodeStatus& node)
+        : node_(node), id_(node.id()), measures_(node.view().measures()) {}
+
+    std::vector<Problem> collect() && {
+        add_space();
+        add_disks();
+        add_links();
+        add_clock();
+        for (const pb::ReportedProblem& report : node_.problems()) add_reported(report);
+        if (const std::string why = memory_problem(node_); !why.empty()) {
+            add("memory_exhausted", str_cat(id_, ": ", why),
+                "`sandstore status --memory-shares` shows what uses the memory.");
+        }
+        return std::move(found_);
+    }
+
+ private:
+    Problem& add(std::string_view kind, std::string message, std::string advice) {
+        return found_.emplace_back(Problem{kind, false, id_, std::move(message), std::move(advice)});
+    }
+
+    void add_if_low(uint64_t free_bytes, uint64_t total_bytes, std::string_view where, const char* advice) {
+        constexpr uint64_t kLowSpaceDivisor = 10;
+        if (free_bytes >= total_bytes / kLowSpaceDivisor) return;
+        add("low_space", str_cat(id_, " has ", free_bytes * 100 / total_bytes, "% free disk space", where), advice);
+    }
+
+    void add_space() {
+        constexpr const char* kAdvice =
+            "Delete data, add a disk or a node, or rebalance if other nodes have more free space.";
+        const pb::ChunkStats& chunks = node_.chunks();
+        if (has_full_log(node_) || has_full_chunk_store(node_)) {
+            add("disk_full",
+                str_cat(id_, " has no disk space for ", has_full_log(node_) ? "its Raft logs" : "new file data"),
+                kAdvice);
+        }
+        add_if_low(chunks.disk_free_bytes(), chunks.disk_total_bytes(), "", kAdvice);
+        if (chunks.disks().empty()) return;
+        add_if_low(measures_.data_free_bytes(), measures_.data_total_bytes(), " in its data directory",
+                   "Enlarge that file system, or delete rows or indices. Logs and metadata cannot use --chunk-dirs.");
+    }
+
+    void add_disks() {
+        // The last disk is never taken out of use. A chunk store that has not reported yet is only starting.
+        if (!node_.chunks().problem().empty() && !node_.chunks().node_id().empty()) {
+            add("disk_failed", str_cat(id_, " cannot store file data: ", node_.chunks().problem()),
+                "Check or replace its disks, and restart the node.");
+        }
+        for (const pb::ChunkDiskStats& disk : node_.chunks().disks()) {
+            if (disk.problem().empty()) continue;
+            add("disk_failed", str_cat("the disk ", disk.directory(), " of ", id_, " is out of use: ", disk.problem()),
+                "Replace or remount the disk, and restart the node. Its chunks are rebuilt automatically.");
+        }
+        if (!node_.view().condition().slow() && !has_hung_disk(node_)) return;
+        add("slow_disk",
+            str_cat("the disk ", measures_.slowest_disk(), " of ", id_, " is slow: a request takes ",
+                    measures_.disk_latency_us() / 1000, " ms"),
+            "Check the device and what else uses it, and replace it if this lasts.");
+    }
+
+    void add_links() {
+        for (const pb::PeerView::Peer& peer : node_.view().peers()) {
+            if (peer.route() != pb::PeerView::RELAYED) continue;
+            add("broken_link",
+                str_cat("the link from ", id_, " to ", peer.id(), " is broken, and ", peer.via(),
+                        " relays their messages"),
+                "Check the firewall, routes and certificates of both nodes. Do not stop the relay until then.");
+        }
+    }
+
+    void add_clock() {
+        const int64_t offset_us = measures_.clock_offset_us();
+        if (measures_.clock_disputed()) {
+            add("clock_offset", str_cat("the clocks that ", id_, " sees disagree, so its time is a guess"),
+                "Run NTP on all nodes, and start those that are down.");
+        } else if (std::abs(offset_us) > kClockToleranceUs) {
+            add("clock_offset",
+                str_cat("the clock of ", id_, " is ", (std::abs(offset_us) + 500'000) / 1'000'000,
+                        offset_us > 0 ? " s ahead" : " s behind"),
+                "Run NTP on that machine. Until then the node uses the time of the majority.");
+        }
+    }
+
+    void add_reported(const pb::ReportedProblem& report) {
+        switch (report.kind()) {
+            case pb::ReportedProblem::SERVICE_ERRORS:
+                add("service_errors", str_cat(report.subject(), " keeps answering ", report.detail(), " on ", id_),
+                    "Fix the other problems first. The responses and the node's log give the cause.")
+                    .is_critical = true;
+                break;
+            case pb::ReportedProblem::LOG_STUCK:
+                add("log_stuck",
+                    str_cat("the Raft log of group ", report.subject(), " is stuck: its leader, ", id_,
+                            ", completes no writes"),
+                    "Check the disks of its replicas, which `sandstore cluster groups` lists.")
+                    .is_critical = true;
+                break;
+            case pb::ReportedProblem::CERTIFICATE_EXPIRES:
+                add("certificate_expires", str_cat("the TLS certificate of ", id_, " ", report.detail()),
+                    "Replace the certificate file. The node needs no restart.");
+                break;
+            default:
+                add("warning", str_cat(id_, ": ", report.subject(), " ", report.detail()), "See the node's log.");
+        }
+    }
+
+    const pb::NodeStatus& node_;
+    const std::string& id_;
+    const pb::PeerView::Measures& measures_;
+    std::vector<Problem> found_;
+};
+
+// A node that sees no leader cannot tell a lost majority from its own isolation.
+const char* advice_when_unavailable(const pb::ClusterStatus& status) {
+    if (!status.leader_id().empty())
+        return "Start the nodes that are down, or free the disk space or memory that is exhausted.";
+    return "Start the nodes that are down, and check the network. Ask the other nodes too: this one may be cut off. "
+           "See "
+           "docs/operations/troubleshooting.md.";
+}
+
+void add_problems_of_cluster(const pb::ClusterStatus& status, const pb::CopiesReport& copies,
+                             std::vector<Problem>* all) {
+    if (const Verdict serves = cluster_serves(status); !serves.yes)
+        all->push_back({"unavailable", true, "", serves.why, advice_when_unavailable(status)});
+    if (const std::string shortage = node_shortage(status); !shortage.empty()) {
+        all->push_back({"under_replicated", false, "", shortage,
+                        "Add a node or undo a drain. If you accept the smaller size instead, the data keeps its lower "
+                        "redundancy and is reported as healthy."});
+    }
+    if (const std::string repairs = awaited_repairs(status); !repairs.empty()) {
+        all->push_back({"under_replicated", copies.none() > 0, "", repairs,
+                        "Missing replicas are rebuilt automatically if enough nodes are up. Start the nodes that are "
+                        "down, or add one."});
+    }
+    for (const std::string& warning : warnings(status)) {
+        if (warning.starts_with("maintenance mode")) {
+            all->push_back({"maintenance", false, "", warning, "End maintenance mode when the work is done."});
+        } else {
+            all->push_back({"warning", false, "", warning, "Run `sandstore doctor` for details."});
+        }
+    }
+}
+
+}  // namespace
+
+std::vector<Problem> problems_of_node(const pb::NodeStatus& node) {
+    return NodeProblems(node).collect();
+}
+
+std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
+    const pb::NodeStatus* found = best_informed(status);
+    const pb::NodeStatus& informed = found == nullptr ? pb::NodeStatus::default_instance() : *found;
+    const std::set<std::string> members = members_of(informed.raft().configuration());
+    std::vector<Problem> all;
+    add_problems_of_cluster(status, informed.copies_report(), &all);
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (!members.empty() && !members.contains(node.id())) continue;
+        if (!node.up()) {
+            all.push_back({"node_down", false, node.id(),
+                           node.id() + (node.slow() ? " is not responding in time" : " is down"),
+                           "Start the node. If it is permanently lost, drain it and then remove it."});
+            continue;
+        }
+        if (const std::string why = not_ready(node); !why.empty() && !status.leader_id().empty()) {
+            all.push_back({"node_not_ready", false, node.id(), str_cat(node.id(), " is not ready: ", why),
+                           "If this lasts, check the node's log and run `sandstore doctor`."});
+        }
+        std::ranges::move(problems_of_node(node), std::back_inserter(all));
+    }
+    return all;
+}
+
+std::string problems_text(const std::vector<Problem>& problems, std::string_view verdict) {
+    std::string verdict_advice;
+    std::string text;
+    for (const Problem& problem : problems) {
+        if (problem.node.empty() && verdict.find(problem.message) != std::string_view::npos) {
+            str_append(&verdict_advice, "  ", problem.advice, "\n");
+            continue;
+        }
+        const bool is_down = problem.kind == "node_down";
+        str_append(&text, problem.severity(), ": ", problem.message,
+                   is_down ? "; check /health?maintenance before you stop another node" : "", "\n  ", problem.advice,
+                   "\n");
+    }
+    return verdict_advice + text;
+}
+
+}  // namespace sandstore
