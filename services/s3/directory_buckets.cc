@@ -2,6 +2,7 @@
 
 #include "runtime/text.h"
 #include "services/s3/content.h"
+#include "services/s3/protocol/directory_headers.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -37,6 +38,12 @@ void check_directory_settings(const pb::Bucket& bucket) {
     const auto expires = [](const pb::LifecycleRule& rule) { return rule.days() != 0 || rule.date_us() != 0; };
     if (bucket.has_directory() && std::ranges::any_of(bucket.lifecycle(), expires))
         fail_in_directory_bucket("lifecycle rules that expire objects");
+}
+
+void identify_directory(Call& call) {
+    if (!call.bucket->is_directory() || !call.request.headers.contains(kDirectoryHeader)) return;
+    const pb::BucketDirectory& directory = call.bucket->settings.directory();
+    call.add_header(kDirectoryHeader, str_cat(directory.inode(), "-", directory.birth_time_us()));
 }
 
 Task<pb::ObjectVersion> lease_object(Call& call, BucketPointer bucket, std::string key, uint64_t version) {

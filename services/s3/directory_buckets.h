@@ -12,6 +12,9 @@ Task<> bind_directory(Call& call, std::string path, pb::Bucket* bucket);
 void check_directory_request(const Call& call);
 void check_directory_settings(const pb::Bucket& bucket);
 
+// Adds kDirectoryHeader to the response, if the request asks for it and is for a directory bucket.
+void identify_directory(Call& call);
+
 // Reads an object of a directory bucket again, with a lease that lasts as long as the request. Throws as Call::open().
 Task<pb::ObjectVersion> lease_object(Call& call, BucketPointer bucket, std::string key, uint64_t version);
 

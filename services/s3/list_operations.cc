@@ -2,6 +2,7 @@
 // is deleted, split or merged meanwhile.
 #include "runtime/crc32c.h"
 #include "services/s3/content.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/directory_headers.h"
@@ -133,6 +134,7 @@ Task<> list_objects(Call& call) {
     if (request.headers.contains(kClusterHeader) && call.options.incarnation)
         call.add_header(kClusterHeader, cluster_header_value(call.options.incarnation()));
     if (call.bucket->is_directory()) call.add_header(kBucketTypeHeader, "directory");
+    identify_directory(call);
     if (const std::string_view type = request.parameter("list-type"); !type.empty())
         number_argument("list-type", type, 1, 2);
     const bool is_first_version = request.parameter("list-type") != "2";

@@ -68,6 +68,7 @@ void add_attributes(Call& call) {
     }
     if (object.has_file() && call.request.headers.contains(kInodeHeader))
         call.add_header(kInodeHeader, object.file().inode());
+    identify_directory(call);
     add_encryption_headers(call);
     add_expiry_header(call, object);
 }
