@@ -34,6 +34,7 @@ constexpr auto kCommandPaths = [] {
         {"key cluster", kLocal, kNone, kNone},
         {"lock", kCluster, kNone, kNone},
         {"ls", kAny, kAny, kAny},
+        {"mv", kAny, kAny, kAny},
         {"policy add", kNone, kNone, kLocal},
         {"policy check", kLocal, kNone, kNone},
         {"policy set", kNone, kNone, kLocal},
