@@ -22,11 +22,13 @@
 namespace sandstore {
 
 class Actor;
+class ClusterTree;
 class DiskCipher;
 class Dispatcher;
 class EventRuntime;
 class Gatekeeper;
 class HttpExchange;
+class Tree;
 class WebSessions;
 
 namespace s3 {
@@ -88,8 +90,8 @@ struct Module {
     // See apps/search/node_search.h.
     std::shared_ptr<void> (*open_search)(const NodeDoors&, s3::ObjectStore&, ExchangeHandler*) = nullptr;
     void (*add_bucket_view)(EventRuntime& runtime, uint64_t timeout_us) = nullptr;
-    // Runs `sandstore cp`, `sync`, `ls` or `rm` if an address starts with s3://. See apps/s3/s3_commands.h.
-    void (*run_on_buckets)(std::string_view command, const std::vector<std::string>& addresses) = nullptr;
+    // For the s3:// addresses of `sandstore cp` and its like. See apps/s3/s3_commands.h.
+    std::unique_ptr<Tree> (*open_buckets)(ClusterTree& cluster, bool has_cluster_path) = nullptr;
     // Makes cluster.key, and certificates for these nodes and a client of this name, in a directory, and this program
     // use them. Empty, or a sentence.
     std::function<std::string(const std::string& directory, std::span<const std::string> node_ids,

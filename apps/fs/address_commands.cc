@@ -2,19 +2,19 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
-#include <stdexcept>
 
 #include "apps/common/modules.h"
-#include "apps/fs/cluster_copy.h"
+#include "apps/copy/tree_cursor.h"
+#include "apps/fs/addresses.h"
 #include "apps/fs/fs_transfer.h"
 #include "apps/fs/selection_flags.h"
-#include "apps/fs/tree_removal.h"
 #include "apps/terminal/units.h"
-#include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DECLARE_bool(force);
+DEFINE_bool(sync_delete, false, "delete files that exist only in the destination");
+DEFINE_bool(sync_checksum, false, "compare files of equal size by content instead of modification time");
+DEFINE_bool(sync_dry_run, false, "only show what would be done");
+DEFINE_bool(sync_verbose, false, "print each file as it is processed");
 DEFINE_bool(ls_long, false, "show the modification time and the size of each file");
 
 namespace sandstore {
@@ -26,137 +26,74 @@ bool is_in_bucket(const std::string& address) {
     return address.starts_with("s3://");
 }
 
-// A local path or one in the cluster.
-struct TreeAddress {
-    TreeAddress(Client& client, const std::string& address)
-        : is_remote(address.starts_with(':')),
-          path(address.substr(is_remote ? 1 : 0)),
-          tree(is_remote ? remote_tree(client) : local_tree()),
-          problem(address == "-" ? "" : tree->describe(path, &entry)) {}
-
-    bool is_directory() const { return problem.empty() && entry.type == pb::FILE_TYPE_DIRECTORY; }
-    bool has_entries() const {
-        std::vector<TreeEntry> entries;
-        return !tree->list(path, &entries).empty() || !entries.empty();
-    }
-
-    const bool is_remote;
-    const std::string path;
-    const std::unique_ptr<Tree> tree;
-    TreeEntry entry;
-    const std::string problem;  // Why `entry` is unknown.
-};
-
-// Returns false, and does nothing, if no address is in a bucket.
-bool ran_on_buckets(std::string_view command, const Addresses& addresses, FsErrors& errors) {
-    const auto bucket = std::ranges::find_if(addresses, is_in_bucket);
-    if (bucket == addresses.end()) return false;
-    if (tls_module().run_on_buckets == nullptr) throw std::invalid_argument("s3:// needs a build with TLS=on");
-    try {
-        tls_module().run_on_buckets(command, addresses);
-    } catch (const std::runtime_error& why) {
-        errors.say(command, why.what());
-    }
-    return true;
+void demand_remote_end(const CopyEnd& from, const CopyEnd& to) {
+    if (!from.is_local() || !to.is_local()) return;
+    throw std::invalid_argument(
+        str_cat(from.path, " and ", to.path, " are both local; a path in the cluster starts with :/"));
 }
 
-void demand_remote_end(const std::string& from, const std::string& to) {
-    if (has_cluster_path({from, to}) || is_in_bucket(from) || is_in_bucket(to)) return;
-    throw std::invalid_argument(str_cat(from, " and ", to, " are both local; a path in the cluster starts with :/"));
-}
-
-void copy_directory(Client& client, const Addresses& ends, bool copies_all, FsErrors& errors) {
-    if (ends[0] == "-" || ends[1] == "-")
-        throw std::invalid_argument("- is a single stream and cannot be used as a directory");
-    const TreeAddress from(client, ends[0]);
-    const TreeAddress to(client, ends[1]);
-    if (FLAGS_sync_delete && to.is_directory() && !from.has_entries() && to.has_entries())
-        return errors.say(
-            ends[0], "is empty, so --delete would delete everything in the destination; use `rm` if you intend that");
-    const size_t errors_before = errors.count();
-    sync_directories(client, ends, copies_all, errors);
-    if (to.problem.empty() || !from.is_directory() || FLAGS_sync_dry_run || errors.count() != errors_before) return;
-    const std::string problem = to.tree->set_facts(to.path, from.entry.mode, {});
-    if (!problem.empty()) errors.say(ends[1], problem);
-}
-
-void copy_address(Client& client, const std::string& source, const std::string& target, FsErrors& errors) {
-    const TreeAddress from(client, source);
-    if (!from.problem.empty()) return errors.say(source, from.problem);
-    if (from.is_directory() && !FLAGS_recursive) return errors.say(source, "is a directory; use -r");
-    if (from.is_directory()) return copy_directory(client, {source, target}, true, errors);
-    if (filter_from_flags().skips(base_name(from.path))) return;
-    const TreeAddress to(client, target);
-    std::string path = to.path;
-    if (to.is_directory() || path.ends_with('/')) {
-        if (source == "-") throw std::invalid_argument("copying from standard input needs a file name as destination");
-        str_append(&path, path.ends_with('/') ? "" : "/", base_name(from.path));
-    }
-    if (FLAGS_sync_dry_run) return print_action("copied", path);
-    if (target == "-") return copy_to_stdout(client, from.path, errors);
-    const std::string parent = path.substr(0, path.rfind('/') + 1);
-    if (TreeEntry found; !parent.empty() && !to.tree->describe(parent, &found).empty()) {
-        if (const std::string problem = to.tree->make_directory(parent); !problem.empty())
-            return errors.say(target, problem);
-    }
-    const auto transfer = !from.is_remote ? put_file : to.is_remote ? copy_file : get_file;
-    transfer(client, from.path, path, errors, false);
-}
-
-void copy_addresses(Client& client, const Addresses& given, FsErrors& errors) {
+void copy_addresses(bool moves, AddressTrees& trees, const Addresses& given, FsErrors& errors) {
     const std::span sources(given.data(), given.size() - 1);
-    std::string target = given.back();
-    for (const std::string& source : sources) demand_remote_end(source, target);
-    if (sources.size() > 1 && (FLAGS_recursive || target == "-"))
+    const CopyEnd target = trees.open(given.back());
+    for (const std::string& source : sources) {
+        if (!moves) demand_remote_end(trees.open(source), target);  // A move can be between two mounts.
+    }
+    if (sources.size() > 1 && (FLAGS_recursive || target.is_stream()))
         throw std::invalid_argument("-r and - take one source");
-    if (sources.size() > 1 && !target.ends_with('/')) target += '/';
+    const CopyEnd to = sources.size() > 1 ? target.as_directory() : target;
     Made made;
     for (const std::string& source : sources) {
-        if (is_interrupted() || !errors.may_make(made, source, target + base_name(source))) continue;
-        if (!ran_on_buckets("cp", {source, target}, errors)) copy_address(client, source, target, errors);
+        if (is_interrupted() || !errors.may_make(made, source, to.text() + base_name(source))) continue;
+        errors.attempt([&] { trees.copy(trees.open(source), to, {.moves = moves, .summarizes = !moves}); });
     }
 }
 
-void sync_addresses(Client& client, const Addresses& given, FsErrors& errors) {
-    demand_remote_end(given[0], given[1]);
-    if (!ran_on_buckets("sync", given, errors)) copy_directory(client, given, false, errors);
+void sync_addresses(CopyOptions options, AddressTrees& trees, const Addresses& given, FsErrors& /*errors*/) {
+    demand_remote_end(trees.open(given[0]), trees.open(given[1]));
+    options.comparison = FLAGS_sync_checksum || trees.buckets ? CopyComparison::kContent : CopyComparison::kTime;
+    options.deletes = FLAGS_sync_delete;
+    options.verbose = FLAGS_sync_verbose;
+    options.summarizes = true;
+    trees.copy_contents(trees.open(given[0]), trees.open(given[1]), options);
 }
 
-void list_below(const TreeAddress& top, const std::string& relative, const PathFilter& filter, FsErrors& errors) {
-    const std::string path = str_cat(top.path, top.path.ends_with('/') ? "" : "/", relative);
-    std::vector<TreeEntry> entries;
-    if (const std::string problem = top.tree->list(path, &entries); !problem.empty()) return errors.say(path, problem);
-    for (const TreeEntry& entry : entries) {
-        const std::string name = filtered_path(relative, entry);
-        if (FLAGS_recursive && name.ends_with('/')) {
-            if (!filter.prunes(name) && !is_interrupted()) list_below(top, name, filter, errors);
-        } else if (!filter.skips(name)) {
-            print_listed(name, entry.size, static_cast<uint64_t>(entry.modified.us));
+void print_listed(const std::string& name, const TreeEntry& entry) {
+    const bool is_file = !name.ends_with('/');
+    if (FLAGS_ls_long)
+        std::printf("%19s %12s ", is_file ? format_time(entry.modified_us).c_str() : "",
+                    is_file ? str_cat(entry.size).c_str() : "-");
+    std::puts(shown(name).c_str());
+}
+
+void list_addresses(AddressTrees& trees, const Addresses& given, FsErrors& errors) {
+    const PathFilter filter(FLAGS_exclude, FLAGS_include);
+    const auto print = [&filter](const std::string& name, const TreeEntry& entry) {
+        throw_if_interrupted();
+        const std::string path = entry.is_directory() ? name + "/" : name;
+        if (!path.empty() && !filter.skips(path)) print_listed(path, entry);
+    };
+    const std::string address = given.empty() ? ":/" : given[0];
+    if (address == "s3://") return trees.buckets->list("", Tree::kEntries, print);
+    const CopyEnd top = trees.open(address == "-" ? "./-" : address);
+    if (!top.tree->is_directory(top.path)) {
+        if (top.is_bucket() && !top.find().exists()) throw PathError(address, "no such object or prefix");
+        return print_listed(address, top.tree->describe(top.path));
+    }
+    if (top.is_bucket())
+        return top.tree->list(top.as_directory().path, FLAGS_recursive ? Tree::kAllKeys : Tree::kEntries, print);
+    TreeCursor cursor(top.as_directory());
+    for (cursor.enter(""); cursor.has_next() && !is_interrupted();) {
+        const std::string name(cursor.name());
+        const TreeEntry entry = cursor.take(name);
+        if (!FLAGS_recursive || !entry.is_directory()) {
+            print(name, entry);
+        } else if (!filter.prunes(name + "/")) {
+            errors.attempt([&] { cursor.enter(name + "/"); });
         }
     }
 }
 
-void list_addresses(Client& client, const Addresses& given, FsErrors& errors) {
-    const std::string address = given.empty() ? ":/" : given[0];
-    if (ran_on_buckets("ls", given, errors)) return;
-    const TreeAddress top(client, address == "-" ? "./-" : address);
-    if (!top.problem.empty()) return errors.say(address, top.problem);
-    if (top.is_directory()) return list_below(top, "", filter_from_flags(), errors);
-    print_listed(address, top.entry.size, static_cast<uint64_t>(top.entry.modified.us));
-}
-
-void remove_local(std::string path, FsErrors& errors) {
-    if (ends_with_dots(path)) return errors.say(path, "refusing to remove \".\" or \"..\"");
-    while (path.ends_with('/')) path.pop_back();  // A symbolic link is removed, not its target.
-    std::error_code error;
-    const bool is_tree = std::filesystem::is_directory(std::filesystem::symlink_status(path, error));
-    if (error == std::errc::no_such_file_or_directory && FLAGS_force) return;
-    if (error) return errors.say(path, error.message());
-    if (is_tree && !FLAGS_recursive) return errors.say(path, "is a directory; use -r");
-    remove_selected(*local_tree(), path, is_tree, errors);
-}
-
-void remove_addresses(Client& client, const Addresses& given, FsErrors& errors) {
+void remove_addresses(AddressTrees& trees, const Addresses& given, FsErrors& errors) {
     for (const std::string& address : given) {
         if (address.starts_with(':')) continue;
         // A forgotten colon must not delete local files.
@@ -166,42 +103,41 @@ void remove_addresses(Client& client, const Addresses& given, FsErrors& errors) 
         if (trash_us_from_flags() != 0) throw std::invalid_argument(str_cat(address, " has no trash; use --trash=0"));
     }
     for (const std::string& address : given) {
-        if (is_interrupted() || ran_on_buckets("rm", {address}, errors)) continue;
-        address.starts_with(':') ? remove_path(client, address.substr(1), errors) : remove_local(address, errors);
+        if (!is_interrupted()) errors.attempt([&] { trees.remove(trees.open(address), {}); });
     }
 }
 
-int run_address_command(int argc, char** argv, const FsSpec& own, const FsWork& work) {
+using AddressWork = std::function<void(AddressTrees&, const Addresses&, FsErrors&)>;
+
+int run_with_trees(int argc, char** argv, const CommandSpec& spec, const AddressWork& work) try {
+    return run_transfer(argc, argv, spec, [&work](Client& client, const Addresses& given, FsErrors& errors) {
+        AddressTrees trees(&client, trash_us_from_flags());
+        if (std::ranges::any_of(given, is_in_bucket)) {
+            if (tls_module().open_buckets == nullptr) throw std::invalid_argument("s3:// needs a build with TLS=on");
+            const auto is_in_cluster = [](const std::string& address) { return address.starts_with(':'); };
+            trees.buckets = tls_module().open_buckets(trees.cluster, std::ranges::any_of(given, is_in_cluster));
+        }
+        work(trees, given, errors);
+    });
+} catch (const std::invalid_argument& why) {
+    return usage_error(spec, why.what());
+}
+
+int run_address_command(int argc, char** argv, const FsSpec& own, const AddressWork& work) {
     CommandSpec spec = command_spec(own);
     spec.command_line_only = {"delete", "force"};
     add_selection_flags(&spec);
-    if (tls_module().run_on_buckets != nullptr) {
+    if (tls_module().open_buckets != nullptr) {
         spec.groups.push_back({"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
                                {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
     }
     const std::string notes =
         str_cat("An address is a local path, :/PATH in the cluster, or s3://BUCKET/KEY.\n", own.notes);
     spec.notes = notes;
-    try {
-        return run_transfer(argc, argv, spec, work);
-    } catch (const std::invalid_argument& why) {
-        return usage_error(spec, why.what());
-    }
+    return run_with_trees(argc, argv, spec, work);
 }
 
 }  // namespace
-
-bool has_cluster_path(const Addresses& addresses) {
-    return std::ranges::any_of(addresses, [](const std::string& address) { return address.starts_with(':'); });
-}
-
-void print_listed(const std::string& name, uint64_t size, uint64_t modified_us) {
-    const bool is_file = !name.ends_with('/');
-    if (FLAGS_ls_long)
-        std::printf("%19s %12s ", is_file ? format_time(modified_us).c_str() : "",
-                    is_file ? str_cat(size).c_str() : "-");
-    std::puts(shown(name).c_str());
-}
 
 int cp_command(int argc, char** argv) {
     const FsSpec spec = {
@@ -215,7 +151,7 @@ int cp_command(int argc, char** argv) {
         .notes =
             "- is standard input or output. A file is copied into TO if that is a directory or ends with a slash.\n"
             "With -r, the contents of FROM are copied into TO. Missing directories are created."};
-    return run_address_command(argc, argv, spec, copy_addresses);
+    return run_address_command(argc, argv, spec, std::bind_front(copy_addresses, false));
 }
 
 int sync_command(int argc, char** argv) {
@@ -229,7 +165,23 @@ int sync_command(int argc, char** argv) {
         .positionals_max = 2,
         .positionals_name = "FROM TO",
         .notes = "-r is implied, and so is --checksum if one side is a bucket. --delete spares excluded files."};
-    return run_address_command(argc, argv, spec, sync_addresses);
+    return run_address_command(argc, argv, spec, std::bind_front(sync_addresses, CopyOptions()));
+}
+
+int mv_command(int argc, char** argv) {
+    const FsSpec spec = {
+        .name = "mv",
+        .summary = "Move or rename files, directories and objects.",
+        .usage = "sandstore mv [-r] FROM... TO",
+        .flags = {"quiet"},
+        .positionals_min = 2,
+        .positionals_max = kAnyNumber,
+        .positionals_name = "FROM... TO",
+        .notes =
+            "FROM is moved into TO if that is a directory or ends with a slash. With -r, its contents are merged\n"
+            "into TO. Within the cluster's files this is a rename, also through a mount or a directory bucket.\n"
+            "Otherwise each file is copied, verified, and then deleted unless it is being written."};
+    return run_address_command(argc, argv, spec, std::bind_front(copy_addresses, true));
 }
 
 int ls_command(int argc, char** argv) {
@@ -255,6 +207,67 @@ int rm_command(int argc, char** argv) {
                          .positionals_name = "ADDRESS",
                          .notes = "A local path must start with ./ here."};
     return run_address_command(argc, argv, spec, remove_addresses);
+}
+
+int fs_cp(int argc, char** argv) {
+    CommandSpec spec = command_spec(
+        {.name = "fs cp",
+         .summary = "Copy files within the cluster, or with -r directories and their contents.",
+         .usage = "sandstore fs cp [-r] FROM... TO",
+         .flags = {"recursive", "acknowledge"},
+         .letters = {{'R', "recursive"}},
+         .positionals_min = 2,
+         .positionals_max = kAnyNumber,
+         .positionals_name = "FROM... TO",
+         .notes = "If TO is a directory, the sources are copied into it under their own names. Modes, holes, ACLs and "
+                  "extended\n"
+                  "attributes are preserved; within directories, so are timestamps, symbolic links and hard links.\n"
+                  "Copies share the chunks of their sources, unless --acknowledge=all is given.\n"});
+    add_selection_flags(&spec);
+    return run_with_trees(argc, argv, spec, [](AddressTrees& trees, const Addresses& paths, FsErrors& errors) {
+        const std::optional<bool> into = is_into(trees.cluster.client(), paths.back(), paths.size() > 2, errors);
+        const CopyOptions options = {.in_place = true, .makes_parents = false};
+        Made made;
+        for (size_t i = 0; into && i + 1 < paths.size() && !is_interrupted(); ++i) {
+            const CopyEnd from{&trees.cluster, paths[i]};
+            const CopyEnd to{&trees.cluster, *into ? join_path(paths.back(), base_name(from.path)) : paths.back()};
+            if (!errors.may_make(made, from.path, to.path)) continue;
+            errors.attempt([&] {
+                if (!trees.cluster.is_directory(from.path)) return trees.run(from, to, options);
+                if (!FLAGS_recursive) throw PathError(from.path, "is a directory; use -r to copy it recursively");
+                return trees.copy_contents(from, to, options);
+            });
+        }
+    });
+}
+
+int fs_sync(int argc, char** argv) {
+    CommandSpec spec = command_spec(
+        {.name = "fs sync",
+         .summary = "Synchronize a directory into or out of the cluster. A leading colon marks a cluster path.",
+         .usage = "sandstore fs sync [-cnv] [--delete] LOCAL :REMOTE, or :REMOTE LOCAL",
+         .flags = {"delete=sync_delete", "checksum=sync_checksum", "dry_run=sync_dry_run", "verbose=sync_verbose",
+                   "acknowledge"},
+         .letters = {{'c', "checksum"}, {'n', "dry-run"}, {'v', "verbose"}},
+         .positionals_min = 2,
+         .positionals_max = 2,
+         .positionals_name = "FROM TO",
+         .notes =
+             "Copies the contents of the first directory to the second. Files with the same size and modification "
+             "time are\n"
+             "skipped, so an interrupted run can be resumed. Modes, timestamps, symbolic links, hard links, holes, "
+             "ACLs and\n"
+             "extended attributes are preserved; owners and devices are not. Each file is replaced atomically with a "
+             "new\n"
+             "inode, as by rsync: its other hard links and programs that have it open keep the old content.\n"});
+    add_selection_flags(&spec);
+    return run_with_trees(argc, argv, spec, [](AddressTrees& trees, const Addresses& paths, FsErrors& errors) {
+        if (paths[0].starts_with(':') == paths[1].starts_with(':')) {
+            return errors.say(paths[1],
+                              "one of the two paths must be a cluster path, which starts with a colon, such as :/site");
+        }
+        sync_addresses({.sets_top_mode = false, .allows_empty_source = true}, trees, paths, errors);
+    });
 }
 
 }  // namespace sandstore

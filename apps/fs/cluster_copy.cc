@@ -2,7 +2,8 @@
 
 #include <cerrno>
 
-#include "apps/fs/copied_metadata.h"
+#include "apps/copy/copied_metadata.h"
+#include "apps/fs/cluster_tree.h"
 #include "apps/fs/fs_transfer.h"
 #include "apps/fs/replacement.h"
 #include "apps/fs/sparse_source.h"
@@ -10,13 +11,11 @@
 #include "client/calls.h"
 #include "client/file_lease.h"
 #include "runtime/message_of.h"
-#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
 
 constexpr uint64_t kUnsharedBytesMax = 4096;  // Such a file has no chunks, and one request writes it.
-constexpr int kResolvedLinksMax = 40;
 constexpr uint64_t kComparedBlockBytes = 4 << 20;
 
 // Returns nothing if the cluster cannot share the content. Copying it then reports any problem with the source.
@@ -34,12 +33,10 @@ std::optional<Result<pb::Attributes>> share_content(Client& client, const std::s
     publish.set_lease_id(upload.id());
     publish.mutable_at()->set_path(to);
     if (mode) publish.set_mode(*mode);
-    std::optional<Message> reply;
-    client.submit(message_of(std::move(mutation)), [&reply](Message given) { reply = std::move(given); });
-    while (!reply) client.run_until([&reply] { return reply.has_value(); }, client.options().timeout_us);
-    if (const ClientStatus status(status_of_reply(*reply)); !status.ok()) return Result<pb::Attributes>(status);
+    const Message reply = call_cluster(client, message_of(std::move(mutation)));
+    if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return Result<pb::Attributes>(status);
     upload.published();
-    return Result<pb::Attributes>((*reply)->mutation_result().attributes());
+    return Result<pb::Attributes>(reply->mutation_result().attributes());
 }
 
 // A source that changes meanwhile makes it fail. `*read` receives the status of the source.
@@ -63,27 +60,24 @@ Result<pb::Attributes> copy_content(Client& client, const std::string& from, con
 
 }  // namespace
 
-void copy_file(Client& client, const std::string& from, const std::string& to, FsErrors& errors, bool replaces) {
+void copy_file(Client& client, const std::string& from, const std::string& to, bool replaces) {
     const Result<pb::Attributes> source = client.stat(from);
-    if (!source.ok()) return errors.say(from, source.status());
-    const std::unique_ptr<Tree> tree = remote_tree(client);
-    ExtendedAttributes attributes;
-    std::string problem = source->extended() ? tree->read_attributes(from, &attributes) : "";
-    if (!problem.empty()) return errors.say(from, problem);
+    if (!source.ok()) throw PathError(from, source.status());
+    ClusterTree tree(&client);
+    const ExtendedAttributes attributes = source->extended() ? tree.read_attributes(from) : ExtendedAttributes();
     const Result<pb::Attributes> old = replaces ? client.stat(to, false) : ClientStatus(pb::STATUS_ENOENT);
-    if (!old.ok() && old.code() != pb::STATUS_ENOENT) return errors.say(to, old.status());
+    if (!old.ok() && old.code() != pb::STATUS_ENOENT) throw PathError(to, old.status());
     std::optional<Replacement> replacement;
     ClientStatus status = old.ok() ? replacement.emplace(client, to, *old).prepare() : ClientStatus();
-    if (!status.ok()) return errors.say(to, status);
+    if (!status.ok()) throw PathError(to, status);
     const std::optional<uint32_t> mode =
         replacement ? Replacement::kPrivateMode : mode_to_write(client, to, source->mode(), attributes);
     const Result<pb::Attributes> written =
         copy_content(client, from, *source, replacement ? replacement->temporary() : to, mode, &status);
-    if (!status.ok()) return errors.say(from, status);
+    if (!status.ok()) throw PathError(from, status);
     status = written.ok() && replacement ? replacement->commit(*written, source->mode(), attributes) : written.status();
-    if (!status.ok()) return errors.say(to, status);
-    if (!replacement) problem = apply_attributes(*tree, to, attributes);
-    if (!problem.empty()) errors.say(to, problem);
+    if (!status.ok()) throw PathError(to, status);
+    if (!replacement) apply_attributes(tree, to, attributes);
 }
 
 bool files_are_equal(Client& client, const std::string& one, const std::string& other) {
@@ -95,31 +89,6 @@ bool files_are_equal(Client& client, const std::string& one, const std::string& 
         offset += first->size();
     }
     return false;
-}
-
-Result<std::string> resolved_directory(Client& client, const std::string& path) {
-    std::string resolved = "/";
-    int links = 0;
-    for (std::string rest = path + "/"; !rest.empty();) {
-        const std::string name = rest.substr(0, rest.find('/'));
-        rest.erase(0, name.size() + 1);
-        if (name == ".." && resolved != "/") resolved.erase(resolved.rfind('/', resolved.size() - 2) + 1);
-        if (name.empty() || name == "." || name == "..") continue;
-        const Result<pb::Attributes> found = client.stat(resolved + name, false);
-        // A user may not see the directories above an export, but none of those is a link.
-        if (!found.ok() && found.code() != pb::STATUS_ENOENT && found.code() != pb::STATUS_EACCES)
-            return found.status();
-        if (!found.ok() || found->type() != pb::FILE_TYPE_SYMBOLIC_LINK) {
-            str_append(&resolved, name, "/");
-            continue;
-        }
-        if (++links > kResolvedLinksMax) return ClientStatus(pb::STATUS_ELOOP);
-        const Result<std::string> target = client.read_link(resolved + name);
-        if (!target.ok()) return target.status();
-        if (target->starts_with('/')) resolved = "/";
-        rest = str_cat(*target, "/", rest);
-    }
-    return resolved;
 }
 
 }  // namespace sandstore

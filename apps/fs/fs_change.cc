@@ -2,11 +2,9 @@
 #include <gflags/gflags.h>
 
 #include "apps/common/remote_path.h"
-#include "apps/common/remove_tree.h"
+#include "apps/fs/addresses.h"
 #include "apps/fs/fs_tools.h"
-#include "apps/fs/fs_transfer.h"
 #include "apps/fs/selection_flags.h"
-#include "apps/fs/tree_removal.h"
 #include "runtime/text.h"
 
 DEFINE_bool(parents, false, "create missing parent directories; an existing directory is not an error");
@@ -36,44 +34,6 @@ void move(Client& client, const std::string& from, const std::string& place, FsE
 }
 
 }  // namespace
-
-void remove_selected(Tree& tree, const std::string& path, bool is_directory, FsErrors& errors) {
-    const PathFilter filter = filter_from_flags();
-    const auto report = [&errors](const std::string& one, const std::string& problem) {
-        if (!problem.empty()) return errors.say(one, problem);
-        if (FLAGS_sync_dry_run) print_action("removed", one);
-    };
-    if (is_directory) {
-        TreeRemoval{tree, filter, FLAGS_sync_dry_run, report, is_interrupted}.run(path);
-    } else if (!filter.skips(base_name(path))) {
-        report(path, FLAGS_sync_dry_run ? "" : tree.remove(path, false));
-    }
-}
-
-void remove_path(Client& client, const std::string& path, FsErrors& errors) {
-    if (tidy_path(path) == "/") return errors.say(path, "refusing to remove the root directory");
-    if (ends_with_dots(path)) return errors.say(path, "refusing to remove \".\" or \"..\"");
-    const Result<pb::Attributes> attributes = client.stat(path, path.ends_with('/'));  // A link goes, not its target.
-    const bool absent = attributes.code() == pb::STATUS_ENOENT || attributes.code() == pb::STATUS_ENOTDIR;
-    if (absent && FLAGS_force) return;
-    if (!attributes.ok()) return errors.say(path, attributes.status());
-    if (is_directory(*attributes) && !FLAGS_recursive) return errors.say(path, ClientStatus(pb::STATUS_EISDIR));
-    if (FLAGS_sync_dry_run || !filter_from_flags().is_empty()) {
-        // A trailing slash must not lead through a symbolic link.
-        const Result<pb::Attributes> own = client.stat(tidy_path(path), false);
-        if (!own.ok()) return errors.say(path, own.status());
-        return remove_selected(*remote_tree(client, trash_us_from_flags()), tidy_path(path), is_directory(*own),
-                               errors);
-    }
-    if (!is_directory(*attributes)) {
-        const ClientStatus status = client.remove_file(path, trash_us_from_flags());
-        if (!status.ok() && !(FLAGS_force && status.code == pb::STATUS_ENOENT)) errors.say(path, status);
-        return;
-    }
-    for (const RemovalFailure& failure : remove_tree(client, tidy_path(path), trash_us_from_flags())) {
-        errors.say(failure.path, failure.status);
-    }
-}
 
 int fs_mkdir(int argc, char** argv) {
     const CommandSpec spec = command_spec({.name = "fs mkdir",
@@ -110,7 +70,9 @@ int fs_rm(int argc, char** argv) {
     options.changes_service_storage = FLAGS_destroy_objects;
     Client client(std::move(options));
     FsErrors errors;
-    for (const std::string& path : parsed.positionals) remove_path(client, path, errors);
+    AddressTrees trees(&client, trash_us_from_flags());
+    for (const std::string& path : parsed.positionals)
+        errors.attempt([&] { trees.remove({&trees.cluster, path}, {}); });
     return errors.exit_status();
 }
 

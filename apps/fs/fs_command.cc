@@ -10,8 +10,6 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 
-#include <unistd.h>
-
 namespace sandstore {
 
 namespace {
@@ -112,12 +110,15 @@ bool is_directory(const pb::Attributes& attributes) {
     return attributes.type() == pb::FILE_TYPE_DIRECTORY;
 }
 
-std::string shown(std::string_view name) {
-    return isatty(STDOUT_FILENO) == 1 ? one_line(name) : std::string(name);
-}
-
-void print_action(std::string_view what, std::string_view path) {
-    if (!FLAGS_quiet) std::puts(str_cat(FLAGS_sync_dry_run ? "(dryrun) " : "", what, " ", shown(path)).c_str());
+void FsErrors::attempt(const std::function<void()>& work) {
+    try {
+        return work();
+    } catch (const IncompleteJob&) {  // The job has named each failure.
+    } catch (const std::runtime_error& why) {
+        std::fflush(stdout);
+        std::fprintf(stderr, "sandstore: %s\n", one_line(why.what()).c_str());
+    }
+    ++count_;
 }
 
 int fs_command(int argc, char** argv) {

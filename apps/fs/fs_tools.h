@@ -10,12 +10,11 @@
 
 #include "apps/common/client_flags.h"
 #include "apps/common/remote_path.h"
+#include "apps/copy/report.h"
 #include "client/client.h"
 #include "runtime/flags.h"
 
 namespace sandstore {
-
-class Tree;
 
 struct FsSpec {
     std::string_view name{};     // "fs put"
@@ -39,6 +38,7 @@ class FsErrors {
  public:
     void say(std::string_view path, const ClientStatus& status);
     void say(std::string_view path, std::string_view what);
+    void attempt(const std::function<void()>& work);  // Reports the std::runtime_error that `work` throws.
     // Whether `place` is not yet made of another source, which is said otherwise.
     bool may_make(Made& made, std::string_view source, std::string_view place);
     size_t count() const { return count_; }
@@ -58,15 +58,6 @@ std::optional<bool> is_into(Client& client, const std::string& to, bool must, Fs
 
 // True for a directory; a path that ends with '/' counts as one for messages only.
 bool is_directory(const pb::Attributes& attributes);
-std::string shown(std::string_view name);  // one_line() on a terminal, the bytes themselves elsewhere.
-
-void print_action(std::string_view what, std::string_view path);  // "copied /a", marked if this is a dry run.
-
-// `fs rm` of one path, and `fs sync`, where a colon marks a path in the cluster. Both read their flags.
-void remove_path(Client& client, const std::string& path, FsErrors& errors);
-void sync_directories(Client& client, const std::vector<std::string>& paths, bool copies_all, FsErrors& errors);
-// Removes what --exclude does not skip, or with --dry-run prints it.
-void remove_selected(Tree& tree, const std::string& path, bool is_directory, FsErrors& errors);
 
 // The commands, each in the file of its group: argv[0] is the command's own name.
 int fs_ls(int argc, char** argv);         // fs_look.cc
@@ -76,7 +67,7 @@ int fs_df(int argc, char** argv);         // fs_look.cc
 int fs_mkdir(int argc, char** argv);      // fs_change.cc
 int fs_rm(int argc, char** argv);         // fs_change.cc
 int fs_mv(int argc, char** argv);         // fs_change.cc
-int fs_cp(int argc, char** argv);         // fs_copy.cc
+int fs_cp(int argc, char** argv);         // address_commands.cc
 int fs_truncate(int argc, char** argv);   // fs_change.cc
 int fs_clone(int argc, char** argv);      // fs_trees.cc
 int fs_snapshot(int argc, char** argv);   // fs_trees.cc
@@ -95,7 +86,7 @@ int fs_setcoding(int argc, char** argv);  // fs_coding.cc
 int fs_put(int argc, char** argv);        // fs_transfer.cc
 int fs_get(int argc, char** argv);        // fs_transfer.cc
 int fs_cat(int argc, char** argv);        // fs_transfer.cc
-int fs_sync(int argc, char** argv);       // fs_sync.cc
+int fs_sync(int argc, char** argv);       // address_commands.cc
 int fs_find(int argc, char** argv);       // fs_find.cc
 int fs_du(int argc, char** argv);         // fs_find.cc
 

@@ -4,12 +4,10 @@
 #include <fcntl.h>
 #include <gflags/gflags.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
@@ -19,8 +17,8 @@
 #include "actors/fs/attribute_table.h"
 #include "apps/common/local_target.h"
 #include "apps/common/remote_path.h"
-#include "apps/fs/copied_metadata.h"
-#include "apps/fs/fs_tools.h"
+#include "apps/copy/copied_metadata.h"
+#include "apps/fs/addresses.h"
 #include "apps/fs/replacement.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/fs/sparse_source.h"
@@ -45,9 +43,7 @@ constexpr int kSilenceMs = 250;
 static_assert(kSilenceMs * 1'000 < AwakeClock::kWaitMaxUs, "or the client takes it for having been stopped");
 constexpr int kPutsMax = 5;  // Of one file.
 
-// The first Ctrl-C, or the end of the terminal, lets the transfer end cleanly, with what was begun given up; the second
-// one ends the process. The signal's number.
-std::atomic<int> interrupted = 0;
+const CopyOptions kPutOrGet = {.makes_parents = false, .allows_changing_source = true};
 
 class OpenFile {
  public:
@@ -70,7 +66,7 @@ class OpenFile {
 ByteSource source_of(int descriptor) {
     return [descriptor](char* buffer, size_t size) -> int64_t {
         while (true) {
-            if (interrupted != 0) return -EINTR;
+            if (is_interrupted()) return -EINTR;
             pollfd waiting{descriptor, POLLIN, 0};
             const int ready = ::poll(&waiting, 1, kSilenceMs);
             if (ready == 0) return -EAGAIN;
@@ -97,7 +93,7 @@ int64_t write_all(int descriptor, const Payload& bytes) {
         std::string_view left = piece.bytes;
         while (!left.empty()) {
             const ssize_t count = ::write(descriptor, left.data(), left.size());
-            if (count < 0 && errno == EINTR && interrupted == 0) continue;
+            if (count < 0 && errno == EINTR && !is_interrupted()) continue;
             if (count < 0) return -errno;
             left.remove_prefix(static_cast<size_t>(count));
         }
@@ -109,7 +105,7 @@ ByteSink sink_of(int descriptor) {
     struct stat facts {};
     const bool is_file = fstat(descriptor, &facts) == 0 && S_ISREG(facts.st_mode);
     return [descriptor, is_file](const Payload& bytes) -> int64_t {
-        if (interrupted != 0) return -EINTR;
+        if (is_interrupted()) return -EINTR;
         return is_file ? write_all(descriptor, bytes) : write_some(descriptor, bytes);
     };
 }
@@ -125,19 +121,13 @@ HoleSink hole_sink_of(int descriptor) {
     };
 }
 
-std::string local_name(std::string_view path) {
-    return base_name(path);
-}
-
 // A transfer that this machine broke off had nothing under way that could be seen.
-void say_failure(const std::string& local, const std::string& remote, const ClientStatus& status, FsErrors& errors) {
+PathError transfer_error(const std::string& local, const std::string& remote, const ClientStatus& status) {
     const bool local_error = status.message == kOnThisMachine;
     if (local_error && static_cast<int>(status.code) == EINTR)
-        return errors.say(remote, "interrupted, nothing was changed");
-    errors.say(local_error ? local : remote, local_error ? text_of(status.code) : status.text());
+        return PathError(remote, "interrupted, nothing was changed");
+    return PathError(local_error ? local : remote, local_error ? text_of(status.code) : status.text());
 }
-
-// --- put -----------------------------------------------------------------------------------------------------------
 
 }  // namespace
 
@@ -146,31 +136,37 @@ pb::Acknowledge acknowledge_from_flag() {
     return FLAGS_acknowledge == "all" ? pb::ACKNOWLEDGE_ALL : pb::ACKNOWLEDGE_QUORUM;
 }
 
-void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors, bool replaces) {
+void put_file(Client& client, const std::string& local, const std::string& remote, bool replaces, bool may_change) {
     const bool from_stdin = local == "-";
     OpenFile file(from_stdin ? STDIN_FILENO : ::open(local.c_str(), O_RDONLY | O_CLOEXEC));
-    if (!file.valid()) return errors.say(local, strerror(errno));
+    if (!file.valid()) throw PathError(local, strerror(errno));
     struct stat facts {};
-    if (fstat(file.get(), &facts) != 0) return errors.say(local, strerror(errno));
-    if (S_ISDIR(facts.st_mode)) return errors.say(local, strerror(EISDIR));
-    ProgressBar bar(from_stdin ? base_name(remote) : local_name(local),
+    if (fstat(file.get(), &facts) != 0) throw PathError(local, strerror(errno));
+    if (S_ISDIR(facts.st_mode)) throw PathError(local, strerror(EISDIR));
+    ProgressBar bar(from_stdin ? base_name(remote) : base_name(local),
                     S_ISREG(facts.st_mode) ? static_cast<uint64_t>(facts.st_size) : 0);
     const bool is_named_file = S_ISREG(facts.st_mode) && !from_stdin;
-    ExtendedAttributes attributes;
-    if (is_named_file) {
-        const std::string problem = local_tree()->read_attributes(local, &attributes);
-        if (!problem.empty()) return errors.say(local, problem);
-    }
+    const ExtendedAttributes attributes = is_named_file ? local_tree()->read_attributes(local) : ExtendedAttributes();
+    bool is_torn = false;
+    // This runs once more after the last byte, before the copy is published.
+    const auto skip_hole = [&](LocalSparseSource& source) -> int64_t {
+        struct stat now {};
+        is_torn = is_named_file && !may_change && fstat(file.get(), &now) == 0 &&
+                  (now.st_size != facts.st_size || file_time_of(now.st_mtim) != file_time_of(facts.st_mtim) ||
+                   (now.st_nlink == facts.st_nlink && file_time_of(now.st_ctim) != file_time_of(facts.st_ctim)));
+        return is_torn ? -ESTALE : source.skip_hole();
+    };
     const auto put = [&](const std::string& path, std::optional<uint32_t> mode) {
         for (int puts = 1;; ++puts) {
             LocalSparseSource source(file.get(), source_of(file.get()));
             Result<pb::Attributes> written = client.write_sparse_file(
                 path, [&source](char* buffer, size_t size) { return source.read(buffer, size); },
-                [&source] { return source.skip_hole(); }, [&bar](uint64_t done) { bar.update(done); }, mode,
+                [&] { return skip_hole(source); }, [&bar](uint64_t done) { bar.update(done); }, mode,
                 acknowledge_from_flag());
+            if (is_torn) throw PathError(local, "the file changed while it was being copied");
             // Stopped for longer than the cluster waits (^Z, a machine asleep): a file has a beginning to go back to.
             const bool may_restart = puts < kPutsMax && is_named_file && written.status().is_of_a_given_up_upload();
-            if (!may_restart || interrupted != 0 || ::lseek(file.get(), 0, SEEK_SET) != 0) return written;
+            if (!may_restart || is_interrupted() || ::lseek(file.get(), 0, SEEK_SET) != 0) return written;
             std::fprintf(
                 stderr,
                 "sandstore: %s: the upload expired after a minute without contact with the cluster; restarting it\n",
@@ -178,7 +174,7 @@ void put_file(Client& client, const std::string& local, const std::string& remot
         }
     };
     const Result<pb::Attributes> old = replaces ? client.stat(remote, false) : ClientStatus(pb::STATUS_ENOENT);
-    if (!old.ok() && old.code() != pb::STATUS_ENOENT) return errors.say(remote, old.status());
+    if (!old.ok() && old.code() != pb::STATUS_ENOENT) throw PathError(remote, old.status());
     if (old.ok()) {
         Replacement replacement(client, remote, *old);
         ClientStatus status = replacement.prepare();
@@ -190,69 +186,38 @@ void put_file(Client& client, const std::string& local, const std::string& remot
         // In a directory that the caller may not change, a file that has no other name can still be overwritten.
         const bool overwrites =
             is_permission_denied(status) && old->type() == pb::FILE_TYPE_REGULAR && old->links() == 1;
-        if (!overwrites || ::lseek(file.get(), 0, SEEK_SET) != 0) return say_failure(local, remote, status, errors);
+        if (!overwrites || ::lseek(file.get(), 0, SEEK_SET) != 0) throw transfer_error(local, remote, status);
     }
     const Result<pb::Attributes> written =
         put(remote, is_named_file ? mode_to_write(client, remote, facts.st_mode & 07777, attributes) : std::nullopt);
-    if (!written.ok()) return say_failure(local, remote, written.status(), errors);
-    const std::string problem = apply_attributes(*remote_tree(client), remote, attributes);
-    if (!problem.empty()) errors.say(remote, problem);
+    if (!written.ok()) throw transfer_error(local, remote, written.status());
+    ClusterTree tree(&client);
+    apply_attributes(tree, remote, attributes);
 }
 
-namespace {
-
-// --- get -----------------------------------------------------------------------------------------------------------
-
-bool is_local_directory(const std::string& path) {
-    struct stat facts {};
-    return ::stat(path.c_str(), &facts) == 0 && S_ISDIR(facts.st_mode);
-}
-
-}  // namespace
-
-void get_file(Client& client, const std::string& remote, const std::string& local, FsErrors& errors, bool replaces) {
+void get_file(Client& client, const std::string& remote, const std::string& local, bool replaces) {
     const Result<pb::Attributes> attributes = client.stat(remote);
-    if (!attributes.ok()) return errors.say(remote, attributes.status());
-    if (is_directory(*attributes)) return errors.say(remote, ClientStatus(pb::STATUS_EISDIR));
+    if (!attributes.ok()) throw PathError(remote, attributes.status());
+    if (is_directory(*attributes)) throw PathError(remote, ClientStatus(pb::STATUS_EISDIR));
     LocalTarget target(local, replaces);
-    if (const int error = target.open(); error != 0) return errors.say(local, strerror(error));
+    if (const int error = target.open(); error != 0) throw PathError(local, strerror(error));
     ProgressBar bar(base_name(remote), attributes->size());
     const HoleSink holes = hole_sink_of(target.descriptor());
     const Result<pb::Attributes> read = client.read_sparse_file(remote, sink_of(target.descriptor()), holes,
                                                                 [&bar](uint64_t done) { bar.update(done); });
-    if (!read.ok()) return say_failure(local, remote, read.status(), errors);
+    if (!read.ok()) throw transfer_error(local, remote, read.status());
     ExtendedAttributes extended;
-    if (holes && read->extended()) {  // Only a regular file takes them.
-        const std::string problem = remote_tree(client)->read_attributes(remote, &extended);
-        if (!problem.empty()) return errors.say(remote, problem);
-    }
+    if (holes && read->extended()) extended = ClusterTree(&client).read_attributes(remote);  // Only for regular files.
     // A file that keeps its mode keeps its ACL, of which the mode is a part.
     if (!target.is_new() && !replaces) extended.erase(std::string(AttributeTable::kAccessAcl));
     if (const int error = target.commit(initial_mode(read->mode(), extended)); error != 0) {
-        return errors.say(local, strerror(error));
+        throw PathError(local, strerror(error));
     }
-    const std::string problem = apply_attributes(*local_tree(), local, extended);
-    if (!problem.empty()) errors.say(local, problem);
+    apply_attributes(*local_tree(), local, extended);
 }
 
-void copy_to_stdout(Client& client, const std::string& remote, FsErrors& errors) {
-    const Result<pb::Attributes> read = client.read_file(remote, sink_of(STDOUT_FILENO));
-    if (!read.ok()) errors.say(remote, read.status());
-}
-
-void stop_transfers_on_signals() {
-    struct sigaction action {};
-    action.sa_handler = [](int signal) { interrupted = signal; };
-    action.sa_flags = static_cast<int>(SA_RESETHAND);
-    sigaction(SIGINT, &action, nullptr);
-    sigaction(SIGTERM, &action, nullptr);
-    struct sigaction present {};
-    const bool is_ignored = sigaction(SIGHUP, nullptr, &present) == 0 && present.sa_handler == SIG_IGN;  // nohup
-    if (!is_ignored) sigaction(SIGHUP, &action, nullptr);
-}
-
-bool is_interrupted() {
-    return interrupted != 0;
+void copy_to_stdout(Client& client, const std::string& remote) {
+    throw_if_failed(remote, client.read_file(remote, sink_of(STDOUT_FILENO)).status());
 }
 
 int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
@@ -261,8 +226,8 @@ int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& w
     stop_transfers_on_signals();
     Client client(fs_client_options());
     FsErrors errors;
-    work(client, parsed.positionals, errors);
-    return interrupted != 0 ? kSignalStatus + interrupted : errors.exit_status();
+    errors.attempt([&] { work(client, parsed.positionals, errors); });
+    return is_interrupted() ? kSignalStatus + interrupting_signal() : errors.exit_status();
 }
 
 int fs_put(int argc, char** argv) {
@@ -286,15 +251,17 @@ int fs_put(int argc, char** argv) {
         const std::string& to = paths.back();
         const std::optional<bool> into = is_into(client, to, paths.size() > 2 || to.ends_with('/'), errors);
         if (!into) return;
+        AddressTrees trees(&client);
         Made made;
-        for (size_t i = 0; i + 1 < paths.size() && interrupted == 0; ++i) {
+        for (size_t i = 0; i + 1 < paths.size() && !is_interrupted(); ++i) {
             const std::string& local = paths[i];
             if (*into && local == "-") {
                 errors.say(to, "Is a directory (give a file name when copying from standard input)");
                 continue;
             }
-            const std::string place = *into ? join_path(to, local_name(local)) : to;
-            if (errors.may_make(made, local, place)) put_file(client, local, place, errors);
+            const std::string place = *into ? join_path(to, base_name(local)) : to;
+            if (errors.may_make(made, local, place))
+                errors.attempt([&] { trees.run({trees.local.get(), local}, {&trees.cluster, place}, kPutOrGet); });
         }
     });
 }
@@ -321,19 +288,21 @@ int fs_get(int argc, char** argv) {
             to = remotes.back();
             remotes.pop_back();
         }
-        const bool into = to != "-" && is_local_directory(to);
+        const bool into = local_tree()->is_directory(to);
         if (!into && to != "-" && (remotes.size() > 1 || to.ends_with('/')))
             return errors.say(to, strerror(access(to.c_str(), F_OK) == 0 ? ENOTDIR : ENOENT));
+        AddressTrees trees(&client);
         Made made;
         for (const std::string& remote : remotes) {
-            if (interrupted != 0) break;
+            if (is_interrupted()) break;
             if (to == "-") {
-                copy_to_stdout(client, remote, errors);
+                errors.attempt([&] { copy_to_stdout(client, remote); });
             } else if (into && base_name(remote).empty()) {
                 errors.say(remote, ClientStatus(pb::STATUS_EISDIR));
             } else {
                 const std::string local = into ? str_cat(to, "/", base_name(remote)) : to;
-                if (errors.may_make(made, remote, local)) get_file(client, remote, local, errors);
+                if (errors.may_make(made, remote, local))
+                    errors.attempt([&] { trees.run({&trees.cluster, remote}, {trees.local.get(), local}, kPutOrGet); });
             }
         }
     });
@@ -348,8 +317,8 @@ int fs_cat(int argc, char** argv) {
                                            .positionals_name = "PATH"});
     return run_transfer(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
         for (const std::string& path : paths) {
-            if (interrupted != 0) break;
-            copy_to_stdout(client, path, errors);
+            if (is_interrupted()) break;
+            errors.attempt([&] { copy_to_stdout(client, path); });
         }
     });
 }

@@ -3,22 +3,20 @@
 
 #include <string>
 
+#include "apps/copy/interruption.h"
 #include "apps/fs/fs_tools.h"
 
 namespace sandstore {
 
-// Each shows its progress on a terminal and tells what went wrong.
-void put_file(Client& client, const std::string& local, const std::string& remote, FsErrors& errors,
-              bool replaces = false);  // An existing file gets a new inode; see Replacement.
-void get_file(Client& client, const std::string& remote, const std::string& local, FsErrors& errors,
-              bool replaces = false);  // As LocalTarget has it.
-void copy_to_stdout(Client& client, const std::string& remote, FsErrors& errors);
+// Each shows its progress on a terminal and throws PathError. With `replaces`, an existing file gets a new inode.
+// Without `may_change`, a file that is written while it is read is not copied.
+void put_file(Client& client, const std::string& local, const std::string& remote, bool replaces, bool may_change);
+void get_file(Client& client, const std::string& remote, const std::string& local, bool replaces);
+void copy_to_stdout(Client& client, const std::string& remote);
 
 pb::Acknowledge acknowledge_from_flag();
 
 // run_fs() of what a signal ends early: the first one lets the transfer under way end cleanly.
 int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& work);
-bool is_interrupted();
-void stop_transfers_on_signals();  // For commands that do not use run_transfer().
 
 }  // namespace sandstore

@@ -11,8 +11,8 @@
 #include <filesystem>
 #include <system_error>
 
-#include "apps/fs/copied_metadata.h"
-#include "apps/fs/tree.h"
+#include "apps/copy/copied_metadata.h"
+#include "apps/fs/mounted_path.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 
@@ -20,8 +20,10 @@ namespace sandstore {
 
 namespace {
 
-std::string why(int error) {
-    return error == 0 ? "" : strerror(error);
+void throw_unless(bool has_succeeded, const std::string& path) {
+    if (has_succeeded) return;
+    const int error = errno;
+    throw PathError(path, strerror(error), static_cast<pb::StatusCode>(error));
 }
 
 pb::FileType type_of(mode_t mode) {
@@ -32,14 +34,8 @@ pb::FileType type_of(mode_t mode) {
             return pb::FILE_TYPE_DIRECTORY;
         case S_IFLNK:
             return pb::FILE_TYPE_SYMBOLIC_LINK;
-        case S_IFIFO:
-            return pb::FILE_TYPE_FIFO;
-        case S_IFSOCK:
-            return pb::FILE_TYPE_SOCKET;
-        case S_IFCHR:
-            return pb::FILE_TYPE_CHARACTER_DEVICE;
         default:
-            return pb::FILE_TYPE_BLOCK_DEVICE;
+            return pb::FILE_TYPE_FIFO;  // All special files are treated alike.
     }
 }
 
@@ -48,8 +44,11 @@ TreeEntry local_entry(const std::string& path, const struct stat& facts) {
     entry.type = type_of(facts.st_mode);
     entry.mode = facts.st_mode & 07777;
     entry.size = static_cast<uint64_t>(facts.st_size);
-    entry.modified = file_time_of(facts.st_mtim);
-    entry.identity = {facts.st_dev, facts.st_ino};
+    entry.modified_us = static_cast<uint64_t>(file_time_of(facts.st_mtim).us);
+    entry.modified_rest_ns = file_time_of(facts.st_mtim).rest_ns;
+    entry.changed_ns = static_cast<uint64_t>(facts.st_ctim.tv_sec * 1'000'000'000 + facts.st_ctim.tv_nsec);
+    entry.device = facts.st_dev;
+    entry.inode = facts.st_ino;
     entry.links = facts.st_nlink;
     entry.has_holes = facts.st_blocks * 512 < facts.st_size;
     // Under SELinux every file has an attribute that is not copied.
@@ -62,102 +61,106 @@ TreeEntry local_entry(const std::string& path, const struct stat& facts) {
     return entry;
 }
 
-class LocalTree final : public Tree {
+class LocalTree final : public FileTree {
  public:
-    std::string list(const std::string& path, std::vector<TreeEntry>* entries) override {
+    explicit LocalTree(ClusterTree* cluster) : cluster_(cluster) {}
+
+    std::string_view scheme() const override { return ""; }
+
+    TreeEntry find(const std::string& path, bool follows) override {
+        if (path == "-") return {{.type = pb::FILE_TYPE_FIFO}};
+        struct stat facts {};
+        if ((follows ? ::stat : ::lstat)(path.c_str(), &facts) == 0) return local_entry(path, facts);
+        throw_unless(errno == ENOENT || errno == ENOTDIR || errno == ENAMETOOLONG, path);
+        return {};
+    }
+
+    TreeEntry describe(const std::string& path) override {
+        TreeEntry entry = find(path, true);
+        throw_unless(entry.exists(), path);
+        return entry;
+    }
+
+    void list(const std::string& path, Depth /*depth*/, const Visitor& visit) override {
+        const std::string plain = path.substr(0, std::max<size_t>(path.size() - 1, 1));
         const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path.c_str()), ::closedir);
-        if (directory == nullptr) return why(errno);
+        struct stat own {};
+        throw_unless(directory != nullptr && ::fstat(::dirfd(directory.get()), &own) == 0, plain);
         while (true) {
             errno = 0;
             const dirent* found = ::readdir(directory.get());
-            if (found == nullptr) break;
-            const std::string_view name = found->d_name;
+            if (found == nullptr) return throw_unless(errno == 0, plain);
+            const std::string name = found->d_name;
             if (name == "." || name == "..") continue;
             struct stat facts {};
             if (::fstatat(::dirfd(directory.get()), found->d_name, &facts, AT_SYMLINK_NOFOLLOW) != 0) {
-                if (errno == ENOENT) continue;  // Removed since.
-                return str_cat(name, ": ", why(errno));
+                throw_unless(errno == ENOENT, path + name);  // Removed since.
+                continue;
             }
-            entries->emplace_back(local_entry(str_cat(path, "/", name), facts)).name = name;
+            TreeEntry entry = local_entry(path + name, facts);
+            entry.is_mount_point = facts.st_dev != own.st_dev;
+            visit(name, entry);
         }
-        const int error = errno;
-        std::sort(entries->begin(), entries->end(),
-                  [](const TreeEntry& a, const TreeEntry& b) { return a.name < b.name; });
-        return why(error);
     }
 
-    std::string read_link(const std::string& path, std::string* target) override {
-        target->resize(PATH_MAX);
-        const ssize_t length = ::readlink(path.c_str(), target->data(), target->size());
-        target->resize(static_cast<size_t>(std::max<ssize_t>(length, 0)));
-        return length < 0 ? why(errno) : "";
+    StorageLocation locate(const std::string& directory, bool asks_cluster) override {
+        return locate_mounted(directory, asks_cluster ? cluster_ : nullptr);
     }
 
-    std::string make_directory(const std::string& path) override {
+    std::string read_link(const std::string& path) override {
+        std::string target(PATH_MAX, '\0');
+        const ssize_t length = ::readlink(path.c_str(), target.data(), target.size());
+        throw_unless(length >= 0, path);
+        return target.substr(0, static_cast<size_t>(length));
+    }
+
+    void make_directory(const std::string& path) override {
         std::error_code error;
         std::filesystem::create_directories(path, error);
-        return why(error.value());
+        if (error) throw PathError(path, error.message());
     }
 
-    std::string make_link(const std::string& target, const std::string& path) override {
-        if (::symlink(target.c_str(), path.c_str()) == 0) return "";
-        if (errno != EEXIST) return why(errno);
+    void make_link(const std::string& target, const std::string& path, bool is_hard) override {
+        const auto create = is_hard ? ::link : ::symlink;
+        if (create(target.c_str(), path.c_str()) == 0) return;
+        throw_unless(errno == EEXIST, path);
         const std::string temporary = temporary_beside(path);
-        if (::symlink(target.c_str(), temporary.c_str()) != 0) return why(errno);
-        const int error = ::rename(temporary.c_str(), path.c_str()) == 0 ? 0 : errno;
-        if (error != 0) ::unlink(temporary.c_str());
-        return why(error);
-    }
-
-    std::string remove(const std::string& path, bool is_directory) override {
-        std::error_code error;
-        if (is_directory) {
-            std::filesystem::remove_all(path, error);
-        } else {
-            std::filesystem::remove(path, error);
-        }
-        return why(error.value());
-    }
-
-    std::string remove_empty_directory(const std::string& path) override {
-        return ::rmdir(path.c_str()) == 0 ? "" : why(errno);
-    }
-
-    std::string set_facts(const std::string& path, std::optional<uint32_t> mode,
-                          std::optional<FileTime> modified) override {
-        if (mode && ::chmod(path.c_str(), *mode) != 0) return why(errno);
-        if (!modified) return "";
-        const timespec times[2] = {{0, UTIME_OMIT}, to_timespec(*modified)};
-        return ::utimensat(AT_FDCWD, path.c_str(), times, 0) == 0 ? "" : why(errno);
-    }
-
-    std::string describe(const std::string& path, TreeEntry* entry) override {
-        struct stat facts {};
-        if (::stat(path.c_str(), &facts) != 0) return why(errno);
-        *entry = local_entry(path, facts);
-        return "";
-    }
-
-    std::string make_hard_link(const std::string& existing, const std::string& path) override {
-        if (::link(existing.c_str(), path.c_str()) == 0) return "";
-        if (errno != EEXIST) return why(errno);
-        const std::string temporary = temporary_beside(path);
-        if (::link(existing.c_str(), temporary.c_str()) != 0) return why(errno);
+        throw_unless(create(target.c_str(), temporary.c_str()) == 0, path);
         const int error = ::rename(temporary.c_str(), path.c_str()) == 0 ? 0 : errno;
         ::unlink(temporary.c_str());  // It also stays if both were names of one file.
-        return why(error);
+        if (error != 0) throw PathError(path, strerror(error));
     }
 
-    std::string read_attributes(const std::string& path, ExtendedAttributes* attributes) override {
-        const int error = read_local_attributes(path, attributes);
-        std::erase_if(*attributes, [](const auto& one) { return !is_copied_attribute(one.first); });
-        return why(error);
+    void remove(const std::string& path, const TreeEntry& seen) override {
+        throw_unless((seen.is_directory() ? ::rmdir : ::unlink)(path.c_str()) == 0 || errno == ENOENT, path);
+    }
+
+    void set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) override {
+        throw_unless(!mode || ::chmod(path.c_str(), *mode) == 0, path);
+        if (!modified) return;
+        const timespec times[2] = {{0, UTIME_OMIT}, to_timespec(*modified)};
+        throw_unless(::utimensat(AT_FDCWD, path.c_str(), times, 0) == 0, path);
+    }
+
+    void flush(const std::string& path) override {
+        const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
+        throw_unless(file && ::syncfs(fileno(file.get())) == 0, path);
+    }
+
+    ExtendedAttributes read_attributes(const std::string& path) override {
+        ExtendedAttributes attributes;
+        if (const int error = read_local_attributes(path, &attributes)) throw PathError(path, strerror(error));
+        std::erase_if(attributes, [](const auto& one) { return !is_copied_attribute(one.first); });
+        return attributes;
     }
 
     ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) override {
         if (::setxattr(path.c_str(), name.c_str(), value.data(), value.size(), 0) == 0) return {};
         return ClientStatus(static_cast<pb::StatusCode>(errno));
     }
+
+ private:
+    ClusterTree* const cluster_;
 };
 
 }  // namespace
@@ -166,8 +169,8 @@ std::string temporary_beside(const std::string& path) {
     return str_cat(path.substr(0, path.rfind('/') + 1), ".sandstore-new-", random_seed_of_system());
 }
 
-std::unique_ptr<Tree> local_tree() {
-    return std::make_unique<LocalTree>();
+std::unique_ptr<FileTree> local_tree(ClusterTree* cluster) {
+    return std::make_unique<LocalTree>(cluster);
 }
 
 }  // namespace sandstore

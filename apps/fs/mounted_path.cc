@@ -1,5 +1,6 @@
 #include "apps/fs/mounted_path.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -7,9 +8,6 @@
 #include <fstream>
 #include <optional>
 
-#include "actors/fs/limits.h"
-#include "client/calls.h"
-#include "runtime/message_of.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -50,31 +48,24 @@ uint64_t local_change_time_us(const struct stat& facts) {
 
 }  // namespace
 
-bool is_on_sandstore_mount(const std::string& path) {
-    return find_on_mount(path).has_value();
-}
-
-std::string cluster_path_of_mounted(Client& client, const std::string& directory) {
+StorageLocation locate_mounted(const std::string& directory, ClusterTree* cluster) {
     const std::optional<MountedPath> mounted = find_on_mount(directory);
-    if (!mounted) return "";
-    pb::Query query;
-    query.mutable_stat()->mutable_at()->set_inode(mounted->facts.st_ino);
-    query.mutable_stat()->set_with_path(true);
-    std::optional<Message> reply;
-    client.submit(message_of(std::move(query)), [&reply](Message given) { reply = std::move(given); });
-    while (!reply) client.run_until([&reply] { return reply.has_value(); }, client.options().timeout_us);
-    if (!ClientStatus(status_of_reply(*reply)).ok()) return "";
-    const pb::QueryResult& found = (*reply)->query_result();
-    if (found.value().empty() && mounted->facts.st_ino != kRootInode) return "";
-
+    if (!mounted) return {};
+    const std::string path = (mounted->existing / "").string() + mounted->missing;
+    if (auto viewed = locate_in_view(path.substr(std::min(path.find("/.buckets/"), path.size())))) return *viewed;
+    struct stat other {};
     // Another cluster has the same inode numbers, but other change times. The directory may change concurrently.
-    struct stat after {};
-    if (::stat(mounted->existing.c_str(), &after) != 0) return "";
-    const uint64_t changed_us = found.attributes().change_time_us();
-    if (changed_us == 0 || changed_us < local_change_time_us(mounted->facts) ||
-        changed_us > local_change_time_us(after))
-        return "";
-    return str_cat(found.value(), "/", mounted->missing);
+    const auto is_it = [&](const pb::Attributes& found) {
+        struct statx ignored {};  // The mount's cache may not have another client's change yet.
+        ::statx(AT_FDCWD, mounted->existing.c_str(), AT_STATX_FORCE_SYNC, STATX_CTIME, &ignored);
+        return found.change_time_us() >= std::max<uint64_t>(local_change_time_us(mounted->facts), 1) &&
+               ::stat(mounted->existing.c_str(), &other) == 0 && found.change_time_us() <= local_change_time_us(other);
+    };
+    StorageLocation where{StorageLocation::kFiles};
+    if (cluster != nullptr) where = cluster->locate_inode(mounted->facts.st_ino, is_it);
+    where.path += mounted->missing;
+    where.is_top = ::stat((path + "..").c_str(), &other) == 0 && other.st_dev != mounted->facts.st_dev;
+    return where;
 }
 
 }  // namespace sandstore

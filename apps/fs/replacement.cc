@@ -1,11 +1,10 @@
 #include "apps/fs/replacement.h"
 
-#include <memory>
 #include <utility>
 
 #include "actors/fs/attribute_table.h"
-#include "apps/fs/copied_metadata.h"
-#include "apps/fs/tree.h"
+#include "apps/copy/copied_metadata.h"
+#include "apps/fs/cluster_tree.h"
 
 namespace sandstore {
 
@@ -29,29 +28,15 @@ ClientStatus Replacement::prepare() {
     return client_.set_attributes(std::move(set)).status();
 }
 
-ClientStatus Replacement::take_owner(const pb::Attributes& written) {
-    pb::SetAttributes set = facts_for(temporary_, {}, {});
-    set.set_gid(old_.gid());
-    if (written.uid() != old_.uid()) {
-        set.set_uid(old_.uid());
-        if (ClientStatus status = client_.set_attributes(set).status(); !is_permission_denied(status)) return status;
-        set.clear_uid();
-    }
-    if (written.gid() == old_.gid()) return {};
-    const ClientStatus status = client_.set_attributes(std::move(set)).status();
-    return is_permission_denied(status) ? ClientStatus() : status;
-}
-
 ClientStatus Replacement::commit(const pb::Attributes& written, uint32_t mode, const ExtendedAttributes& attributes) {
-    if (ClientStatus status = take_owner(written); !status.ok()) return status;
-    const std::unique_ptr<Tree> tree = remote_tree(client_);
-    ExtendedAttributes all;
-    std::string problem = old_.extended() ? tree->read_attributes(path_, &all) : "";
+    ClusterTree tree(&client_);
+    if (written.uid() != old_.uid() || written.gid() != old_.gid())
+        tree.take_owner(temporary_, {{.uid = old_.uid(), .gid = old_.gid()}});
+    ExtendedAttributes all = old_.extended() ? tree.read_attributes(path_) : ExtendedAttributes();
     all.erase("security.capability");  // It was granted to the old content.
     std::erase_if(all, [](const auto& one) { return one.first.starts_with(AttributeTable::kObjectMetadata); });
     for (const auto& [name, value] : attributes) all[name] = value;
-    if (problem.empty()) problem = apply_attributes(*tree, temporary_, all);
-    if (!problem.empty()) return ClientStatus(pb::STATUS_EIO, problem);
+    apply_attributes(tree, temporary_, all);
     // An ACL that came from the directory's default would open the file to users who had no access before.
     if (written.extended() && !all.contains(std::string(AttributeTable::kAccessAcl))) {
         ClientStatus status = client_.set_extended_attribute(temporary_, AttributeTable::kAccessAcl, std::nullopt);

@@ -28,11 +28,10 @@ class Replacement {
     const std::string& temporary() const { return temporary_; }
     // Gives the written file the mode and, in addition to the old file's, these attributes, and renames it. After a
     // failure the old file is unchanged, unless the status says that the outcome is unknown.
+    // Throws PathError if the owner or an attribute cannot be set.
     ClientStatus commit(const pb::Attributes& written, uint32_t mode, const ExtendedAttributes& attributes);
 
  private:
-    ClientStatus take_owner(const pb::Attributes& written);
-
     Client& client_;
     const std::string path_;
     const std::string temporary_;

@@ -43,8 +43,4 @@ ParsedCommandLine parse_selecting_flags(int argc, char** argv, const CommandSpec
     return parsed;
 }
 
-PathFilter filter_from_flags(bool covers_contents) {
-    return {FLAGS_exclude, FLAGS_include, covers_contents};
-}
-
 }  // namespace sandstore

@@ -3,13 +3,15 @@
 
 #include <gflags/gflags.h>
 
-#include "apps/fs/path_filter.h"
 #include "runtime/flags.h"
 
 DECLARE_bool(recursive);
 DECLARE_bool(sync_dry_run);
 DECLARE_bool(sync_delete);
 DECLARE_bool(quiet);
+DECLARE_bool(force);
+DECLARE_string(exclude);
+DECLARE_string(include);
 
 namespace sandstore {
 
@@ -19,6 +21,5 @@ void add_selection_flags(CommandSpec* spec);
 std::string problem_with_filters(int argc, char** argv);
 // parse_flags(), with that check if the command has --exclude.
 ParsedCommandLine parse_selecting_flags(int argc, char** argv, const CommandSpec& spec);
-PathFilter filter_from_flags(bool covers_contents = true);
 
 }  // namespace sandstore

@@ -87,7 +87,7 @@ const Module& tls_module() {
         .s3_flags = s3_flags(),
         .etcd_api_flags = etcd_api_flags(),
         .add_bucket_view = add_bucket_view,
-        .run_on_buckets = s3::run_on_buckets,
+        .open_buckets = s3::open_buckets,
         .secure = secure,
         .commands = commands(),
         .policy_commands = policy_record_commands(),

@@ -110,10 +110,10 @@ void print_objects(const Place& place) {
     size_t lines = 0, objects = 0, bytes = 0;
     place.list(FLAGS_recursive, [&](const std::string& key, const Entry& entry) {
         const std::string name = one_line(key.substr(FLAGS_recursive ? 0 : place.path.rfind('/') + 1));
-        std::printf("%19s %10s %s\n", entry.is_prefix ? "" : format_time(entry.modified_us).c_str(),
-                    entry.is_prefix ? "PRE" : size_text(entry.size).c_str(), name.c_str());
+        std::printf("%19s %10s %s\n", entry.is_directory() ? "" : format_time(entry.modified_us).c_str(),
+                    entry.is_directory() ? "PRE" : size_text(entry.size).c_str(), name.c_str());
         ++lines;
-        objects += !entry.is_prefix;
+        objects += !entry.is_directory();
         bytes += entry.size;
     });
     if (lines == 0 && !place.path.empty()) throw std::runtime_error("no key has this prefix");

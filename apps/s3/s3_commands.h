@@ -6,6 +6,8 @@
 
 namespace sandstore {
 
+class ClusterTree;
+
 int s3_command(int argc, char** argv);
 int migrate_command(int argc, char** argv);
 
@@ -34,8 +36,8 @@ int copy_command(int argc, char** argv);
 int move_command(int argc, char** argv);
 int sync_command(int argc, char** argv);
 int remove_command(int argc, char** argv);
-// Runs `sandstore cp`, `sync`, `ls` or `rm` with parsed flags. Throws std::invalid_argument or std::runtime_error.
-void run_on_buckets(std::string_view command, const Arguments& addresses);
+// The buckets at endpoint_from_flags(), for `sandstore cp` and its like. Throws as that function does.
+std::unique_ptr<Tree> open_buckets(ClusterTree& cluster, bool has_cluster_path);
 void remove_all(const Place& directory);
 
 }  // namespace s3

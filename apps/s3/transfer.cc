@@ -5,13 +5,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <filesystem>
-#include <thread>
 
 #include "actors/objects/object_keys.h"
 #include "apps/common/local_target.h"
-#include "apps/fs/fs_transfer.h"
 #include "apps/s3/cluster_files.h"
 #include "apps/s3/multipart_upload.h"
 #include "apps/s3/verify.h"
@@ -78,22 +75,15 @@ class Source {
 
     Fields metadata() const {
         if (place_.endpoint == nullptr) return {{"content-type", type_of(place_.path)}};
-        Fields kept = headers_;
-        std::erase_if(kept, [](const auto& header) {
-            return !header.first.starts_with("x-amz-meta-") && std::ranges::count(kContentHeaders, header.first) == 0;
-        });
-        if (has_tags_ || headers_.contains("x-amz-tagging-count")) {
-            kept["x-amz-tagging"] =
-                tags_header(tags_in(place_.call({"GET", {{"tagging", ""}}}).xml("Tagging"), kObjectTagsMax));
-        }
+        Fields kept = copied_headers(headers_);
+        if (has_tags_ || headers_.contains("x-amz-tagging-count")) kept["x-amz-tagging"] = tags_header(place_.tags());
         return kept;
     }
 
     // One part for each thread; at least one, which may be empty.
     Parts next() {
         const size_t count = std::clamp<size_t>(kMemoryBytes / part_bytes_, 1, threads_);
-        if (place_.cluster) return from_cluster(count);
-        return file_ ? from_file(count) : from_object(count);
+        return file_ ? from_file(count) : place_.files != nullptr ? from_cluster(count) : from_object(count);
     }
 
  private:
@@ -102,8 +92,9 @@ class Source {
         while (parts.size() < count && !is_done_) {
             if (entry_.size == 0 && ++parts_read_ % kPartsOfOneLength == 0)
                 part_bytes_ = std::min(2 * part_bytes_, kPartBytesMax);
-            std::string& part =
-                parts.emplace_back(entry_.size == 0 ? part_bytes_ : std::min(part_bytes_, entry_.size), '\0');
+            // A pipe has no size. An empty file must not cost the memory of a part.
+            const bool is_pipe = entry_.size == 0 && std::ungetc(std::fgetc(file_.get()), file_.get()) != EOF;
+            std::string& part = parts.emplace_back(is_pipe ? part_bytes_ : std::min(part_bytes_, entry_.size), '\0');
             part.resize(std::fread(part.data(), 1, part.size(), file_.get()));
             if (std::ferror(file_.get()) == 0) is_done_ = std::ungetc(std::fgetc(file_.get()), file_.get()) == EOF;
             if (std::ferror(file_.get()) != 0) check(errno);
@@ -118,7 +109,7 @@ class Source {
         Parts parts;
         while (parts.size() < count && !is_done_) {
             const uint64_t length = std::min(part_bytes_, entry_.size - offset_);
-            parts.push_back(place_.cluster->read(place_.path, offset_, length));
+            parts.push_back(read_cluster_file(static_cast<ClusterTree&>(*place_.files), place_.path, offset_, length));
             if (parts.back().size() != length || place_.has_changed(entry_))
                 throw std::runtime_error("the source changed while it was being read");
             offset_ += length;
@@ -199,10 +190,8 @@ void download(Source& source, const std::string& path, const TransferOptions& op
     write_all(source, target.descriptor(), options);
     const timespec times[] = {{0, UTIME_OMIT}, {static_cast<time_t>(source.entry().modified_us / kSecondUs), 0}};
     futimens(target.descriptor(), times);
-    check(target.commit(0666));
-    if (!options.durable) return;
-    const std::unique_ptr<FILE, int (*)(FILE*)> disk(std::fopen(directory.c_str(), "re"), std::fclose);
-    if (!disk || syncfs(fileno(disk.get())) != 0) check(errno);
+    struct stat old {};
+    check(target.commit(::lstat(path.c_str(), &old) == 0 && S_ISREG(old.st_mode) ? old.st_mode : 0666));
 }
 
 void download_into_cluster(Source& source, const Place& to, const TransferOptions& options) {
@@ -211,7 +200,8 @@ void download_into_cluster(Source& source, const Place& to, const TransferOption
         for (const std::string& part : parts) options.progress(part.size());
         return parts;
     };
-    to.cluster->write(to.path, next, whole_seconds(source.entry().modified_us), options.replaces);
+    write_cluster_file(static_cast<ClusterTree&>(*to.files), to.path, next, whole_seconds(source.entry().modified_us),
+                       options.replaces);
 }
 
 using Etags = std::vector<std::string>;
@@ -305,7 +295,7 @@ Transferred transfer(const Place& from, const Place& to, const TransferOptions& 
     Source source(from, options.threads);
     if (const auto etag = copy_on_server(source, from, to, options)) return {source.entry(), *etag};
     if (to.endpoint != nullptr) return {source.entry(), upload(source, to, options)};
-    if (to.cluster) {
+    if (!to.is_local()) {
         download_into_cluster(source, to, options);
     } else {
         to.is_stream() ? write_all(source, STDOUT_FILENO, options) : download(source, to.path, options);
@@ -321,25 +311,11 @@ bool have_same_bytes(const Place& one, const Place& other, size_t threads) {
     return are_same;
 }
 
-void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>& work) {
-    std::atomic<size_t> next = 0;
-    std::atomic<bool> has_failed = false;
-    std::exception_ptr failure;
-    const auto run = [&] {
-        try {
-            for (size_t i = next++; i < count && !has_failed; i = next++) {
-                if (is_interrupted()) throw std::runtime_error("interrupted");
-                work(i);
-            }
-        } catch (const std::exception&) {
-            if (!has_failed.exchange(true)) failure = std::current_exception();
-        }
-    };
-    std::vector<std::jthread> others;
-    while (others.size() + 1 < std::min(count, threads)) others.emplace_back(run);
-    run();
-    others.clear();
-    if (failure) std::rethrow_exception(failure);
+Fields copied_headers(Fields headers) {
+    std::erase_if(headers, [](const auto& header) {
+        return !header.first.starts_with("x-amz-meta-") && std::ranges::count(kContentHeaders, header.first) == 0;
+    });
+    return headers;
 }
 
 }  // namespace sandstore::s3

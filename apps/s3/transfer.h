@@ -3,6 +3,7 @@
 // Within one endpoint the service makes the copy itself where it can.
 #pragma once
 
+#include "apps/copy/interruption.h"
 #include "apps/s3/place.h"
 
 namespace sandstore::s3 {
@@ -15,7 +16,6 @@ struct TransferOptions {
     size_t threads = 1;
     Fields headers = {};    // Of the new object.
     bool replaces = false;  // As LocalTarget says.
-    bool durable = false;   // A new file is on the disk at the end.
     std::function<void(uint64_t bytes)> progress = {};
 };
 
@@ -25,9 +25,6 @@ struct Transferred {
 };
 Transferred transfer(const Place& from, const Place& to, const TransferOptions& options);
 bool have_same_bytes(const Place& one, const Place& other, size_t threads);  // Reads both.
-
-// work(0) to work(count - 1). After one has thrown no more are begun, and that is thrown. It also throws once
-// is_interrupted() (apps/fs/fs_transfer.h), so that unfinished work is cleaned up.
-void in_parallel(size_t count, size_t threads, const std::function<void(size_t)>& work);
+Fields copied_headers(Fields headers);  // The content headers and user metadata among those of an object.
 
 }  // namespace sandstore::s3

@@ -24,6 +24,7 @@ constexpr Command kCommands[] = {
     {"smoke", smoke_command, "run an end-to-end test of a cluster (same as the program `smoke`)"},
     {"cp", cp_command, "copy between local paths, :/PATH in the cluster and s3://BUCKET/KEY"},
     {"sync", sync_command, "copy what is new or changed, between the same addresses"},
+    {"mv", mv_command, "move or rename, between the same addresses"},
     {"ls", ls_command, "list a directory or a bucket"},
     {"rm", rm_command, "remove files or objects"},
     {"fs", fs_command, "manage files and directories: ls, put, get, cp, rm, sync, snapshot, ..."},

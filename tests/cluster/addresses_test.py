@@ -21,11 +21,11 @@ ARGUMENTS = {
     "quota show": "@", "s3 cors": "s3://b @", "s3 cp": "@ @", "s3 lifecycle": "s3://b @", "s3 mv": "@ @",
     "s3 policy": "s3://b @", "s3 sync": "@ @", "scrub": "@", "server": "@", "trace diff": "@ @", "trace print": "@",
     "trace replay": "@ --actor=RaftNode", "trace sequence": "@ @", "trace stat": "@", "umount": "@",
-    "cp": "@ @ @", "ls": "@", "rm": "-rf @", "sync": "@ @",
+    "cp": "@ @ @", "ls": "@", "mv": "@ @ @", "rm": "-rf @", "sync": "@ @",
 }
 UNDERSTOOD = {"fs sync": ":", "s3 cp": "s3://", "s3 mv": "s3://", "s3 sync": "s3://",
               **{command: "s3://" for command in ARGUMENTS if command.startswith("backup ")},
-              **dict.fromkeys(("cp", "ls", "rm", "sync"), ("s3://", ":/"))}
+              **dict.fromkeys(("cp", "ls", "mv", "rm", "sync"), ("s3://", ":/"))}
 PATH_WORD = re.compile(r"[ \[](FILE|DIR|DIRECTORY|PATH|LOCAL|REMOTE|FROM|LEFT|PROGRAM|ADDRESS)\b")
 PATH_FLAG = re.compile(r"^  --([a-z-]+) .*\n +(?:the node's YAML|also write the log|write \w+ settings|write PREFIX|"
                        r"(?:PEM |audit log )?file (?:of|with|that|in|to)|audit log file|"

@@ -1,6 +1,4 @@
 // What a synchronisation does to the target, between two directories of this machine.
-#include "apps/fs/tree_sync.h"
-
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -9,12 +7,15 @@
 #include <functional>
 #include <iterator>
 
+#include "apps/fs/cluster_tree.h"
+
 namespace sandstore {
 namespace {
 
 namespace fs = std::filesystem;
 
-class TreeSyncTest : public ::testing::Test, public SyncHands {
+// The fixture is the source: local files that it copies itself.
+class TreeSyncTest : public ::testing::Test, public FileTree, public Copier {
  protected:
     TreeSyncTest() {
         fs::create_directory(from);
@@ -33,26 +34,44 @@ class TreeSyncTest : public ::testing::Test, public SyncHands {
         std::ifstream file(path);
         return {std::istreambuf_iterator<char>(file), {}};
     }
-    SyncCounts sync(SyncOptions options = {}) { return TreeSync(*tree, *tree, options, *this).run(from, to, true); }
+    CopyCounts sync(CopyOptions options = {}) {
+        options.comparison = CopyComparison::kTime;
+        options.allows_empty_source = true;
+        return run_job({{this, from + "/"}, {tree.get(), to + "/"}, true, options});
+    }
 
-    bool copy(const std::string& source, const std::string& target) override {
-        fs::copy_file(source, target, fs::copy_options::overwrite_existing);
-        if (after_copy) after_copy(source);
-        return true;
+    void copy(FileCopy& file) override {
+        fs::copy_file(file.from.path, file.to.path, fs::copy_options::overwrite_existing);
+        if (after_copy) after_copy(file.from.path);
     }
-    bool is_same(const std::string& source, const std::string& target) override {
-        return content(source) == content(target);
+    bool have_same_content(const FileCopy& file) override { return content(file.from.path) == content(file.to.path); }
+    bool is_outage(const std::exception&) const override { return interrupted; }
+
+    std::string_view scheme() const override { return ""; }
+    Copier* copier() override { return this; }
+    TreeEntry find(const std::string& path, bool follows) override { return tree->find(path, follows); }
+    TreeEntry describe(const std::string& path) override { return tree->describe(path); }
+    void list(const std::string& path, Depth depth, const Visitor& visit) override {
+        if (path == unreadable) throw PathError(path, "Input/output error");
+        tree->list(path, depth, visit);
     }
-    void tell(const std::string&, std::string_view) override {}
-    void fail(const std::string& path, const std::string&) override { failed.push_back(path); }
-    bool is_interrupted() override { return interrupted; }
+    StorageLocation locate(const std::string&, bool) override { return {}; }
+    std::string read_link(const std::string& path) override { return tree->read_link(path); }
+    ExtendedAttributes read_attributes(const std::string& path) override { return tree->read_attributes(path); }
+    void remove(const std::string&, const TreeEntry&) override { FAIL(); }
+    void make_directory(const std::string&) override { FAIL(); }
+    void make_link(const std::string&, const std::string&, bool) override { FAIL(); }
+    void set_facts(const std::string&, std::optional<uint32_t>, std::optional<FileTime>) override { FAIL(); }
+    ClientStatus set_attribute(const std::string&, const std::string&, const std::string&) override {
+        return ClientStatus(pb::STATUS_EROFS);
+    }
 
     const std::string folder = new_folder();
     const std::string from = folder + "/from";
     const std::string to = folder + "/to";
-    std::unique_ptr<Tree> tree = local_tree();
+    std::unique_ptr<FileTree> tree = local_tree();
     std::function<void(const std::string&)> after_copy;
-    std::vector<std::string> failed;
+    std::string unreadable;
     bool interrupted = false;
 };
 
@@ -66,26 +85,25 @@ TEST_F(TreeSyncTest, a_file_that_changes_while_it_is_copied_is_copied_again_the_
     after_copy = nullptr;
     EXPECT_EQ(sync().copied, 1u);
     EXPECT_EQ(content(to + "/f"), "new");
-    EXPECT_EQ(sync().same, 1u);
+    EXPECT_EQ(sync().unchanged, 1u);
 }
 
 TEST_F(TreeSyncTest, what_only_the_target_has_stays_unless_asked_otherwise) {
     write(to + "/d/f", "x");
     EXPECT_EQ(sync().removed, 0u);
     EXPECT_EQ(content(to + "/d/f"), "x");
-    EXPECT_EQ(sync({.removes = true, .dry_run = true}).removed, 1u);
+    EXPECT_EQ(sync({.deletes = true, .dry_run = true}).removed, 1u);
     EXPECT_EQ(content(to + "/d/f"), "x");
-    EXPECT_EQ(sync({.removes = true}).removed, 1u);
+    EXPECT_EQ(sync({.deletes = true}).removed, 1u);
     EXPECT_TRUE(fs::is_empty(to));
 }
 
 TEST_F(TreeSyncTest, a_directory_gives_way_to_a_file_only_when_things_may_be_removed) {
     write(from + "/x", "file");
     write(to + "/x/f", "kept");
-    sync();
-    EXPECT_EQ(failed, std::vector<std::string>{to + "/x"});
+    EXPECT_THROW(sync(), IncompleteJob);
     EXPECT_EQ(content(to + "/x/f"), "kept");
-    sync({.removes = true});
+    sync({.deletes = true});
     EXPECT_EQ(content(to + "/x"), "file");
 }
 
@@ -99,44 +117,11 @@ TEST_F(TreeSyncTest, a_link_in_the_place_of_a_file_is_replaced_and_not_followed)
     EXPECT_EQ(content(folder + "/elsewhere"), "kept");
 }
 
-// A source whose directories cannot be listed, all but the first.
-class HalfReadable final : public Tree {
- public:
-    explicit HalfReadable(Tree& tree) : tree_(tree) {}
-    std::string list(const std::string& path, std::vector<TreeEntry>* entries) override {
-        return ++lists_ == 1 ? tree_.list(path, entries) : "Input/output error";
-    }
-    std::string read_link(const std::string& path, std::string* target) override {
-        return tree_.read_link(path, target);
-    }
-    std::string make_directory(const std::string&) override { return "read only"; }
-    std::string make_link(const std::string&, const std::string&) override { return "read only"; }
-    std::string remove(const std::string&, bool) override { return "read only"; }
-    std::string remove_empty_directory(const std::string&) override { return "read only"; }
-    std::string set_facts(const std::string&, std::optional<uint32_t>, std::optional<FileTime>) override {
-        return "read only";
-    }
-    std::string describe(const std::string& path, TreeEntry* entry) override { return tree_.describe(path, entry); }
-    std::string make_hard_link(const std::string&, const std::string&) override { return "read only"; }
-    std::string read_attributes(const std::string& path, ExtendedAttributes* attributes) override {
-        return tree_.read_attributes(path, attributes);
-    }
-    ClientStatus set_attribute(const std::string&, const std::string&, const std::string&) override {
-        return ClientStatus(pb::STATUS_EROFS);
-    }
-
- private:
-    Tree& tree_;
-    int lists_ = 0;
-};
-
 TEST_F(TreeSyncTest, nothing_is_removed_below_a_directory_that_cannot_be_read) {
     write(from + "/d/f", "x");
     write(to + "/d/f", "x");
-    HalfReadable source(*tree);
-    const SyncCounts counts = TreeSync(source, *tree, {.removes = true}, *this).run(from, to, true);
-    EXPECT_EQ(counts.removed, 0u);
-    EXPECT_EQ(failed, std::vector<std::string>{from + "/d"});
+    unreadable = from + "/d/";
+    EXPECT_THROW(sync({.deletes = true}), IncompleteJob);
     EXPECT_EQ(content(to + "/d/f"), "x");
 }
 
@@ -144,13 +129,15 @@ TEST_F(TreeSyncTest, an_interrupted_one_removes_nothing_more_and_goes_on_the_nex
     write(from + "/a", "a");
     write(from + "/b", "b");
     write(to + "/other", "x");
-    after_copy = [&](const std::string&) { interrupted = true; };
-    const SyncCounts counts = sync({.removes = true});
-    EXPECT_EQ(counts.copied, 1u);
-    EXPECT_EQ(counts.removed, 0u);
+    after_copy = [&](const std::string& path) {
+        interrupted = path == from + "/b";
+        if (interrupted && fs::remove(to + "/b")) throw PathError(path, "timeout");
+    };
+    EXPECT_THROW(sync({.deletes = true}), PathError);
+    EXPECT_TRUE(fs::exists(to + "/other"));
     interrupted = false;
     after_copy = nullptr;
-    EXPECT_EQ(sync({.removes = true}).same, 1u);
+    EXPECT_EQ(sync({.deletes = true}).unchanged, 1u);
     EXPECT_FALSE(fs::exists(to + "/other"));
 }
 

@@ -1,4 +1,4 @@
-#include "apps/fs/copied_metadata.h"
+#include "apps/copy/copied_metadata.h"
 
 #include <sys/stat.h>
 
@@ -15,14 +15,16 @@ bool is_acl_attribute(std::string_view name) {
 }
 
 // Setting a user attribute needs write permission, which the owner of a read-only copy must grant first.
-ClientStatus set_despite_mode(Tree& tree, const std::string& path, const std::string& name, const std::string& value) {
+ClientStatus set_despite_mode(FileTree& tree, const std::string& path, const std::string& name,
+                              const std::string& value) {
     ClientStatus status = tree.set_attribute(path, name, value);
-    TreeEntry entry;
-    if (status.code != pb::STATUS_EACCES || !tree.describe(path, &entry).empty()) return status;
-    if ((entry.mode & S_IWUSR) != 0 || !tree.set_facts(path, entry.mode | S_IWUSR, {}).empty()) return status;
+    if (status.code != pb::STATUS_EACCES) return status;
+    const uint32_t mode = tree.describe(path).mode;
+    if ((mode & S_IWUSR) != 0) return status;
+    tree.set_facts(path, mode | S_IWUSR, {});
     status = tree.set_attribute(path, name, value);
-    const std::string problem = tree.set_facts(path, entry.mode, {});
-    return problem.empty() ? status : ClientStatus(pb::STATUS_EIO, problem);
+    tree.set_facts(path, mode, {});
+    return status;
 }
 
 bool may_be_skipped(std::string_view name, pb::StatusCode code) {
@@ -57,11 +59,10 @@ std::optional<uint32_t> mode_to_write(Client& client, const std::string& path, u
     return acl ? (mode & 07000) | acl->restrict_to(mode & 0777) : mode;
 }
 
-std::string apply_attributes(Tree& tree, const std::string& path, const ExtendedAttributes& attributes) {
-    if (attributes.empty()) return "";
-    ExtendedAttributes present;
-    std::string problem = tree.read_attributes(path, &present);
-    if (!problem.empty()) return problem;
+void apply_attributes(FileTree& tree, const std::string& path, const ExtendedAttributes& attributes) {
+    if (attributes.empty()) return;
+    const ExtendedAttributes present = tree.read_attributes(path);
+    std::string problem;
     for (const auto& [name, value] : attributes) {
         if (const auto found = present.find(name); found != present.end() && found->second == value) continue;
         const ClientStatus status = set_despite_mode(tree, path, name, value);
@@ -69,7 +70,7 @@ std::string apply_attributes(Tree& tree, const std::string& path, const Extended
         const std::string what = is_acl_attribute(name) ? "the ACL" : str_cat("the extended attribute ", name);
         problem = str_cat("cannot preserve ", what, ": ", status.text());
     }
-    return problem;
+    if (!problem.empty()) throw PathError(path, problem);
 }
 
 }  // namespace sandstore

@@ -9,7 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "apps/fs/tree.h"
+#include "apps/copy/tree.h"
+#include "client/client.h"
 
 namespace sandstore {
 
@@ -25,7 +26,7 @@ std::optional<uint32_t> mode_to_write(Client& client, const std::string& path, u
                                       const ExtendedAttributes& attributes);
 
 // Sets those attributes of `path` that differ. Attributes other than ACLs are skipped where the file system does not
-// support them or they need root. Returns an empty string, or the first failure; the others are still set.
-std::string apply_attributes(Tree& tree, const std::string& path, const ExtendedAttributes& attributes);
+// support them or they need root. Throws the first failure as a PathError; the others are still set.
+void apply_attributes(FileTree& tree, const std::string& path, const ExtendedAttributes& attributes);
 
 }  // namespace sandstore

@@ -1,0 +1,38 @@
+// Prints and counts what a job does: in the format of the AWS CLI if a bucket is involved. Thread safe.
+#pragma once
+
+#include <mutex>
+
+#include "apps/copy/job.h"
+#include "apps/terminal/progress_bar.h"
+
+namespace sandstore {
+
+std::string shown(std::string_view name);  // one_line() on a terminal, the bytes themselves elsewhere.
+
+class CopyReport {
+ public:
+    enum Event { kCopied, kLinked, kMoved, kRemoved, kSkipped, kUnchanged };
+
+    explicit CopyReport(CopyJob job) : job_(std::move(job)) {}
+
+    // `name` is relative to the job's ends.
+    void add(Event event, const std::string& name, uint64_t bytes = 0);
+    void fail(const std::string& name, const std::string& why);
+    bool has_failures() const { return counts_.failed != 0; }  // Only while no other thread reports.
+
+    void start_progress(uint64_t files, uint64_t bytes);
+    void add_progress(uint64_t bytes);
+    CopyCounts finish();  // Prints the totals, or throws as run_job() describes.
+
+ private:
+    void print(FILE* stream, const std::string& line) const;
+
+    const CopyJob job_;  // With the addresses that the user gave.
+    std::mutex mutex_;
+    CopyCounts counts_;
+    std::optional<ProgressBar> bar_;
+    uint64_t done_bytes_ = 0;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,240 @@
+#include "apps/fs/cluster_tree.h"
+
+#include "actors/fs/limits.h"
+#include "actors/objects/object_keys.h"
+#include "actors/state/level_0.h"
+#include "apps/common/remove_tree.h"
+#include "apps/copy/copied_metadata.h"
+#include "apps/fs/file_copier.h"
+#include "apps/fs/fs_tools.h"
+#include "apps/fs/replacement.h"
+#include "client/calls.h"
+#include "client/table.h"
+#include "messages/buckets.pb.h"
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr int kResolvedLinksMax = 40;
+constexpr uint32_t kListedPageEntries = 5'000;
+
+template <typename Value>
+Value value_or_throw(const std::string& path, Result<Value> result) {
+    throw_if_failed(path, result.status());
+    return std::move(result).take();
+}
+
+// Returns `path`, which need not exist, without symbolic links and with a final slash.
+Result<std::string> resolved_directory(Client& client, const std::string& path) {
+    std::string resolved = "/";
+    int links = 0;
+    for (std::string rest = path + "/"; !rest.empty();) {
+        const std::string name = rest.substr(0, rest.find('/'));
+        rest.erase(0, name.size() + 1);
+        if (name == ".." && resolved != "/") resolved.erase(resolved.rfind('/', resolved.size() - 2) + 1);
+        if (name.empty() || name == "." || name == "..") continue;
+        const Result<pb::Attributes> found = client.stat(resolved + name, false);
+        // A user may not see the directories above an export, but none of those is a link.
+        if (!found.ok() && found.code() != pb::STATUS_ENOENT && found.code() != pb::STATUS_EACCES)
+            return found.status();
+        if (!found.ok() || found->type() != pb::FILE_TYPE_SYMBOLIC_LINK) {
+            str_append(&resolved, name, "/");
+            continue;
+        }
+        if (++links > kResolvedLinksMax) return ClientStatus(pb::STATUS_ELOOP);
+        const Result<std::string> target = client.read_link(resolved + name);
+        if (!target.ok()) return target.status();
+        if (target->starts_with('/')) resolved = "/";
+        rest = str_cat(*target, "/", rest);
+    }
+    return resolved;
+}
+
+TreeEntry remote_entry(const pb::Attributes& of) {
+    TreeEntry entry;
+    entry.type = of.type();
+    entry.mode = of.mode();
+    entry.size = of.size();
+    entry.modified_us = of.modify_time_us();
+    entry.modified_rest_ns = of.modify_time_rest_ns();
+    entry.changed_ns = of.change_time_us() * 1000;
+    entry.inode = of.inode();
+    entry.links = of.links();
+    entry.uid = of.uid();
+    entry.gid = of.gid();
+    entry.copies = of.copies();
+    entry.has_holes = of.stored_bytes() < of.size();
+    entry.has_attributes = of.extended();
+    return entry;
+}
+
+}  // namespace
+
+Client& ClusterTree::client() {
+    if (client_ == nullptr) client_ = &own_client_.emplace(fs_client_options());
+    return *client_;
+}
+
+Copier* ClusterTree::copier() {
+    if (!copier_) copier_ = file_copier(client());
+    return copier_.get();
+}
+
+TreeEntry ClusterTree::find(const std::string& path, bool follows) {
+    const auto turn = lock();
+    Result<pb::Attributes> found = client().stat(path, follows);
+    if (found.code() == pb::STATUS_ENOENT || found.code() == pb::STATUS_ENOTDIR) return {};
+    return remote_entry(value_or_throw(path, std::move(found)));
+}
+
+TreeEntry ClusterTree::describe(const std::string& path) {
+    const auto turn = lock();
+    return remote_entry(value_or_throw(path, client().stat(path)));
+}
+
+void ClusterTree::list(const std::string& directory, Depth /*depth*/, const Visitor& visit) {
+    pb::Query query;
+    query.mutable_list_directory()->mutable_at()->set_path(directory);
+    query.mutable_list_directory()->set_limit(kListedPageEntries);
+    while (true) {
+        const Message reply = call_cluster(client(), message_of(pb::Query(query)));
+        throw_if_failed(tidy_path(directory), ClientStatus(status_of_reply(reply)));
+        const pb::QueryResult& page = reply->query_result();
+        for (const pb::DirectoryEntry& each : page.entries()) visit(each.name(), remote_entry(each.attributes()));
+        if (!page.more() || page.entries().empty()) return;
+        query.mutable_list_directory()->set_after(page.entries().rbegin()->name());
+    }
+}
+
+StorageLocation ClusterTree::locate(const std::string& directory, bool /*asks_cluster*/) {
+    const std::string path = value_or_throw(directory, resolved_directory(client(), directory));
+    const std::optional<StorageLocation> viewed = locate_in_view(path);
+    if (!viewed) return {StorageLocation::kFiles, StorageLocation::kOwnCluster, path};
+    const auto record = Table(client(), kBucketsTable).get(viewed->space);
+    const auto row = record.code() == pb::STATUS_ENOENT ? std::nullopt : value_or_throw(directory, record);
+    pb::Bucket bucket;
+    if (!row || !bucket.ParseFromString(row->value()) || !bucket.has_directory()) return *viewed;
+    StorageLocation where = locate_inode(bucket.directory().inode(), [](const pb::Attributes&) { return true; });
+    where.path += viewed->path;
+    return where;
+}
+
+StorageLocation ClusterTree::locate_inode(uint64_t inode, const std::function<bool(const pb::Attributes&)>& is_it) {
+    if (is_unreachable_) return {StorageLocation::kFiles};
+    pb::Query query;
+    query.mutable_stat()->mutable_at()->set_inode(inode);
+    query.mutable_stat()->set_with_path(true);
+    const Message reply = call_cluster(client(), message_of(std::move(query)));
+    const pb::StatusCode code = status_of_reply(reply).code();
+    const pb::QueryResult& found = reply->query_result();
+    is_unreachable_ = code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED;
+    if (code == pb::STATUS_ENOENT || code == pb::STATUS_ESTALE || (code == pb::STATUS_OK && !is_it(found.attributes())))
+        return {StorageLocation::kFiles, StorageLocation::kOtherCluster};
+    if (code != pb::STATUS_OK || (found.value().empty() && inode != kRootInode)) return {StorageLocation::kFiles};
+    return {StorageLocation::kFiles, StorageLocation::kOwnCluster, found.value() + "/"};
+}
+
+void ClusterTree::remove(const std::string& path, const TreeEntry& seen) {
+    const auto turn = lock();
+    // The directory's own trash would be lost with it.
+    if (seen.is_directory() && trash_us_ != 0) return remove_with_contents(path);
+    if (seen.is_directory()) return throw_if_failed(path, client().remove_directory(tidy_path(path)));
+    pb::Mutation mutation;
+    mutation.mutable_remove_file()->mutable_at()->set_path(path);
+    mutation.mutable_remove_file()->set_inode(seen.inode);
+    mutation.mutable_remove_file()->set_keep_us(trash_us_);
+    const ClientStatus status(status_of_reply(call_cluster(client(), message_of(std::move(mutation)))));
+    if (status.code != pb::STATUS_ENOENT) throw_if_failed(path, status);
+}
+
+void ClusterTree::remove_with_contents(const std::string& directory) {
+    const std::vector<RemovalFailure> failures = remove_tree(client(), tidy_path(directory), trash_us_);
+    if (!failures.empty()) throw PathError(failures.front().path, failures.front().status);
+}
+
+void ClusterTree::rename(const std::string& from, const std::string& to, bool replaces) {
+    throw_if_failed(str_cat(from, " -> ", to), client().rename(tidy_path(from), tidy_path(to), !replaces));
+}
+
+void ClusterTree::take_owner(const std::string& path, const TreeEntry& of) {
+    pb::SetAttributes set = facts_for(path, {}, {});
+    set.set_gid(of.gid);
+    set.set_uid(of.uid);
+    ClientStatus status = client().set_attributes(set).status();
+    set.clear_uid();
+    if (is_permission_denied(status)) status = client().set_attributes(set).status();
+    if (!is_permission_denied(status)) throw_if_failed(path, status);
+}
+
+std::string ClusterTree::read_link(const std::string& path) {
+    return value_or_throw(path, client().read_link(path));
+}
+
+void ClusterTree::make_directory(const std::string& path) {
+    const auto turn = lock();
+    throw_if_failed(path, client().make_directory(path, true).status());
+}
+
+void ClusterTree::make_link(const std::string& target, const std::string& path, bool is_hard) {
+    const auto create = [&](const std::string& name) {
+        return is_hard ? client().link_file(target, name) : client().make_symbolic_link(target, name);
+    };
+    ClientStatus status = create(path);
+    if (status.code == pb::STATUS_EEXIST) {
+        const std::string temporary = temporary_beside(path);
+        throw_if_failed(path, create(temporary));
+        status = client().rename(temporary, path);
+        (void)client().remove_file(temporary);  // It also stays if both were names of one file.
+    }
+    throw_if_failed(path, status);
+}
+
+void ClusterTree::set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) {
+    throw_if_failed(path, client().set_attributes(facts_for(path, mode, modified)).status());
+}
+
+ExtendedAttributes ClusterTree::read_attributes(const std::string& path) {
+    ExtendedAttributes attributes;
+    const Result<std::vector<std::string>> names = client().extended_attributes(path);
+    if (names.status().message == kNotAtLevel0) return attributes;
+    for (const std::string& name : value_or_throw(path, names)) {
+        if (!is_copied_attribute(name)) continue;
+        const Result<std::string> value = client().extended_attribute(path, name);
+        if (value.code() != pb::STATUS_ENODATA && value.code() != pb::STATUS_EACCES)
+            attributes[name] = value_or_throw(path, value);
+    }
+    return attributes;
+}
+
+ClientStatus ClusterTree::set_attribute(const std::string& path, const std::string& name, const std::string& value) {
+    return client().set_extended_attribute(path, name, value);
+}
+
+Message call_cluster(Client& client, Message request) {
+    std::optional<Message> reply;
+    client.submit(std::move(request), [&reply](Message given) { reply = std::move(given); });
+    while (!reply) client.run_until([&reply] { return reply.has_value(); }, client.options().timeout_us);
+    return std::move(*reply);
+}
+
+std::optional<StorageLocation> locate_in_view(std::string_view path) {
+    constexpr std::string_view kView = "/.buckets/";
+    if (!path.starts_with(kView) || path == kView) return std::nullopt;
+    const std::string rest(path.substr(kView.size()));
+    return StorageLocation{rest.substr(0, rest.find('/')), "", rest.substr(rest.find('/') + 1)};
+}
+
+pb::SetAttributes facts_for(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) {
+    pb::SetAttributes set;
+    set.mutable_at()->set_path(path);
+    if (mode) set.set_mode(*mode);
+    if (modified) {
+        set.set_modify_time_us(static_cast<uint64_t>(modified->us));
+        set.set_modify_time_rest_ns(modified->rest_ns);
+    }
+    return set;
+}
+
+}  // namespace sandstore

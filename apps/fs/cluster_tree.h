@@ -1,0 +1,61 @@
+// The files of the cluster at --servers, as an end of the copy engine.
+#pragma once
+
+#include <mutex>
+
+#include "apps/copy/copier.h"
+#include "client/client.h"
+
+namespace sandstore {
+
+class ClusterTree final : public SharedTree {
+ public:
+    // `client` must outlive the tree. Without one, the tree connects when it is first used. Removed files stay in the
+    // trash for `trash_us`.
+    explicit ClusterTree(Client* client = nullptr, uint64_t trash_us = 0) : client_(client), trash_us_(trash_us) {}
+
+    // Threads take turns with the client, by holding lock().
+    Client& client();
+    std::unique_lock<std::mutex> lock() { return std::unique_lock(mutex_); }
+    // Finds a directory that a mount or a bucket serves. `is_it` tells it from one of another cluster with this inode.
+    StorageLocation locate_inode(uint64_t inode, const std::function<bool(const pb::Attributes&)>& is_it);
+
+    std::string_view scheme() const override { return ":"; }
+    Copier* copier() override;
+    TreeEntry find(const std::string& path, bool follows) override;
+    TreeEntry describe(const std::string& path) override;
+    void list(const std::string& directory, Depth depth, const Visitor& visit) override;
+    StorageLocation locate(const std::string& directory, bool asks_cluster) override;
+    void remove(const std::string& path, const TreeEntry& seen) override;
+    std::string read_link(const std::string& path) override;
+    void make_directory(const std::string& path) override;
+    void make_link(const std::string& target, const std::string& path, bool is_hard) override;
+    void set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) override;
+    ExtendedAttributes read_attributes(const std::string& path) override;
+    ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) override;
+    void rename(const std::string& from, const std::string& to, bool replaces) override;
+    void remove_with_contents(const std::string& directory) override;
+    void take_owner(const std::string& path, const TreeEntry& of) override;
+
+ private:
+    std::optional<Client> own_client_;
+    Client* client_;
+    const uint64_t trash_us_;
+    std::mutex mutex_;
+    std::unique_ptr<Copier> copier_;
+    bool is_unreachable_ = false;  // So that locate_inode() waits for a timeout only once.
+};
+
+// Sends a request for which Client has no method, and waits for the reply.
+Message call_cluster(Client& client, Message request);
+// Returns the bucket and the prefix of a directory in /.buckets.
+std::optional<StorageLocation> locate_in_view(std::string_view path);
+// The request that set_facts() sends.
+pb::SetAttributes facts_for(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified);
+// An unused name in the directory of `path`.
+std::string temporary_beside(const std::string& path);
+
+// This machine's files. Without `cluster`, which must outlive the tree, it cannot locate() a directory on a mount.
+std::unique_ptr<FileTree> local_tree(ClusterTree* cluster = nullptr);
+
+}  // namespace sandstore
