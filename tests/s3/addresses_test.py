@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import unittest
 
 from tools_kit import ToolsTest
@@ -114,15 +115,40 @@ class Addresses(ToolsTest):
         self.addCleanup(unmount, os.path.abspath("mnt"))
         self.refused("not deleted", self.root, "s3", "mv", "-r", "mnt", "s3://lake/deep")
         self.refused("not deleted", self.root, "s3", "mv", "-r", "s3://lake/deep", "mnt")
+        os.mkdir("root")
+        self.do("mount", "root")
+        self.addCleanup(unmount, os.path.abspath("root"))
+        for view in ":/.buckets", "root/.buckets":
+            self.refused("overlap", self.root, "sync", "--delete", f"{view}/lake/deep", ":/lake")
         self.do("sync", "--delete", "mnt", ":/copy")
         self.do("sync", "--delete", "mnt", "s3://bucket")
         self.do("sync", "--dry-run", ":/lake/deep/er", "mnt/new/")
         for why, command in [("overlap", "sync --delete mnt :/lake"), ("overlap", "cp -r :/lake mnt/in/side"),
+                             ("overlap", "s3 mv -r mnt s3://lake/deep/old"),
+                             ("overlap", "sync --delete --dry-run :/lake/deep/er ."),
+                             ("same file", "fs get /lake/deep/x.tmp mnt"), ("same file", "cp s3://lake/deep/x.tmp mnt"),
                              ("overlap", "fs sync --delete :/lake/deep/er mnt"),
                              ("same files", "sync --delete mnt s3://lake"),
                              ("same files", "s3 sync --delete s3://lake/deep/er mnt")]:
             self.refused(why, self.root, *command.split())
         self.assertEqual(self.names(":/lake"), sorted(FILES))
+
+    def test_mv_renames_through_any_address_or_refuses(self):
+        ada = self.lake_user({"Action": "s3:*"})
+        self.ok(ada, "fs", "chmod", "600", "/lake/keep/it")
+        identity = re.compile(rb"(?:Inode|Mode|Uid): \d+")
+        before = identity.findall(self.do("fs", "stat", "/lake/keep/it"))
+        for command in ("s3 mv s3://lake/keep/it s3://lake/a/b --content-type=c/d", "mv s3://lake/a :/lake/keep",
+                        "s3 mv -r s3://lake/keep s3://lake/c", "mv :/lake/c/a/b :/lake/empty s3://lake/d"):
+            self.assertIn(b"move: ", self.ok(ada, *command.split()))
+        self.assertIn(b"c/d", self.do("s3", "stat", "s3://lake/d/b"))
+        self.refused("not a valid path", self.root, "mv", "s3://lake/d/b", "s3://lake/../b")
+        self.refused("use -r to merge", ada, "mv", ":/lake/d", "s3://lake")
+        self.refused("a rename needs --servers", ada, "s3", "mv", "s3://lake/d/b", "s3://lake/e", "--region=north-1",
+                     f"--endpoint-url=http://127.0.0.1:{self.s3_port}", f"--servers=127.0.0.1:{free_port()}",
+                     "--timeout=100ms")
+        self.assertEqual(identity.findall(self.do("fs", "stat", "/lake/d/b")), before)
+        self.assertIn(b"Mode: 0600", before)
 
     def test_sync_needs_to_list_only_its_prefix(self):
         ada = self.lake_user({"Action": "s3:*Object"},
@@ -163,6 +189,8 @@ class Addresses(ToolsTest):
             self.refused("not deleted", ada, "s3", "mv", "s3://deep/x.tmp", "s3://lake/deep/x.tmp")
         self.ok(ada, "s3", "mv", "s3://deep/x.tmp", "s3://lake/moved")
         self.assertEqual(self.read(":/lake/moved"), b"1")
+        self.ok(ada, "cp", "source/empty", ":/lake/keep/old/it")
+        self.refused("overlap", ada, "mv", "-r", ":/lake/keep", "s3://lake/keep/old")
 
     def test_a_malformed_variable_matters_only_where_it_is_used(self):
         node = self.nodes.nodes[0]

@@ -199,6 +199,33 @@ class ClientSafety(unittest.TestCase):
                     self.sandstore("s3", verb, source, "s3://two/key", status=1)
                     self.assertEqual((self.file.read_bytes(), self.objects["one/source"]), (b"new", b"new"))
 
+    def test_sync_does_not_delete_what_has_changed_since_it_was_listed(self):
+        def write_file(request):
+            if request.key == "one/other":
+                self.file.write_bytes(b"just written")
+
+        self.service.intercept = write_file
+        self.objects["one/key"] = b"old"
+        (self.folder / "other").write_bytes(b"1")
+        self.assertIn("appeared", self.sandstore("s3", "sync", "--delete", self.folder, "s3://one", status=1))
+        self.assertEqual(self.objects.pop("one/key"), b"old")
+        self.file.write_bytes(b"old")
+        self.objects["one/other"] = b"22"
+        self.assertIn("changed", self.sandstore("s3", "sync", "--delete", "s3://one", self.folder, status=1))
+        self.assertEqual(self.file.read_bytes(), b"just written")
+
+    def test_mv_keeps_a_file_that_is_open_for_writing(self):
+        with self.file.open("wb", buffering=0) as writer:
+            writer.write(b"first half")
+            self.assertIn("open for writing", self.sandstore("s3", "mv", self.file, "s3://one/key", status=1))
+        self.assertEqual((self.file.exists(), self.objects), (True, {}))
+
+    def test_sync_accepts_a_listing_in_any_order(self):
+        self.objects.update({f"one/{name}": b"x" for name in ("z", "a/b", "a.b", "m", "a/a")})
+        self.sandstore("s3", "sync", "s3://one", self.folder)
+        self.assertEqual(self.sandstore("s3", "sync", "--delete", "s3://one", self.folder), "")
+        self.assertEqual(self.sandstore("s3", "sync", "--delete", self.folder, "s3://one"), "")
+
     def test_slow_down_is_retried_with_jitter_after_the_time_that_it_names(self):
         for number in range(8):
             (self.folder / str(number)).write_bytes(b"x")

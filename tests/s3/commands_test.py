@@ -79,6 +79,11 @@ class Commands(InShell):
         foreign, _ = self.s3.begin_upload("new/parts", [b"of another client"])
         self.shell(f"""fails 1 'not older' {migrate}; {migrate} --overwrite | grep '^1 objects.*3 already present'
                        {migrate} --read-back | grep '^0 objects'""")
+        source.put("old/folder/", content_type="c/d")
+        source.ok("DELETE", "old/a//../b c+", "tagging")
+        source.ok("PUT", "old/whole", "tagging",
+                  b"<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>")
+        self.shell(f"{migrate} | grep '^3 objects'; {migrate} | grep '^0 objects'")
         for key in source.keys("old"):
             old, new = source.get(f"old/{key}"), self.s3.get(f"new/{key}")
             self.assertTrue(old.body == new.body)
