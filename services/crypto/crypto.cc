@@ -10,6 +10,12 @@ constexpr size_t kNonceBytes = 12;
 constexpr size_t kTagBytes = kSealBytes - kNonceBytes;
 constexpr uint64_t kScryptN = 1 << 14, kScryptR = 8, kScryptP = 1, kScryptMemory = uint64_t{64} << 20;
 
+// OpenSSL would otherwise look it up for each call, which costs more than encrypting a short record.
+const EVP_CIPHER* sealing_cipher() {
+    static const EVP_CIPHER* const kCipher = EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr);
+    return kCipher;
+}
+
 }  // namespace
 
 std::string seal(std::string_view key, std::string_view purpose, std::string_view bytes) {
@@ -19,7 +25,7 @@ std::string seal(std::string_view key, std::string_view purpose, std::string_vie
     int done = 0;
     const int size = static_cast<int>(bytes.size());
     const bool good =
-        EVP_EncryptInit_ex2(context.get(), EVP_aes_256_gcm(), bytes_of(key), bytes_of(sealed), nullptr) == 1 &&
+        EVP_EncryptInit_ex2(context.get(), sealing_cipher(), bytes_of(key), bytes_of(sealed), nullptr) == 1 &&
         EVP_EncryptUpdate(context.get(), nullptr, &done, bytes_of(purpose), static_cast<int>(purpose.size())) == 1 &&
         EVP_EncryptUpdate(context.get(), text, &done, text, size) == 1 &&
         EVP_EncryptFinal_ex(context.get(), text + size, &done) == 1 &&
@@ -35,7 +41,7 @@ std::optional<std::string> unseal(std::string_view key, std::string_view purpose
     const CipherContext context(EVP_CIPHER_CTX_new());
     int done = 0;
     const bool good =
-        EVP_DecryptInit_ex2(context.get(), EVP_aes_256_gcm(), bytes_of(key), bytes_of(sealed), nullptr) == 1 &&
+        EVP_DecryptInit_ex2(context.get(), sealing_cipher(), bytes_of(key), bytes_of(sealed), nullptr) == 1 &&
         EVP_DecryptUpdate(context.get(), nullptr, &done, bytes_of(purpose), static_cast<int>(purpose.size())) == 1 &&
         EVP_DecryptUpdate(context.get(), text, &done, text, size) == 1 &&
         EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, text + size) == 1 &&
