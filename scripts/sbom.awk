@@ -43,6 +43,7 @@ BEGIN {
     how["linked"] = "from the static archive of the Debian package"
     how["headers"] = "headers only, compiled into the program"
     how["data"] = "data files, compiled into the program"
+    how["file"] = "a file of the image, which the program reads"
     how["built"] = "from the Debian source package, built by scripts/static-libraries"
     relate("SPDXRef-DOCUMENT", "DESCRIBES", "SPDXRef-Image")
     package("SPDXRef-Image", "sandstore", version, "commit " commit (options ? ", built with " options : ""), "MIT", \
@@ -65,7 +66,7 @@ FNR == NR {
         field("supplier", "Organization: Debian") ", \"externalRefs\": [{" \
         field("referenceCategory", "PACKAGE-MANAGER") ", " field("referenceType", "purl") ",\n      " \
         field("referenceLocator", url) "}]")
-    for (i = 1; i <= program_count; i++) relate(program[i], "STATIC_LINK", id, how[$6])
+    for (i = 1; i <= program_count; i++) relate(program[i], $6 == "file" ? "DEPENDS_ON" : "STATIC_LINK", id, how[$6])
 }
 END {
     print "{"

@@ -50,7 +50,9 @@ s3::Endpoint::Options options_of_alias(std::string_view alias) {
     return {str_cat(scheme, "://", s3::trimmed(rest.substr(host_at), "/")),
             {key, std::string(secret), "us-east-1"},
             "",
-            ""};
+            "",
+            nullptr,
+            true};
 }
 
 void mc_ready(std::string_view alias, bool only_reads) {
@@ -73,7 +75,7 @@ void mc_ready(std::string_view alias, bool only_reads) {
 void mc_set_alias(const std::string& alias, const std::string& url, const std::string& key, const std::string& secret) {
     const std::string path = alias_file(alias);
     try {
-        s3::Endpoint({url, {key, secret, "us-east-1"}, "", ""}).call("", "", {});
+        s3::Endpoint({url, {key, secret, "us-east-1"}, "", "", nullptr, true}).call("", "", {});
     } catch (const s3::Refused& refused) {
         if (!std::string_view(refused.what()).starts_with("AccessDenied")) throw;  // The key may not list buckets.
     }
@@ -97,17 +99,7 @@ class McBucket {
 
     const std::string& name() const { return name_; }
 
-    // A server with a configured region names it when it refuses another: "... expecting 'REGION'".
-    s3::Reply call(const s3::Ask& ask) {
-        try {
-            return s3::Endpoint(options_).call(name_, "", ask);
-        } catch (const s3::Refused& refused) {
-            std::string_view region = refused.what();
-            if (!s3::take_until(&region, "expecting '").starts_with("AuthorizationHeaderMalformed")) throw;
-            options_.who.region = s3::take_until(&region, "'");
-            return s3::Endpoint(options_).call(name_, "", ask);
-        }
-    }
+    s3::Reply call(const s3::Ask& ask) { return s3::Endpoint(options_).call(name_, "", ask); }
 
  private:
     s3::Endpoint::Options options_;

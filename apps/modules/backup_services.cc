@@ -9,7 +9,7 @@
 namespace sandstore {
 
 std::vector<std::string_view> backup_bucket_flags() {
-    return {"endpoint_url", "region", "ca_bundle"};
+    return {"endpoint_url", "region", "ca_bundle", "retry_for"};
 }
 
 std::unique_ptr<BackupStorage> open_backup_bucket(const std::string& address, const BackupOrigin* origin) {

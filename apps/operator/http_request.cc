@@ -8,6 +8,7 @@
 #include <netdb.h>
 
 #include <cctype>
+#include <memory>
 
 #include "net/channel.h"
 #include "runtime/text.h"
@@ -17,7 +18,6 @@ namespace {
 
 constexpr uint64_t kResponseBytesMax = 8 << 20;
 constexpr int kResponseHeadBytesMax = 64 << 10;
-constexpr uint64_t kCancelCheckMs = 100;
 constexpr const char* kResponseTimedOut = "timed out waiting for a response";
 
 timeval timeval_of_ms(uint64_t ms) {
@@ -33,8 +33,26 @@ evhttp_cmd_type method_called(std::string_view name) {
 const char* request_error_text(evhttp_request_error error) {
     if (error == EVREQ_HTTP_TIMEOUT) return kResponseTimedOut;
     if (error == EVREQ_HTTP_EOF) return "the connection was closed before a response arrived";
-    return error == EVREQ_HTTP_DATA_TOO_LONG ? kResponseTooLong : "the response is not valid HTTP";
+    return error == EVREQ_HTTP_DATA_TOO_LONG ? "the response is too long" : "the response is not valid HTTP";
 }
+
+// A connection for one request.
+class BlockingHttpConnection {
+ public:
+    BlockingHttpConnection(const HostPort& address, bool is_secure, uint64_t timeout_ms);
+
+    HttpResponse exchange(std::string_view method, const std::string& target, const HttpHeaders& headers,
+                          std::string_view body);
+
+ private:
+    void finish(evhttp_request* request);
+
+    const timeval timeout_;
+    bool is_finished_ = false;
+    HttpResponse response_;
+    std::unique_ptr<event_base, void (*)(event_base*)> loop_;
+    std::unique_ptr<evhttp_connection, void (*)(evhttp_connection*)> http_;
+};
 
 }  // namespace
 
@@ -75,26 +93,17 @@ std::vector<HostPort> HttpUrl::resolve(std::string* error) const {
     return addresses;
 }
 
-BlockingHttpConnection::BlockingHttpConnection(const HostPort& address, Options options)
-    : options_(std::move(options)), loop_(event_base_new(), event_base_free), http_(nullptr, evhttp_connection_free) {
-    bufferevent* stream = options_.make_tls_stream ? options_.make_tls_stream(loop_.get()) : nullptr;
+BlockingHttpConnection::BlockingHttpConnection(const HostPort& address, bool is_secure, uint64_t timeout_ms)
+    : timeout_(timeval_of_ms(timeout_ms)),
+      loop_(event_base_new(), event_base_free),
+      http_(nullptr, evhttp_connection_free) {
+    bufferevent* stream = is_secure ? program_security()->http_client(loop_.get()) : nullptr;
     http_.reset(
         evhttp_connection_base_bufferevent_new(loop_.get(), nullptr, stream, address.host.c_str(), address.port));
-    const timeval timeout = timeval_of_ms(options_.timeout_ms);
-    evhttp_connection_set_timeout_tv(http_.get(), &timeout);
-    // libevent's timeout for the response runs from the request's first byte, so progress in sending restarts it.
-    const auto on_sent = [](evbuffer* rest, const evbuffer_cb_info* change, void* self) {
-        const auto& connection = *static_cast<BlockingHttpConnection*>(self);
-        const timeval silence = timeval_of_ms(connection.options_.timeout_ms);
-        if (change->n_deleted != 0 && evbuffer_get_length(rest) != 0)
-            bufferevent_set_timeouts(evhttp_connection_get_bufferevent(connection.http_.get()), &silence, &silence);
-    };
-    evbuffer_add_cb(bufferevent_get_output(evhttp_connection_get_bufferevent(http_.get())), on_sent, this);
+    evhttp_connection_set_timeout_tv(http_.get(), &timeout_);
     evhttp_connection_set_max_headers_size(http_.get(), kResponseHeadBytesMax);
-    evhttp_connection_set_max_body_size(http_.get(), static_cast<ev_ssize_t>(options_.body_bytes_max));
+    evhttp_connection_set_max_body_size(http_.get(), kResponseBytesMax);
     evhttp_connection_set_flags(http_.get(), EVHTTP_CON_READ_ON_WRITE_ERROR);
-    evhttp_connection_set_closecb(
-        http_.get(), [](evhttp_connection*, void* closed) { *static_cast<bool*>(closed) = true; }, &is_closed_);
 }
 
 HttpResponse BlockingHttpConnection::exchange(std::string_view method, const std::string& target,
@@ -110,18 +119,10 @@ HttpResponse BlockingHttpConnection::exchange(std::string_view method, const std
         evhttp_add_header(evhttp_request_get_output_headers(request), name.c_str(), value.c_str());
     if (!body.empty())
         evbuffer_add_reference(evhttp_request_get_output_buffer(request), body.data(), body.size(), nullptr, nullptr);
-    const timeval timeout = timeval_of_ms(options_.timeout_ms);
-    if (options_.timeout_is_total) event_base_loopexit(loop_.get(), &timeout);
-    const std::unique_ptr<event, void (*)(event*)> tick(
-        event_new(
-            loop_.get(), -1, EV_PERSIST, [](int, short, void*) {}, nullptr),
-        event_free);
-    const timeval tick_interval = timeval_of_ms(kCancelCheckMs);
-    if (options_.is_cancelled) event_add(tick.get(), &tick_interval);
+    event_base_loopexit(loop_.get(), &timeout_);
     // From here on the connection owns the request, also when this fails.
     int stopped = evhttp_make_request(http_.get(), request, method_called(method), target.c_str());
     while (!is_finished_ && stopped == 0) {
-        if (options_.is_cancelled && options_.is_cancelled()) return {{0, "cancelled", ""}};
         stopped = event_base_loop(loop_.get(), EVLOOP_ONCE);
         if (response_.code == 0 && event_base_got_exit(loop_.get()) != 0) return {{0, kResponseTimedOut, ""}};
     }
@@ -142,29 +143,17 @@ void BlockingHttpConnection::finish(evhttp_request* request) {
     evbuffer_remove(evhttp_request_get_input_buffer(request), response_.body.data(), response_.body.size());
 }
 
-bool BlockingHttpConnection::is_closed() {
-    event_base_loop(loop_.get(), EVLOOP_NONBLOCK);
-    return is_closed_;
-}
-
-bool BlockingHttpConnection::has_sent_all() const {
-    return evbuffer_get_length(bufferevent_get_output(evhttp_connection_get_bufferevent(http_.get()))) == 0;
-}
-
 HttpResponse http_request(const HttpRequestParts& parts, uint64_t timeout_ms) {
     HttpResponse response;
     const std::optional<HttpUrl> url = HttpUrl::parse(parts.url, &response.error);
     if (!url) return {{0, str_cat("bad URL: ", response.error), ""}};
     if (url->is_secure && !program_security()) return {{0, "bad URL: https:// needs --tls-ca", ""}};
-    BlockingHttpConnection::Options options{timeout_ms, true, kResponseBytesMax};
-    if (url->is_secure)
-        options.make_tls_stream = [](event_base* loop) { return program_security()->http_client(loop); };
     HttpHeaders headers = {{"Host", url->authority}, {"Connection", "close"}};
     if (!parts.authorization.empty()) headers["Authorization"] = parts.authorization;
     if (!parts.json_body.empty()) headers["Content-Type"] = "application/json";
     for (const HostPort& address : url->resolve(&response.error)) {
-        response =
-            BlockingHttpConnection(address, options).exchange(parts.method, url->target, headers, parts.json_body);
+        response = BlockingHttpConnection(address, url->is_secure, timeout_ms)
+                       .exchange(parts.method, url->target, headers, parts.json_body);
         if (response.code != 0) break;
     }
     return response;

@@ -377,6 +377,7 @@ Endpoint::Options source_from_flags() {
     if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
         throw std::invalid_argument("--from-access-key and --from-secret-key must be set together");
     if (!FLAGS_from_endpoint_url.empty()) options.url = FLAGS_from_endpoint_url;
+    if (!FLAGS_from_endpoint_url.empty()) options.is_direct = false;
     if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
     if (!FLAGS_from_endpoint_url.empty()) options.session_token = FLAGS_from_session_token;
     if (FLAGS_from_access_key.empty()) return options;

@@ -1,24 +1,30 @@
 #include "apps/s3/endpoint.h"
 
-#include <event2/bufferevent_ssl.h>
-#include <openssl/ssl.h>
+#include <gflags/gflags.h>
 
 #include <chrono>
-#include <thread>
+#include <cstdio>
 
+#include "apps/common/files.h"
 #include "apps/s3/retry.h"
+#include "apps/terminal/units.h"
 #include "net/http/http_words.h"
-#include "net/tls/pem_files.h"
+#include "runtime/one_line.h"
 #include "runtime/text/base64.h"
 #include "services/objects/errors.h"
-#include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
+
+DEFINE_string(retry_for, "15m", "how long to repeat a failing request once the S3 service has answered; 0: never");
 
 namespace sandstore::s3 {
 namespace {
 
-constexpr uint64_t kSilenceMs = 60'000;
+constexpr int kDetoursMax = 5;  // Redirects and changes of region in a row.
+constexpr int kSilentFailuresMax = 7;
+constexpr uint64_t kRetryForMaxS = 86'400;
+
+const FlagRule kRetryForRule("retry_for", duration_between(0, kRetryForMaxS* kSecondUs));
 
 uint64_t wall_us() {
     return static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1));
@@ -26,12 +32,23 @@ uint64_t wall_us() {
 
 std::string why_of(const Reply& reply) {
     if (reply.code == 0) return reply.body;
-    try {
-        const Element error = reply.xml("Error");
-        return str_cat(error["Code"].text, ": ", error["Message"].text);
-    } catch (const Error&) {
-        return str_cat(reply.code, " ", http_reason(reply.code));
-    }
+    const Element error = error_in(reply);
+    std::string why = error ? str_cat(error["Code"].text, ": ", error["Message"].text)
+                            : str_cat(reply.code, " ", http_reason(reply.code));
+    const std::string_view target = error["Endpoint"] ? error["Endpoint"].text : value_in(reply.headers, "location");
+    if (!target.empty()) str_append(&why, " (not following the redirect to ", target, ")");
+    return why;
+}
+
+Request request_on(const BucketRoute& route, const std::string& bucket, const std::string& key, const Ask& ask) {
+    Request request;
+    request.method = ask.method;
+    request.path = route.has_bucket_in_host ? "/" : str_cat("/", url_encode(bucket), key.empty() ? "" : "/");
+    request.path += url_encode(key, true);
+    request.query = ask.query;
+    request.headers = ask.headers;
+    request.headers["host"] = route.server.authority;
+    return request;
 }
 
 }  // namespace
@@ -40,28 +57,10 @@ bool is_from_sandstore(const Fields& response_headers) {
     return value_in(response_headers, "server") == "Sandstore";
 }
 
-struct Endpoint::Connection {
-    Connection(const Endpoint& to, const HostPort& address) : http(address, options_for(to)) {}
-
-    BlockingHttpConnection::Options options_for(const Endpoint& to) {
-        if (!to.tls_) return {kSilenceMs, false, kPartBytesMax};
-        ssl = SSL_new(to.tls_.get());
-        const char* host = to.server_.server.host.c_str();
-        if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) != 1) {
-            SSL_set1_host(ssl, host);
-            SSL_set_tlsext_host_name(ssl, host);
-        }
-        return {kSilenceMs, false, kPartBytesMax, [this](event_base* loop) {
-                    return bufferevent_openssl_socket_new(loop, -1, ssl, BUFFEREVENT_SSL_CONNECTING,
-                                                          BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS);
-                }};
-    }
-
-    SSL* ssl = nullptr;  // Owned by `http`.
-    BlockingHttpConnection http;
-};
-
-Endpoint::Endpoint(Options options) : options_(std::move(options)) {
+Endpoint::Endpoint(Options options)
+    : options_(std::move(options)),
+      client_(url().starts_with("https:") ? options_.ca_file : ""),
+      policy_(std::chrono::milliseconds(parse_duration_us(FLAGS_retry_for).value_or(0) / 1000)) {
     if (options_.url.ends_with('/')) options_.url.pop_back();
     std::string error;
     const std::optional<HttpUrl> server = HttpUrl::parse(url(), &error);
@@ -69,80 +68,105 @@ Endpoint::Endpoint(Options options) : options_(std::move(options)) {
         throw std::invalid_argument("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]");
     }
     server_ = *server;
-    if (!server_.is_secure) return;
-    tls_.reset(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-    SSL_CTX_set_min_proto_version(tls_.get(), TLS1_2_VERSION);
-    SSL_CTX_set_verify(tls_.get(), SSL_VERIFY_PEER, nullptr);
-    SSL_CTX_set_default_verify_paths(tls_.get());
-    const std::string problem = options_.ca_file.empty() ? "" : load_ca_file(tls_.get(), options_.ca_file);
-    if (!problem.empty())
-        throw std::runtime_error(options_.ca_file + " is not a readable PEM certificate file: " + problem);
 }
 
 Endpoint::~Endpoint() = default;
 
-Request Endpoint::request_of(const std::string& bucket, const std::string& key, const Ask& ask) const {
-    Request request;
-    request.method = ask.method;
-    request.path = str_cat("/", url_encode(bucket), key.empty() ? "" : "/", url_encode(key, true));
-    request.query = ask.query;
-    request.headers = ask.headers;
-    request.headers["host"] = server_.authority;
-    return request;
+AwsKeys Endpoint::current_keys() const {
+    if (options_.credentials) return options_.credentials->current();
+    return {options_.who.access_key, options_.who.secret, options_.session_token};
 }
 
-Reply Endpoint::attempt(Request request, std::string_view body) {
-    const std::string target = sign(&request, body, options_.who, wall_us());
-    if (options_.who.access_key.empty()) request.headers.erase("authorization");
-    std::unique_lock lock(mutex_);
-    std::string error;
-    if (addresses_.empty()) addresses_ = server_.resolve(&error);
-    if (addresses_.empty()) throw std::runtime_error(error);
-    const size_t address = address_;
-    while (!idle_.empty() && idle_.back()->http.is_closed()) idle_.pop_back();
-    if (idle_.empty()) idle_.push_back(std::make_unique<Connection>(*this, addresses_[address]));
-    std::unique_ptr<Connection> connection = std::move(idle_.back());
-    idle_.pop_back();
-    lock.unlock();
-    HttpResponse response = connection->http.exchange(request.method, target, request.headers, body);
-    const long verified = connection->ssl == nullptr ? X509_V_OK : SSL_get_verify_result(connection->ssl);
-    if (response.code == 0 && verified != X509_V_OK)
-        throw std::runtime_error(str_cat(url(), ": ", X509_verify_cert_error_string(verified), " (see --ca-bundle)"));
-    lock.lock();
-    if (response.code == 0) {
-        address_ = (address + 1) % addresses_.size();
-        return {0, {}, url() + " is not responding"};
+BucketRoute Endpoint::route_of(const std::string& bucket) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = routes_.find(bucket);
+    return found == routes_.end() ? BucketRoute{server_, options_.who.region} : found->second;
+}
+
+// Sets `keys` to those that it has signed with.
+Reply Endpoint::attempt(Request request, std::string_view body, const BucketRoute& route, AwsKeys* keys) {
+    try {
+        *keys = current_keys();
+    } catch (const std::runtime_error& why) {
+        return {0, {}, why.what()};  // Their source can have an outage too.
     }
-    if (connection->http.has_sent_all()) idle_.push_back(std::move(connection));
-    return {response.code, std::move(response.headers), std::move(response.body)};
+    if (!keys->session_token.empty()) request.headers["x-amz-security-token"] = keys->session_token;
+    const std::string origin = route.server.origin();
+    const std::string target = sign(&request, body, {keys->access_key, keys->secret, route.region}, wall_us());
+    if (keys->access_key.empty()) request.headers.erase("authorization");
+    // These operations may send their 200 before they know how they end.
+    const bool answers_early = request.method == "POST" || request.headers.contains("x-amz-copy-source");
+    ServiceResponse response = client_.send({.method = request.method,
+                                             .url = origin + target,
+                                             .headers = std::move(request.headers),
+                                             .body = body,
+                                             .response_bytes_max = kPartBytesMax,
+                                             .is_direct = options_.is_direct});
+    if (response.failure == ServiceResponse::Failure::kUnreachable)
+        return {0, {}, str_cat(origin, " is not responding: ", response.error)};
+    if (response.code == 0) {
+        const bool is_untrusted = response.failure == ServiceResponse::Failure::kUntrusted;
+        throw std::runtime_error(str_cat(origin, ": ", response.error, is_untrusted ? " (see --ca-bundle)" : ""));
+    }
+    Reply reply{response.code, std::move(response.headers), std::move(response.body)};
+    if (answers_early && reply.code == 200) correct_early_status(&reply);
+    // A proxy answers with a 5xx status for a mistyped host too.
+    if (reply.code < kInternalError.http || !response.has_proxy || error_in(reply)) policy_.note_answer();
+    return reply;
+}
+
+bool Endpoint::wait_after(const Reply& failure, Retries* retries) {
+    if (!is_transient(failure)) return false;
+    if (retries->failures() == kSilentFailuresMax && !has_reported_outage_.exchange(true))
+        std::fprintf(stderr, "sandstore: %s; retrying for up to %s\n", one_line(why_of(failure)).c_str(),
+                     FLAGS_retry_for.c_str());
+    const uint64_t asked_s = whole_number(value_in(failure.headers, "retry-after")).value_or(0);
+    return retries->wait(std::chrono::seconds(std::min(asked_s, kRetryForMaxS)), interrupted);
 }
 
 Reply Endpoint::call(const std::string& bucket, const std::string& key, const Ask& ask) {
-    Request request = request_of(bucket, key, ask);
-    if (!options_.session_token.empty()) request.headers["x-amz-security-token"] = options_.session_token;
-    if (!ask.body.empty()) request.headers["content-md5"] = base64_encode(Hash().add(ask.body).finish());
-    // These operations may send their 200 before they know how they end.
-    const bool answers_early = ask.method == "POST" || ask.headers.contains("x-amz-copy-source");
-    Retries retries;
-    for (uint64_t successes = successes_;;) {
-        Reply reply = attempt(request, ask.body);
-        if (answers_early && reply.code == 200) correct_early_status(&reply);
+    // Under Object Lock, AWS requires a checksum even of an empty upload.
+    const bool is_upload =
+        !ask.body.empty() || (ask.method == "PUT" && !key.empty() && !ask.headers.contains("x-amz-copy-source"));
+    const std::string checksum = is_upload ? base64_encode(Hash().add(ask.body).finish()) : "";
+    BucketRoute route = route_of(bucket);
+    Retries retries(policy_);
+    bool has_renewed = false;
+    for (int detours = 0;;) {
+        if (ask.before_attempt) ask.before_attempt();
+        Request request = request_on(route, bucket, key, ask);
+        if (is_upload) request.headers["content-md5"] = checksum;
+        AwsKeys keys;
+        Reply reply = attempt(request, ask.body, route, &keys);
         if (reply.code / 100 == 2) {
-            ++successes_;
+            policy_.note_success();
+            has_reported_outage_ = false;
+            const std::lock_guard lock(mutex_);
+            if (detours > 0) routes_[bucket] = route;
             return reply;
         }
-        const uint64_t before = std::exchange(successes, successes_.load());
-        const std::optional<std::chrono::milliseconds> pause = retries.after(reply, successes != before);
-        if (!pause) throw Refused(reply.code, why_of(reply));
-        std::this_thread::sleep_for(*pause);
+        if (std::optional<BucketRoute> next = route.after(reply, bucket, request.path);
+            next && detours++ < kDetoursMax) {
+            route = std::move(*next);
+        } else if (options_.credentials && may_blame_keys(reply) && !std::exchange(has_renewed, true)) {
+            options_.credentials->discard(keys);
+        } else if (wait_after(reply, &retries)) {
+            route = {server_, route.region};  // The redirect may have been temporary.
+            detours = 1;
+            has_renewed = false;
+        } else {
+            throw Refused(reply.code, why_of(reply));
+        }
     }
 }
 
 std::string Endpoint::presigned(const std::string& bucket, const std::string& key, const Ask& ask,
                                 uint64_t expires_s) const {
-    Request request = request_of(bucket, key, ask);
-    if (!options_.session_token.empty()) request.query["X-Amz-Security-Token"] = options_.session_token;
-    return url() + presign(request, expires_s, options_.who, wall_us());
+    const BucketRoute route = route_of(bucket);
+    const AwsKeys keys = current_keys();
+    Request request = request_on(route, bucket, key, ask);
+    if (!keys.session_token.empty()) request.query["X-Amz-Security-Token"] = keys.session_token;
+    return route.server.origin() + presign(request, expires_s, {keys.access_key, keys.secret, route.region}, wall_us());
 }
 
 }  // namespace sandstore::s3

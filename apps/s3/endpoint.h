@@ -1,5 +1,6 @@
 // Any S3 service, for the commands: signed requests that are waited for, and repeated when that may help. For several
 // threads at once. Bodies are in memory: long objects go in parts (transfer.h). Buckets are named by the path.
+// It follows redirects, signs for the region that the service names, and waits out an outage for --retry-for.
 #pragma once
 
 #include <atomic>
@@ -8,11 +9,12 @@
 #include <mutex>
 #include <stdexcept>
 
-#include "apps/operator/http_request.h"
+#include "apps/s3/aws_credentials.h"
+#include "apps/s3/bucket_route.h"
+#include "net/curl/retry_policy.h"
+#include "net/curl/service_client.h"
 #include "services/s3/protocol/signature.h"
 #include "services/s3/protocol/xml.h"
-
-struct ssl_ctx_st;
 
 namespace sandstore::s3 {
 
@@ -28,6 +30,7 @@ struct Ask {
     Fields query = {};
     Fields headers = {};
     std::string_view body = {};
+    std::function<void()> before_attempt = {};  // May throw, to stop a request that has become unsafe or useless.
 };
 
 struct Reply {
@@ -46,7 +49,9 @@ class Endpoint {
         std::string url;  // http[s]://host[:port]
         Credential who;   // Without a key: anonymous.
         std::string session_token;
-        std::string ca_file;  // Is trusted beside the system's authorities.
+        std::string ca_file;                               // Is trusted beside the system's authorities.
+        std::shared_ptr<AwsCredentials> credentials = {};  // If set, they replace the keys and the token above.
+        bool is_direct = false;  // The cluster's own service, which is reached without a proxy.
     };
 
     explicit Endpoint(Options options);  // All here throws std::runtime_error,
@@ -57,19 +62,18 @@ class Endpoint {
     std::string presigned(const std::string& bucket, const std::string& key, const Ask& ask, uint64_t expires_s) const;
 
  private:
-    struct Connection;
-
-    Request request_of(const std::string& bucket, const std::string& key, const Ask& ask) const;
-    Reply attempt(Request request, std::string_view body);
+    AwsKeys current_keys() const;
+    BucketRoute route_of(const std::string& bucket) const;
+    Reply attempt(Request request, std::string_view body, const BucketRoute& route, AwsKeys* keys);
+    bool wait_after(const Reply& failure, Retries* retries);
 
     Options options_;
     HttpUrl server_;
-    std::vector<HostPort> addresses_;
-    std::shared_ptr<ssl_ctx_st> tls_;
-    std::atomic<uint64_t> successes_ = 0;
-    std::mutex mutex_;
-    size_t address_ = 0;  // That is tried next.
-    std::vector<std::unique_ptr<Connection>> idle_;
+    ServiceClient client_;
+    RetryPolicy policy_;
+    std::atomic<bool> has_reported_outage_ = false;
+    mutable std::mutex mutex_;
+    std::map<std::string, BucketRoute> routes_;  // Of the buckets that are not where the options say.
 };
 
 }  // namespace sandstore::s3

@@ -10,6 +10,7 @@
 #include "apps/common/key_flags.h"
 #include "apps/common/optional_variables.h"
 #include "apps/common/subcommands.h"
+#include "apps/s3/aws_profile.h"
 #include "apps/s3/local_service.h"
 #include "apps/terminal/units.h"
 #include "runtime/input_text.h"
@@ -246,15 +247,26 @@ Endpoint::Options configured_endpoint() {
             first_not_empty({FLAGS_ca_bundle, aws["AWS_CA_BUNDLE"]})};
 }
 
+// Fills in what the flags and variables leave open.
+void apply_aws_profile(Endpoint::Options* options) {
+    AwsProfile profile = read_aws_profile();
+    options->url = first_not_empty({options->url, profile["endpoint_url"]});
+    if (options->url.empty()) return;
+    options->who.region = first_not_empty({options->who.region, profile["region"], kFirstRegion});
+    options->ca_file = first_not_empty({options->ca_file, profile["ca_bundle"]});
+    if (options->who.access_key.empty() && !FLAGS_no_sign_request)
+        options->credentials = AwsCredentials::find(options->who.region, options->ca_file);
+}
+
 }  // namespace
 
 Endpoint::Options foreign_endpoint_from_flags() {
     Endpoint::Options options = configured_endpoint();
+    apply_aws_profile(&options);
     if (options.url.empty()) throw std::invalid_argument("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL");
-    if (options.who.access_key.empty() || options.who.secret.empty())
+    if (!options.credentials && (options.who.access_key.empty() || options.who.secret.empty()))
         throw std::invalid_argument(
-            "no credentials for the S3 service: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
-    if (options.who.region.empty()) options.who.region = kFirstRegion;
+            "no credentials for the S3 service: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE");
     return options;
 }
 
@@ -267,13 +279,18 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
             access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
         options = {options.url, {key.id, key.secret, region}, "", options.ca_file};
     }
-    if (options.url.empty()) {
+    // A default profile must not divert a command from the cluster, nor change the region of a command that has keys.
+    if (!process_environment()["AWS_PROFILE"].empty() || (!options.url.empty() && options.who.access_key.empty()))
+        apply_aws_profile(&options);
+    const bool is_local = options.url.empty();
+    if (is_local) {
         const Endpoint::Options local = local_service(options.who);
         options = {local.url, local.who, "", first_not_empty({FLAGS_ca_bundle, local.ca_file, options.ca_file})};
     }
     options.who.region = first_not_empty({region, options.who.region, kFirstRegion});
     if (FLAGS_no_sign_request) options = {options.url, {"", "", options.who.region}, "", options.ca_file};
-    if (options.who.secret.empty() && !FLAGS_no_sign_request)
+    options.is_direct = is_local;
+    if (options.who.secret.empty() && !options.credentials && !FLAGS_no_sign_request)
         throw std::invalid_argument(
             "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --no-sign-request");
     return options;
@@ -281,7 +298,7 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
 
 int run_command(CommandSpec spec, int argc, char** argv, const std::function<void(Endpoint&, const Arguments&)>& work) {
     spec.groups.push_back({"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
-                           {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
+                           {"endpoint_url", "region", "no_sign_request", "ca_bundle", "retry_for"}});
     spec.groups.push_back(with_security({"Cluster", {"servers", "timeout"}}));
     spec.notes = "Exit status: 0 success, 1 partial or complete failure, 2 usage error.";
     // Set for `sandstore fs`, these would have a command delete what it was only to show.

@@ -53,11 +53,10 @@ const FlagRule kSearchAdvertiseRule("search_advertise", kSearchAddress);
 const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
 const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
 const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
-const FlagRule kTikaUrlRule("search_tika_url",
-                            {"http://HOST:PORT[/PATH]", [](std::string_view text) {
-                                 std::string error;
-                                 return text.empty() || (text.starts_with("http://") && HttpUrl::parse(text, &error));
-                             }});
+const FlagRule kTikaUrlRule("search_tika_url", {"http[s]://HOST:PORT[/PATH]", [](std::string_view text) {
+                                                    std::string error;
+                                                    return text.empty() || HttpUrl::parse(text, &error);
+                                                }});
 
 std::unique_ptr<search::DocumentExtractor> extractor_from_flags(event_base* loop) {
     std::string error;

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <stdexcept>
 
+#include "net/curl/service_client.h"
 #include "runtime/async/scope_exit.h"
 #include "runtime/text.h"
 #include "services/shards/worker_pool.h"
@@ -14,19 +15,19 @@ constexpr uint64_t kTikaTimeoutMs = 300'000;
 
 struct TikaCall {
     std::atomic<bool> is_abandoned = false;
-    HttpResponse response;
+    ServiceResponse response;
 };
 
-void call_tika(const HttpUrl& url, const Payload& document, TikaCall* call) {
+void call_tika(ServiceClient& client, const HttpUrl& url, const Payload& document, TikaCall* call) {
     const Payload body = document.flat();
-    const HttpHeaders headers = {{"Host", url.authority}, {"Accept", "text/plain"}, {"Connection", "close"}};
-    BlockingHttpConnection::Options options{kTikaTimeoutMs, true, search::kExtractedFileBytesMax};
-    options.is_cancelled = [call] { return call->is_abandoned.load(); };
-    for (const HostPort& address : url.resolve(&call->response.error)) {
-        call->response =
-            BlockingHttpConnection(address, options).exchange("PUT", url.target, headers, body.flat_view());
-        if (call->response.code != 0 || call->response.error == kResponseTooLong) break;
-    }
+    call->response = client.send({.method = "PUT",
+                                  .url = url.origin() + url.target,
+                                  .headers = {{"accept", "text/plain"}},
+                                  .body = body.flat_view(),
+                                  .response_bytes_max = search::kExtractedFileBytesMax,
+                                  .silence_ms = kTikaTimeoutMs,
+                                  .timeout_ms = kTikaTimeoutMs,
+                                  .is_cancelled = [call] { return call->is_abandoned.load(); }});
 }
 
 class TikaClient final : public search::DocumentExtractor {
@@ -38,23 +39,25 @@ class TikaClient final : public search::DocumentExtractor {
         const ScopeExit abandon([call] { call->is_abandoned = true; });
         const Awaited<bool> ended;
         pool_.post(
-            search::WorkerPool::Lane::kRequests, [this, call, document] { call_tika(url_, document, call.get()); },
+            search::WorkerPool::Lane::kRequests,
+            [this, call, document] { call_tika(client_, url_, document, call.get()); },
             [done = ended.callback()] { done(true); });
         co_await ended;
         co_return extraction_in(std::move(call->response));
     }
 
  private:
-    search::Extraction extraction_in(HttpResponse response) const {
+    search::Extraction extraction_in(ServiceResponse response) const {
         using Outcome = search::Extraction::Outcome;
         if (response.code == 200 || response.code == 204) return {Outcome::kText, std::move(response.body)};
         if (response.code == 415 || response.code == 422) return {Outcome::kUnparsable};
-        if (response.code == 413 || response.error == kResponseTooLong) return {Outcome::kTooLarge};
+        if (response.code == 413 || response.failure == ServiceResponse::Failure::kTooLong) return {Outcome::kTooLarge};
         throw std::runtime_error(str_cat("cannot extract text with the Tika server at ", url_.authority, ": ",
                                          response.code == 0 ? response.error : str_cat("HTTP status ", response.code)));
     }
 
     const HttpUrl url_;
+    ServiceClient client_;
     search::WorkerPool pool_;
 };
 

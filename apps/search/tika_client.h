@@ -8,7 +8,7 @@
 
 namespace sandstore {
 
-// `url` is not secure. Without a path, /tika is used. Requests run on a thread of their own; `loop` must outlive it.
+// If `url` has no path, /tika is used. Requests run on a thread of their own; `loop` must outlive it.
 std::unique_ptr<search::DocumentExtractor> make_tika_client(event_base* loop, HttpUrl url);
 
 }  // namespace sandstore

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 
+#include "net/curl/trust_store.h"
 #include "net/event_handle.h"
 #include "runtime/input_text.h"
 #include "runtime/message_of.h"
@@ -116,6 +117,8 @@ void set_https(CURL* easy, const HttpClientOptions& options) {
         set_pem_file(easy, CURLOPT_CAINFO, CURLOPT_CAINFO_BLOB, options.authority_file);
         curl_easy_setopt(easy, CURLOPT_CAPATH, nullptr);  // Nobody else: the machine's own would count as well.
         curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+    } else if (const std::string system = system_ca_file(); !system.empty()) {
+        curl_easy_setopt(easy, CURLOPT_CAINFO, system.c_str());
     }
     if (options.certificate_file.empty()) return;
     set_pem_file(easy, CURLOPT_SSLCERT, CURLOPT_SSLCERT_BLOB, options.certificate_file);

@@ -146,6 +146,8 @@ class Image(unittest.TestCase):
             self.assertEqual(name in packages, modules["SEARCH"] == "on", name)
         self.assertTrue(any(re.match(r"libc6-dev", name) for name in packages), packages)
         files = {name.removeprefix("/usr/share/doc/"): content for name, (_, content) in self.files.items()}
+        if "libssl-dev" in packages:
+            self.assertGreater(self.content("/etc/ssl/certs/ca-certificates.crt").count(b"BEGIN CERTIFICATE"), 100)
         self.assertEqual(list(notices.faults(files, packages | {"sandstore"})), [])
 
 

@@ -3,8 +3,8 @@ the right form, and every relationship leads from something to something."""
 import re
 
 IDENTIFIER = r"SPDXRef-[A-Za-z0-9.-]+"
-KINDS = {"DESCRIBES", "CONTAINS", "STATIC_LINK"}
-LICENSES = {"Apache-2.0 WITH LLVM-exception", "BSD-2-Clause",
+KINDS = {"DESCRIBES", "CONTAINS", "DEPENDS_ON", "STATIC_LINK"}
+LICENSES = {"Apache-2.0 WITH LLVM-exception", "BSD-2-Clause", "MPL-2.0",
             "MIT", "BSL-1.0", "Apache-2.0", "BSD-3-Clause", "curl", "Zlib", "LGPL-2.1-or-later", "LGPL-2.1-only",
             "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note",
             "BSD-3-Clause OR GPL-2.0-only", "MIT AND Unicode-DFS-2015", "Unicode-DFS-2016",

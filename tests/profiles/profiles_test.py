@@ -15,8 +15,7 @@ from harness import ClusterTest, clean_environment, lines_with, run, wait_until 
 PROFILES = ["default-etcd", "static", "single-node", "http-etcd", "minimal", "memory", "no-search"]
 # What only the code of a module says, in symbols and in strings. Each is looked for in both directions.
 SYMBOLS = {
-    "DISCOVERY=etcd": ["sandstore::EtcdPoller::", "sandstore::HttpClient::", "sandstore::MemberWriter::",
-                       "curl_multi_"],
+    "DISCOVERY=etcd": ["sandstore::EtcdPoller::", "sandstore::HttpClient::", "sandstore::MemberWriter::"],
     "REPLICATOR=raft": ["sandstore::RaftCore::", "sandstore::RaftNode::", "sandstore::cluster_recover("],
     "CHUNK_STORE=memory": ["sandstore::MemoryPort::", "sandstore::MemoryFiles::"],
     "COMMUNICATOR=http": ["sandstore::HttpWire::"],
@@ -68,10 +67,10 @@ class Contents(unittest.TestCase):
                 for text in texts:
                     self.assertEqual(text in content, module in chosen, f"{text} in {profile}")
 
-    def test_only_etcd_needs_libcurl(self):
+    def test_only_etcd_and_tls_need_libcurl(self):
         for profile in PROFILES:
             needed = subprocess.run(["readelf", "-d", binary(profile)], check=True, capture_output=True).stdout
-            self.assertEqual(b"libcurl" in needed, "DISCOVERY=etcd" in modules(profile), profile)
+            self.assertEqual(b"libcurl" in needed, bool({"DISCOVERY=etcd", "TLS=on"} & set(modules(profile))), profile)
 
     def test_only_tls_needs_openssl(self):
         for profile in PROFILES:

@@ -1,0 +1,60 @@
+// The blocking HTTP client for services outside the cluster, on libcurl. It keeps connections, resolves the host for
+// each new one, trusts the system's CAs, and obeys http_proxy, https_proxy, all_proxy and no_proxy, except for
+// loopback. It sends each request once (see retry_policy.h) and follows no redirect, because a signed request must be
+// signed again.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace sandstore {
+
+using ServiceHeaders = std::map<std::string, std::string, std::less<>>;  // Names are in lower case.
+
+struct ServiceRequest {
+    std::string method = "GET";
+    std::string url = {};  // http:// or https://. Its path is sent as it is.
+    ServiceHeaders headers = {};
+    std::string_view body = {};
+    uint64_t response_bytes_max = uint64_t{1} << 20;
+    uint64_t silence_ms = 60'000;  // The request fails after this long without a byte in either direction.
+    uint64_t timeout_ms = 0;       // For the whole request. 0: none.
+    bool is_direct = false;        // Use no proxy: the server is one of the cluster's own nodes, or link-local.
+    std::function<bool()> is_cancelled = {};  // Polled ten times a second.
+};
+
+struct ServiceResponse {
+    enum class Failure : uint8_t { kNone, kUnreachable, kUntrusted, kTooLong, kInvalidRequest, kCancelled };
+
+    int code = 0;  // The HTTP status, or 0 after a failure.
+    Failure failure = Failure::kNone;
+    std::string error = {};  // The failure in words.
+    ServiceHeaders headers = {};
+    std::string body = {};
+    bool has_proxy = false;  // A proxy is configured, and may have produced the response itself.
+};
+
+// Thread-safe.
+class ServiceClient {
+ public:
+    // The CAs in `ca_file` are trusted beside the system's. Throws std::runtime_error if it holds no PEM certificate.
+    explicit ServiceClient(const std::string& ca_file = "");
+    ~ServiceClient();
+
+    ServiceResponse send(const ServiceRequest& request);
+
+ private:
+    struct Session;
+
+    std::string ca_text_;
+    std::mutex mutex_;
+    std::vector<std::unique_ptr<Session>> idle_;  // At most one for each thread that has sent concurrently.
+};
+
+}  // namespace sandstore
