@@ -73,7 +73,7 @@ sandstore_library(actors/groups COLD USES actors/frontend actors/range
                   HOT group_actors group_host group_host_pulse group_host_shards group_pulse)
 sandstore_library(actors/shard USES actors/table)
 
-sandstore_library(client USES net actors/fs actors/objects ALONE no_tls)
+sandstore_library(client USES net actors/fs actors/objects actors/stripe ALONE no_tls)
 include(scripts/cmake/client-library.cmake)
 
 # Only this file knows the commit, so that a new commit rebuilds nothing else. The image build has no .git.

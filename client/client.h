@@ -180,8 +180,8 @@ class Client {
                                            const TransferProgress& progress, std::optional<uint32_t> mode,
                                            pb::Acknowledge acknowledge);
     ClientStatus check_place(std::string_view path);
-    ClientStatus write_pieces(FileLease& upload, FilePiece first, PieceReader& source, const TransferProgress& progress,
-                              pb::Acknowledge acknowledge);
+    ClientStatus write_pieces(std::string_view path, FileLease& upload, FilePiece first, PieceReader& source,
+                              const TransferProgress& progress, pb::Acknowledge acknowledge);
     Result<pb::Attributes> read_long_file(std::string_view path, const ByteSink& sink, const HoleSink& holes,
                                           const TransferProgress& progress);
     Result<std::vector<pb::FileRange>> ranges_to_read(const Opened& file, bool skips_holes);

@@ -192,10 +192,11 @@ Result<pb::Attributes> Client::write_long_file(std::string_view path, FilePiece 
         if (taken.status().message != kNotAtLevel0) return nothing_changed(taken.status());
         return write_beside(*this, path, mode, [&](uint64_t inode) {
             upload.use_without_lease(inode);
-            return write_pieces(upload, std::move(first), source, progress, acknowledge);
+            return write_pieces(path, upload, std::move(first), source, progress, acknowledge);
         });
     }
-    if (ClientStatus status = write_pieces(upload, std::move(first), source, progress, acknowledge); !status.ok()) {
+    if (ClientStatus status = write_pieces(path, upload, std::move(first), source, progress, acknowledge);
+        !status.ok()) {
         const bool is_stale = status.code == pb::STATUS_ESTALE && status.message != kOnThisMachine;
         return is_stale && upload.has_ended() ? given_up() : nothing_changed(status);
     }
@@ -219,7 +220,7 @@ ClientStatus Client::check_place(std::string_view path) {
     return before.code() == pb::STATUS_ENOENT ? stat(directory_of(path)).status() : before.status();
 }
 
-ClientStatus Client::write_pieces(FileLease& upload, FilePiece first, PieceReader& source,
+ClientStatus Client::write_pieces(std::string_view path, FileLease& upload, FilePiece first, PieceReader& source,
                                   const TransferProgress& progress, pb::Acknowledge acknowledge) {
     // Answers may come after this function has given up: what they touch is shared.
     struct Shared {
@@ -251,6 +252,7 @@ ClientStatus Client::write_pieces(FileLease& upload, FilePiece first, PieceReade
     const auto send = [&](const FilePiece& sent, uint64_t length) {
         pb::ClientWrite write;
         write.mutable_at()->set_inode(upload.inode());
+        write.mutable_coded_like()->set_path(std::string(path));
         sent.fill_place(&write);
         write.set_acknowledge(acknowledge);
         ++shared->under_way;

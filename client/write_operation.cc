@@ -6,12 +6,17 @@
 // so: then no node ever holds a whole one in its memory. Full disks are told after a few places. Nothing is visible
 // before the mutation, so giving up until then leaves the file as it was, and what was stored for nothing is given
 // back.
+//
+// Where the leader answers with an erasure coding instead of places, each chunk is stored as a stripe. A stripe needs
+// all of its nodes, so after any failure the write continues with replicas, which the Coder encodes later.
 #include <algorithm>
 
+#include "actors/fs/file_coding.h"
 #include "actors/state/level_0.h"
 #include "client/checksums.h"
 #include "client/operation.h"
 #include "client/result.h"
+#include "client/stripe_write.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -49,7 +54,17 @@ class WriteOperation final : public Operation {
     uint64_t bytes_held() const override { return bytes_.size(); }
 
  private:
-    enum class Step : uint8_t { kStat, kAllocate, kAllocateAgain, kPut, kCommit, kCreate, kSetMode };
+    enum class Step : uint8_t {
+        kStat,
+        kAllocate,
+        kAllocateAgain,
+        kPut,
+        kCommit,
+        kCreate,
+        kSetMode,
+        kPlaceStripe,
+        kPutFragment
+    };
     enum class PieceState : uint8_t { kPlaceless, kWaiting, kStoring, kStored };
 
     struct Piece {
@@ -66,6 +81,7 @@ class WriteOperation final : public Operation {
         unsigned tries_here = 0;           // At this place.
         std::vector<std::string> holders;  // Likewise: replicas that have the bytes, though too few do.
         unsigned full_places = 0;
+        std::optional<StripeWrite> stripe;  // Instead of `place`.
     };
 
     // A call's tag: the round it belongs to, the step, and the piece, or the first one.
@@ -83,6 +99,11 @@ class WriteOperation final : public Operation {
     void on_places(size_t first, CallEnd end, Work& work);
     void on_new_place(size_t index, CallEnd end, Work& work);
     void store_waiting(Work& work);
+    const pb::At* coded_like() const;
+    void place_piece(size_t index, Work& work);
+    void on_stripe_placed(size_t index, CallEnd end, Work& work);
+    void on_fragment_stored(size_t index, const CallEnd& end, Work& work);
+    void note_stored(size_t index, Work& work);
     void store(size_t index, Work& work);
     void send(size_t index, Work& work);
     static bool goes_in_parts(const Piece& piece) { return piece.part_bytes > 0 && piece.length > piece.part_bytes; }
@@ -90,6 +111,7 @@ class WriteOperation final : public Operation {
     void store_again(size_t index, bool elsewhere, const std::string& why, Work& work);
     uint64_t longest_piece() const;
     void give_back(Piece* piece);
+    void give_back(const pb::ChunkPlace& place);
     bool ranges_fit() const;
     void add_extents(uint64_t offset, uint64_t begin, uint64_t length, pb::CommitExtents* commit) const;
     void commit(Work& work);
@@ -117,6 +139,7 @@ class WriteOperation final : public Operation {
     bool waits_for_turn_ = false;  // Earlier writes of its stream have yet to commit.
     std::vector<Piece> pieces_;
     std::vector<pb::AbandonChunks::Chunk> given_back_;  // Places that may hold bytes for nothing.
+    pb::Coding coding_;  // Of the pieces that have no place yet. Empty: they are replicated.
     unsigned splits_ = 0;
     uint32_t round_ = 0;  // Rises when everything is done again; ends of earlier rounds are ignored.
     size_t storing_ = 0;
@@ -227,8 +250,21 @@ pb::AllocateChunks WriteOperation::places_for(size_t chunks, uint64_t chunk_byte
 }
 
 void WriteOperation::allocate(size_t first, Work& work, uint64_t delay_us) {
-    call_leader(tag(Step::kAllocate, first), message_of(places_for(allocated_with(first), longest_piece())), work,
-                delay_us);
+    pb::AllocateChunks request = places_for(allocated_with(first), longest_piece());
+    if (const pb::At* file = first == 0 ? coded_like() : nullptr) {
+        request.mutable_coded_like()->set_inode(file->inode());
+        request.mutable_coded_like()->set_path(file->path());
+    }
+    call_leader(tag(Step::kAllocate, first), message_of(std::move(request)), work, delay_us);
+}
+
+// Null if this write stores replicas. That includes a mount's writes, whose data may soon be overwritten in part.
+const pb::At* WriteOperation::coded_like() const {
+    const uint64_t extents = pieces_.size() * kCodedDataMax + static_cast<uint64_t>(write_.ranges_size());
+    if (longest_piece() < kCodedDataMin * kCodedPartBytesMin || extents > kChunksPerWriteMax) return nullptr;
+    if (write_.has_coded_like()) return &write_.coded_like();
+    const bool is_whole_file = write_.has_object() || (write_.create() && write_.truncate());
+    return is_whole_file && !write_.has_deferred() ? &write_.at() : nullptr;
 }
 
 void WriteOperation::on_call_ended(CallEnd end, Work& work) {
@@ -251,6 +287,10 @@ void WriteOperation::on_call_ended(CallEnd end, Work& work) {
             return on_new_place(index, std::move(end), work);
         case Step::kPut:
             return on_stored(index, std::move(end), work);
+        case Step::kPlaceStripe:
+            return on_stripe_placed(index, std::move(end), work);
+        case Step::kPutFragment:
+            return on_fragment_stored(index, end, work);
         case Step::kCommit:
         case Step::kSetMode:
             return on_committed(std::move(end), work);
@@ -281,6 +321,15 @@ bool WriteOperation::learn_chunk_size(const pb::AllocateChunksReply& reply, Work
 void WriteOperation::on_places(size_t first, CallEnd end, Work& work) {
     if (end.status.code() != pb::STATUS_OK) return fail(before_commit(end.status), work);
     if (first == 0 && learn_chunk_size(end.reply->allocate_chunks_reply(), work)) return allocate(0, work);
+    if (const pb::Coding& coding = end.reply->allocate_chunks_reply().coding();
+        first == 0 && is_coded(coding_of(coding))) {
+        coding_ = coding;
+        for (Piece& piece : pieces_) {
+            piece.place.Clear();
+            piece.state = PieceState::kWaiting;
+        }
+        return store_waiting(work);
+    }
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
     const bool usable = places.size() == static_cast<int>(allocated_with(first)) &&
                         std::all_of(places.begin(), places.end(), [this](const auto& p) { return place_is_usable(p); });
@@ -316,10 +365,55 @@ void WriteOperation::store(size_t index, Work& work) {
     Piece& piece = pieces_[index];
     piece.state = PieceState::kStoring;
     ++storing_;
+    if (!piece.place.has_id()) return place_piece(index, work);
     ++piece.tries_here;
     put_trusted_first(&piece.place, work);
     piece.sent = 0;
     send(index, work);
+}
+
+void WriteOperation::place_piece(size_t index, Work& work) {
+    const uint64_t bytes = pieces_[index].length;
+    if (coding_.data() == 0 || bytes < coding_.data() * kCodedPartBytesMin)
+        return call_leader(tag(Step::kAllocateAgain, index), message_of(places_for(1, bytes)), work);
+    call_leader(tag(Step::kPlaceStripe, index), message_of(StripeWrite::allocation(coding_, bytes)), work);
+}
+
+void WriteOperation::on_stripe_placed(size_t index, CallEnd end, Work& work) {
+    auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
+    const auto is_good = [&](const pb::ChunkPlace& place) {
+        return place_is_usable(place) && !work.calls.distrusted(place.addresses(0), work.context.now_us());
+    };
+    if (places.empty() || static_cast<uint32_t>(places.size()) != coding_.data() + coding_.parity() ||
+        !std::ranges::all_of(places, is_good)) {
+        coding_.Clear();
+        return place_piece(index, work);
+    }
+    Piece& piece = pieces_[index];
+    const StripeWrite& stripe = piece.stripe.emplace(coding_, piece.length, std::move(places));
+    for (Message& put : stripe.make_puts(bytes_.slice(piece.offset, piece.length))) {
+        const std::string server = put->chunk_put().place().addresses(0);
+        call_chunks(tag(Step::kPutFragment, index), server, std::move(put), piece.length / coding_.data(), work);
+    }
+}
+
+void WriteOperation::on_fragment_stored(size_t index, const CallEnd& end, Work& work) {
+    StripeWrite& stripe = pieces_[index].stripe.value();
+    const bool is_stored = end.status.code() == pb::STATUS_OK && !end.reply->chunk_put_reply().stored_on().empty();
+    if (!is_stored) last_error_ = end.status.message();
+    if (!stripe.end_put(is_stored)) return;
+    if (stripe.is_stored()) return note_stored(index, work);
+    work.context.warn("Cannot store a stripe; storing replicas instead", {{"why", last_error_}});
+    give_back(&pieces_[index]);
+    coding_.Clear();
+    place_piece(index, work);
+}
+
+void WriteOperation::note_stored(size_t index, Work& work) {
+    pieces_[index].state = PieceState::kStored;
+    --storing_;
+    if (++stored_ == pieces_.size()) return commit(work);
+    store_waiting(work);
 }
 
 // All of the chunk; or its next part, and behind the last one what makes a chunk of them.
@@ -348,10 +442,7 @@ void WriteOperation::on_stored(size_t index, CallEnd end, Work& work) {
                 piece.sent += piece.part;
                 return send(index, work);
             }
-            piece.state = PieceState::kStored;
-            --storing_;
-            if (++stored_ == pieces_.size()) return commit(work);
-            return store_waiting(work);
+            return note_stored(index, work);
         }
         end.status = make_status(pb::STATUS_UNAVAILABLE, "too few replicas stored the data");
     }
@@ -411,7 +502,7 @@ void WriteOperation::on_new_place(size_t index, CallEnd end, Work& work) {
         give_back(&piece);
     }
     // One that could not pass the bytes on may be cut off from the others, and not from here.
-    if (place.addresses(0) == piece.place.addresses(0)) ask_next_replica(&place);
+    if (piece.place.has_id() && place.addresses(0) == piece.place.addresses(0)) ask_next_replica(&place);
     piece.place = std::move(place);
     piece.part_bytes = end.reply->allocate_chunks_reply().part_bytes();
     piece.id_is_spent = false;
@@ -423,12 +514,19 @@ void WriteOperation::on_new_place(size_t index, CallEnd end, Work& work) {
 
 // From now on nothing commits what is at this place. An id that other bytes have may be somebody else's.
 void WriteOperation::give_back(Piece* piece) {
+    if (const std::optional<StripeWrite> stripe = std::exchange(piece->stripe, std::nullopt)) {
+        for (const pb::ChunkPlace& place : stripe->places()) give_back(place);
+    }
     if (piece->tries_here == 0 || piece->id_is_spent) return;
-    pb::AbandonChunks::Chunk& chunk = given_back_.emplace_back();
-    *chunk.mutable_id() = piece->place.id();
-    chunk.set_allocated_at_us(piece->place.allocated_at_us());
-    chunk.set_ticket(piece->place.ticket());
+    give_back(piece->place);
     piece->tries_here = 0;
+}
+
+void WriteOperation::give_back(const pb::ChunkPlace& place) {
+    pb::AbandonChunks::Chunk& chunk = given_back_.emplace_back();
+    *chunk.mutable_id() = place.id();
+    chunk.set_allocated_at_us(place.allocated_at_us());
+    chunk.set_ticket(place.ticket());
 }
 
 // Those bytes of the payload, at `offset` from where the commit begins.
@@ -444,6 +542,10 @@ void WriteOperation::add_extents(uint64_t offset, uint64_t begin, uint64_t lengt
         const uint64_t from = std::max(begin, piece.offset);
         const uint64_t until = std::min(begin + length, piece.offset + piece.length);
         if (from >= until) continue;
+        if (piece.stripe) {
+            piece.stripe->add_extents(offset + (from - begin), from - piece.offset, until - from, commit);
+            continue;
+        }
         pb::Extent& extent = *commit->add_extents();
         extent.set_offset(offset + (from - begin));
         extent.set_length(until - from);

@@ -91,6 +91,8 @@ pb::NodeFigures FiguresSampler::take() {
     figures.set_chunks_missing(static_cast<uint64_t>(metrics.gauge_total("sandstore_repair_missing_chunks")));
     figures.set_chunks_repaired(metrics.counter_total("sandstore_repair_fetched_total"));
     figures.set_chunks_collected(metrics.counter_total("sandstore_repair_deleted_total"));
+    figures.set_last_backup_s(
+        static_cast<uint64_t>(metrics.gauge_total("sandstore_backup_last_success_timestamp_seconds")));
     before_ = std::move(now);
     return figures;
 }

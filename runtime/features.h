@@ -62,6 +62,8 @@ inline constexpr Level kSharedUpload = 13;         // An upload can start with t
 // --- Release 0.5
 inline constexpr Level kFencedCreates = 14;   // A delegation lasts until it is recalled, and fences late creates.
 inline constexpr Level kBoundedResults = 14;  // An etcd transaction can name the size from which its keys are deferred.
+inline constexpr Level kCodedWrites = 14;     // A commit can add stripes.
+inline constexpr Level kLastBackup = 14;      // The root group records the time of the last good backup.
 
 inline constexpr Level kLatest = 14;
 

@@ -285,6 +285,9 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     if (mutation.has_commit_extents()) {
         for (pb::Extent& extent : *mutation.mutable_commit_extents()->mutable_extents()) {
             if (extent.has_chunk()) extent.mutable_chunk()->clear_addresses();
+            if (!extent.has_new_stripe()) continue;
+            for (pb::ChunkPlace& fragment : *extent.mutable_new_stripe()->mutable_fragments())
+                fragment.clear_addresses();
         }
     }
     if (mutation.has_replace_extents()) {
@@ -319,6 +322,8 @@ Outcome FileService::check_allocated(const pb::Mutation& mutation) const {
     };
     for (const pb::Extent& extent : mutation.commit_extents().extents()) {
         if (!given_out(extent.chunk().id())) return {pb::STATUS_EINVAL, kNever};
+        if (!std::ranges::all_of(extent.new_stripe().fragments(), given_out, &pb::ChunkPlace::id))
+            return {pb::STATUS_EINVAL, kNever};
     }
     for (const pb::AbandonChunks::Chunk& chunk : mutation.abandon_chunks().chunks()) {
         if (!given_out(chunk.id())) return {pb::STATUS_EINVAL, kNever};
@@ -465,6 +470,7 @@ void FileService::on_query_result(Message message, Context& context) {
         return answer_inline_read(message->query_result(), pending.origin, context);
     if (pending.origin.kind == Kind::kAudit) return answer_audit(message->mutable_query_result(), pending, context);
     if (pending.origin.kind == Kind::kAllocation) {
+        if (offer_coding(pending.origin, pending.allocation, message->query_result().coding(), context)) return;
         return give_places(pending.origin, pending.allocation, message->query_result().copies(), context);
     }
     answer_query(message->mutable_query_result(), std::move(message.payload), pending, context);

@@ -94,6 +94,8 @@ class FileService final : public Actor {
     void read_stale(Pending pending, Context& context);
     void on_allocate_chunks(Message message, Context& context);
     void give_places(const Origin& origin, const pb::AllocateChunks& request, uint32_t own_copies, Context& context);
+    bool offer_coding(const Origin& origin, const pb::AllocateChunks& request, const pb::Coding& coding,
+                      Context& context);
     void give_parts(const Origin& origin, const pb::AllocateChunks& request, Context& context);
     uint64_t allocation_time_us(Context& context) const;
     void on_chunk_audit(const Message& message, Context& context);

@@ -41,8 +41,26 @@ void FileService::on_allocate_chunks(Message message, Context& context) {
     pb::Query query;
     query.mutable_copies_at()->mutable_at()->set_inode(request.inode());
     query.mutable_copies_at()->mutable_at()->set_path(request.path());
+    if (request.has_coded_like()) {
+        query.mutable_copies_at()->mutable_coded_like()->set_inode(request.coded_like().inode());
+        query.mutable_copies_at()->mutable_coded_like()->set_path(request.coded_like().path());
+    }
     query.set_default_copies(settings_.copies());
     ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), std::move(pending), context);
+}
+
+// Returns true if it has answered that the writer is to store stripes instead of replicas.
+bool FileService::offer_coding(const Origin& origin, const pb::AllocateChunks& request, const pb::Coding& coding,
+                               Context& context) {
+    if (!request.has_coded_like() || !is_coded(coding_of(coding)) || usable_level() < feature::kCodedWrites)
+        return false;
+    if (std::min(request.chunk_bytes(), settings_.chunk_bytes_max()) < coding.data() * kCodedPartBytesMin) return false;
+    if (!placement_.stripe_obstacle(coding.data(), coding.parity(), Placement::Among::kWritable).empty()) return false;
+    pb::AllocateChunksReply reply;
+    *reply.mutable_coding() = coding;
+    reply.set_chunk_bytes_max(settings_.chunk_bytes_max());
+    answer(origin, pb::STATUS_OK, message_of(std::move(reply)), context);
+    return true;
 }
 
 // `own_copies`: how many there shall be of these chunks; 0: as many as of all others.
@@ -85,8 +103,9 @@ uint64_t FileService::allocation_time_us(Context& context) const {
 // more than its parity. Otherwise the request is refused, and the file keeps its replicas.
 void FileService::give_parts(const Origin& origin, const pb::AllocateChunks& request, Context& context) {
     if (!is_leader()) return refuse(origin, not_leader(role_.leader_id()), context);
-    // A gateway names its file. It stores replicas instead, so its client library must not repeat the request.
-    const pb::StatusCode refusal = request.path().empty() ? pb::STATUS_UNAVAILABLE : pb::STATUS_ENOSPC;
+    // A writer names its file. It stores replicas instead, so its client library must not repeat the request.
+    const pb::StatusCode refusal =
+        request.path().empty() && !request.has_coded_like() ? pb::STATUS_UNAVAILABLE : pb::STATUS_ENOSPC;
     const uint32_t parts = request.count();
     const uint32_t parity = request.coding().parity();
     const std::string obstacle = placement_.stripe_obstacle(parts - parity, parity, Placement::Among::kWritable);

@@ -21,6 +21,9 @@ class AttributeTable {
     static constexpr std::string_view kDefaultAcl = "system.posix_acl_default";
     // Of a file that is open without a name, where there are identities: the directories above it, as varints.
     static constexpr std::string_view kRemovedFrom = "sandstore.removed-from";
+    // Of the root, and not listed: Namespace::last_backup_us(). Earlier releases copy it into their backups, and could
+    // not restore a name that begins with kOwnAttributes.
+    static constexpr std::string_view kLastBackup = "trusted.sandstore.last-backup";
     static constexpr std::string_view kObjectMetadata = "user.s3.x-amz-meta-";  // A prefix.
     // Of objects in directory buckets (actors/directory_bucket/). They are not listed, so no tool copies them.
     static constexpr std::string_view kObjectDigests = "sandstore.s3.sums";  // Every write removes it.

@@ -96,6 +96,8 @@ class Namespace {
     // While there is a hold, no chunk that is in use now or later disappears (messages/fs.proto).
     Outcome hold_chunks(const pb::HoldChunks& request, const Occasion& when, pb::MutationResult* result);
     Outcome release_hold(const pb::ReleaseHold& request);
+    Outcome note_good_backup(uint64_t age_us, const Occasion& when);
+    uint64_t last_backup_us() const;  // When the last good backup began, by the leader's wall clock. 0: there is none.
     void expire_holds(uint64_t clock_us);
     // For an exported copy without stripes: removes all holds and leases, and the chunks that no file uses. It takes
     // time in proportion to what it removes.
@@ -154,6 +156,8 @@ class Namespace {
     uint32_t copies_at(const pb::At& at, uint32_t default_copies = 0) const;
     // The same, but missing directories on the way count as if they had been created.
     uint32_t copies_for_new(const pb::At& at, uint32_t default_copies) const;
+    // The erasure coding for new data of a file. Neither it nor its directories need exist. Empty: replicate the data.
+    pb::Coding coding_for_file(const pb::At& at, uint32_t default_copies) const;
     pb::Coding coding_for_new(const pb::At& directory) const;  // Empty if its files are not erasure-coded.
     // Fills in one page of pb::Mismatches for a ReadExtents or ChunksOfNode query (namespace_protection.cc).
     Outcome find_mismatches(const pb::Query& query, pb::QueryResult* result) const;
@@ -366,6 +370,8 @@ class Namespace {
     Outcome locate_to_write(const pb::CommitExtents& request, Located* place) const;
     using RequestedExtents = google::protobuf::RepeatedPtrField<pb::Extent>;
     Outcome check_chunks(const RequestedExtents& extents, const Occasion& when) const;
+    Outcome check_new_stripes(const RequestedExtents& extents, const Occasion& when) const;
+    void add_new_stripe(const pb::Extent& extent);
     bool are_the_extents(const Content& content, uint64_t offset, uint64_t length, uint64_t digest) const;
     ChunkKey take_content(const pb::Extent& extent);
     void fill_extent(const FileExtent& extent, pb::Extent* added) const;

@@ -1,6 +1,7 @@
 // Files that do not change any more are kept as stripes instead of copies, where their directory says so: what is to be
 // coded, and the step in which a stripe takes the place of the chunks before it.
 #include <algorithm>
+#include <map>
 
 #include "actors/fs/extent_digest.h"
 #include "actors/fs/limits.h"
@@ -24,6 +25,21 @@ pb::Coding Namespace::coding_for_new(const pb::At& directory) const {
         found.set_parity(coding.parity);
     }
     return found;
+}
+
+pb::Coding Namespace::coding_for_file(const pb::At& at, uint32_t default_copies) const {
+    std::vector<uint64_t> searched;
+    Located place;
+    place.searched = &searched;
+    const Outcome found = locate(at, &place, AtEnd::kFollow);
+    pb::At directory;
+    if (found.ok()) directory.set_inode(place.parent);
+    if (found.code == pb::STATUS_ENOENT && !searched.empty()) directory.set_inode(searched.back());
+    if (directory.inode() == 0) return {};
+    pb::Coding coding = coding_for_new(directory);
+    if (coding.data() == 0 || !found.ok() || place.inode == 0 || default_copies == 0) return coding;
+    const std::optional<Protection> wanted = protection_of(place.inode, default_copies);  // Of all its hard links.
+    return wanted && wanted->parity <= coding.parity() ? coding : pb::Coding();
 }
 
 void Namespace::ranges_to_code(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const {
@@ -107,6 +123,14 @@ class RangeBuilder {
     uint64_t end_ = 0;
 };
 
+pb::Extent fragment_extent(const pb::ChunkPlace& fragment, uint64_t bytes) {
+    pb::Extent extent;
+    *extent.mutable_chunk() = fragment;
+    extent.mutable_chunk()->clear_copies();
+    extent.set_chunk_length(bytes);
+    return extent;
+}
+
 }  // namespace
 
 // From `offset` of a file on. False: there was too much of it, and it goes on from there.
@@ -169,6 +193,34 @@ Outcome Namespace::code_range(const pb::CodeRange& request, const Occasion& when
     if (Outcome outcome = check_chunks(parts, when); !outcome.ok()) return outcome;
     add_new_chunks(request.inode(), std::move(parts), request.data(), when);
     return {};
+}
+
+// Every fragment must be a new chunk when its stripe is added, and agree with the extents that use it afterwards.
+Outcome Namespace::check_new_stripes(const RequestedExtents& extents, const Occasion& when) const {
+    std::map<ChunkKey, bool> is_parity;
+    RequestedExtents all;
+    for (const pb::Extent& extent : extents) {
+        uint32_t number = 0;
+        for (const pb::ChunkPlace& fragment : extent.new_stripe().fragments()) {
+            const ChunkKey key = key_of(fragment.id());
+            if (chunks_.find(key) != nullptr || !is_parity.emplace(key, number++ >= extent.new_stripe().data()).second)
+                return {pb::STATUS_EINVAL, "a fragment's chunk id is already in use"};
+            *all.Add() = fragment_extent(fragment, extent.chunk_length());
+        }
+        if (!extent.data().empty()) continue;
+        if (is_parity[key_of(extent.chunk().id())])
+            return {pb::STATUS_EINVAL, "the chunk is a parity fragment and holds no file data"};
+        *all.Add() = fragment_extent(extent.chunk(), extent.chunk_length());
+    }
+    return check_chunks(all, when);
+}
+
+void Namespace::add_new_stripe(const pb::Extent& extent) {
+    const auto& fragments = extent.new_stripe().fragments();
+    for (const pb::ChunkPlace& fragment : fragments)
+        chunks_.insert(key_of(fragment.id()), facts_of(fragment_extent(fragment, extent.chunk_length())));
+    chunks_.add_stripe(key_of(fragments[0].id()),
+                       {extent.new_stripe().data(), static_cast<uint32_t>(fragments.size())});
 }
 
 bool Namespace::add_new_chunks(uint64_t id, RequestedExtents extents, uint32_t data_fragments, const Occasion& when) {

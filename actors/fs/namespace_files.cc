@@ -162,6 +162,7 @@ ChunkKey Namespace::take_content(const pb::Extent& extent) {
         inline_.add(id, extent.data());
         return InlineTable::key_of(id);
     }
+    if (extent.has_new_stripe()) add_new_stripe(extent);
     const ChunkKey key = key_of(extent.chunk().id());
     if (chunks_.find(key) == nullptr) chunks_.insert(key, facts_of(extent));
     return key;
@@ -286,7 +287,7 @@ Outcome Namespace::check_chunks(const RequestedExtents& extents, const Occasion&
                                     at->second.allocated_at_us == facts.allocated_at_us);
         if (!same) return {pb::STATUS_EINVAL, kDifferent};
     }
-    return {};
+    return std::ranges::any_of(extents, &pb::Extent::has_new_stripe) ? check_new_stripes(extents, when) : Outcome();
 }
 
 Outcome Namespace::abandon_chunks(const pb::AbandonChunks& request, const Occasion& when) {

@@ -3,6 +3,7 @@
 #include "actors/fs/namespace.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
+#include "runtime/hex.h"
 
 namespace sandstore {
 
@@ -19,6 +20,17 @@ Outcome Namespace::hold_chunks(const pb::HoldChunks& request, const Occasion& wh
     *ends_us = when.clock_us + request.lifetime_us();
     result->set_hold_id(id);
     return {};
+}
+
+// The latest report counts even if its time is earlier, so that a clock that once ran ahead cannot silence the alert.
+Outcome Namespace::note_good_backup(uint64_t age_us, const Occasion& when) {
+    attributes_.set(kRootInode, AttributeTable::kLastBackup, big_endian(when.time_us - std::min(when.time_us, age_us)));
+    return {};
+}
+
+uint64_t Namespace::last_backup_us() const {
+    const std::string* time = attributes_.find(kRootInode, AttributeTable::kLastBackup);
+    return time != nullptr && time->size() == sizeof(uint64_t) ? from_big_endian(*time) : 0;
 }
 
 Outcome Namespace::release_hold(const pb::ReleaseHold& request) {

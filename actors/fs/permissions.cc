@@ -250,6 +250,7 @@ Outcome Permissions::check(const pb::Query& query) {
         case pb::Query::kStatFileSystem:
             return may_look(query.stat_file_system().at(), AtEnd::kFollow, 0);
         case pb::Query::kCopiesAt:
+            if (query.copies_at().has_coded_like()) return pb::STATUS_EPERM;  // Only nodes and gateways ask that.
             return may_look(query.copies_at().at(), AtEnd::kStay, 0);
         case pb::Query::kReadLink:
             return may_look(query.read_link().at(), AtEnd::kStay, 0);

@@ -181,6 +181,8 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kHoldChunks:
             return namespace_.hold_chunks(mutation.hold_chunks(), when, result);
         case pb::Mutation::kReleaseHold:
+            if (mutation.release_hold().has_good_backup_age_us())
+                return namespace_.note_good_backup(mutation.release_hold().good_backup_age_us(), when);
             return namespace_.release_hold(mutation.release_hold());
         case pb::Mutation::kLeaseFile:
             return namespace_.lease_file(mutation.lease_file(), when, result);
@@ -278,7 +280,11 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 break;
             case pb::Query::kCopiesAt:
                 result->set_copies(namespace_.copies_for_new(query.copies_at().at(), query.default_copies()));
-                if (pb::Coding coding = namespace_.coding_for_new(query.copies_at().at()); coding.data() != 0)
+                if (pb::Coding coding =
+                        query.copies_at().has_coded_like()
+                            ? namespace_.coding_for_file(query.copies_at().coded_like(), query.default_copies())
+                            : namespace_.coding_for_new(query.copies_at().at());
+                    coding.data() != 0)
                     *result->mutable_coding() = std::move(coding);
                 break;
             case pb::Query::kRangesToCode:

@@ -55,6 +55,7 @@ class FileState final : public SessionedState {
     bool fill_group_changes(uint64_t since, pb::GroupChanges* changes) const override {
         return groups_.fill_changes(since, changes);
     }
+    uint64_t last_backup_us() const override { return namespace_.last_backup_us(); }
     bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
 
     const Namespace& files() const { return namespace_; }

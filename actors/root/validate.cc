@@ -86,6 +86,21 @@ Outcome check_moves(const pb::MoveChunks& request) {
     return {};
 }
 
+Outcome check_coded(const pb::CodeRange& request);
+
+Outcome check_new_stripe(const pb::Extent& extent) {
+    pb::CodeRange range;
+    range.set_length(extent.length());
+    range.set_data(extent.new_stripe().data());
+    range.set_part_bytes(extent.chunk_length());
+    *range.mutable_parts() = extent.new_stripe().fragments();
+    if (Outcome outcome = check_coded(range); !outcome.ok()) return outcome;
+    const pb::ChunkId& first = range.parts(0).id();
+    const pb::ChunkId& own = extent.chunk().id();
+    if (own.term() == first.term() && own.number() - first.number() < range.data()) return {};
+    return {pb::STATUS_EINVAL, "an extent that adds a stripe must use one of its data fragments"};
+}
+
 Outcome check_extent(const pb::Extent& extent) {
     if (extent.length() == 0) return {pb::STATUS_EINVAL, "an extent is empty"};
     if (extent.offset() > kFileBytesMax || extent.length() > kFileBytesMax - extent.offset()) return pb::STATUS_EFBIG;
@@ -102,6 +117,19 @@ Outcome check_extent(const pb::Extent& extent) {
     }
     if (Outcome copies = check_copies(extent.chunk().copies()); !copies.ok()) return copies;
     return check_replicas(extent.chunk().id(), extent.chunk().replicas());
+}
+
+Outcome check_replacement(const pb::ReplaceExtents& request) {
+    if (!request.extent().data().empty()) {
+        return {pb::STATUS_EINVAL, "a replacement extent must refer to a chunk, not inline data"};
+    }
+    if (request.extent().has_new_stripe()) {
+        return {pb::STATUS_EINVAL, "a replacement extent cannot add a stripe"};
+    }
+    if (request.other_owners_size() > kOtherOwnersMax) {
+        return {pb::STATUS_EINVAL, "too many owners in one request (limit 1024)"};
+    }
+    return first_failure(check_at(request.at()), check_extent(request.extent()));
 }
 
 Outcome check_attributes(const pb::SetAttributes& set) {
@@ -146,6 +174,8 @@ Outcome check_commit(const pb::CommitExtents& commit) {
     ranges.reserve(static_cast<size_t>(commit.extents_size()));
     for (const pb::Extent& extent : commit.extents()) {
         if (Outcome outcome = check_extent(extent); !outcome.ok()) return outcome;
+        if (Outcome stripe = extent.has_new_stripe() ? check_new_stripe(extent) : Outcome(); !stripe.ok())
+            return stripe;
         if (extent.offset() + extent.length() > kFileBytesMax - commit.offset()) return pb::STATUS_EFBIG;
         ranges.emplace_back(extent.offset(), extent.offset() + extent.length());
     }
@@ -280,14 +310,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kCommitExtents:
             return check_commit(mutation.commit_extents());
         case pb::Mutation::kReplaceExtents:
-            if (!mutation.replace_extents().extent().data().empty()) {
-                return {pb::STATUS_EINVAL, "a replacement extent must refer to a chunk, not inline data"};
-            }
-            if (mutation.replace_extents().other_owners_size() > kOtherOwnersMax) {
-                return {pb::STATUS_EINVAL, "too many owners in one request (limit 1024)"};
-            }
-            return first_failure(check_at(mutation.replace_extents().at()),
-                                 check_extent(mutation.replace_extents().extent()));
+            return check_replacement(mutation.replace_extents());
         case pb::Mutation::kHoldChunks:
             if (mutation.hold_chunks().lifetime_us() == 0 ||
                 mutation.hold_chunks().lifetime_us() > kHoldLifetimeMaxUs) {
@@ -361,6 +384,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (std::ranges::any_of(mutation.commit_extents().extents(), &pb::Extent::has_new_stripe))
+        return feature::kCodedWrites;
+    if (mutation.release_hold().has_good_backup_age_us()) return feature::kLastBackup;
     if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
     if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
     const pb::ChangeObject& step = mutation.change_object();
@@ -461,7 +487,7 @@ Outcome check_query(const pb::Query& query) {
         case pb::Query::kStatFileSystem:
             return query.stat_file_system().has_at() ? check_at(query.stat_file_system().at()) : Outcome();
         case pb::Query::kCopiesAt:
-            return check_at(query.copies_at().at());
+            return first_failure(check_at(query.copies_at().at()), check_at(query.copies_at().coded_like()));
         case pb::Query::kChunksOfNode:
             if (query.chunks_of_node().node_id().empty() != query.chunks_of_node().every_node()) {
                 return {pb::STATUS_INVALID_ARGUMENT, "the node id is missing"};

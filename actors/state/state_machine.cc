@@ -9,6 +9,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/metrics.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -341,6 +342,13 @@ void StateMachine::report(Context& context) {
         tell_unfinished(context);
         tell_groups(context);
         tell_shape(context);
+        if (const uint64_t backup_s = state_->last_backup_us() / 1'000'000; backup_s != told_backup_s_) {
+            context.metrics()
+                .gauge("sandstore_backup_last_success_timestamp_seconds",
+                       "When the last good backup began, in Unix time.")
+                .set(static_cast<double>(backup_s));
+            told_backup_s_ = backup_s;
+        }
     });
     if (report_wait_.miss.is_damaged) note_damage(pager_->database(), pager_->damage(), context);
 }

@@ -231,6 +231,7 @@ class StateMachine final : public Actor {
     uint64_t told_due_us_ = 0;    // In the last UnfinishedWork.
     uint64_t told_clock_us_ = 0;  // Likewise.
     uint64_t applied_at_us_ = 0;  // Local time of the newest command or snapshot.
+    uint64_t told_backup_s_ = 0;
     bool told_own_copies_ = false;
     uint64_t told_groups_ = 0;  // Their epoch.
     bool told_maintenance_ = false;

@@ -24,10 +24,12 @@
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
 #include "net/channel.h"
+#include "runtime/event_runtime.h"
 #include "runtime/flag_environment.h"
 #include "runtime/flags.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
+#include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
@@ -207,6 +209,13 @@ void print_roles(const pb::ClusterStatus& status) {
     print_table(rows, {"SHARDS", "LIMIT", "WITNESSES"});
 }
 
+void print_last_backup(const pb::ClusterStatus& status) {
+    const uint64_t at_us = last_backup_s(status) * 1'000'000;
+    if (at_us == 0) return;
+    const uint64_t age_us = std::max(SystemClock().wall_us(), at_us) - at_us;
+    std::printf("\nlast good backup: %s ago (%s)\n", format_duration(age_us).c_str(), format_time(at_us).c_str());
+}
+
 void print_status(const pb::ClusterStatus& status) {
     std::printf("cluster %s   leader %s   term %llu\n", status.cluster_id().c_str(),
                 status.leader_id().empty() ? "none" : status.leader_id().c_str(),
@@ -219,6 +228,7 @@ void print_status(const pb::ClusterStatus& status) {
     print_table(rows, {"TERM", "COMMITTED", "APPLIED", "LAG", "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME"});
     print_disks(status);
     print_roles(status);
+    print_last_backup(status);
     if (FLAGS_memory_shares) print_memory(status);
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());
     if (const Verdict verdict = cluster_serves(status); !verdict.yes) std::printf("\n%s\n", verdict.why.c_str());

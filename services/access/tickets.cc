@@ -107,6 +107,9 @@ pb::StatusCode Tickets::take(std::string_view user, uint64_t wall_us, pb::Envelo
         } else if (mutation.has_commit_extents()) {
             for (pb::Extent& extent : *mutation.mutable_commit_extents()->mutable_extents()) {
                 if (extent.has_chunk()) take_of_new(extent.mutable_chunk());
+                if (!extent.has_new_stripe()) continue;
+                for (pb::ChunkPlace& fragment : *extent.mutable_new_stripe()->mutable_fragments())
+                    take_of_new(&fragment);
             }
         }
     }

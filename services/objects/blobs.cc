@@ -117,12 +117,15 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     if (is_whole_chunk) {
         const bool is_written = co_await write_stripe(offset, content);
         if (is_written) co_return;
+        if (bucket_->is_directory() && !coding_) co_await learn_coding_of_file();
     }
     Message request;
     pb::ClientWrite& write = *request->mutable_client_write();
     write.mutable_at()->set_path(reservation_.path());
     write.set_offset(offset);
     write.set_acknowledge(acknowledge_);
+    if (is_whole_chunk && bucket_->is_directory() && coding_ && coding_->data() != 0)
+        *write.mutable_coded_like() = served_file();
     if (!std::exchange(has_file_, true)) {
         write.set_create(true);
         write.set_mode(kBlobMode);
@@ -130,6 +133,34 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     request.payload = std::move(content);
     const Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
     if (status_of(reply).code() != pb::STATUS_OK) co_await fail_without_file();
+}
+
+pb::At BlobWriter::served_file() const {
+    pb::At at;
+    at.set_inode(bucket_->settings.directory().inode());
+    at.set_path(key_);
+    return at;
+}
+
+// In a directory bucket a blob is stored as its file will be. Its own directory must not ask for more parity than that,
+// or each fragment would get replicas.
+Task<> BlobWriter::learn_coding_of_file() {
+    Router& router = store_.router();
+    Message query;
+    *query->mutable_query()->mutable_copies_at()->mutable_coded_like() = served_file();
+    const Message of_file = co_await router.ask_group(pb::Group::default_instance(), std::move(query));
+    const pb::Coding wanted = coding_.emplace(of_file->query_result().coding());
+    if (wanted.data() == 0) co_return;
+    Message stat;
+    stat->mutable_query()->mutable_stat()->mutable_at()->set_path(blob_directory(bucket_->table()));
+    const Message of_blobs = co_await router.ask_root(std::move(stat), pb::STATUS_ENOENT);
+    const uint32_t parity = of_blobs->query_result().attributes().coding().parity();
+    if (parity != 0 && parity <= wanted.parity()) co_return;
+    Message change;
+    pb::SetAttributes& set = *change->mutable_mutation()->mutable_set_attributes();
+    set.mutable_at()->set_path(blob_directory(bucket_->table()));
+    *set.mutable_coding() = wanted;
+    co_await router.ask_root(std::move(change), pb::STATUS_ENOENT);
 }
 
 // Returns false if the bytes are to be replicated. The Coder then encodes them later, if the bucket asks for that.

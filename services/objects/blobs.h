@@ -61,6 +61,8 @@ class BlobWriter {
     Task<> store_piece(bool is_whole_chunk);
     Task<> write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant, bool is_whole_chunk);
     Task<bool> write_stripe(uint64_t offset, Payload bytes);
+    pb::At served_file() const;
+    Task<> learn_coding_of_file();
     Task<> await_stored();
     Task<> fail_without_file();
 

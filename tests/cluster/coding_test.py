@@ -15,12 +15,12 @@ class Coding(ClusterTest):
         cluster = self.cluster(size=4, **{"code-after": "0s", "repair-delay": "2s"}).start()
         cluster.await_ready()
         cluster.fs("mkdir", "/cold", "/warm")
-        cluster.fs("setcoding", "2+2", "/cold")
-        self.assertIn(b"Coding: 2+2 (set here)", cluster.fs("stat", "/cold"))
         files = {"/cold/long": os.urandom(20 * MIB), "/cold/odd": os.urandom(3 * MIB + 12345),
                  "/cold/short": os.urandom(1000), "/warm/f": os.urandom(MIB)}
         for path, content in files.items():
             cluster.put(path, content)
+        cluster.fs("setcoding", "2+2", "/cold")
+        self.assertIn(b"Coding: 2+2 (set here)", cluster.fs("stat", "/cold"))
         wait_until("both are coded", lambda: self.coded_bytes(cluster).startswith("23.0 MiB are erasure coded"))
         for path, content in files.items():
             self.assertEqual(cluster.cat(path), content, path)
@@ -40,7 +40,7 @@ class Coding(ClusterTest):
         away.start()
         cluster.await_leader()
 
-        # Written anew it is an ordinary file, until it rests again.
+        # New content replaces the stripes.
         files["/cold/odd"] = os.urandom(2 * MIB)
         cluster.put("/cold/odd", files["/cold/odd"])
         for path, content in files.items():

@@ -108,6 +108,35 @@ class StripesTest : public testing::Test {
     uint64_t sequence_ = 0;
 };
 
+TEST_F(StripesTest, a_commit_adds_a_stripe_only_of_new_fragments) {
+    const auto commit = [this](const std::function<void(pb::CommitExtents&)>& change) {
+        const pb::MutationResult result = apply([&](pb::Mutation& m) {
+            pb::CommitExtents& request = *m.mutable_commit_extents();
+            *request.mutable_at() = at("/cold/f");
+            request.set_create(true);
+            for (uint64_t i = 0; i < 2; ++i) *request.add_extents() = extent(i * 100, 100, kParts + i);
+            pb::Extent::NewStripe& stripe = *request.mutable_extents(0)->mutable_new_stripe();
+            stripe.set_data(2);
+            for (uint64_t i = 0; i < 3; ++i) *stripe.add_fragments() = extent(0, 100, kParts + i).chunk();
+            change(request);
+        });
+        return result.status().code();
+    };
+    EXPECT_EQ(commit([](auto& c) { *c.add_extents() = extent(200, 100, kParts + 2); }), pb::STATUS_EINVAL);
+    EXPECT_EQ(commit([](auto& c) { c.mutable_extents()->SwapElements(0, 1); }), pb::STATUS_EINVAL);
+    EXPECT_EQ(commit([](auto& c) { c.mutable_extents(1)->set_chunk_length(101); }), pb::STATUS_EINVAL);
+    EXPECT_EQ(commit([](auto& c) { c.mutable_extents(0)->mutable_chunk()->mutable_id()->set_number(5); }),
+              pb::STATUS_EINVAL);
+    EXPECT_EQ(commit([](auto& c) { c.mutable_extents(0)->mutable_new_stripe()->clear_fragments(); }),
+              pb::STATUS_INVALID_ARGUMENT);
+    ASSERT_EQ(commit([](auto&) {}), pb::STATUS_OK);
+    EXPECT_EQ(extents_of("/cold/f").at(1).chunk().stripe().parts_size(), 3);
+    EXPECT_EQ(commit([](auto&) {}), pb::STATUS_EINVAL);
+    remove("/cold/f");
+    pass_time();
+    EXPECT_EQ(state_.files().chunks().size(), 0u);
+}
+
 TEST_F(StripesTest, files_at_rest_below_a_coded_directory_are_to_be_coded) {
     const uint64_t deep = put("/cold/deep/f", 1, 5);
     put("/warm/f", 11);
