@@ -157,8 +157,10 @@ test-clients: build test-search-clients test-etcd-clients ## test with real clie
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/directory_clients_test.py
-	@[ -x build/minio/bin/minio ] || micromamba create -qy -p $(CURDIR)/build/minio -c conda-forge minio-server
-	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/minio/bin/minio python3 -B tests/s3/offsite_test.py
+	@[ -x build/vaults/bin/weed ] || \
+	    micromamba create -qy -p $(CURDIR)/build/vaults -c conda-forge minio-server garage=2 seaweedfs=4.18
+	@for program in minio garage weed; do \
+	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program python3 -B tests/s3/offsite_test.py || exit; done
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 

@@ -362,6 +362,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_records s3/records_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_addresses s3/addresses_test.py)
+        sandstore_process_test(cluster_backup_damage cluster/backup_damage_test.py)
+        sandstore_process_test(s3_cloud s3/cloud_test.py)
         sandstore_process_test(s3_offsite s3/offsite_test.py)
         sandstore_process_test(s3_model s3/model_test.py)
         sandstore_process_test(s3_requests s3/requests_test.py)

@@ -5,6 +5,7 @@
 
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/common/backup_services.h"
 #include "apps/common/commands.h"
 #include "apps/common/encryption_flags.h"
 #include "apps/common/subcommands.h"
@@ -21,7 +22,7 @@ constexpr Command kCommands[] = {
     {"verify", backup_verify, "verify the checksums of backups", "verify DIR [BACKUP...]"},
     {"restore", backup_restore, "restore a backup into a cluster", "restore DIR|-"},
     {"delete", backup_delete, "delete backups and the chunks that only they use", "delete DIR BACKUP..."},
-    {"prune", backup_prune, "delete all but the newest backups", "prune DIR --keep=N"},
+    {"prune", backup_prune, "delete the backups that no retention rule keeps", "prune DIR --keep=N"},
 };
 
 }  // namespace
@@ -36,8 +37,8 @@ ClientOptions backup_client_options() {
 
 void add_storage_flags(CommandSpec* spec) {
     if (!encryption_flags().empty()) spec->groups.push_back({"Encryption", encryption_flags()});
-    spec->groups.push_back({"If DIR is s3://BUCKET/PREFIX (credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
-                            backup_bucket_flags()});
+    spec->groups.push_back(
+        {"If DIR is s3://BUCKET/PREFIX (credentials: the AWS_ variables or an AWS profile)", backup_bucket_flags()});
 }
 
 int backup_failed(std::string_view what) {

@@ -6,6 +6,7 @@
 
 #include <cstdio>
 #include <cstring>
+#include <deque>
 #include <map>
 #include <set>
 
@@ -25,8 +26,11 @@
 #include "apps/common/table_errors.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
+#include "client/calls.h"
+#include "runtime/async/scope_exit.h"
 #include "runtime/check.h"
 #include "runtime/event_runtime.h"
+#include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
@@ -36,6 +40,7 @@ DEFINE_bool(backup_strict, false,
 DEFINE_bool(
     backup_identities, false,
     "include users, groups, access keys, policies and rate limits; needs an encryption key and --cluster-key-file");
+DEFINE_bool(backup_reread, false, "read all stored data before reusing it, and copy what is damaged again");
 
 namespace sandstore {
 
@@ -71,6 +76,7 @@ struct Snapshot {
         return failure.code != pb::STATUS_EACCES;
     }
 
+    const uint64_t began_us = SystemClock().monotonic_us();
     pb::BackupHeader header;
     ExportedNamespace exported;
     WalkEdits edits;
@@ -100,6 +106,7 @@ ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterSt
     return {};
 }
 
+constexpr size_t kHeaderReadsMax = 2;  // With more chunk files in a bucket, reading the last manifest is cheaper.
 constexpr std::string_view kUnreadableData = "its data cannot be read";
 
 // Operators know objects by their keys, not by the paths of their content. A failure leaves only the path.
@@ -138,8 +145,19 @@ void record_omissions(Client& client, Snapshot& snapshot) {
     snapshot.header.set_leased_rows(snapshot.source.leased_rows());
 }
 
+// For `sandstore status`, the metric and the alert. A cluster below the feature level has none of them, and refuses.
+void announce_good_backup(Client& client, uint64_t began_us) {
+    pb::Mutation mutation;
+    mutation.mutable_release_hold()->set_good_backup_age_us(SystemClock().monotonic_us() - began_us);
+    const ClientStatus status(status_of_reply(ask_cluster(client, message_of(std::move(mutation)))));
+    if (status.code == pb::STATUS_DEADLINE_EXCEEDED || status.code == pb::STATUS_UNAVAILABLE)
+        backup_says(
+            str_cat("notice: the backup is complete, but the cluster may not have recorded its time: ", status.text()));
+}
+
 // Reports what a finished backup lacks, and returns the exit status.
-int report_gaps(const Snapshot& snapshot) {
+int report_gaps(Client& client, const Snapshot& snapshot) {
+    if (snapshot.header.omitted().empty()) announce_good_backup(client, snapshot.began_us);
     report_exclusions(snapshot.header);
     report_omissions(snapshot.header);
     if (snapshot.lacks_unreachable_data || snapshot.source.lacks_unreachable_shards()) {
@@ -156,28 +174,25 @@ void count_new_chunk(const pb::BackupChunk& chunk, pb::BackupHeader* header) {
 }
 
 // Returns the numbers of the chunks that are not in the directory yet. In `checked` the others have their checksums.
-ScratchList<size_t> missing_chunks(const BackupDirectory& directory, const BackupChunks& chunks, BackupChunks* checked,
-                                   Client& client, HoldKeeper& hold, ClientStatus* status) {
+ScratchList<size_t> missing_chunks(ChunkSaver& saver, const BackupChunks& chunks, BackupChunks* checked, Client& client,
+                                   HoldKeeper& hold, ClientStatus* status) {
     constexpr size_t kLookUpEvery = 256;
     ScratchList<size_t> missing;
     *checked = {};
-    for (size_t i = 0, ahead = 0; i < chunks.size() && status->ok(); ++i) {
-        while (ahead < std::min(chunks.size(), i + BackupStorage::kReadsAheadMax))
-            directory.check_ahead(chunks[ahead++]);
-        pb::BackupChunk chunk = chunks[i];
-        const std::string problem = directory.check_chunk(&chunk, directory.may_have_torn_chunks());
+    std::deque<pb::BackupChunk> ahead;
+    for (size_t i = 0; i < chunks.size() && status->ok(); ++i, ahead.pop_front()) {
+        while (ahead.size() < std::min(chunks.size() - i, BackupStorage::kReadsAheadMax))
+            saver.expect(ahead.emplace_back(chunks[i + ahead.size()]));
+        pb::BackupChunk& chunk = ahead.front();
+        if (!saver.reuse(&chunk)) missing.push_back(i);
         checked->push_back(chunk);
-        if (!problem.empty()) missing.push_back(i);
-        if (!problem.empty() && problem != BackupDirectory::kMissing && !directory.may_have_torn_chunks()) {
-            backup_says(str_cat(directory.chunk_path(chunk), ": ", problem, "; copying it again"));
-        }
         if (i % kLookUpEvery == 0) *status = keep_alive(client, hold);
     }
     return missing;
 }
 
-ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper& hold, Snapshot& snapshot,
-                         BackupChunks* chunks, const ScratchList<size_t>& missing, std::set<uint64_t>* unreadable) {
+ClientStatus copy_chunks(ChunkSaver& saver, Client& client, HoldKeeper& hold, Snapshot& snapshot, BackupChunks* chunks,
+                         const ScratchList<size_t>& missing, std::set<uint64_t>* unreadable) {
     constexpr size_t kFailuresShownMax = 20;
     uint64_t total = 0;
     for (size_t i = 0; i < missing.size(); ++i) total += (*chunks)[missing[i]].length();
@@ -194,9 +209,7 @@ ClientStatus copy_chunks(BackupDirectory& directory, Client& client, HoldKeeper&
             continue;
         }
         pb::BackupChunk chunk = (*chunks)[number];
-        if (const int error = directory.write_chunk(&chunk, *bytes); error != 0) {
-            return ClientStatus(pb::STATUS_EIO, str_cat(directory.path(), ": ", strerror(error)));
-        }
+        saver.add(&chunk, *bytes);
         chunks->set(number, chunk);
         count_new_chunk(chunk, &snapshot.header);
         bar.update(done += bytes->size());
@@ -223,27 +236,24 @@ ClientStatus omit_unreadable_files(Snapshot& snapshot, const std::set<uint64_t>&
 }
 
 // Copies the chunks of all readable files. `chunks` receives those of the walk, with their checksums.
-ClientStatus save_files(BackupDirectory& directory, Client& client, HoldKeeper& hold, Snapshot& snapshot,
-                        BackupChunks* chunks) {
+ClientStatus save_files(ChunkSaver& saver, Client& client, HoldKeeper& hold, Snapshot& snapshot, BackupChunks* chunks) {
     // A round with failures leaves out at least one more file, and the next round finds the other chunks on disk.
     while (true) {
         snapshot.restart_walk();
         ClientStatus status;
         const ScratchList<size_t> missing =
-            missing_chunks(directory, snapshot.walk->chunks(), chunks, client, hold, &status);
+            missing_chunks(saver, snapshot.walk->chunks(), chunks, client, hold, &status);
         std::set<uint64_t> unreadable;
-        if (status.ok()) status = copy_chunks(directory, client, hold, snapshot, chunks, missing, &unreadable);
+        if (status.ok()) status = copy_chunks(saver, client, hold, snapshot, chunks, missing, &unreadable);
         if (!status.ok()) return status;
         if (unreadable.empty()) return {};
-        if (const int error = directory.sync(); error != 0)
-            return ClientStatus(pb::STATUS_EIO, str_cat(directory.path(), ": ", strerror(error)));
         if (status = omit_unreadable_files(snapshot, unreadable); !status.ok()) return status;
     }
 }
 
 bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const BackupChunks& chunks,
                     std::string* error) {
-    ManifestWriter manifest = directory.write_manifest(snapshot.header.backup_id());
+    RecordFileWriter manifest = directory.write_manifest(snapshot.header.backup_id());
     pb::BackupRecord record;
     *record.mutable_header() = snapshot.header;
     manifest.add(record);
@@ -291,6 +301,22 @@ bool may_have_bucket(Client& client, const std::string& bucket) {
     });
 }
 
+void stop_if_interrupted() {
+    if (interrupted()) throw std::runtime_error("interrupted");
+}
+
+// On a local disk, reading the header of each chunk file is cheap, and finds some damage.
+void learn_newest_backup(const BackupDirectory& directory, ChunkSaver& saver) {
+    const std::vector<std::string> ids = directory.backup_ids();
+    size_t files = 0;
+    directory.chunks().own_files().for_each(
+        [&files](const std::string&, uint64_t) { return ++files <= kHeaderReadsMax; });
+    if (ids.empty() || files <= kHeaderReadsMax || directory.chunks().storage().can_tear_writes()) return;
+    std::string error;
+    const std::unique_ptr<ManifestReader> manifest = directory.read_manifest(ids.back(), &error);
+    if (BackupChunks chunks; manifest != nullptr && manifest->read_chunks(&chunks)) saver.learn(chunks);
+}
+
 int create_in_directory(const std::string& path, Client& client, const pb::ClusterStatus& cluster) {
     const SystemClock clock;
     const uint64_t began_us = clock.monotonic_us();
@@ -300,7 +326,14 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     const std::unique_ptr<BackupDirectory> directory =
         BackupDirectory::open(path, BackupDirectory::Use::kWrite, cluster.cluster_id(), &error, &origin);
     if (directory == nullptr) return backup_failed(error);
+    // Whatever only concerns the destination comes before the hold, which keeps deleted data in the cluster.
+    if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
+    ChunkSaver saver(directory->chunks(), {FLAGS_backup_reread, directory->was_unfinished(), stop_if_interrupted});
+    learn_newest_backup(*directory, saver);
     HoldKeeper hold(client);
+    BackupStorage& storage = directory->chunks().storage();
+    storage.while_waiting([&] { (void)keep_alive(client, hold); });
+    const ScopeExit forget_hold([&storage] { storage.while_waiting(nullptr); });
     Snapshot snapshot(client, hold);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
@@ -308,19 +341,19 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
         SANDSTORE_CHECK(directory->is_encrypted(), "secret keys would be stored in plaintext in ", path);
         save_identities(snapshot.exported.state, open_secret, &snapshot.header);
     }
-    if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
     std::vector<pb::BackupChunk> table_chunks;
     std::vector<size_t> new_table_chunks;
     BackupChunks chunks;
-    status = save_tables(*directory, snapshot.source, &table_chunks, &new_table_chunks, &snapshot.tables);
-    if (status.ok()) status = save_files(*directory, client, hold, snapshot, &chunks);
+    status = save_tables(saver, snapshot.source, &table_chunks, &new_table_chunks, &snapshot.tables);
+    if (status.ok()) status = save_files(saver, client, hold, snapshot, &chunks);
     hold.release();
     if (!status.ok()) {
         backup_failed(status.text());
+        saver.sync();  // For the next run.
         return interrupted() ? kInterruptedStatus : 1;
     }
     snapshot.header.set_backup_id(directory->new_backup_id(snapshot.header.created_at_us()));
-    snapshot.header.set_format(format_for(names_of(snapshot.tables)));
+    snapshot.header.set_format(kBackupFormatWithPacks);
     record_omissions(client, snapshot);
     // The walk numbers the chunks of files from 0, so those of tables follow them.
     for (pb::BackupEntry& table : snapshot.tables) {
@@ -334,12 +367,13 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
         snapshot.header.set_chunk_bytes(snapshot.header.chunk_bytes() + chunk.length());
     }
     // The manifest comes last: whatever it names is on the disk.
-    if (const int failed = directory->sync(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
+    saver.finish();
+    directory->repair_manifests();
     if (!write_manifest(*directory, snapshot, chunks, &error)) return backup_failed(error);
     if (const int failed = directory->finish(); failed != 0)
         return backup_failed(str_cat(path, ": ", strerror(failed)));
     tell_result(snapshot, path, clock.monotonic_us() - began_us);
-    return report_gaps(snapshot);
+    return report_gaps(client, snapshot);
 }
 
 // --- As a tar stream -------------------------------------------------------------------------------------------------
@@ -468,7 +502,7 @@ int create_as_stream(Client& client, const pb::ClusterStatus& cluster) {
     snapshot.header.set_backup_id(str_cat("stream-", created_us));
     TarWriter tar([](std::string_view bytes) { return write_all(STDOUT_FILENO, bytes); });
     status = stream_tree(client, hold, snapshot, tar);
-    if (status.ok()) return report_gaps(snapshot);
+    if (status.ok()) return report_gaps(client, snapshot);
     backup_failed(str_cat(status.text(), "; the stream is incomplete and cannot be restored"));
     return interrupted() ? kInterruptedStatus : 1;
 }
@@ -489,8 +523,9 @@ int backup_create(int argc, char** argv) {
     spec.name = "backup create";
     spec.summary = "Back up a running cluster: a point-in-time copy of the files, and the tables and search indices.";
     spec.usage = "sandstore backup create DIR|-";
-    spec.groups = {
-        {"Backup", {"strict=backup_strict", "identities=backup_identities"}}, cluster_flags(), {"Output", {"json"}}};
+    spec.groups = {{"Backup", {"strict=backup_strict", "identities=backup_identities", "reread=backup_reread"}},
+                   cluster_flags(),
+                   {"Output", {"json"}}};
     add_storage_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";

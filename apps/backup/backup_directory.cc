@@ -9,7 +9,9 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "apps/backup/backup_tools.h"
 #include "apps/backup/local_storage.h"
+#include "apps/backup/manifest_salvage.h"
 #include "apps/backup/scratch_env.h"
 #include "runtime/crc32c.h"
 #include "runtime/flags.h"
@@ -19,65 +21,51 @@ namespace sandstore {
 
 namespace {
 
-constexpr char kChunkMagic[8] = {'S', 'A', 'N', 'D', 'B', 'K', 'C', 'H'};
-constexpr uint32_t kChunkVersion = 1;
 constexpr uint32_t kEncryptedFormat = 3;  // Of a directory: older programs must not add plain backups to it.
 constexpr uint64_t kDescriptionBytesMax = 64 << 10;
 constexpr const char* kUnfinishedMark = "unfinished";
-constexpr size_t kChunkHeaderBytes = 64;
+constexpr const char* kDescriptionCopy = "sandstore-backup.copy";
 constexpr std::string_view kManifestSuffix = ".manifest";
+constexpr std::string_view kManifestCopySuffix = ".copy";
 
-void put(std::string* out, size_t at, uint64_t value, size_t bytes) {
-    for (size_t i = 0; i < bytes; ++i) (*out)[at + i] = static_cast<char>(value >> (8 * i));
+std::vector<std::string> manifest_names(const std::string& backup_id) {
+    return {str_cat("backups/", backup_id, kManifestSuffix), str_cat("backups/", backup_id, kManifestCopySuffix)};
 }
 
-uint64_t get(std::string_view from, size_t at, size_t bytes) {
-    uint64_t value = 0;
-    for (size_t i = 0; i < bytes; ++i) value |= uint64_t{static_cast<unsigned char>(from[at + i])} << (8 * i);
-    return value;
-}
-
-std::string chunk_header(const pb::BackupChunk& chunk) {
-    std::string header(kChunkHeaderBytes, '\0');
-    header.replace(0, sizeof(kChunkMagic), kChunkMagic, sizeof(kChunkMagic));
-    put(&header, 8, kChunkVersion, 4);
-    put(&header, 12, chunk.crc32c(), 4);
-    put(&header, 16, chunk.id().term(), 8);
-    put(&header, 24, chunk.id().number(), 8);
-    put(&header, 32, chunk.allocated_at_us(), 8);
-    put(&header, 40, chunk.length(), 8);
-    put(&header, 60, crc32c(std::string_view(header).substr(0, 60)), 4);
-    return header;
-}
-
-// Empty, or what is wrong. Fills in the checksum.
-std::string judge_header(std::string_view header, pb::BackupChunk* chunk) {
-    if (header.size() < kChunkHeaderBytes) return "the chunk is truncated";
-    if (header.substr(0, 8) != std::string_view(kChunkMagic, 8) || get(header, 60, 4) != crc32c(header.substr(0, 60))) {
-        return "the chunk header is damaged";
+bool are_equal_files(BackupStorage& storage, const std::string& one, const std::string& other) {
+    constexpr uint64_t kComparedBytes = uint64_t{8} << 20;
+    BackupStorage::Range left;
+    BackupStorage::Range right;
+    for (uint64_t at = 0; at == 0 || at < left.file_bytes; at += kComparedBytes) {
+        storage.read_ahead(other, at, kComparedBytes);
+        if (storage.read(one, at, kComparedBytes, &left) != 0 || storage.read(other, at, kComparedBytes, &right) != 0)
+            return false;
+        if (left.file_bytes != right.file_bytes || left.bytes != right.bytes) return false;
     }
-    if (get(header, 8, 4) != kChunkVersion) return "the chunk has an unsupported format version";
-    if (get(header, 16, 8) != chunk->id().term() || get(header, 24, 8) != chunk->id().number() ||
-        get(header, 32, 8) != chunk->allocated_at_us() || get(header, 40, 8) != chunk->length()) {
-        return "the file contains a different chunk";
+    return true;
+}
+
+std::string with_checksum_line(std::string_view text) {
+    return str_cat(str_format("%08x\n", crc32c(text)), text);
+}
+
+std::optional<Json::Value> parse_description(const std::string& text) {
+    std::istringstream file(text);
+    Json::Value facts;
+    std::string why;
+    if (!Json::parseFromStream(Json::CharReaderBuilder(), file, &facts, &why) || !facts.isObject() ||
+        !facts["format"].isUInt() || !facts["cluster_id"].isString()) {
+        return std::nullopt;
     }
-    chunk->set_crc32c(static_cast<uint32_t>(get(header, 12, 4)));
-    return {};
+    return facts;
 }
 
-std::string manifest_name(const std::string& backup_id) {
-    return str_cat("backups/", backup_id, kManifestSuffix);
-}
-
-std::string chunk_name(const pb::BackupChunk& chunk) {
-    return str_format("%02x/%llx-%llx-%llx.chunk", static_cast<unsigned>(chunk.id().number() & 0xff),
-                      static_cast<unsigned long long>(chunk.id().term()),
-                      static_cast<unsigned long long>(chunk.id().number()),
-                      static_cast<unsigned long long>(chunk.allocated_at_us()));
-}
-
-std::string chunk_file(const pb::BackupChunk& chunk) {
-    return "chunks/" + chunk_name(chunk);
+std::string describe_directory(const std::string& cluster_id, const std::string& sealed_key) {
+    Json::Value facts;
+    facts["format"] = sealed_key.empty() ? kBackupFormat : kEncryptedFormat;
+    if (!sealed_key.empty()) facts["key"] = sealed_key;
+    facts["cluster_id"] = cluster_id;
+    return Json::writeString(Json::StreamWriterBuilder(), facts);
 }
 
 }  // namespace
@@ -91,27 +79,10 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
     opened->storage_ = path.starts_with("s3:") ? open_backup_bucket(path, origin) : local_backup_storage(path);
     BackupStorage& storage = *opened->storage_;
     const std::string about = storage.address_of(BackupStorage::kDescriptionName);
-    BackupStorage::Range description;
-    const int failed = storage.read(BackupStorage::kDescriptionName, 0, kDescriptionBytesMax, &description);
-    if (failed == ENOENT || failed == ENOTDIR) {
-        const std::string problem = cluster_id.empty() ? "not a backup directory (sandstore-backup.json is missing)"
-                                                       : opened->initialize(cluster_id, &description.bytes);
-        if (!problem.empty()) {
-            *error = str_cat(path, ": ", problem);
-            return nullptr;
-        }
-    } else if (failed != 0) {
-        *error = str_cat(about, ": ", strerror(failed));
-        return nullptr;
-    }
-    std::istringstream file(description.bytes);
-    Json::Value facts;
-    std::string why;
-    if (!Json::parseFromStream(Json::CharReaderBuilder(), file, &facts, &why) || !facts.isObject() ||
-        !facts["format"].isUInt() || !facts["cluster_id"].isString()) {
-        *error = str_cat(about, ": damaged");
-        return nullptr;
-    }
+    std::string description;
+    *error = opened->find_description(cluster_id, &description);
+    if (!error->empty()) return nullptr;
+    const Json::Value facts = parse_description(description).value();
     const std::string sealed_key = facts["key"].isString() ? facts["key"].asString() : "";
     if (facts["format"].asUInt() != (sealed_key.empty() ? kBackupFormat : kEncryptedFormat)) {
         *error =
@@ -131,25 +102,64 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
         *error = str_cat(path, ": ", problem);
         return nullptr;
     }
-    if (const std::string problem = use == Use::kWrite ? storage.lock() : ""; !problem.empty()) {
+    if (const std::string problem = use == Use::kWrite ? opened->lock(description) : ""; !problem.empty()) {
         *error = str_cat(path, ": ", problem);
         return nullptr;
     }
     encrypt_scratch_files(opened->cipher_);
     BackupStorage::Range mark;
     opened->was_unfinished_ = storage.read(kUnfinishedMark, 0, 1, &mark) != ENOENT;
+    opened->list_backups();
+    opened->chunks_ = std::make_unique<StoredChunks>(storage, opened->cipher_.get(), *opened->damage_);
     return opened;
+}
+
+// Takes the copy if its checksum is right, else the description, else what an unencrypted manifest says.
+std::string BackupDirectory::find_description(const std::string& cluster_id, std::string* description) {
+    const std::string about = storage_->address_of(BackupStorage::kDescriptionName);
+    BackupStorage::Range own;
+    BackupStorage::Range copy;
+    storage_->read_ahead(kDescriptionCopy, 0, kDescriptionBytesMax);
+    const int failed = storage_->read(BackupStorage::kDescriptionName, 0, kDescriptionBytesMax, &own);
+    const bool copy_exists = storage_->read(kDescriptionCopy, 0, kDescriptionBytesMax, &copy) == 0;
+    *description = copy.bytes.substr(copy.bytes.find('\n') + 1);
+    has_description_copy_ = copy.bytes == with_checksum_line(*description) && parse_description(*description);
+    if (!has_description_copy_) *description = own.bytes;
+    if (copy_exists && !has_description_copy_)
+        description_problem_ = storage_->address_of(kDescriptionCopy) + ": damaged";
+    has_description_ = failed == 0 && own.bytes == *description && parse_description(own.bytes);
+    if (!has_description_) description_problem_ = str_cat(about, ": ", failed == 0 ? "damaged" : strerror(failed));
+    if (has_description_ || has_description_copy_) return "";
+    if (failed == 0 || failed == ENOENT || failed == EIO) list_backups();
+    for (const std::string& id : backup_ids()) {
+        std::string error;
+        const std::unique_ptr<ManifestReader> manifest = read_manifest(id, &error);
+        if (manifest == nullptr) continue;
+        *description = describe_directory(manifest->header().cluster_id(), "");
+        return "";
+    }
+    if (failed != ENOENT && failed != ENOTDIR) return description_problem_;
+    const std::string problem = cluster_id.empty() ? "not a backup directory (sandstore-backup.json is missing)"
+                                                   : initialize(cluster_id, description);
+    has_description_ = true;
+    return problem.empty() ? "" : str_cat(path_, ": ", problem);
+}
+
+std::string BackupDirectory::lock(const std::string& description) {
+    if (std::string problem = storage_->lock(); !problem.empty()) return problem;
+    // Without the copy a full disk can still be pruned.
+    if (!has_description_copy_) (void)storage_->write_note(kDescriptionCopy, with_checksum_line(description));
+    if (has_description_) return "";
+    backup_says(description_problem_ + "; writing it again");
+    const int error = storage_->write_note(BackupStorage::kDescriptionName, description);
+    return error != 0 ? strerror(error) : storage_->lock();  // A local lock belongs to the file that was replaced.
 }
 
 std::string BackupDirectory::initialize(const std::string& cluster_id, std::string* description) {
     if (!storage_->is_empty()) return "not empty and not a backup directory";
     std::string sealed_key;
     cipher_ = program_backup_cipher(&sealed_key);
-    Json::Value facts;
-    facts["format"] = cipher_ ? kEncryptedFormat : kBackupFormat;
-    if (cipher_) facts["key"] = sealed_key;
-    facts["cluster_id"] = cluster_id;
-    *description = Json::writeString(Json::StreamWriterBuilder(), facts);
+    *description = describe_directory(cluster_id, cipher_ ? sealed_key : "");
     const int failed = storage_->initialize(*description);
     return failed == 0 ? "" : strerror(failed);
 }
@@ -166,29 +176,46 @@ std::string BackupDirectory::unlock(std::string sealed_key) {
                         : "these backups are not encrypted, but a key was given; omit the key or use another directory";
 }
 
-std::vector<std::string> BackupDirectory::backup_ids() const {
-    std::vector<std::string> ids;
-    const int error = storage_->list("backups", [&ids](const std::string& path, uint64_t) {
-        const std::string name = path.substr(path.find('/') + 1);
-        if (name.ends_with(kManifestSuffix) && name.find('/') == std::string::npos)
-            ids.push_back(name.substr(0, name.size() - kManifestSuffix.size()));
+void BackupDirectory::list_backups() {
+    damage_ = std::make_unique<DamageNotes>(*storage_);
+    manifest_files_.clear();
+    const int error = storage_->list("backups", [this](const std::string& name, uint64_t) {
+        if (std::ranges::count(name, '/') != 1) return;
+        if (name.ends_with(kManifestSuffix) || name.ends_with(kManifestCopySuffix)) manifest_files_.insert(name);
+        damage_->load(name);
     });
     // With an incomplete list, garbage collection would delete chunks that are in use.
-    if (error != 0) throw std::runtime_error(str_cat(storage_->address_of("backups"), ": ", strerror(error)));
-    std::ranges::sort(ids);
-    return ids;
+    require_success(error, *storage_, "backups");
+}
+
+std::vector<std::string> BackupDirectory::backup_ids() const {
+    std::set<std::string> ids;
+    for (const std::string& name : manifest_files_)
+        ids.insert(name.substr(0, name.rfind('.')).substr(name.find('/') + 1));
+    return {ids.begin(), ids.end()};
 }
 
 std::unique_ptr<ManifestReader> BackupDirectory::read_manifest(const std::string& backup_id, std::string* error) const {
-    return ManifestReader::open(*storage_, manifest_name(backup_id), error, cipher_.get());
+    const std::vector<std::string> names = manifest_names(backup_id);
+    return ManifestReader::open(*storage_, names[0], error, cipher_.get(),
+                                manifest_files_.contains(names[1]) ? names[1] : "");
 }
 
-ManifestWriter BackupDirectory::write_manifest(const std::string& backup_id) const {
-    return {*storage_, manifest_name(backup_id), cipher_.get()};
+std::unique_ptr<BackupContents> BackupDirectory::salvage_manifest(const std::string& backup_id) const {
+    const std::vector<std::string> names = manifest_names(backup_id);
+    return std::make_unique<ManifestSalvage>(RecordFileReader(*storage_, names[0], names, cipher_.get()), backup_id);
+}
+
+RecordFileWriter BackupDirectory::write_manifest(const std::string& backup_id) const {
+    return {*storage_, manifest_names(backup_id), cipher_.get()};
 }
 
 int BackupDirectory::remove_manifest(const std::string& backup_id) {
-    return storage_->remove(manifest_name(backup_id));
+    for (const std::string& name : manifest_names(backup_id)) {
+        if (const int error = manifest_files_.contains(name) ? storage_->remove(name) : 0; error != 0) return error;
+        manifest_files_.erase(name);
+    }
+    return 0;
 }
 
 std::string BackupDirectory::new_backup_id(uint64_t wall_us) const {
@@ -209,81 +236,58 @@ int BackupDirectory::sync() {
 }
 
 int BackupDirectory::finish() {
+    damage_->replace();
     const int error = storage_->remove(kUnfinishedMark);
     return error != 0 && error != ENOENT ? error : sync();
 }
 
+// --- Damage ----------------------------------------------------------------------------------------------------------
+
+std::vector<std::string> BackupDirectory::check_copies(const std::string& backup_id) {
+    const std::vector<std::string> names = manifest_names(backup_id);
+    std::vector<std::string> problems;
+    if (are_equal_files(*storage_, names[0], names[1])) return problems;
+    for (const std::string& name : names) {
+        const std::string problem =
+            RecordFileReader(*storage_, names[0], {name}, cipher_.get()).read_all([](const auto&) {});
+        if (problem.empty()) continue;
+        problems.push_back(str_cat(storage_->address_of(name), ": ", problem));
+        damage_->add(names[0]);
+    }
+    return problems;
+}
+
+void BackupDirectory::repair_manifests() {
+    const std::vector<std::string> ids = backup_ids();
+    for (const std::string& id : ids) {
+        const std::vector<std::string> names = manifest_names(id);
+        const bool may_lack_copy = was_unfinished_ && id == ids.back() && !manifest_files_.contains(names[1]);
+        if (!damage_->has(names[0]) && !may_lack_copy) continue;
+        RecordFileWriter writer = write_manifest(id);
+        uint32_t format = 0;
+        std::string problem =
+            RecordFileReader(*storage_, names[0], names, cipher_.get()).read_all([&](const pb::BackupRecord& record) {
+                if (record.has_header()) format = record.header().format();
+                writer.add(record);
+            });
+        if (problem.empty() && format == kBackupFormatWithPacks && !writer.finish(&problem))
+            throw std::runtime_error(problem);
+    }
+    damage_->forget_if([](const std::string& file) { return file.starts_with("backups/"); });
+}
+
+void BackupDirectory::record_damage() {
+    try {
+        damage_->append();
+    } catch (const std::runtime_error& why) {
+        backup_says(str_cat("cannot record the damage: ", why.what(), "; make the next backup with --reread"));
+    }
+}
+
 // --- Chunks ----------------------------------------------------------------------------------------------------------
 
-std::string BackupDirectory::chunk_path(const pb::BackupChunk& chunk) const {
-    return storage_->address_of(chunk_file(chunk));
-}
-
-// It is sealed too: the checksum of a short file would give it away.
-std::string BackupDirectory::read_header(std::string_view begin, pb::BackupChunk* chunk) const {
-    if (!cipher_) return judge_header(begin, chunk);
-    const auto header =
-        cipher_->open(chunk_name(*chunk) + " header", std::string(begin.substr(0, kChunkHeaderBytes + added_bytes())));
-    return header ? judge_header(*header, chunk) : "the chunk header is damaged";
-}
-
-std::string BackupDirectory::check_chunk(pb::BackupChunk* chunk, bool read_all) const {
-    BackupStorage::Range header;
-    const int error = storage_->read(chunk_file(*chunk), 0, kChunkHeaderBytes + added_bytes(), &header);
-    if (error != 0) return error == ENOENT ? kMissing : strerror(error);
-    std::string problem = read_header(header.bytes, chunk);
-    if (problem.empty() && header.file_bytes != stored_bytes(*chunk)) problem = "the chunk has the wrong length";
-    std::string bytes;
-    if (problem.empty() && read_all) read_chunk(*chunk, &bytes, &problem);
-    return problem;
-}
-
-int BackupDirectory::write_chunk(pb::BackupChunk* chunk, const Payload& bytes) {
-    chunk->set_crc32c(crc32c(bytes));
-    const std::string header = chunk_header(*chunk);
-    Payload stored(cipher_ ? cipher_->seal(chunk_name(*chunk) + " header", header) : header);
-    stored.append(cipher_ ? Payload(cipher_->seal(chunk_name(*chunk), bytes.to_string())) : bytes);
-    return storage_->write(chunk_file(*chunk), stored);
-}
-
-uint64_t BackupDirectory::stored_bytes(const pb::BackupChunk& chunk) const {
-    return kChunkHeaderBytes + 2 * added_bytes() + chunk.length();
-}
-
-void BackupDirectory::check_ahead(const pb::BackupChunk& chunk) const {
-    storage_->read_ahead(chunk_file(chunk), kChunkHeaderBytes + added_bytes());
-}
-
-void BackupDirectory::read_ahead(const pb::BackupChunk& chunk) const {
-    storage_->read_ahead(chunk_file(chunk), stored_bytes(chunk));
-}
-
-bool BackupDirectory::read_chunk(const pb::BackupChunk& chunk, std::string* bytes, std::string* problem) const {
-    const auto fail = [problem](std::string_view what) {
-        *problem = what;
-        return false;
-    };
-    BackupStorage::Range stored;
-    const int error = storage_->read(chunk_file(chunk), 0, stored_bytes(chunk), &stored);
-    if (error != 0) return fail(error == ENOENT ? kMissing : strerror(error));
-    *bytes = std::move(stored.bytes);
-    pb::BackupChunk written = chunk;
-    if (std::string wrong = read_header(*bytes, &written); !wrong.empty()) return fail(wrong);
-    if (stored.file_bytes != stored_bytes(chunk)) return fail("the chunk has the wrong length");
-    bytes->erase(0, kChunkHeaderBytes + added_bytes());
-    if (cipher_) {
-        std::optional<std::string> opened = cipher_->open(chunk_name(chunk), std::move(*bytes));
-        if (!opened) return fail("the chunk failed authentication: it was modified");
-        *bytes = std::move(*opened);
-    }
-    if (crc32c(*bytes) != chunk.crc32c() || written.crc32c() != chunk.crc32c()) {
-        return fail("the chunk does not match its checksum");
-    }
-    return true;
-}
-
 bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes, std::string* error) {
-    ScratchMap<std::string> needed;
+    ScratchMap<std::string, pb::BackupChunk> needed;
     for (const std::string& id : backup_ids()) {
         BackupChunks chunks;
         const std::unique_ptr<ManifestReader> reader = read_manifest(id, error);
@@ -292,17 +296,16 @@ bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes
             *error = reader->problem();
             return false;
         }
-        for (size_t i = 0; i < chunks.size(); ++i) needed.put(chunk_file(chunks[i]));
+        for (size_t i = 0; i < chunks.size(); ++i) {
+            const pb::BackupChunk chunk = chunks[i];
+            needed.put(identity_of(chunk), chunk);
+        }
     }
-    int failed = storage_->list("chunks", [&](const std::string& name, uint64_t bytes) {
-        const bool is_ours =
-            std::ranges::count(name, '/') == 2 && (name.ends_with(".chunk") || name.ends_with(".chunk.tmp"));
-        if (!is_ours || needed.contains(name) || storage_->remove(name) != 0) return;
-        ++*removed;
-        *removed_bytes += bytes;
-    });
-    if (failed == 0) failed = sync();
-    if (failed != 0) throw std::runtime_error(str_cat(storage_->address_of("chunks"), ": ", strerror(failed)));
+    const ChunkSaver::Freed freed = ChunkSaver(*chunks_, {}).keep_only(needed);
+    *removed = freed.chunks;
+    *removed_bytes = freed.bytes;
+    damage_->replace();
+    require_success(sync(), *storage_, "");
     return true;
 }
 

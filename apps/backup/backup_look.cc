@@ -6,27 +6,32 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <set>
 
 #include "apps/backup/backup_directory.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/manifest.h"
+#include "apps/backup/retention.h"
+#include "apps/backup/verifier.h"
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
-#include "apps/terminal/progress_bar.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
-#include "runtime/one_line.h"
 #include "runtime/text.h"
 
-DEFINE_uint64(keep_backups, 7, "number of most recent backups to keep");
+DEFINE_uint64(keep_backups, 7, "number of most recent backups to keep; with another rule, the default is 1");
+DEFINE_uint64(keep_daily, 0, "also keep the last backup of this many days that have one");
+DEFINE_uint64(keep_weekly, 0, "also keep the last backup of this many weeks that have one");
+DEFINE_uint64(keep_monthly, 0, "also keep the last backup of this many months that have one");
+DEFINE_bool(prune_dry_run, false, "only print the backups that would be deleted");
+DEFINE_uint32(read_percent, 100, "share of the data to read; each run continues where the last one ended");
 
 namespace sandstore {
 
 namespace {
 
 const FlagRule kKeepRule("keep_backups", number_between(1, 1'000'000));
+const FlagRule kReadPercentRule("read_percent", number_between(1, VerifiedShare::kAll));
 
 CommandSpec spec_of(std::string_view name, std::string_view summary, std::string_view usage, size_t most,
                     std::vector<std::string_view> flags) {
@@ -77,97 +82,6 @@ std::vector<std::string> row_of(const std::string& id, const ManifestReader* man
             format_bytes(header.new_chunk_bytes()),
             std::to_string(counts.indices)};
 }
-
-// --- verify ----------------------------------------------------------------------------------------------------------
-
-class Verifier {
- public:
-    explicit Verifier(const BackupDirectory& directory) : directory_(directory) {}
-
-    // Tells what is damaged; false: something is.
-    bool verify(const std::string& id) {
-        std::string error;
-        const std::unique_ptr<ManifestReader> manifest = directory_.read_manifest(id, &error);
-        if (manifest == nullptr) return tell(id, error);
-        BackupChunks chunks;
-        if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
-        if (manifest->header().backup_id() != id || manifest->header().cluster_id() != directory_.cluster_id()) {
-            return tell(id, "the manifest belongs to another backup");
-        }
-        report_omissions(manifest->header());
-        const std::set<uint64_t> damaged = damaged_chunks(id, chunks, manifest->header().chunk_bytes());
-        const auto lost_of = [&damaged](const pb::BackupEntry& entry) {
-            uint64_t lost = 0;
-            for (const pb::BackupExtent& extent : entry.extents()) {
-                if (damaged.contains(extent.chunk())) lost += extent.length();
-            }
-            return lost;
-        };
-        for (const pb::BackupEntry& table : manifest->tables()) {
-            const char* what = table.name().starts_with(kIndexEntryPrefix) ? "documents" : "rows";
-            if (lost_of(table) > 0) tell(id, str_cat(label_of_entry(table.name()), ": ", what, " are lost"));
-        }
-        EntryChecker paths(chunks);
-        pb::BackupEntry entry;
-        while (manifest->next(&entry)) {
-            (void)paths.check(entry);
-            const uint64_t lost = lost_of(entry);
-            if (lost == 0) continue;
-            tell(id, str_cat(one_line(paths.path_of(entry)), ": ", lost, " of ", entry.size(), " bytes are lost"));
-        }
-        if (!manifest->problem().empty()) return tell(id, manifest->problem());
-        return damaged.empty() && !interrupted();
-    }
-
-    const Json::Value& problems() const { return problems_; }
-    uint64_t bytes() const { return bytes_; }
-
- private:
-    bool tell(const std::string& id, const std::string& what) {
-        Json::Value line;
-        line["backup"] = id;
-        line["problem"] = what;
-        problems_.append(line);
-        if (!FLAGS_json) std::printf("%s: %s\n", id.c_str(), what.c_str());
-        return false;
-    }
-
-    static std::string identity_of(const pb::BackupChunk& chunk) {
-        return big_endian(chunk.id().number()) + chunk.SerializeAsString();
-    }
-
-    // Backups share chunks: each is read once.
-    std::set<uint64_t> damaged_chunks(const std::string& id, const BackupChunks& chunks, uint64_t total_bytes) {
-        ProgressBar bar(id, total_bytes);
-        std::set<uint64_t> damaged;
-        uint64_t done = 0;
-        for (size_t i = 0, ahead = 0; i < chunks.size() && !interrupted(); ++i) {
-            for (; ahead < std::min(chunks.size(), i + BackupStorage::kReadsAheadMax); ++ahead) {
-                const pb::BackupChunk& next = chunks[ahead];
-                if (!known_.contains(identity_of(next))) directory_.read_ahead(next);
-            }
-            const pb::BackupChunk chunk = chunks[i];
-            std::optional<std::string> problem = known_.find(identity_of(chunk));
-            if (!problem) {
-                directory_.read_chunk(chunk, &buffer_, &problem.emplace());
-                known_.put(identity_of(chunk), *problem);
-                bytes_ += chunk.length();
-            }
-            if (!problem->empty()) {
-                damaged.insert(i);
-                tell(id, str_cat(directory_.chunk_path(chunk), ": ", *problem));
-            }
-            bar.update(done += chunk.length());
-        }
-        return damaged;
-    }
-
-    const BackupDirectory& directory_;
-    ScratchMap<std::string> known_;  // identity_of() -> what is wrong.
-    std::string buffer_;
-    Json::Value problems_{Json::arrayValue};
-    uint64_t bytes_ = 0;
-};
 
 // --- delete ----------------------------------------------------------------------------------------------------------
 
@@ -270,22 +184,30 @@ int backup_list(int argc, char** argv) {
 int backup_verify(int argc, char** argv) {
     CommandSpec spec =
         spec_of("backup verify", "Verify the checksums of all backups in a directory, or of the named ones.",
-                "sandstore backup verify DIR [BACKUP...]", 10'000, {"json"});
-    spec.notes = "Reports damaged chunks and the files that they affect. Exit status: 0 intact, 1 damaged.\n";
+                "sandstore backup verify DIR [BACKUP...]", 10'000, {"read_percent", "json"});
+    spec.notes =
+        "Reports damaged chunks and the files that they affect. The next `backup create` copies damaged data again.\n"
+        "Exit status: 0 intact, 1 damaged.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kRead);
     std::vector<std::string> ids;
     if (directory == nullptr || !chosen_backups(*directory, parsed, &ids)) return 1;
     catch_interrupts();
-    Verifier verifier(*directory);
+    const VerifiedShare share = VerifiedShare::next_in(directory->chunks().storage(), FLAGS_read_percent);
+    Verifier verifier(*directory, share);
     bool good = true;
     for (const std::string& id : ids) {
         const bool this_one = verifier.verify(id);
         good &= this_one;
+        directory->record_damage();
         if (interrupted()) return kInterruptedStatus;
         if (this_one && !FLAGS_json) std::printf("%s: good\n", id.c_str());
     }
+    good &= verifier.verify_shared_files();
+    directory->record_damage();
+    if (parsed.positionals.size() == 1) share.complete_in(directory->chunks().storage());
+    if (!good) backup_says("the next `backup create` repairs what the cluster or another copy still has");
     if (FLAGS_json) {
         Json::Value result;
         result["backups"] = Json::UInt64(ids.size());
@@ -311,19 +233,27 @@ int backup_delete(int argc, char** argv) {
 }
 
 int backup_prune(int argc, char** argv) {
-    const CommandSpec spec =
-        spec_of("backup prune", "Delete all but the newest backups, and the chunks that no other backup uses.",
-                "sandstore backup prune DIR --keep=N", 1, {"keep=keep_backups"});
+    CommandSpec spec =
+        spec_of("backup prune", "Delete the backups that no rule keeps, and the chunks that no other backup uses.",
+                "sandstore backup prune DIR [--keep=N] [--keep-daily=N] [--keep-weekly=N] [--keep-monthly=N]", 1,
+                {"keep=keep_backups", "keep_daily", "keep_weekly", "keep_monthly", "dry_run=prune_dry_run"});
+    spec.command_line_only = {"dry_run"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kWrite);
+    const std::unique_ptr<BackupDirectory> directory =
+        open_directory(parsed, FLAGS_prune_dry_run ? BackupDirectory::Use::kRead : BackupDirectory::Use::kWrite);
     if (directory == nullptr) return 1;
-    std::vector<std::string> ids = directory->backup_ids();
-    ids.resize(ids.size() > FLAGS_keep_backups ? ids.size() - FLAGS_keep_backups : 0);
+    const bool is_by_periods =
+        (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
+    std::vector<std::string> ids = expired_backups(
+        directory->backup_ids(),
+        {is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly, FLAGS_keep_monthly});
     if (const std::string complete = newest_complete_backup(*directory); std::erase(ids, complete) != 0) {
         backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
     }
-    return remove_backups(*directory, ids);
+    if (!FLAGS_prune_dry_run) return remove_backups(*directory, ids);
+    for (const std::string& id : ids) std::puts(id.c_str());
+    return 0;
 }
 
 }  // namespace sandstore

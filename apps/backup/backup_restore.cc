@@ -6,7 +6,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <deque>
 #include <set>
 
 #include "actors/objects/bucket_name.h"
@@ -14,6 +13,7 @@
 #include "apps/backup/backup_identities.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/directory_restore.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/restore_job.h"
 #include "apps/backup/tar_stream.h"
@@ -33,6 +33,9 @@ DEFINE_string(
     restore_only, "",
     "files: restore only files; tables: only the missing tables, buckets and indices; indices: only the missing "
     "indices; identities: only users, keys and policies; empty: everything, or only files with --into");
+DEFINE_string(restore_path, "/", "restore only this file or directory, to its own place or with --into to another");
+DEFINE_bool(restore_partial_files, false,
+            "restore a damaged file with holes for its lost bytes, instead of leaving it out");
 DEFINE_string(restore_table, "", "restore only these tables, separated by commas, next to the existing data");
 DEFINE_string(restore_bucket, "", "restore only these buckets, separated by commas, next to the existing data");
 DEFINE_string(restore_index, "", "restore only these search indices, separated by commas, next to the existing data");
@@ -58,7 +61,9 @@ RestoreSelection selection_from_flags() {
     if (selection.all_indices) return selection;
     selection.files = FLAGS_restore_only != "tables";
     selection.into = tidy_path(FLAGS_into);
-    selection.all_tables = !selection.files || (FLAGS_restore_only.empty() && selection.into == "/");
+    if (tidy_path(FLAGS_restore_path) != "/") selection.path = tidy_path(FLAGS_restore_path);
+    selection.all_tables =
+        !selection.files || (FLAGS_restore_only.empty() && selection.into == "/" && flag_source("path") == "default");
     selection.all_indices = selection.all_tables;
     return selection;
 }
@@ -73,6 +78,10 @@ std::string problem_with(const RestoreSelection& selection) {
     if (is_blank("table", selection.tables)) return "--table needs the name of a table";
     if (is_blank("bucket", selection.buckets)) return "--bucket needs the name of a bucket";
     if (is_blank("index", selection.indices)) return "--index needs the name of an index";
+    if (flag_source("path") != "default" &&
+        (names > 0 || (!FLAGS_restore_only.empty() && FLAGS_restore_only != "files"))) {
+        return "--path restores only files, and cannot be combined with --table, --bucket, --index or --only";
+    }
     if (FLAGS_restore_only == "identities" && (names > 0 || FLAGS_into != "/" || !FLAGS_restore_identities)) {
         return "--only=identities cannot be combined with --table, --bucket, --index, --into or --no-identities";
     }
@@ -100,81 +109,14 @@ std::string problem_with(const RestoreSelection& selection) {
 
 constexpr uint64_t kPieceBytes = 8ull << 20;  // Of one write.
 
-const FlagRule kIntoRule("into", {"an absolute path without . or .. components", [](std::string_view text) {
-                                      const std::string padded = str_cat(text, "/");
-                                      return text.starts_with('/') && padded.find("/./") == std::string::npos &&
-                                             padded.find("/../") == std::string::npos;
-                                  }});
-
-// Chunks of a backup, verified; those used last are kept.
-class ChunkCache {
- public:
-    ChunkCache(const BackupDirectory& directory, const BackupChunks& chunks) : directory_(directory), chunks_(chunks) {}
-
-    // Announces an entry. In the same order, each is followed by skip() or by one get() for each of its extents.
-    void expect(const pb::BackupEntry& entry) {
-        for (const pb::BackupExtent& extent : entry.extents())
-            expected_.emplace_back(extent.chunk(), chunks_[extent.chunk()]);
-    }
-    void skip(const pb::BackupEntry& entry) {
-        expected_.erase(expected_.begin(), expected_.begin() + entry.extents_size());
-    }
-
-    // Nothing: told why in `problem`.
-    bool get(uint64_t number, Payload* bytes, std::string* problem) {
-        for (size_t i = 0; i < std::min(expected_.size(), BackupStorage::kReadsAheadMax); ++i) {
-            const auto is_next = [&](const auto& kept) { return kept.first == expected_[i].first; };
-            if (std::ranges::none_of(recent_, is_next)) directory_.read_ahead(expected_[i].second);
-        }
-        expected_.pop_front();
-        for (const auto& [known, kept] : recent_) {
-            if (known != number) continue;
-            *bytes = kept;
-            return true;
-        }
-        std::string read;
-        std::string what;
-        if (!directory_.read_chunk(chunks_[number], &read, &what)) {
-            *problem = str_cat(directory_.chunk_path(chunks_[number]), ": ", what);
-            return false;
-        }
-        *bytes = Payload(std::move(read));
-        recent_.emplace_back(number, *bytes);
-        if (recent_.size() > kKept) recent_.pop_front();
-        return true;
-    }
-
- private:
-    static constexpr size_t kKept = 4;
-    const BackupDirectory& directory_;
-    const BackupChunks& chunks_;
-    std::deque<std::pair<uint64_t, Payload>> recent_;
-    std::deque<std::pair<uint64_t, pb::BackupChunk>> expected_;
-};
-
-// Runs that go on in the next extent are written together, in pieces of 8 MiB.
-bool write_extents(const pb::BackupEntry& entry, ChunkCache& cache, TreeWriter& writer, ProgressBar& bar,
-                   uint64_t* done, std::string* problem) {
-    Payload piece;
-    uint64_t piece_offset = 0;
-    for (const pb::BackupExtent& extent : entry.extents()) {
-        Payload chunk;
-        if (!cache.get(extent.chunk(), &chunk, problem)) return false;
-        uint64_t taken = 0;
-        while (taken < extent.length()) {
-            if (piece_offset + piece.size() != extent.offset() + taken || piece.size() >= kPieceBytes) {
-                writer.write(piece_offset, std::exchange(piece, {}));
-                piece_offset = extent.offset() + taken;
-            }
-            const uint64_t length = std::min(extent.length() - taken, kPieceBytes - piece.size());
-            piece.append(chunk.slice(extent.chunk_offset() + taken, length));
-            taken += length;
-        }
-        bar.update(*done += extent.length());
-    }
-    writer.write(piece_offset, std::move(piece));
-    return true;
+bool is_plain_absolute_path(std::string_view text) {
+    const std::string padded = str_cat(text, "/");
+    return text.starts_with('/') && padded.find("/./") == std::string::npos && padded.find("/../") == std::string::npos;
 }
+
+const FlagRule kIntoRule("into", {"an absolute path without . or .. components", is_plain_absolute_path});
+const FlagRule kRestorePathRule("restore_path",
+                                {"an absolute path without . or .. components", is_plain_absolute_path});
 
 int failed_or_interrupted(std::string_view what) {
     backup_failed(interrupted() ? "interrupted; run the command again to resume" : what);
@@ -200,7 +142,7 @@ int finish_restore(RestoreJob& job, const RestoreSelection& selection, const pb:
     if (!selection.files) return restore_exit_status(job);
     const uint64_t kept_files = job.target()->kept_files();
     const std::string kept = kept_files == 0 ? "" : str_cat(" (", kept_files, " already restored)");
-    std::fprintf(stderr, "%s: %llu files%s, %s restored and verified, %s\n", FLAGS_into.c_str(),
+    std::fprintf(stderr, "%s: %llu files%s, %s restored and verified, %s\n", selection.into.c_str(),
                  static_cast<unsigned long long>(header.files()), kept.c_str(),
                  format_bytes(header.file_bytes()).c_str(),
                  format_duration(SystemClock().monotonic_us() - began_us).c_str());
@@ -224,99 +166,47 @@ bool select_entry(RestoreJob& job, pb::BackupEntry* entry, std::string* error) {
 
 // --- From a directory ------------------------------------------------------------------------------------------------
 
-struct OpenBackup {
-    const BackupDirectory& directory;
-    std::string id;
-    std::unique_ptr<ManifestReader> manifest;
-    BackupChunks chunks;
-
-    bool open(std::string* error) {
-        manifest = directory.read_manifest(id, error);
-        if (manifest == nullptr) return false;
-        if (manifest->read_chunks(&chunks)) return true;
-        *error = manifest->problem();
-        return false;
-    }
-};
-
-// Before anything is written: a restore that must fail half way through is worth little.
-bool check_manifest(const BackupDirectory& directory, const std::string& id, pb::BackupEntry* root,
-                    std::string* error) {
-    OpenBackup backup{directory, id, nullptr, {}};
-    if (!backup.open(error)) return false;
-    pb::BackupEntry entry;
-    bool first = true;
-    while (backup.manifest->next(&entry)) {
-        if (std::exchange(first, false)) *root = entry;
-    }
-    *error = backup.manifest->problem();
-    return error->empty();
-}
-
-bool restore_tables(const OpenBackup& backup, RestoreJob& job, std::string* error) {
-    std::string piece;
-    std::string problem;
-    for (const pb::BackupEntry& table : backup.manifest->tables()) {
-        if (!job.wants_table(table.name())) continue;
-        ClientStatus status = job.begin_table(table.name());
-        for (const pb::BackupExtent& extent : table.extents()) {
-            const pb::BackupChunk& chunk = backup.chunks[extent.chunk()];
-            if (status.ok() && interrupted()) status = ClientStatus(pb::STATUS_EINTR, "interrupted");
-            if (status.ok() && !backup.directory.read_chunk(chunk, &piece, &problem)) {
-                status = ClientStatus(pb::STATUS_CORRUPTED, str_cat(backup.directory.chunk_path(chunk), ": ", problem));
-            }
-            if (status.ok()) status = job.add_rows(piece);
+// Creates the missing directories above a path that returns to its place, so that it is as private as it was.
+ClientStatus restore_parents(Client& client, const std::vector<pb::BackupEntry>& chain) {
+    std::string path;
+    for (size_t i = 1; i + 1 < chain.size(); ++i) {
+        str_append(&path, "/", chain[i].name());
+        if (client.stat(path).ok()) continue;
+        ClientStatus status = client.make_directory(path, false, 0700).status();
+        for (const pb::BackupAttribute& attribute : chain[i].attributes()) {
+            if (status.ok()) status = client.set_extended_attribute(path, attribute.name(), attribute.value());
         }
-        if (status.ok()) continue;
-        *error = str_cat(label_of_entry(table.name()), ": ", table_error_text(status));
-        return false;
+        pb::SetAttributes attributes = attributes_of(chain[i]);
+        attributes.mutable_at()->set_path(path);
+        if (status.ok()) status = client.set_attributes(std::move(attributes)).status();
+        if (!status.ok()) return ClientStatus(status.code, str_cat(one_line(path), ": ", status.text()));
     }
-    return true;
+    return {};
 }
 
-bool restore_entries(const BackupDirectory& directory, OpenBackup& backup, RestoreJob& job, std::string* error) {
-    RestoreTarget& target = *job.target();
-    ChunkCache cache(directory, backup.chunks);
-    ProgressBar bar("restoring", backup.manifest->header().file_bytes());
-    std::deque<pb::BackupEntry> ahead;
-    for (uint64_t done = 0;; ahead.pop_front()) {
-        for (pb::BackupEntry next; ahead.size() < BackupStorage::kReadsAheadMax && backup.manifest->next(&next);) {
-            if (select_entry(job, &next, error)) cache.expect(ahead.emplace_back(std::move(next)));
-            if (!error->empty()) return false;
-        }
-        if (ahead.empty()) break;
-        if (target.add(ahead.front())) {
-            if (!write_extents(ahead.front(), cache, target.writer(), bar, &done, error)) return false;
-            target.writer().end_file();
-        } else {
-            cache.skip(ahead.front());
-        }
-        if (!target.error().empty() || !target.writer().failure().ok()) break;
+ClientStatus place_path(Client& client, const PathSelector& path, RestoreSelection* selection) {
+    if (!path.is_found())
+        return ClientStatus(pb::STATUS_ENOENT,
+                            str_cat("the backup has no ", one_line(selection->path), "; --backup selects another"));
+    selection->is_one_file = !path.chain().back().directory();
+    if (selection->into == "/") {
+        selection->into = selection->path;
+        return restore_parents(client, path.chain());
     }
-    *error = backup.manifest->problem();
-    if (!error->empty()) return false;
-    if (target.finish_writing()) return true;
-    *error = target.error();
-    return false;
+    if (selection->is_one_file) selection->into = join_path(selection->into, base_name(selection->path));
+    return {};
 }
 
-bool compare_entries(OpenBackup& backup, RestoreJob& job, std::string* error) {
-    RestoreTarget& target = *job.target();
-    bool same = target.begin_comparing();
-    pb::BackupEntry entry;
-    while (same && backup.manifest->next(&entry)) same = !select_entry(job, &entry, error) || target.compare(entry);
-    same = same && target.end_comparing();
-    *error = target.error();
-    return same;
+// These come last, so that the old clients cannot write to a cluster that is still being restored.
+int finish_identities(const Client& client, const pb::BackupHeader& header, int status) {
+    const std::string error =
+        status == 0 ? restore_identities(client.options(), header) : "users, keys and policies are not restored yet";
+    if (error.empty()) return 0;
+    backup_says(str_cat(error, "; --only=identities restores them"));
+    return std::max(status, 1);
 }
 
-// All but the last step, which makes it appear.
-bool restore_files(const BackupDirectory& directory, OpenBackup& backup, RestoreJob& job, std::string* error) {
-    if (!needs_entries(job)) return true;
-    return restore_entries(directory, backup, job, error) && backup.open(error) && compare_entries(backup, job, error);
-}
-
-int restore_from_directory(const std::string& path, Client& client, const RestoreSelection& selection) {
+int restore_from_directory(const std::string& path, Client& client, RestoreSelection selection) {
     const uint64_t began_us = SystemClock().monotonic_us();
     std::string error;
     const std::unique_ptr<BackupDirectory> directory =
@@ -328,11 +218,12 @@ int restore_from_directory(const std::string& path, Client& client, const Restor
     if (std::ranges::find(ids, id) == ids.end()) {
         return backup_failed(str_cat(path, ": no such backup: ", id, "; `sandstore backup list` shows the IDs"));
     }
-    pb::BackupEntry root;
-    if (!check_manifest(*directory, id, &root, &error)) return backup_failed(error);
-    OpenBackup backup{*directory, id, nullptr, {}};
-    if (!backup.open(&error)) return backup_failed(error);
-    const pb::BackupHeader header = backup.manifest->header();
+    const auto selector = selection.path.empty() ? nullptr : std::make_unique<PathSelector>(selection.path);
+    DirectoryRestore backup(*directory, id, selector.get(), FLAGS_restore_partial_files);
+    if (!backup.open()) return backup_failed(backup.error());
+    if (const ClientStatus placed = selector ? place_path(client, *selector, &selection) : ClientStatus(); !placed.ok())
+        return refused_restore(placed);
+    const pb::BackupHeader& header = backup.header();
     if (FLAGS_restore_only == "identities") {
         if (header.identities().empty())
             return backup_failed(
@@ -347,19 +238,17 @@ int restore_from_directory(const std::string& path, Client& client, const Restor
     if (!error.empty())
         return backup_failed(str_cat(error, "; nothing was restored, and --no-identities restores only the data"));
     RestoreJob job(client, selection, id);
-    const ClientStatus planned = job.plan(names_of(backup.manifest->tables()));
+    const ClientStatus planned = job.plan(backup.table_names());
     if (!planned.ok()) return refused_restore(planned);
-    if (!restore_tables(backup, job, &error) || !restore_files(*directory, backup, job, &error)) {
-        return failed_or_interrupted(error);
-    }
-    const int status = finish_restore(job, selection, header, root, began_us);
-    if (!with_identities) return status;
-    // These come last, so that the old clients cannot write to a cluster that is still being restored.
-    error =
-        status == 0 ? restore_identities(client.options(), header) : "users, keys and policies are not restored yet";
-    if (error.empty()) return 0;
-    backup_says(str_cat(error, "; --only=identities restores them"));
-    return std::max(status, 1);
+    const bool is_staged = backup.stage(job);
+    directory->record_damage();
+    if (!is_staged) return failed_or_interrupted(backup.error());
+    int status = finish_restore(job, selection, header, backup.root(), began_us);
+    if (with_identities) status = finish_identities(client, header, status);
+    if (status != 0 || !backup.has_losses()) return status;
+    return backup_failed(
+        str_cat("backup ", id,
+                " is damaged. Everything is restored except what is named above, which an earlier backup may have"));
 }
 
 // --- From a tar stream -----------------------------------------------------------------------------------------------
@@ -538,13 +427,15 @@ int backup_restore(int argc, char** argv) {
     spec.name = "backup restore";
     spec.summary = "Restore a backup into a cluster and verify it.";
     spec.usage =
-        "sandstore backup restore DIR|- [--table=NAME] [--bucket=NAME] [--index=NAME] [--into=/DIRECTORY] "
+        "sandstore backup restore DIR|- [--path=/PATH] [--table=NAME] [--bucket=NAME] [--index=NAME] "
+        "[--into=/DIRECTORY] "
         "[--only=KIND]";
     spec.groups = {{"Restore",
-                    {"backup", "table=restore_table", "bucket=restore_bucket", "index=restore_index", "as=restore_as",
-                     "into", "only=restore_only", "identities=restore_identities", "strict=restore_strict"}},
+                    {"backup", "path=restore_path", "table=restore_table", "bucket=restore_bucket",
+                     "index=restore_index", "as=restore_as", "into", "only=restore_only",
+                     "identities=restore_identities", "strict=restore_strict", "partial_files=restore_partial_files"}},
                    cluster_flags()};
-    spec.command_line_only = {"table", "bucket", "index", "as"};
+    spec.command_line_only = {"path", "table", "bucket", "index", "as", "partial_files"};
     add_storage_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
@@ -552,14 +443,17 @@ int backup_restore(int argc, char** argv) {
         "Restores everything into a cluster without user data, or with --table, --bucket, --index or --into next to\n"
         "existing data. Nothing is overwritten. Files and buckets appear, and indices open, only when they are\n"
         "complete. Lifecycle rules are disabled. Run an interrupted restore again to resume it. With -, a tar stream\n"
-        "is read from standard input.\n"
-        "Exit status: 0 success, 1 failure or an index that lacks a shard, 2 usage error.\n";
+        "is read from standard input. From a damaged backup, everything intact is restored and the rest is named.\n"
+        "Exit status: 0 success, 1 failure, data lost to damage, or an index that lacks a shard, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const RestoreSelection selection = selection_from_flags();
     if (const std::string problem = problem_with(selection); !problem.empty()) return usage_error(spec, problem);
     if (parsed.positionals[0] == "-" && FLAGS_restore_only == "identities")
         return usage_error(spec, "a tar stream has no users, keys or policies");
+    if (parsed.positionals[0] == "-" && (!selection.path.empty() || FLAGS_restore_partial_files))
+        return usage_error(
+            spec, "--path and --partial-files need a backup directory; use tar to extract files from a stream");
     catch_interrupts();
     Client client(backup_client_options());
     if (parsed.positionals[0] == "-") return restore_from_stream(client, selection);

@@ -1,8 +1,8 @@
 #include "apps/backup/backup_tables.h"
 
 #include <algorithm>
-#include <cstring>
 
+#include "actors/objects/object_keys.h"
 #include "actors/state/state_hasher.h"
 #include "actors/table/search_tables.h"
 #include "apps/backup/table_export.h"
@@ -13,6 +13,8 @@
 namespace sandstore {
 
 namespace {
+
+constexpr size_t kSpareBytesMax = 2 * kTablePieceBytes;
 
 // Nobody gave out its id: like content that stands in the namespace it is named after its bytes. So rows that have not
 // changed since the last backup are there already.
@@ -27,17 +29,16 @@ pb::BackupChunk chunk_of(const std::string& piece) {
 // The pieces of one table, in the directory and in the lists.
 class TableSaver {
  public:
-    TableSaver(BackupDirectory& directory, std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added)
-        : directory_(directory), chunks_(chunks), added_(added) {}
+    TableSaver(ChunkSaver& store, std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added)
+        : store_(store), chunks_(chunks), added_(added) {}
 
-    ClientStatus add(const std::string& piece, uint64_t rows) {
+    ClientStatus add(const std::string& piece, uint64_t rows, bool is_vital) {
         pb::BackupChunk chunk = chunk_of(piece);
-        if (!directory_.check_chunk(&chunk, directory_.may_have_torn_chunks()).empty()) {
-            if (const int error = directory_.write_chunk(&chunk, Payload::copy_of(piece)); error != 0) {
-                return ClientStatus(pb::STATUS_EIO, str_cat(directory_.path(), ": ", strerror(error)));
-            }
+        if (!store_.reuse(&chunk)) {
+            store_.add(&chunk, Payload::copy_of(piece));
             added_->push_back(chunks_->size());
         }
+        if (is_vital && piece.size() <= kSpareBytesMax) chunk.set_spare(piece);
         pb::BackupExtent* extent = entry_.add_extents();
         extent->set_offset(bytes_);
         extent->set_length(piece.size());
@@ -67,7 +68,7 @@ class TableSaver {
     }
 
  private:
-    BackupDirectory& directory_;
+    ChunkSaver& store_;
     std::vector<pb::BackupChunk>* chunks_;
     std::vector<size_t>* added_;
     pb::BackupEntry entry_;
@@ -77,11 +78,14 @@ class TableSaver {
 
 }  // namespace
 
-ClientStatus save_tables(BackupDirectory& directory, ClusterTables& source, std::vector<pb::BackupChunk>* chunks,
+ClientStatus save_tables(ChunkSaver& store, ClusterTables& source, std::vector<pb::BackupChunk>* chunks,
                          std::vector<size_t>* added, std::vector<pb::BackupEntry>* tables) {
     for (const std::string& name : source.names()) {
-        TableSaver saver(directory, chunks, added);
-        const auto add = [&](const std::string& piece, uint64_t rows) { return saver.add(piece, rows); };
+        TableSaver saver(store, chunks, added);
+        const auto add = [&](const std::string& piece, uint64_t rows) {
+            // Without its settings a bucket is lost, and so is an index without its definition.
+            return saver.add(piece, rows, name == kBucketsTable || (is_search_table(name) && rows == 0));
+        };
         const auto take_back = [&](size_t pieces) {
             saver.take_back(pieces);
             return true;

@@ -182,15 +182,15 @@ ClientStatus make_blob_directory(Client& client, const std::string& path) {
     return client.set_attributes(std::move(owner)).status();
 }
 
-ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, const std::set<std::string>& blobs) {
-    if (blobs.empty()) return {};
+ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, const std::set<std::string>* blobs) {
+    if (blobs != nullptr && blobs->empty()) return {};
     const std::string name = bucket_table(settings.name(), settings.id());
     Client remover(unguarded_options(client));
     Table table(remover, name);
     return for_each_row(table, [&](const pb::TableRow& row) {
         const std::vector<pb::ObjectPart> parts = blob_parts_of(row);
         const auto is_lost = [&](const pb::ObjectPart& part) {
-            return blobs.contains(to_hex(part.blob())) &&
+            return (blobs == nullptr || blobs->contains(to_hex(part.blob()))) &&
                    client.stat(blob_path(name, part.blob())).code() == pb::STATUS_ENOENT;
         };
         if (std::ranges::none_of(parts, is_lost)) return ClientStatus();

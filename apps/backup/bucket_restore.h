@@ -58,8 +58,8 @@ ClientStatus make_blob_directory(Client& client, const std::string& path);
 
 // Removes the objects and uploaded parts that name one of `blobs` (hexadecimal), unless the cluster has that blob, and
 // prints each. In a bucket with versions a delete marker takes the place of the version, so that an older one does not
-// become current unnoticed.
-ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, const std::set<std::string>& blobs);
+// become current unnoticed. Null `blobs` stands for all.
+ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, const std::set<std::string>* blobs);
 
 // Selects the content of some buckets from the entries of a backup.
 class BlobSelector {

@@ -56,7 +56,7 @@ class LocalUpload final : public BackupStorage::Upload {
 
  private:
     int create() {
-        file_ = ::open(temporary_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kPrivateFileMode);
+        file_ = ::open(temporary_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, kPrivateFileMode);
         return file_ < 0 ? errno : 0;
     }
 
@@ -86,7 +86,8 @@ class LocalStorage final : public BackupStorage {
     }
 
     std::string lock() override {
-        lock_ = open(kDescriptionName);
+        lock_ = FileDescriptor(
+            ::open(address_of(kDescriptionName).c_str(), O_RDONLY | O_CREAT | O_CLOEXEC, kPrivateFileMode));
         if (::flock(lock_.number(), LOCK_EX | LOCK_NB) != 0) return "locked by another backup command";
         // Earlier releases created these for all users to read.
         for (const char* folder : {"backups", "chunks"}) (void)make_private_directory(address_of(folder));
@@ -135,6 +136,16 @@ class LocalStorage final : public BackupStorage {
     }
 
     int remove(const std::string& name) override { return ::unlink(address_of(name).c_str()) == 0 ? 0 : errno; }
+
+    int write_note(const std::string& name, std::string_view bytes) override {
+        // A note by root would be unreadable for the user who makes the backups.
+        struct stat owner {};
+        LocalUpload file(address_of(name));
+        file.append(bytes);
+        const int error = file.commit();
+        if (error != 0 || ::geteuid() != 0 || ::stat(address_of("backups").c_str(), &owner) != 0) return error;
+        return owner.st_uid == 0 || ::lchown(address_of(name).c_str(), owner.st_uid, owner.st_gid) == 0 ? 0 : errno;
+    }
 
     int sync() override {
         const FileDescriptor directory = open("");

@@ -1,65 +1,14 @@
 #include "apps/backup/manifest.h"
 
 #include <algorithm>
-#include <cstring>
 #include <limits>
 #include <utility>
 
 #include "actors/fs/file_coding.h"
 #include "runtime/check.h"
-#include "runtime/crc32c.h"
 #include "runtime/text.h"
 
 namespace sandstore {
-
-namespace {
-
-constexpr size_t kWriteBytes = size_t{1} << 20;
-constexpr size_t kManifestBlockBytes = size_t{1} << 20;
-
-std::string place_of(std::string_view path, uint64_t record) {
-    return str_cat(path.substr(path.rfind('/') + 1), " ", record);
-}
-
-}  // namespace
-
-// --- Writing ---------------------------------------------------------------------------------------------------------
-
-ManifestWriter::ManifestWriter(BackupStorage& storage, const std::string& name, const BackupCipher* cipher)
-    : path_(storage.address_of(name)),
-      cipher_(cipher),
-      file_(storage.upload(name)),
-      buffer_(kManifestMagic, sizeof(kManifestMagic)) {}
-
-void ManifestWriter::add(const pb::BackupRecord& record) {
-    std::string body = record.SerializeAsString();
-    if (cipher_ != nullptr) body = cipher_->seal(place_of(path_, records_), body);
-    SANDSTORE_CHECK(body.size() <= kManifestRecordBytesMax, "bytes=", body.size());
-    const auto length = static_cast<uint32_t>(body.size());
-    std::string length_bytes(sizeof(length), '\0');
-    std::memcpy(length_bytes.data(), &length, sizeof(length));
-    const uint32_t crc = crc32c(body, crc32c(length_bytes));
-    buffer_ += length_bytes;
-    buffer_.append(reinterpret_cast<const char*>(&crc), sizeof(crc));
-    buffer_ += body;
-    ++records_;
-    if (buffer_.size() >= kWriteBytes) write_out();
-}
-
-void ManifestWriter::write_out() {
-    if (error_ == 0) error_ = file_->append(buffer_);
-    buffer_.clear();
-}
-
-bool ManifestWriter::finish(std::string* error) {
-    pb::BackupRecord trailer;
-    trailer.mutable_trailer()->set_records(records_);
-    add(trailer);
-    write_out();
-    if (error_ == 0) error_ = file_->commit();
-    if (error_ != 0) *error = str_cat(path_, ": ", strerror(error_));
-    return error_ == 0;
-}
 
 // --- Checking --------------------------------------------------------------------------------------------------------
 
@@ -137,33 +86,21 @@ std::string EntryChecker::finish(const pb::BackupHeader& header) const {
 // --- Reading ---------------------------------------------------------------------------------------------------------
 
 std::unique_ptr<ManifestReader> ManifestReader::open(BackupStorage& storage, const std::string& name,
-                                                     std::string* error, const BackupCipher* cipher) {
-    std::unique_ptr<ManifestReader> reader(new ManifestReader);
+                                                     std::string* error, const BackupCipher* cipher,
+                                                     const std::string& copy) {
+    std::vector<std::string> copies = {name};
+    if (!copy.empty()) copies.push_back(copy);
+    std::unique_ptr<ManifestReader> reader(new ManifestReader({storage, name, copies, cipher}));
     const std::string& path = reader->path_ = storage.address_of(name);
-    reader->cipher_ = cipher;
-    reader->storage_ = &storage;
-    reader->name_ = name;
-    if (const int failed = reader->read_block(); failed != 0) {
-        *error = str_cat(path, ": ", strerror(failed));
-        return nullptr;
-    }
-    reader->bytes_left_ = reader->block_.file_bytes;
-    char magic[sizeof(kManifestMagic)] = {};
-    if (!reader->read_bytes(magic, sizeof(magic)) || std::memcmp(magic, kManifestMagic, sizeof(magic)) != 0) {
-        *error = str_cat(path, ": not a backup manifest");
-        return nullptr;
-    }
-    reader->bytes_left_ -= sizeof(magic);
-    reader->offset_ = sizeof(magic);
     pb::BackupRecord first;
     if (!reader->read_record(&first) || !first.has_header()) {
         *error = reader->problem_.empty() ? str_cat(path, ": the header is missing") : reader->problem_;
         return nullptr;
     }
     reader->header_ = first.header();
-    if (!is_known_format(reader->header_.format())) {
+    if (reader->header_.format() < kBackupFormat || reader->header_.format() > kBackupFormatWithPacks) {
         *error = str_cat(path, ": a backup of format ", reader->header_.format(), "; this program reads formats up to ",
-                         kBackupFormatWithSearch);
+                         kBackupFormatWithPacks);
         return nullptr;
     }
     if (reader->header_.format() >= kBackupFormatWithTables && !reader->read_tables()) {
@@ -171,23 +108,6 @@ std::unique_ptr<ManifestReader> ManifestReader::open(BackupStorage& storage, con
         return nullptr;
     }
     return reader;
-}
-
-int ManifestReader::read_block() {
-    const int error = storage_->read(name_, block_end_, kManifestBlockBytes, &block_);
-    block_used_ = 0;
-    block_end_ += block_.bytes.size();
-    return error;
-}
-
-bool ManifestReader::read_bytes(char* out, size_t count) {
-    for (size_t done = 0; done < count;) {
-        if (block_used_ == block_.bytes.size() && (read_block() != 0 || block_.bytes.empty())) return false;
-        const size_t copied = block_.bytes.copy(out + done, count - done, block_used_);
-        block_used_ += copied;
-        done += copied;
-    }
-    return true;
 }
 
 bool ManifestReader::read_tables() {
@@ -217,33 +137,14 @@ std::string ManifestReader::problem_with_tables(const BackupChunks& chunks) cons
 }
 
 bool ManifestReader::fail(std::string_view what) {
-    problem_ = str_cat(path_, ": damaged at offset ", offset_, ": ", what);
+    problem_ = str_cat(path_, ": damaged at offset ", file_.offset(), ": ", what);
     done_ = true;
     return false;
 }
 
 bool ManifestReader::read_record(pb::BackupRecord* record) {
-    char head[8];
-    if (bytes_left_ < sizeof(head)) return fail("unexpected end of file");
-    if (!read_bytes(head, sizeof(head))) return fail("read error");
-    uint32_t length = 0;
-    uint32_t crc = 0;
-    std::memcpy(&length, head, 4);
-    std::memcpy(&crc, head + 4, 4);
-    if (length > kManifestRecordBytesMax || length > bytes_left_ - sizeof(head)) return fail("a record is truncated");
-    std::string body(length, '\0');
-    if (!read_bytes(body.data(), length)) return fail("read error");
-    if (crc32c(body, crc32c(std::string_view(head, 4))) != crc) return fail("a checksum does not match");
-    if (cipher_ != nullptr) {
-        std::optional<std::string> opened = cipher_->open(place_of(path_, records_), std::move(body));
-        if (!opened) return fail("a record was modified or belongs to another backup");
-        body = std::move(*opened);
-    }
-    if (!record->ParseFromString(body)) return fail("a record cannot be parsed");
-    offset_ += sizeof(head) + length;
-    bytes_left_ -= sizeof(head) + length;
-    ++records_;
-    return true;
+    const std::string problem = file_.next(record);
+    return problem.empty() || fail(problem);
 }
 
 bool ManifestReader::read_chunks(BackupChunks* chunks) {
@@ -275,8 +176,7 @@ bool ManifestReader::next(pb::BackupEntry* entry) {
         return read_record(&ahead_);
     }
     if (!ahead_.has_trailer()) return fail("a record is out of order");
-    if (ahead_.trailer().records() + 1 != records_ || bytes_left_ > 0)
-        return fail("the number of records does not match the trailer");
+    if (!file_.ends_with(ahead_.trailer())) return fail("the number of records does not match the trailer");
     if (const std::string problem = checker_->finish(header_); !problem.empty()) return fail(problem);
     done_ = true;
     return false;

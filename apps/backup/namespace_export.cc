@@ -139,7 +139,6 @@ ClientStatus export_namespace(Client& client, ExportedNamespace* exported) {
 
 NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits, std::function<void()> trim)
     : files_(files), edits_(edits), trim_(std::move(trim)) {
-    ScratchMap<std::string> used;
     ScratchMap<uint64_t> seen;  // Inodes with several names.
     uint64_t inode = kRootInode;
     uint64_t parent = 0;
@@ -153,34 +152,36 @@ NamespaceWalk::NamespaceWalk(const Namespace& files, const WalkEdits* edits, std
         if (found.links > 1) seen.put(inode);
         file_bytes_ += found.stored_bytes;
         if (found.content == 0) continue;
+        std::vector<ChunkKey> used;
         files.extents().for_each_in(found.content, 0, UINT64_MAX, [&](const FileExtent& extent) {
-            used.put(ordered_bytes(extent.chunk));
+            used.push_back(extent.chunk);
             return true;
         });
+        for (const ChunkKey& key : used) add_chunk(key);
     } while (step(&inode, &parent, &name));
-    used.for_each([&](const std::string& id, const std::string&) {
-        trim_();
-        const ChunkKey key{from_big_endian(id.substr(0, sizeof(uint64_t))),
-                           from_big_endian(id.substr(sizeof(uint64_t)))};
-        pb::BackupChunk chunk;
-        fill_chunk_id(key, chunk.mutable_id());
-        if (InlineTable::holds(key)) {
-            // Nobody gave out its id: another cluster of this name, or this one after a recovery, uses it for other
-            // bytes. They tell them apart, as times do with chunks.
-            const std::string_view bytes = files.inline_contents().bytes_of(key);
-            chunk.set_allocated_at_us(StateHasher(StateHasher::Kind::kInline).add(bytes).value());
-            chunk.set_length(bytes.size());
-        } else {
-            const ChunkTable::Chunk* known = files.chunks().find(key);
-            chunk.set_allocated_at_us(known->allocated_at_us);
-            chunk.set_length(known->length);
-        }
-        chunk_bytes_ += chunk.length();
-        chunk_numbers_.put(id, chunks_.size());
-        chunks_.push_back(chunk);
-        return true;
-    });
     if (edits_ != nullptr) add_files();
+}
+
+void NamespaceWalk::add_chunk(const ChunkKey& key) {
+    const std::string id = ordered_bytes(key);
+    if (chunk_numbers_.contains(id)) return;
+    trim_();
+    pb::BackupChunk chunk;
+    fill_chunk_id(key, chunk.mutable_id());
+    if (InlineTable::holds(key)) {
+        // Nobody gave out its id: another cluster of this name, or this one after a recovery, uses it for other
+        // bytes. They tell them apart, as times do with chunks.
+        const std::string_view bytes = files_.inline_contents().bytes_of(key);
+        chunk.set_allocated_at_us(StateHasher(StateHasher::Kind::kInline).add(bytes).value());
+        chunk.set_length(bytes.size());
+    } else {
+        const ChunkTable::Chunk* known = files_.chunks().find(key);
+        chunk.set_allocated_at_us(known->allocated_at_us);
+        chunk.set_length(known->length);
+    }
+    chunk_bytes_ += chunk.length();
+    chunk_numbers_.put(id, chunks_.size());
+    chunks_.push_back(chunk);
 }
 
 void NamespaceWalk::count_apart(uint64_t directory) {
@@ -272,7 +273,7 @@ void NamespaceWalk::fill_posix(uint64_t id, pb::BackupEntry* entry) const {
     files_.attributes().for_each(id, [entry](const std::string& attribute, const std::string& value) {
         if (attribute == AttributeTable::kLinkTarget) {
             entry->set_target(value);
-        } else {
+        } else if (attribute != AttributeTable::kLastBackup) {
             pb::BackupAttribute& added = *entry->add_attributes();
             added.set_name(attribute);
             added.set_value(value);

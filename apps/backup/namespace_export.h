@@ -74,7 +74,7 @@ class NamespaceWalk {
     // False at the end. Extents name chunks by their number in chunks().
     bool next(pb::BackupEntry* entry);
 
-    // All the chunks that files use, in id order, without checksums.
+    // All the chunks that files use, in the order in which a restore needs them, without checksums.
     const BackupChunks& chunks() const { return chunks_; }
     pb::ChunkPlace place_of(size_t chunk) const;  // Without addresses.
     // Of content that stands in the namespace itself; nothing for a chunk of the nodes.
@@ -99,6 +99,7 @@ class NamespaceWalk {
     void fill_posix(uint64_t id, pb::BackupEntry* entry) const;
     bool is_edited(uint64_t directory, const std::string& name, uint64_t inode) const;
     void count_apart(uint64_t directory);
+    void add_chunk(const ChunkKey& key);
     void add_files();
 
     const Namespace& files_;

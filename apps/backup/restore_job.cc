@@ -233,7 +233,11 @@ ClientStatus RestoreJob::plan_search(const std::vector<std::string>& tables) {
 }
 
 ClientStatus RestoreJob::plan_files() {
-    if (selection_.files) {
+    if (!selection_.path.empty()) {
+        const std::string tag = str_cat(backup_id_, str_format("-%08x", crc32c(selection_.path)));
+        target_ = selection_.is_one_file ? RestoreTarget::for_file(client_, selection_.into, tag)
+                                         : std::make_unique<RestoreTarget>(client_, selection_.into, tag);
+    } else if (selection_.files) {
         target_ = std::make_unique<RestoreTarget>(client_, selection_.into, backup_id_);
     } else if (selection_.all_tables || !selection_.buckets.empty()) {
         std::string selection = selection_.new_name;
@@ -352,7 +356,25 @@ void RestoreJob::abandon() {
 
 // --- Finishing -------------------------------------------------------------------------------------------------------
 
+// Suspended versioning is right both for a table with noncurrent versions and for one without.
+void RestoreJob::replace_lost_settings() {
+    std::set<std::string> named;
+    for (const auto& [source, item] : items_) {
+        if (item.settings) named.insert(item.bucket);
+    }
+    for (auto& [source, item] : items_) {
+        if (item.bucket.empty() || !item.is_begun || !named.insert(item.bucket).second) continue;
+        pb::Bucket& settings = item.settings.emplace();
+        settings.set_name(item.bucket);
+        settings.set_versioning(pb::VERSIONING_SUSPENDED);
+        settings.set_ignore_public_acls(true);
+        backup_says(
+            str_cat("bucket ", item.bucket, ": its settings are lost; it is private now, with versioning suspended"));
+    }
+}
+
 ClientStatus RestoreJob::finish(const pb::BackupHeader& header, const pb::BackupEntry& root) {
+    if (has_unknown_losses_) replace_lost_settings();
     for (const std::string& bucket : selection_.buckets) {
         bool is_planned = false;
         bool has_record = false;
@@ -433,7 +455,10 @@ ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& it
     for (const pb::BackupOmission& omission : header.omitted()) {
         if (omission.path().starts_with(blob_directory(source) + "/")) lost.insert(base_name(omission.path()));
     }
-    if (status.ok()) status = remove_lost_objects(client_, settings, lost);
+    for (const std::string& path : lost_blobs_) {
+        if (path.starts_with(blob_directory(source) + "/")) lost.insert(base_name(path));
+    }
+    if (status.ok()) status = remove_lost_objects(client_, settings, has_unknown_losses_ ? nullptr : &lost);
     if (status.ok()) status = publish_bucket(client_, settings, item.replaced ? item.replaced->version : 0);
     if (!status.ok()) return status;
 
@@ -464,7 +489,8 @@ void RestoreJob::report_settings(const pb::BackupHeader& header) {
         const bool is_relevant =
             path.starts_with(kIndexEntryPrefix)
                 ? selection_.all_indices || search_entries_.contains(path.substr(0, path.find('/')))
-                : selection_.files || (selection_.all_tables && path.starts_with(kBlobsDirectory));
+                : (selection_.files && (path + "/").starts_with(selection_.path + "/")) ||
+                      (selection_.all_tables && path.starts_with(kBlobsDirectory));
         const auto is_of_bucket = [&path](const auto& item) {
             return !item.second.bucket.empty() && path.starts_with(blob_directory(item.first) + "/");
         };

@@ -27,7 +27,9 @@ namespace sandstore {
 
 struct RestoreSelection {
     bool files = false;
-    std::string into = "/";   // The destination of the files.
+    std::string into = "/";  // The destination of the files.
+    std::string path;        // The one file or directory that becomes `into`. Empty: all files.
+    bool is_one_file = false;
     bool all_tables = false;  // And all buckets. Without `files`, those that exist are skipped instead of refused.
     std::vector<std::string> tables;
     std::vector<std::string> buckets;
@@ -53,6 +55,10 @@ class RestoreJob {
     RestoreTarget* target() { return target_.get(); }  // Null if no files are needed.
     // Returns whether the entry belongs into target(), and adapts it. See BlobSelector::select().
     Result<bool> select(pb::BackupEntry* entry);
+
+    // The backup is damaged. Objects without their content are removed before their bucket appears.
+    void note_lost_blob(const std::string& path) { lost_blobs_.push_back(path); }
+    void note_unknown_losses() { has_unknown_losses_ = true; }  // Of any content, or of the settings of buckets.
 
     // `root` is the backup's first entry. Prints what was restored, and what the operator should know about it.
     ClientStatus finish(const pb::BackupHeader& header, const pb::BackupEntry& root);
@@ -86,6 +92,7 @@ class RestoreJob {
     ClientStatus check_conflicts() const;
     ClientStatus prepare();
     ClientStatus read_settings(std::string_view piece);
+    void replace_lost_settings();
     ClientStatus finish_bucket(const std::string& source, const Item& item, const pb::BackupHeader& header);
     ClientStatus finish_tables(const pb::BackupHeader& header);
     void report_settings(const pb::BackupHeader& header);
@@ -105,6 +112,8 @@ class RestoreJob {
     std::optional<TableRestore> current_;  // Empty while the table of buckets is read.
     uint64_t rows_ = 0;
     std::vector<std::string> omitted_;
+    std::vector<std::string> lost_blobs_;
+    bool has_unknown_losses_ = false;
     std::unique_ptr<IndexRestore> indices_;  // Null if nothing of search is selected.
     std::set<std::string> search_entries_;   // Those to restore.
     std::string current_search_entry_;       // Empty while a table is read.

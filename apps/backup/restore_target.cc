@@ -14,6 +14,8 @@ namespace sandstore {
 
 namespace {
 
+constexpr std::string_view kLossesAttribute = "user.sandstore-restore-losses";
+
 Result<std::vector<pb::DirectoryEntry>> list_page(Client& client, const std::string& path,
                                                   const std::string& after = "") {
     constexpr uint32_t kPageEntries = 1000;
@@ -45,6 +47,14 @@ std::unique_ptr<RestoreTarget> RestoreTarget::for_buckets(Client& client, const 
     return target;
 }
 
+std::unique_ptr<RestoreTarget> RestoreTarget::for_file(Client& client, const std::string& path,
+                                                       const std::string& tag) {
+    auto target = std::make_unique<RestoreTarget>(client, path, tag);
+    target->is_for_file_ = true;
+    target->work_ = str_cat(path.substr(0, path.rfind('/')), "/.restore-", tag);
+    return target;
+}
+
 bool RestoreTarget::fail(std::string_view what) {
     error_ = what;
     return false;
@@ -52,7 +62,15 @@ bool RestoreTarget::fail(std::string_view what) {
 
 // --- The place -------------------------------------------------------------------------------------------------------
 
+bool RestoreTarget::check_absent() {
+    const Result<pb::Attributes> found = client_.stat(into_, false);
+    return found.code() == pb::STATUS_ENOENT ||
+           fail(str_cat(into_, ": ",
+                        found.ok() ? "already exists; use --into=/DIRECTORY to restore it elsewhere" : found.text()));
+}
+
 bool RestoreTarget::check() {
+    if (is_for_file_) return check_absent();
     const Result<pb::Attributes> done = client_.stat(done_);
     moving_ = done.ok();
     if (!done.ok() && done.code() != pb::STATUS_ENOENT) return fail(str_cat(done_, ": ", done.text()));
@@ -113,7 +131,7 @@ bool RestoreTarget::learn_existing() {
 
 // --- Writing ---------------------------------------------------------------------------------------------------------
 
-bool RestoreTarget::add(const pb::BackupEntry& entry) {
+bool RestoreTarget::add(const pb::BackupEntry& entry, uint64_t same_as) {
     if (!error_.empty()) return false;
     const uint64_t inode = comparer_ == nullptr ? 0 : comparer_->find(entry);
     if (entry.directory()) {
@@ -132,6 +150,10 @@ bool RestoreTarget::add(const pb::BackupEntry& entry) {
     if (inode != 0 && !remove_existing(entry, inode)) return false;
     if (entry.type() != pb::FILE_TYPE_NONE) {
         writer_->add_node(entry);
+        return false;
+    }
+    if (same_as != 0) {
+        writer_->add_clone(entry, same_as);
         return false;
     }
     writer_->begin_file(entry);
@@ -186,11 +208,29 @@ bool RestoreTarget::end_comparing() {
                         "Remove that directory and run the command again"));
 }
 
+bool RestoreTarget::note_losses() {
+    if (!is_for_buckets_ && into_ != "/") return true;  // It appears in one step.
+    const ClientStatus status = client_.set_extended_attribute(work_, kLossesAttribute, "1");
+    return status.ok() || fail(str_cat(work_, ": ", status.text()));
+}
+
+bool RestoreTarget::has_losses() {
+    return client_.extended_attribute(done_, kLossesAttribute).code() != pb::STATUS_ENODATA;
+}
+
 // --- Into place ------------------------------------------------------------------------------------------------------
+
+bool RestoreTarget::move_file() {
+    ClientStatus status = client_.rename(join_path(work_, base_name(into_)), into_, true);
+    // A damaged file has been discarded.
+    if (status.ok() || status.code == pb::STATUS_ENOENT) status = client_.remove_directory(work_);
+    return status.ok() || fail(str_cat(into_, ": ", status.text()));
+}
 
 // The root and /.objects cannot be replaced, so their entries move one by one. The new name of the staging directory
 // records that everything in it is complete.
 bool RestoreTarget::move_into_place(const pb::BackupEntry& root) {
+    if (is_for_file_) return move_file();
     const bool is_merged = is_for_buckets_ || into_ == "/";
     if (!is_merged && !set_root_attributes(root, work_)) return false;
     if (!moving_) {

@@ -20,6 +20,8 @@ class RestoreTarget {
     RestoreTarget(Client& client, std::string into, std::string backup_id);
     // For the directories of some buckets, which join those in /.objects. `tag` identifies the restore.
     static std::unique_ptr<RestoreTarget> for_buckets(Client& client, const std::string& tag);
+    // For one file, which is staged in a directory under the last name of `path`, and then becomes `path`.
+    static std::unique_ptr<RestoreTarget> for_file(Client& client, const std::string& path, const std::string& tag);
 
     // Refuses a place that is not empty, and writes nothing. False: see error().
     bool check();
@@ -28,16 +30,20 @@ class RestoreTarget {
     bool only_to_be_moved() const { return moving_; }
 
     // Each entry of the backup in its order. add() gives true when the file's bytes are wanted: they go to writer(),
-    // then end_file() of it.
-    bool add(const pb::BackupEntry& entry);
+    // then end_file() of it. A file with `same_as` becomes a clone of that earlier inode instead.
+    bool add(const pb::BackupEntry& entry, uint64_t same_as = 0);
     TreeWriter& writer() { return *writer_; }
     bool finish_writing();
     void abandon();  // What was written is of no use: away with it, unless an earlier run began it.
 
     // Once more each entry in its order, compared with what is in the cluster now; then what is there besides.
     bool begin_comparing();
-    bool compare(const pb::BackupEntry& entry);  // False: different, see error().
+    bool compare(const pb::BackupEntry& entry);                               // False: different, see error().
+    void pass_over(const pb::BackupEntry& entry) { comparer_->find(entry); }  // Instead, if it is known to differ.
     bool end_comparing();
+    // Records that damage has cost files, for a later run that finds only_to_be_moved().
+    bool note_losses();
+    bool has_losses();
 
     // Removes an entry that has been compared, because its bytes have turned out to be invalid.
     bool discard(const pb::BackupEntry& entry) { return remove_existing(entry, 0); }
@@ -52,6 +58,8 @@ class RestoreTarget {
  private:
     bool fail(std::string_view what);
     bool check_empty();
+    bool check_absent();
+    bool move_file();
     bool learn_existing();
     bool remove_existing(const pb::BackupEntry& entry, uint64_t inode);
     bool set_root_attributes(const pb::BackupEntry& root, const std::string& path);
@@ -64,6 +72,7 @@ class RestoreTarget {
     std::string done_;  // and, below the root, its name from when it is complete.
     uint64_t work_inode_ = 0;
     bool is_for_buckets_ = false;
+    bool is_for_file_ = false;
     bool moving_ = false;
     bool made_work_ = false;  // By this run: nobody else has anything in it.
     std::unique_ptr<TreeWriter> writer_;

@@ -5,6 +5,7 @@
 #include <leveldb/env.h>
 
 #include <stdexcept>
+#include <utility>
 
 #include "apps/backup/scratch_env.h"
 
@@ -68,6 +69,29 @@ void ScratchStore::for_each(const std::function<bool(const std::string&, const s
     at->SeekToFirst();
     while (at->Valid() && visit(at->key().ToString(), at->value().ToString())) at->Next();
     check_scratch(at->status());
+}
+
+void ScratchPages::set(size_t index, std::string value) {
+    slot(index) = std::move(value);
+    is_dirty_ = true;
+}
+
+std::string& ScratchPages::slot(size_t index) {
+    if (index / kItemsPerPage == page_number_) return page_[index % kItemsPerPage];
+    if (std::exchange(is_dirty_, false)) {
+        std::string bytes;
+        for (const std::string& item : page_) bytes.append(big_endian(item.size(), sizeof(uint32_t))).append(item);
+        store_.put(big_endian(page_number_), bytes);
+    }
+    page_number_ = index / kItemsPerPage;
+    const std::string stored =
+        store_.find(big_endian(page_number_)).value_or(std::string(kItemsPerPage * sizeof(uint32_t), '\0'));
+    std::string_view rest = stored;
+    for (std::string& item : page_) {
+        item = rest.substr(sizeof(uint32_t), from_big_endian(rest.substr(0, sizeof(uint32_t))));
+        rest.remove_prefix(sizeof(uint32_t) + item.size());
+    }
+    return page_[index % kItemsPerPage];
 }
 
 }  // namespace sandstore

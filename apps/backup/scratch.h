@@ -3,6 +3,7 @@
 // All functions throw std::runtime_error if the file cannot be read.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -29,6 +30,23 @@ class ScratchStore {
     std::shared_ptr<Database> database_;  // Null until the first put.
 };
 
+// Numbered strings, stored in pages so that visiting them in order takes few lookups.
+class ScratchPages {
+ public:
+    const std::string& get(size_t index) { return slot(index); }  // Valid until the next call.
+    void set(size_t index, std::string value);
+
+ private:
+    static constexpr size_t kItemsPerPage = 32;
+
+    std::string& slot(size_t index);
+
+    ScratchStore store_;
+    std::array<std::string, kItemsPerPage> page_;
+    size_t page_number_ = 0;
+    bool is_dirty_ = false;
+};
+
 // Without a value type it is a set.
 template <typename Key, typename Value = std::string>
 class ScratchMap {
@@ -49,6 +67,9 @@ class ScratchMap {
     }
 
  private:
+    template <typename>
+    friend class ScratchList;
+
     template <typename Item>
     static std::string encode(const Item& item) {
         if constexpr (std::is_integral_v<Item>) {
@@ -80,12 +101,19 @@ template <typename Item>
 class ScratchList {
  public:
     size_t size() const { return size_; }
-    Item operator[](size_t index) const { return items_.at(index); }
-    void set(size_t index, const Item& item) { items_.put(index, item); }
+    Item operator[](size_t index) const { return Codec::template decode<Item>(items_.get(checked(index))); }
+    void set(size_t index, const Item& item) { items_.set(checked(index), Codec::encode(item)); }
     void push_back(const Item& item) { set(size_++, item); }
 
  private:
-    ScratchMap<size_t, Item> items_;
+    using Codec = ScratchMap<size_t, Item>;
+
+    size_t checked(size_t index) const {
+        SANDSTORE_CHECK(index < size_, "index=", index, " size=", size_);
+        return index;
+    }
+
+    mutable ScratchPages items_;
     size_t size_ = 0;
 };
 

@@ -104,6 +104,7 @@ void TreeWriter::Shared::write(const std::shared_ptr<File>& file, uint64_t offse
     pb::ClientWrite write;
     // By name, because a file that is addressed by its inode does not inherit its directory's replication factor.
     *write.mutable_at() = at_name(file->directory->inode, file->entry.name());
+    *write.mutable_coded_like() = write.at();
     write.set_offset(offset);
     ++file->writing;
     send(message_of(std::move(write), std::move(bytes_of_file)), [this, file](const Message& reply) {
@@ -274,8 +275,34 @@ void TreeWriter::settle() {
     shared->client.run_until([&shared] { return shared->operations == 0; }, kSettleUs);
 }
 
+void TreeWriter::add_clone(pb::BackupEntry entry, uint64_t original_inode) {
+    entry.clear_extents();
+    clones_.push_back(entry);
+    originals_.push_back(original_inode);
+}
+
+void TreeWriter::make_clones() {
+    for (size_t i = 0; i < clones_.size(); ++i) {
+        const pb::BackupEntry entry = clones_[i];
+        wait_for_room();
+        if (!failure().ok()) break;
+        pb::Mutation mutation;
+        mutation.mutable_copy_tree()->mutable_from()->set_inode(shared_->inodes.at(originals_[i]));
+        *mutation.mutable_copy_tree()->mutable_to() = at_name(parent_of(entry)->inode, entry.name());
+        shared_->send(message_of(std::move(mutation)), [shared = shared_.get(), entry](const Message& reply) {
+            const ClientStatus status(status_of_reply(reply));
+            if (!status.ok()) return shared->fail(status, entry);
+            const uint64_t inode = reply->mutation_result().attributes().inode();
+            shared->note(entry, inode);
+            shared->set_attributes(entry, inode);
+        });
+    }
+    wait_until([this] { return shared_->operations == 0; });
+}
+
 ClientStatus TreeWriter::finish() {
     wait_until([this] { return shared_->operations == 0; });
+    make_clones();
     for (size_t i = 0; i < names_.size(); ++i) {
         const pb::BackupEntry entry = names_[i];
         wait_for_room();

@@ -20,6 +20,7 @@ class TreeWriter {
  public:
     static constexpr size_t kOperationsMax = 256;
     static constexpr uint64_t kBytesMax = 64ull << 20;
+    static constexpr uint64_t kClonedBytesMin = 64ull << 10;
 
     // The root of what is written is the directory `inode` of the cluster.
     TreeWriter(Client& client, uint64_t inode);
@@ -29,6 +30,9 @@ class TreeWriter {
     void add_node(const pb::BackupEntry& entry);  // Neither a file nor a directory.
     // One more name for what came before; made in the end.
     void add_name(const pb::BackupEntry& entry) { names_.push_back(entry); }
+    // A file that shares its chunks with the earlier entry `original_inode`, which can_be_cloned(). Made in the end.
+    void add_clone(pb::BackupEntry entry, uint64_t original_inode);
+    static bool can_be_cloned(const pb::BackupEntry& entry) { return entry.size() >= kClonedBytesMin; }
     // What has other names is there already, from an earlier run.
     void note_existing(const pb::BackupEntry& entry, uint64_t inode) { shared_->note(entry, inode); }
     void begin_file(const pb::BackupEntry& entry);  // One at a time, then its bytes, then
@@ -73,21 +77,24 @@ class TreeWriter {
         void finish_if_complete(const std::shared_ptr<File>& file);
         void set_attributes(const pb::BackupEntry& entry, uint64_t inode);
         void note(const pb::BackupEntry& entry, uint64_t inode) {
-            if (entry.has_other_names()) inodes.put(entry.inode(), inode);
+            if (entry.has_other_names() || can_be_cloned(entry)) inodes.put(entry.inode(), inode);
         }
-        // Of directories and of files with several names: the entry's inode -> the cluster's.
+        // Of directories and of files with several names or possible clones: the entry's inode -> the cluster's.
         ScratchMap<uint64_t, uint64_t> inodes;
         std::unordered_map<uint64_t, std::shared_ptr<Directory>> unmade;  // By the entry's inode.
     };
 
     std::shared_ptr<Directory> parent_of(const pb::BackupEntry& entry) const;
     void wait_for(Directory& directory, std::function<void()> then);
+    void make_clones();
     void wait_for_room();
     bool wait_until(const std::function<bool()>& done);
 
     std::shared_ptr<Shared> shared_;
     ScratchList<pb::BackupEntry> directories_;
     ScratchList<pb::BackupEntry> names_;
+    ScratchList<pb::BackupEntry> clones_;
+    ScratchList<uint64_t> originals_;  // One for each clone.
     uint64_t root_inode_;
     std::shared_ptr<File> file_;
 };

@@ -43,8 +43,8 @@ class BackupStorage {
     virtual std::string lock() = 0;
 
     virtual int read(const std::string& name, uint64_t offset, uint64_t length, Range* range) = 0;
-    // Announces a read() from offset 0, which may then begin concurrently.
-    virtual void read_ahead(const std::string& /*name*/, uint64_t /*length*/) {}
+    // Announces a read(), which may then begin concurrently.
+    virtual void read_ahead(const std::string& /*name*/, uint64_t /*offset*/, uint64_t /*length*/) {}
     // Visits all files below `folder`, in no particular order. The visitor may remove them.
     virtual int list(const std::string& folder, const Visitor& visit) = 0;
 
@@ -53,6 +53,10 @@ class BackupStorage {
     virtual int write(const std::string& name, const Payload& bytes) = 0;
     virtual int remove(const std::string& name) = 0;
     virtual int sync() = 0;
+    // Writes a small file durably without the lock, for a command that otherwise only reads.
+    virtual int write_note(const std::string& name, std::string_view bytes) = 0;
+    // `task` is called about once a second while a function waits for a remote service. Null: nothing is.
+    virtual void while_waiting(const std::function<void()>& /*task*/) {}
     // Whether a crash before sync() can leave a file of the right length with the wrong bytes.
     virtual bool can_tear_writes() const = 0;
 };

@@ -7,6 +7,7 @@
 #include <deque>
 #include <future>
 
+#include "apps/common/files.h"
 #include "apps/s3/bucket_lock.h"
 #include "apps/s3/multipart_upload.h"
 #include "apps/s3/s3_commands.h"
@@ -20,6 +21,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr size_t kBackupChangesInFlightMax = 8;
+constexpr size_t kKeysPerDeleteMax = 1000;
 constexpr int kRangeNotSatisfiable = 416;
 constexpr const char* kLocksFolder = "locks/";
 
@@ -28,6 +30,8 @@ template <typename Work>
 auto naming_failures(const Place& place, const Work& work) {
     try {
         return work();
+    } catch (const Refused& refused) {
+        throw Refused(refused.code, one_line(str_cat(place.text(), ": ", refused.what())));
     } catch (const std::runtime_error& why) {
         throw std::runtime_error(one_line(str_cat(place.text(), ": ", why.what())));
     }
@@ -56,9 +60,36 @@ std::optional<BackupStorage::Range> read_object_range(const Place& object, uint6
     });
 }
 
+Ask locked(BucketLock& lock, Ask ask) {
+    ask.before_attempt = [&lock] { lock.check(); };
+    return ask;
+}
+
+void delete_one_object(const Place& object, BucketLock& lock) {
+    try {
+        object.call(locked(lock, {"DELETE"}));
+    } catch (const Refused& refused) {
+        if (refused.code != kNoSuchKey.http) throw;  // Google's answer if an earlier attempt has succeeded.
+    }
+}
+
+// Returns false if the objects must be deleted singly: the service has no such request, or has failed for some key.
+bool delete_in_one_request(const Place& root, const std::vector<std::string>& names, BucketLock& lock) {
+    XmlWriter xml("Delete");
+    xml.add("Quiet", "true");
+    for (const std::string& name : names) xml.open("Object").add("Key", root.path + name).close();
+    try {
+        const Element result = root.call_bucket(locked(lock, {"POST", {{"delete", ""}}, {}, xml.finish()})).xml("");
+        return std::ranges::all_of(result.all("Error"),
+                                   [](const Element* error) { return (*error)["Code"].text == kNoSuchKey.name; });
+    } catch (const Refused&) {
+        return false;
+    }
+}
+
 class BucketUpload final : public BackupStorage::Upload {
  public:
-    BucketUpload(Place object, const BucketLock& lock) : object_(std::move(object)), lock_(lock) {}
+    BucketUpload(Place object, BucketLock& lock) : object_(std::move(object)), lock_(lock) {}
     ~BucketUpload() override {
         if (parts_) parts_->abort();
     }
@@ -66,6 +97,7 @@ class BucketUpload final : public BackupStorage::Upload {
     // Some services require all parts but the last to have the same length.
     int append(std::string_view bytes) override {
         buffer_ += bytes;
+        size_ += bytes.size();
         while (buffer_.size() > kPartBytes) naming_failures(object_, [this] { send_part(); });
         return 0;
     }
@@ -75,9 +107,9 @@ class BucketUpload final : public BackupStorage::Upload {
             if (parts_) send_part();
             lock_.check();
             if (parts_) {
-                parts_->complete(etags_);
+                complete(*parts_);
             } else {
-                object_.call({"PUT", {}, {}, buffer_});
+                object_.call(locked(lock_, {"PUT", {}, {}, buffer_}));
             }
             parts_.reset();
             lock_.check();  // Otherwise a `prune` may have deleted chunks before it could see this manifest.
@@ -86,6 +118,15 @@ class BucketUpload final : public BackupStorage::Upload {
     }
 
  private:
+    void complete(MultipartUpload& parts) {
+        try {
+            parts.complete(etags_);
+        } catch (const Refused& refused) {
+            // The upload is also unknown after an attempt whose response was lost.
+            if (refused.code != kNoSuchUpload.http || object_.look().size != size_) throw;
+        }
+    }
+
     void send_part() {
         if (!parts_) parts_.emplace(object_, Fields());
         etags_.push_back(parts_->put_part(etags_.size() + 1, std::string_view(buffer_).substr(0, kPartBytes)));
@@ -93,8 +134,9 @@ class BucketUpload final : public BackupStorage::Upload {
     }
 
     const Place object_;
-    const BucketLock& lock_;
+    BucketLock& lock_;
     std::string buffer_;
+    uint64_t size_ = 0;
     std::optional<MultipartUpload> parts_;
     std::vector<std::string> etags_;
 };
@@ -149,24 +191,30 @@ class BucketStorage final : public BackupStorage {
     }
 
     int read(const std::string& name, uint64_t offset, uint64_t length, Range* range) override {
-        std::optional<Range> found;
-        if (const auto ahead = find_read(name, length); offset == 0 && ahead != reads_.end()) {
-            auto result = std::move(ahead->result);
+        std::future<std::optional<Range>> result;
+        if (const auto ahead = find_read(name, offset, length); ahead != reads_.end()) {
+            result = std::move(ahead->result);
             reads_.erase(ahead);
-            found = result.get();
         } else {
-            found = read_object_range(root_.below(name), offset, length);
+            result = begin_read(name, offset, length);
         }
-        if (!found) return ENOENT;
-        *range = std::move(*found);
-        return 0;
+        try {
+            std::optional<Range> found = await(std::move(result));
+            if (!found) return ENOENT;
+            *range = std::move(*found);
+            return 0;
+        } catch (const Refused& refused) {
+            // A service that has lost one object fails for it for ever, while it serves the others.
+            if (refused.code < kInternalError.http || interrupted() || name == kDescriptionName) throw;
+            await(begin_read(kDescriptionName, 0, 1));
+            return EIO;
+        }
     }
 
-    void read_ahead(const std::string& name, uint64_t length) override {
-        if (find_read(name, length) != reads_.end()) return;
+    void read_ahead(const std::string& name, uint64_t offset, uint64_t length) override {
+        if (find_read(name, offset, length) != reads_.end()) return;
         if (reads_.size() == kReadsAheadMax) reads_.pop_front();
-        reads_.push_back(
-            {name, length, std::async(std::launch::async, read_object_range, root_.below(name), 0, length)});
+        reads_.push_back({name, offset, length, begin_read(name, offset, length)});
     }
 
     int list(const std::string& folder, const Visitor& visit) override {
@@ -182,9 +230,24 @@ class BucketStorage final : public BackupStorage {
     std::unique_ptr<Upload> upload(const std::string& name) override {
         return std::make_unique<BucketUpload>(root_.below(name), held_lock());
     }
-    int write(const std::string& name, const Payload& bytes) override { return begin_change("PUT", name, bytes); }
-    int remove(const std::string& name) override { return begin_change("DELETE", name, {}); }
+    int write(const std::string& name, const Payload& bytes) override {
+        begin_change(name, [body = bytes.to_string()](const Place& object, BucketLock& lock) {
+            object.call(locked(lock, {"PUT", {}, {}, body}));
+        });
+        return 0;
+    }
+    int remove(const std::string& name) override {
+        removals_.push_back(name);
+        if (removals_.size() == kKeysPerDeleteMax) send_removals();
+        return 0;
+    }
+    int write_note(const std::string& name, std::string_view bytes) override {
+        naming_failures(root_.below(name), [&] { root_.below(name).call({"PUT", {}, {}, bytes}); });
+        return 0;
+    }
+    void while_waiting(const std::function<void()>& task) override { while_waiting_ = task; }
     int sync() override {
+        send_removals();
         await_changes(0);
         return 0;
     }
@@ -193,44 +256,62 @@ class BucketStorage final : public BackupStorage {
  private:
     struct Read {
         std::string name;
+        uint64_t offset = 0;
         uint64_t length = 0;
         std::future<std::optional<Range>> result;
     };
 
-    const BucketLock& held_lock() {
+    BucketLock& held_lock() {
         if (!lock_) naming_failures(root_, [this] { lock_.emplace(root_.below(kLocksFolder)); });
         return *lock_;
     }
 
-    std::deque<Read>::iterator find_read(const std::string& name, uint64_t length) {
-        return std::ranges::find_if(reads_,
-                                    [&](const Read& read) { return read.name == name && read.length == length; });
+    template <typename Value>
+    Value await(std::future<Value> result) {
+        while (while_waiting_ && result.wait_for(std::chrono::seconds(1)) == std::future_status::timeout)
+            while_waiting_();
+        return result.get();
     }
 
-    int begin_change(const char* method, const std::string& name, const Payload& bytes) {
-        reads_.clear();
+    std::future<std::optional<Range>> begin_read(const std::string& name, uint64_t offset, uint64_t length) {
+        return std::async(std::launch::async, read_object_range, root_.below(name), offset, length);
+    }
+
+    std::deque<Read>::iterator find_read(const std::string& name, uint64_t offset, uint64_t length) {
+        return std::ranges::find_if(reads_, [&](const Read& read) {
+            return read.name == name && read.offset == offset && read.length == length;
+        });
+    }
+
+    // Runs `change(object, lock)` on another thread.
+    void begin_change(const std::string& name, auto change) {
+        std::erase_if(reads_, [&name](const Read& read) { return read.name == name; });
         await_changes(kBackupChangesInFlightMax - 1);
-        auto change = [method, &lock = held_lock(), object = root_.below(name), body = bytes.to_string()] {
-            naming_failures(object, [&] {
-                lock.check();
-                object.call({method, {}, {}, body});
-            });
+        auto run = [change = std::move(change), &lock = held_lock(), object = root_.below(name)] {
+            naming_failures(object, [&] { change(object, lock); });
         };
-        changes_.push_back(std::async(std::launch::async, std::move(change)));
-        return 0;
+        changes_.push_back(std::async(std::launch::async, std::move(run)));
+    }
+
+    void send_removals() {
+        const std::vector<std::string> names = std::exchange(removals_, {});
+        if (names.size() > 1 && delete_in_one_request(root_, names, held_lock())) return;
+        for (const std::string& name : names) begin_change(name, delete_one_object);
     }
 
     void await_changes(size_t left) {
         while (changes_.size() > left) {
             std::future<void> oldest = std::move(changes_.front());
             changes_.pop_front();
-            oldest.get();
+            await(std::move(oldest));
         }
     }
 
     Endpoint endpoint_;
     const Place root_;
     std::optional<BucketLock> lock_;
+    std::function<void()> while_waiting_;
+    std::vector<std::string> removals_;
     // Destroying these waits for their requests, before the lock is released.
     std::deque<Read> reads_;
     std::deque<std::future<void>> changes_;

@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::chrono::seconds kLockRenewal(30);
 constexpr uint64_t kLockTrustedS = 300;
-constexpr uint64_t kLockExpiryS = 900;  // The difference outlasts a request that times out in every attempt.
+constexpr uint64_t kLockExpiryS = 900;  // The difference outlasts one attempt of a request.
 constexpr std::string_view kLockSuffix = ".sandstore-lock";
 constexpr size_t kLockTokenBytes = 8;
 
@@ -48,31 +48,50 @@ bool is_lock_of_ended_process(std::string_view name) {
     return process == ::getpid() || (::kill(process, 0) != 0 && errno == ESRCH);
 }
 
+// Some services answer 404 if the object is already gone.
+void remove_lock_object(const Place& object) {
+    try {
+        object.call({"DELETE"});
+    } catch (const Refused& refused) {
+        if (refused.code != 404) throw;
+    }
+}
+
 }  // namespace
 
-BucketLock::BucketLock(const Place& folder)
-    : name_(str_cat(process_id_scope(), ".", ::getpid(), ".", to_hex(random_bytes(kLockTokenBytes)), kLockSuffix)),
-      own_(folder.below(name_)),
-      renewed_s_(seconds_since_boot()) {
-    own_.call({"PUT", {}, {}, name_});
-    try {
-        check_others(folder.as_directory());
-    } catch (const std::runtime_error&) {
-        release();
-        throw;
-    }
+BucketLock::BucketLock(const Place& folder) : folder_(folder.as_directory()) {
+    check();
     renewer_ = std::jthread(std::bind_front(&BucketLock::keep_renewing, this));
 }
 
 BucketLock::~BucketLock() {
     renewer_.request_stop();
     renewer_.join();
-    release();
+    release(name_);
 }
 
-void BucketLock::check_others(const Place& folder) const {
-    Entries locks = folder.walk();
-    const Entries::node_type own = locks.extract(name_);
+// A new name, because rewriting the old object would hide that another process had removed it.
+void BucketLock::acquire() {
+    const uint64_t start_s = seconds_since_boot();
+    const std::string name =
+        str_cat(process_id_scope(), ".", ::getpid(), ".", to_hex(random_bytes(kLockTokenBytes)), kLockSuffix);
+    folder_.below(name).call({"PUT", {}, {}, name});
+    try {
+        check_others(name);
+    } catch (const std::runtime_error&) {
+        release(name);
+        throw;
+    }
+    if (!name_.empty()) release(name_);
+    name_ = name;
+    trusted_until_s_ = start_s + kLockTrustedS;
+}
+
+void BucketLock::check_others(const std::string& own_name) const {
+    Entries locks = folder_.walk();
+    if (!name_.empty() && locks.erase(name_) == 0)
+        throw std::runtime_error("the lock was deleted or has expired; run the command again");
+    const Entries::node_type own = locks.extract(own_name);
     if (!own)
         throw std::runtime_error("the service does not list an object that was just written, so it cannot be locked");
     for (const auto& [name, entry] : locks) {
@@ -80,41 +99,48 @@ void BucketLock::check_others(const Place& folder) const {
         const bool has_expired = entry.modified_us + kLockExpiryS * kSecondUs < own.mapped().modified_us;
         if (!has_expired && !is_lock_of_ended_process(name)) {
             throw std::runtime_error(str_cat("locked by another backup command; if that has ended, wait ",
-                                             kLockExpiryS / 60, " minutes or delete ", folder.below(name).text()));
+                                             kLockExpiryS / 60, " minutes or delete ", folder_.below(name).text()));
         }
-        folder.below(name).remove();
+        remove_lock_object(folder_.below(name));
     }
 }
 
-void BucketLock::check() const {
-    if (seconds_since_boot() < renewed_s_ + kLockTrustedS) return;
-    throw std::runtime_error(str_cat("the lock was not renewed for ", kLockTrustedS, " s; run the command again"));
+bool BucketLock::is_fresh() const {
+    return seconds_since_boot() < trusted_until_s_;
+}
+
+void BucketLock::check() {
+    if (is_fresh()) return;
+    const std::lock_guard lock(mutex_);
+    while (!is_fresh()) acquire();
 }
 
 void BucketLock::keep_renewing(const std::stop_token& stop) {
-    std::mutex mutex;
-    std::unique_lock lock(mutex);
+    std::unique_lock lock(mutex_);
     std::condition_variable_any stopped;
+    const auto require_fresh = [&] {
+        if (!is_fresh() || stop.stop_requested()) throw std::runtime_error("the lock is not renewed");
+    };
     while (!stopped.wait_for(lock, stop, kLockRenewal, [&stop] { return stop.stop_requested(); })) {
         try {
             const uint64_t start_s = seconds_since_boot();
-            check();
-            own_.look();  // A lock that an operator has deleted must not return.
-            own_.call({"PUT", {}, {}, name_});
-            check();
-            renewed_s_ = start_s;
+            // A lock that an operator has deleted must not return.
+            folder_.below(name_).call({.method = "HEAD", .before_attempt = require_fresh});
+            folder_.below(name_).call({"PUT", {}, {}, name_, require_fresh});
+            require_fresh();
+            trusted_until_s_ = start_s + kLockTrustedS;
         } catch (const std::runtime_error&) {
-            // If this persists, check() stops the command.
+            trusted_until_s_ = 0;  // The next check() finds out whether the lock is lost.
         }
     }
 }
 
-void BucketLock::release() const {
+void BucketLock::release(const std::string& name) const {
     try {
-        own_.remove();
+        remove_lock_object(folder_.below(name));
     } catch (const std::runtime_error& why) {
         std::fprintf(stderr, "sandstore: cannot delete the lock %s\n",
-                     one_line(str_cat(own_.text(), ": ", why.what())).c_str());
+                     one_line(str_cat(folder_.below(name).text(), ": ", why.what())).c_str());
     }
 }
 

@@ -3,6 +3,8 @@
 // Each contender writes an object of its own into a folder and then lists the folder, so at least one of any two sees
 // the other and gives up. The holder rewrites its object periodically. An object is ignored and removed if it has
 // expired by the service's clock, or if it belongs to a process on this machine that has ended.
+//
+// So a holder that could not renew for long, as in an outage, still has the lock if and only if its object is there.
 #pragma once
 
 #include <condition_variable>
@@ -18,17 +20,21 @@ class BucketLock {
     explicit BucketLock(const Place& folder);  // Throws std::runtime_error if another process holds the lock.
     ~BucketLock();
 
-    // Throws std::runtime_error if the lock may have expired at any time. Call it before each change. Thread-safe.
-    void check() const;
+    // Throws std::runtime_error if another process may have held the lock since. Call it before each attempt at a
+    // change. After a lapse it waits for the service. Thread-safe.
+    void check();
 
  private:
-    void check_others(const Place& folder) const;
+    bool is_fresh() const;
+    void acquire();
+    void check_others(const std::string& own_name) const;
     void keep_renewing(const std::stop_token& stop);
-    void release() const;
+    void release(const std::string& name) const;
 
-    const std::string name_;
-    const Place own_;
-    std::atomic<uint64_t> renewed_s_;
+    const Place folder_;
+    std::mutex mutex_;  // Held while the object is written.
+    std::string name_;
+    std::atomic<uint64_t> trusted_until_s_ = 0;
     std::jthread renewer_;
 };
 

@@ -142,7 +142,7 @@ class Backup(ClusterTest):
             urllib.request.urlopen(f"http://127.0.0.1:{node.http_port}/debug/faults", body, timeout=10).close()
 
     def chunk_files(self):
-        return sorted(glob.glob(f"{self.directory}/chunks/*/*.chunk"))
+        return sorted(glob.glob(f"{self.directory}/chunks/*/*.chunk") + glob.glob(f"{self.directory}/packs/*.pack"))
 
     def test_a_restored_cluster_is_the_one_that_was_backed_up(self):
         cluster, fresh = self.cluster().start(), self.cluster().start()
@@ -215,9 +215,10 @@ class Backup(ClusterTest):
         self.assertEqual((third["new_chunks"], third["new_chunk_bytes"]), (1, 15))
         listed = json.loads(self.backup(cluster, "list", "--json", self.directory).stdout)
         self.assertEqual([line["id"] for line in listed][::2], [first["backup"], third["backup"]])
-        files = len(self.chunk_files())
+        cluster.fs("rm", "-r", "/a/big", "/odd \xe4\udcff")
+        third = self.create(cluster)
         self.backup(cluster, "prune", self.directory, "--keep=1")
-        self.assertEqual(len(self.chunk_files()), files - 1)
+        self.assertLess(sum(map(os.path.getsize, self.chunk_files())), 1000)
         self.assertEqual(self.backup(cluster, "verify", self.directory).stdout.decode(), f"{third['backup']}: good\n")
         other = self.cluster(size=2).start()
         other.await_leader()
@@ -248,7 +249,8 @@ class Backup(ClusterTest):
         self.assertIn("/a/big: 1048576 of 1048576 bytes are lost", said)
         refused = self.backup(cluster, "restore", self.directory, "--into=/bad", status=1).stderr.decode()
         self.assertIn(biggest, refused)
-        self.assertNotIn(b"bad", cluster.fs("ls", "/").split())
+        self.assertEqual(cluster.fs("ls", "/bad/a").split(), [b"b", b"holes"])
+        cluster.fs("rm", "-r", "/bad")
         flip(biggest, 5000)
         self.backup(cluster, "verify", self.directory)
 
@@ -257,11 +259,12 @@ class Backup(ClusterTest):
         report = json.loads(self.backup(cluster, "verify", "--json", self.directory, status=1).stdout)
         self.assertFalse(report["good"])
         self.assertTrue(any("the chunk is missing" in line["problem"] for line in report["problems"]), report)
-        # The next backup needs that chunk as well, and copies it again.
-        self.assertEqual(self.create(cluster)["new_chunks"], 1)
+        # The next backup needs the chunks of that pack as well, and copies them again.
+        self.assertEqual(self.create(cluster)["new_chunks"], 3)
         self.backup(cluster, "verify", self.directory)
 
         flip(manifest, 100)
+        flip(manifest.replace(".manifest", ".copy"), 100)
         said = self.backup(cluster, "verify", self.directory, made["backup"], status=1).stdout.decode()
         self.assertIn("damaged at offset", said)
         self.assertIn(b"damaged", self.backup(cluster, "list", self.directory, status=1).stdout)
@@ -279,10 +282,10 @@ class Backup(ClusterTest):
         cluster = self.cluster(**{"debug-faults": "true"}).start()
         cluster.await_leader()
         self.fill(cluster)
-        many = [f"{self.folder}/small-{i}" for i in range(64)]  # More than are copied at once, each a chunk.
+        many = [f"{self.folder}/small-{i}" for i in range(64)]  # More than are copied at once, each a file.
         for path in many:
             with open(path, "w") as file:
-                file.write(path * 200)
+                file.write(path.ljust(1 << 20))
         cluster.fs("put", *many, "/a/b/c")
         self.slow_disks(cluster, 100)
         for how in signal.SIGKILL, signal.SIGINT:
@@ -461,6 +464,40 @@ class Backup(ClusterTest):
         self.assertEqual((strict.returncode, cluster.fs("ls", "/strict").split()), (1, [b"kept", b"next"]))
         self.assertIn(f"keeping {complete}".encode(), self.backup(cluster, "prune", self.directory, "--keep=1").stderr)
         self.assertEqual(len(json.loads(self.backup(cluster, "list", "--json", self.directory).stdout)), 2)
+
+    def test_prune_keeps_days_weeks_and_months(self):
+        cluster = self.cluster(size=1).start()
+        cluster.await_ready()
+        made = self.create(cluster)["backup"]
+        hours = ["20201130T01", "20201227T01", "20201231T01", "20210103T01", "20210104T01", "20210104T02"]
+        for hour in hours:
+            shutil.copy(f"{self.directory}/backups/{made}.manifest", f"{self.directory}/backups/{hour}.manifest")
+        self.backup(cluster, "delete", self.directory, made)
+        for flags, deleted in (("--dry-run", []), ("--dry-run --keep-daily=2", [0, 1, 2, 4]),
+                               ("--dry-run --keep-weekly=3", [0, 2, 4]),  # One week spans the new year.
+                               ("--keep=2 --keep-monthly=9", [1, 3]), ("--keep-daily=1", [0, 2, 4])):
+            said = self.backup(cluster, "prune", self.directory, *flags.split()).stdout.decode()
+            self.assertEqual(said.split(), [hours[number] for number in deleted], flags)
+
+    def test_the_systemd_service_makes_a_backup_whose_age_the_cluster_shows(self):
+        cluster = self.cluster(size=1).start()
+        cluster.await_ready()
+        self.assertNotIn("last_backup_at_ms", cluster.status())
+        with open(f"{os.path.dirname(__file__)}/../../scripts/packaging/sandstore-backup.service") as file:
+            unit = file.read().replace("@SANDSTORE_PROGRAM@", SANDSTORE)
+        variables = {**dict(re.findall(r'^Environment="?(BACKUP\w+)=([^"\n]*)', unit, re.M)),
+                     "BACKUP_DESTINATION": self.directory, "SANDSTORE_SERVERS": cluster.servers()}
+        script = "\n".join(re.findall("^ExecStart=(.*)", unit, re.M))
+        done = run(["sh", "-euc", script], env=clean_environment(**variables))
+        self.assertEqual((done.returncode, done.stdout[-7:]), (0, b": good\n"), done.stderr)
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        cluster.await_ready()
+        at_ms = wait_until("the status has the backup", lambda: cluster.status().get("last_backup_at_ms"))
+        self.assertRegex(cluster.sandstore("status").stdout, rb"last good backup: .* ago")
+        metric = re.search(rb"\nsandstore_backup_last_success\w+ (.*)", cluster.nodes[0].get("/metrics")[1])
+        self.assertEqual(float(metric[1]) * 1000, at_ms)
+        self.assertNotIn(b"last-backup", self.backup(cluster, "create", "-").stdout + cluster.fs("getfattr", "/"))
 
     def test_a_backup_is_private_to_its_owner(self):
         self.addCleanup(os.umask, os.umask(0o022))

@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 import make_grants
+import make_packed_backup
 import make_paged_state
 import make_search_backup
 import surface
@@ -288,6 +289,29 @@ class StoredData(CompatTest):
                 if release in WITH_SERVICES:
                     check_services(self, cli, is_restored=True)
                 stop(cluster)
+
+    def test_backup_with_packs_restores(self):
+        cluster = start(self.own(cluster_of(SANDSTORE, 1)))
+        cli = Cli(SANDSTORE, cluster)
+        for name, key in make_packed_backup.KEYS.items():
+            backup = unpack(make_packed_backup.NAME, name, cluster.folder)
+            cli("backup", "verify", backup, *key)
+            cli("backup", "restore", backup, *key, f"--into=/{name}")
+            cli("backup", "restore", backup, *key, "--table=default", f"--as={name}")
+            for path, content in make_packed_backup.FILES.items():
+                self.assertEqual(cluster.cat(f"/{name}{path}"), content)
+            self.assertEqual(cli("kv", "get", f"--table={name}", "colour").strip(), b"green")
+
+    def test_backup_directories_are_continued(self):
+        for release in RELEASES:
+            with self.subTest(release=release):
+                cluster = start(self.cluster_from(release, "cluster", 3))
+                cli, backup = Cli(SANDSTORE, cluster), unpack(release, "backup", cluster.folder)
+                cli.put("/added", b"later")
+                made = cli.json("backup", "create", backup)
+                self.assertLess(made["new_chunks"], made["chunks"])
+                cli("backup", "prune", backup, "--keep=1")
+                cli("backup", "verify", backup)
 
     def test_backup_of_search_restores(self):
         cluster = self.own(cluster_of(SANDSTORE, 1))

@@ -1,12 +1,14 @@
 """Backups of buckets that are in use or damaged, and restores of single buckets."""
 import json
 import os
+import pathlib
 import re
 
 from s3_kit import S3, S3Test, blobs_of, start_with_s3, wait_until, xml
 
 # isort: split
 import harness
+from access_kit import AccessTest
 
 LIFECYCLE = xml(LifecycleConfiguration={"Rule": {"ID": "Enabled", "Status": "Enabled", "Filter": {"Prefix": "tmp/"},
                                                  "Expiration": {"Days": 1}}})
@@ -32,6 +34,67 @@ class BucketBackups(S3Test):
 
     def directory_of(self, cluster, bucket):
         return os.path.dirname(blobs_of(cluster, bucket)[0])
+
+    def test_damage_costs_single_objects_and_rows_but_no_bucket(self):
+        cluster, s3 = self.start()
+        contents = {key: os.urandom(100_000) for key in ("good", "bad")}
+        s3.put("photos")
+        s3.ok("PUT", "photos", "policy", json.dumps(policy_of("photos")))
+        for key, content in contents.items():
+            s3.put(f"photos/{key}", content)
+            cluster.sandstore("kv", "put", f"--table={key}", "key", f"{key} value")
+        directory = f"{cluster.folder}/backup"
+        self.backup(cluster, "create", directory)
+        [pack] = pathlib.Path(directory).glob("packs/*")
+        for piece in contents["bad"][:32], b"bad value", b"s3:GetObject":
+            pack.write_bytes(pack.read_bytes().replace(piece, bytes(len(piece))))
+        fresh, s3 = self.start()
+        said = self.restore(fresh, directory, status=1)
+        self.assertIn("object photos/bad is not restored", said)
+        self.assertRegex(said, "table bad: .* rows between the start and the end are lost")
+        self.assertEqual(fresh.sandstore("kv", "list", "--table=good").stdout, b"key\ngood value\n")
+        self.restore(fresh, directory, "--bucket=photos", "--as=copy", status=1)
+        for bucket in "photos", "copy":
+            self.assertEqual((s3.keys(bucket), s3.get(f"{bucket}/good").body), (["good"], contents["good"]))
+            self.assertEqual(json.loads(s3.get(bucket, "policy").body), policy_of(bucket))
+        self.assertEqual(fresh.sandstore("fsck").returncode, 0)
+
+    def test_data_is_erasure_coded_as_it_is_written_and_restored(self):
+        cluster, fresh = start_with_s3(self.cluster()), start_with_s3(self.cluster())
+        s3, long, short = S3(cluster.nodes[0].s3_port), os.urandom(9 << 20), os.urandom((1 << 20) + 1)
+
+        def await_room_for_stripes(of):
+            wait_until("2+1 fits", lambda: not of.sandstore("fs", "setcoding", "2+1", "/cold").stderr)
+
+        def assert_coded(of):
+            self.assertIn(b"21.0 MiB are erasure coded", of.fs("df"))
+
+            def has_single_replicas():
+                copies = of.status().get("copies", {})
+                places = sum(node["places"] for node in copies.get("nodes", []))
+                return copies.get("current") and not copies["fewer"] and places == copies["chunks"] >= 21
+            wait_until("each fragment has one replica", has_single_replicas)
+        for each in cluster, fresh:
+            each.fs("mkdir", "/cold")
+            await_room_for_stripes(each)
+        fresh.fs("rm", "-r", "/cold")
+        s3.serve("served", "/cold")
+        for name, content in ("long", long), ("short", short):
+            cluster.put(f"/cold/{name}", content)
+            s3.put(f"served/{name}-objects/a", content)
+        s3.complete("served/parts", *s3.begin_upload("served/parts", [short]))
+        cluster.fs("clone", "/cold/long", "/cold/twin")
+        assert_coded(cluster)
+        self.backup(cluster, "create", f"{cluster.folder}/backup")
+        self.restore(fresh, f"{cluster.folder}/backup")
+        assert_coded(fresh)
+
+        # Without a node the stripes are read, and new data is replicated.
+        leader = fresh.await_leader()
+        next(node for node in fresh.nodes if node is not leader).kill()
+        fresh.put("/cold/later", long)
+        for name in "long", "twin", "later", "long-objects/a", "short", "parts", "short-objects/a":
+            self.assertTrue(fresh.cat(f"/cold/{name}") == (short if name[0] in "sp" else long), name)
 
     def test_one_bucket_is_restored_beside_the_others_with_its_settings(self):
         cluster, s3 = self.start()
@@ -162,6 +225,16 @@ class BucketBackups(S3Test):
         self.restore(cluster, "-", "--bucket=busy", "--as=copy", input=stream)
         self.assertEqual([contents.index(s3.get(f"copy/{key}").body) for key in ("late", "reclaimed")], [1, 2])
         self.assertEqual(len(blobs_of(cluster, "copy")), 2, "overwritten content is not backed up")
+
+
+class CodingWithAuthentication(AccessTest):
+    def test_an_ordinary_user_writes_stripes(self):
+        self.start(size=3)
+        ada, content = self.with_home("ada", 1000), os.urandom(9 << 20)
+        wait_until("2+1 fits", lambda: not self.ask(self.root, "fs", "setcoding", "2+1", "/users").stderr)
+        self.ok(ada, "fs", "put", "-", "/users/ada/long", input=content)
+        self.assertIn(b"9.0 MiB are erasure coded", self.ok(self.root, "fs", "df"))
+        self.assertTrue(self.ok(ada, "fs", "cat", "/users/ada/long") == content)
 
 
 if __name__ == "__main__":

@@ -1,16 +1,20 @@
-"""Backups at another S3 service: a second cluster, or the MinIO program that SANDSTORE_TEST_MINIO names."""
+"""Backups at another S3 service: a second cluster, or the minio, garage or weed in SANDSTORE_TEST_VAULT."""
+import contextlib
+import http.client
 import json
 import os
 import pathlib
-import signal
 import subprocess
 import tempfile
+import threading
 
+import vaults
+from cloud_kit import HANG_UP, Server
 from s3_kit import KEY, S3, SECRET, start_with_s3
 from tools_kit import ToolsTest
 
 # isort: split
-from harness import SANDSTORE, free_port, main, spawn, wait_until
+from harness import SANDSTORE, main, spawn, wait_until
 
 VAULT = "s3://vault/site a"
 
@@ -23,12 +27,14 @@ def reads(bucket, **more):
 class OffSite(ToolsTest):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-offsite-")))
-        minio = os.environ.get("SANDSTORE_TEST_MINIO")
-        port = self.start_minio(minio) if minio else start_with_s3(self.cluster(size=1)).nodes[0].s3_port
-        self.vault = S3(port)
+        if program := os.environ.get("SANDSTORE_TEST_VAULT"):
+            port, key, secret = vaults.start(program, self.folder, self.begin), vaults.KEY, vaults.SECRET
+        else:
+            port, key, secret = start_with_s3(self.cluster(size=1)).nodes[0].s3_port, KEY, SECRET
+        self.vault = S3(port, key, secret)
         self.vault.put("vault")
-        self.aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}", "AWS_ACCESS_KEY_ID": KEY,
-                    "AWS_SECRET_ACCESS_KEY": SECRET}
+        self.aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}", "AWS_ACCESS_KEY_ID": key,
+                    "AWS_SECRET_ACCESS_KEY": secret, "AWS_EC2_METADATA_DISABLED": "true", "HOME": str(self.folder)}
         self.start_node()
 
     def begin(self, command, environment):
@@ -36,14 +42,6 @@ class OffSite(ToolsTest):
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
-
-    def start_minio(self, program):
-        port = free_port()
-        self.begin([program, "server", f"--address=127.0.0.1:{port}", f"{self.folder}/minio"],
-                   {"MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_UPDATE": "off",
-                    "MINIO_BROWSER": "off", "HOME": str(self.folder)})
-        wait_until("MinIO is ready", lambda: S3(port).ask("GET", "").status == 200)
-        return port
 
     def environment(self, who):
         return super().environment({**self.aws, **who})
@@ -62,28 +60,36 @@ class OffSite(ToolsTest):
         self.do("sync", f"{self.folder}/in", ":/d")
         self.do("kv", "put", "colour", "green")
 
-        killed = self.begin([SANDSTORE, "backup", "create", VAULT], self.environment(self.root))
+        stalled, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
 
-        def has_begun():  # The command runs only during one request of this test at a time.
-            killed.send_signal(signal.SIGCONT)
-            self.vault.ask("HEAD", "vault")
-            killed.send_signal(signal.SIGSTOP)
-            return len(self.stored("chunks"))
-        while not (copied := has_begun()):
-            self.assertIsNone(killed.poll())
+        def relay_until_the_index(request):
+            if request.command == "PUT" and request.path.endswith(".index"):
+                stalled.set()
+                released.wait()
+                return HANG_UP
+            with contextlib.closing(http.client.HTTPConnection(self.aws["AWS_ENDPOINT_URL"][7:])) as connection:
+                connection.request(request.command, request.path, request.body, dict(request.headers))
+                response = connection.getresponse()
+                headers = {name: value for name, value in response.getheaders() if name.lower() == "content-range"}
+                return response.status, headers, response.read()
+        relay = self.enterContext(Server(relay_until_the_index))
+        killed = self.begin([SANDSTORE, "backup", "create", VAULT, f"--endpoint-url={relay.url}"],
+                            self.environment(self.root))
+        wait_until("the chunks are stored", stalled.is_set)
         self.refused("locked by another backup command", self.root, "backup", "prune", VAULT)
         killed.kill()
         killed.wait()
         self.assertEqual(json.loads(self.do("backup", "list", VAULT, "--json")), [])
         first = self.create()
-        self.assertLessEqual(first["new_chunks"], first["chunks"] - copied)
+        self.assertEqual(first["new_chunks"], 0)
 
         files["small-0"] = b"changed"
         self.do("cp", "-", ":/d/small-0", input=files["small-0"])
         second = self.create()
         self.assertEqual(second["new_chunks"], 1)
         self.assertEqual(self.do("backup", "prune", VAULT, "--keep=1").decode().split(), [first["backup"]])
-        self.assertEqual((len(self.stored("chunks")), self.stored("locks")), (second["chunks"], []))
+        self.assertEqual((len(self.stored("chunks")), self.stored("locks")), (2, []))
         self.do("backup", "verify", VAULT)
 
         self.start_node()
@@ -94,7 +100,7 @@ class OffSite(ToolsTest):
         self.vault.put("vault/" + self.stored("chunks")[0], b"")
         self.refused("truncated", self.root, "backup", "verify", VAULT)
         self.do("backup", "delete", VAULT, second["backup"])
-        self.assertEqual(self.stored("chunks"), [])
+        self.assertEqual(self.stored("chunks") + self.stored("packs"), [])
 
     def test_unsuitable_destinations_are_refused(self):
         own = self.s3_of(self.root)
@@ -108,7 +114,7 @@ class OffSite(ToolsTest):
         self.refused("NoSuchBucket", self.root, "backup", "create", "s3://absent")
         for why, name, value in [("no S3 endpoint", "AWS_ENDPOINT_URL", ""),
                                  ("no credentials", "AWS_ACCESS_KEY_ID", ""),
-                                 ("SignatureDoesNotMatch", "AWS_SECRET_ACCESS_KEY", "mistyped")]:
+                                 ("ignature", "AWS_SECRET_ACCESS_KEY", "mistyped")]:
             self.refused(why, {**self.root, name: value}, "backup", "create", VAULT)
 
     def test_a_cluster_with_a_new_cluster_key_serves_the_old_clients(self):

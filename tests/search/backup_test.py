@@ -6,7 +6,7 @@ import pathlib
 from search_kit import Search, basic, ndjson, serve_search  # isort: skip
 from access_kit import AccessTest
 from frames import field
-from harness import ClusterTest, main
+from harness import ClusterTest, main, wait_until
 
 SHARDS_ACTOR, SHARD_CALL = 17, 400
 GET, WRITE, MAINTAIN, LIST_FILES = 2, 3, 4, 6
@@ -61,6 +61,20 @@ class Backups(ClusterTest):
         self.assertIn(says, done.stderr.decode())
         return done.stdout
 
+    def test_damage_costs_one_batch_of_documents_and_no_definition(self):
+        cluster = self.cluster(size=1)
+        search, folder = self.serving(cluster), f"{cluster.folder}/backup"
+        search.ok("PUT", "/logs", {"settings": {"number_of_shards": 2},
+                                   "mappings": {"properties": {"only_in_the_mapping": {"type": "long"}}}})
+        search.load("logs", {number: {"text": f"line {number}"} for number in range(10)})
+        self.command(cluster, "create", folder)
+        [pack] = pathlib.Path(folder).glob("packs/*")
+        for piece in b"only_in_the_mapping", b"line 3":
+            self.assertIn(piece, pack.read_bytes())
+            pack.write_bytes(pack.read_bytes().replace(piece, piece.upper()))
+        self.command(cluster, "restore", folder, "--index=logs", "--as=copy", status=1, says="of documents are lost")
+        self.assertIn(search.ok("GET", "/copy/_count")["count"], range(1, 10))
+
     def test_everything_returns_in_a_cluster_without_a_search_listener(self):
         source, target = self.cluster(size=1), self.cluster(size=1).start()
         search = self.serving(source)
@@ -113,13 +127,17 @@ class Backups(ClusterTest):
         self.command(cluster, "restore", "-", "--index=logs", "--as=copy", input=stream, says="aliases are not")
         self.assertEqual(documents(search, "copy"), documents(search, "logs"))
 
-        # An unreadable chunk interrupts the restore after the shard's first page.
+        # A named pipe in place of a chunk stalls the restore after the shard's first page.
         last = next(path for path in pathlib.Path(folder).glob("chunks/*/*") if b"333333" in path.read_bytes())
         os.rename(last, f"{last}.away")
         self.assertIn(b"index pages: documents are lost", self.command(cluster, "verify", folder, status=1))
         search.ok("DELETE", "/pages,logs")
         search.ok("PUT", "/later", {"aliases": {"now": {"is_write_index": True}}})
-        self.command(cluster, "restore", folder, "--only=indices", status=1, says="the chunk is missing")
+        os.mkfifo(last)
+        restore = self.begin_sandstore(cluster, "backup", "restore", folder, "--only=indices")
+        wait_until("the index is staged", lambda: search.request("GET", "/pages/_count").status == 400)
+        restore.kill()
+        restore.wait()
         search.refused(400, "index_closed_exception", "GET", "/pages/_count")
         self.command(cluster, "restore", "-", "--index=pages", input=stream, status=1, says="another restore")
         os.rename(f"{last}.away", last)

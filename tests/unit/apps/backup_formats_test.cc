@@ -80,7 +80,7 @@ class BackupFormatsTest : public testing::Test {
     }
     std::string manifest() const { return str_cat(folder_, "/one.manifest"); }
     void write(const std::vector<pb::BackupRecord>& all) {
-        ManifestWriter writer(*files_, manifest());
+        RecordFileWriter writer(*files_, {manifest()});
         for (const pb::BackupRecord& record : all) writer.add(record);
         std::string error;
         ASSERT_TRUE(writer.finish(&error)) << error;
@@ -117,7 +117,7 @@ TEST_F(BackupFormatsTest, a_manifest_is_read_as_it_was_written) {
 
 TEST_F(BackupFormatsTest, an_unfinished_manifest_leaves_nothing_under_its_name) {
     {
-        ManifestWriter writer(*files_, manifest());
+        RecordFileWriter writer(*files_, {manifest()});
         for (const pb::BackupRecord& record : records()) writer.add(record);
     }
     EXPECT_TRUE(std::filesystem::is_empty(folder_));
@@ -144,7 +144,7 @@ TEST_F(BackupFormatsTest, what_contradicts_itself_is_refused_though_its_checksum
         const std::string said = read_changed(change);
         EXPECT_NE(said.find(why), std::string::npos) << "said: " << said;
     };
-    refused("of format 4", [](Records all) { (*all)[0].mutable_header()->set_format(4); });
+    refused("of format 5", [](Records all) { (*all)[0].mutable_header()->set_format(5); });
     refused("the header is missing", [](Records all) { all->erase(all->begin()); });
     refused("chunks do not match the header", [](Records all) { all->erase(all->begin() + 1); });
     refused("the counts in the header", [](Records all) { all->pop_back(); });
@@ -179,12 +179,14 @@ TEST_F(BackupFormatsTest, content_in_the_namespace_is_told_apart_from_that_of_an
         return NamespaceWalk(files).chunks()[0];
     };
     pb::BackupChunk first = chunk_with("hello");
-    ASSERT_EQ(directory->write_chunk(&first, Payload(std::string("hello"))), 0);
+    ChunkSaver saver(directory->chunks(), {});
+    saver.add(&first, Payload(std::string("hello")));
+    saver.sync();
     pb::BackupChunk same = chunk_with("hello");
-    EXPECT_EQ(directory->check_chunk(&same, true), "");
+    EXPECT_TRUE(saver.reuse(&same));
     pb::BackupChunk other = chunk_with("world");
     EXPECT_EQ(key_of(other.id()), key_of(first.id()));
-    EXPECT_EQ(directory->check_chunk(&other, true), BackupDirectory::kMissing);
+    EXPECT_FALSE(saver.reuse(&other));
 }
 
 TEST_F(BackupFormatsTest, a_chunk_is_told_apart_from_damage_and_from_another_one) {
@@ -193,33 +195,26 @@ TEST_F(BackupFormatsTest, a_chunk_is_told_apart_from_damage_and_from_another_one
     ASSERT_NE(directory, nullptr) << error;
     pb::BackupChunk chunk = records()[1].chunk();
     chunk.set_length(5);
-    EXPECT_EQ(directory->check_chunk(&chunk, true), BackupDirectory::kMissing);
-    ASSERT_EQ(directory->write_chunk(&chunk, Payload(std::string("hello"))), 0);
-    pb::BackupChunk found = chunk;
-    found.clear_crc32c();
-    EXPECT_EQ(directory->check_chunk(&found, false), "");
-    EXPECT_EQ(found.crc32c(), crc32c(std::string_view("hello")));
-    std::string bytes;
-    EXPECT_TRUE(directory->read_chunk(chunk, &bytes, &error)) << error;
-    EXPECT_EQ(bytes, "hello");
-
-    const std::string path = directory->chunk_path(chunk);
-    const std::string good = contents(path);
+    chunk.set_crc32c(crc32c(std::string_view("hello")));
+    const BackupChunkFormat format(nullptr);
+    const std::string good = format.encode(chunk, Payload(std::string("hello"))).to_string();
+    Payload bytes;
+    EXPECT_EQ(format.decode(chunk, Payload::copy_of(good), 0, &bytes), "");
+    EXPECT_EQ(bytes.to_string(), "hello");
     for (size_t at = 0; at < good.size(); ++at) {
         std::string bad = good;
         bad[at] = static_cast<char>(bad[at] ^ 4);
-        replace(path, bad);
-        EXPECT_NE(directory->check_chunk(&found, true), "") << "byte " << at;
-        EXPECT_FALSE(directory->read_chunk(chunk, &bytes, &error)) << "byte " << at;
-        replace(path, good.substr(0, at));
-        EXPECT_NE(directory->check_chunk(&found, false), "") << "only " << at << " bytes";
+        EXPECT_NE(format.decode(chunk, Payload::copy_of(bad), 0, &bytes), "") << "byte " << at;
+        EXPECT_EQ(bytes.to_string(), at < format.header_bytes() ? "hello" : "");
+        EXPECT_NE(format.decode(chunk, Payload(good.substr(0, at)), 0, &bytes), "") << "only " << at << " bytes";
     }
-    replace(path, good + "x");
-    EXPECT_NE(directory->check_chunk(&found, false), "");
+    chunk.set_allocated_at_us(7);
+    EXPECT_EQ(format.decode(chunk, Payload::copy_of(good), 0, &bytes), "the file contains a different chunk");
     EXPECT_EQ(BackupDirectory::open(folder_ + "/backups", BackupDirectory::Use::kWrite, "cluster", &error), nullptr);
     EXPECT_NE(error.find("another backup command"), std::string::npos) << error;
     EXPECT_EQ(BackupDirectory::open(folder_ + "/backups", BackupDirectory::Use::kRead, "other", &error), nullptr);
     EXPECT_NE(error.find("holds backups of cluster cluster"), std::string::npos) << error;
+    std::filesystem::remove(folder_ + "/backups/sandstore-backup.copy");
     replace(folder_ + "/backups/sandstore-backup.json", "{\"format\":9,\"cluster_id\":\"cluster\"}");
     EXPECT_EQ(BackupDirectory::open(folder_ + "/backups", BackupDirectory::Use::kRead, "", &error), nullptr);
     EXPECT_NE(error.find("has format 9"), std::string::npos) << error;

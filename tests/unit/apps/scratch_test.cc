@@ -9,6 +9,13 @@
 namespace sandstore {
 namespace {
 
+TEST(ScratchListTest, keeps_changes_in_any_order) {
+    ScratchList<size_t> list;
+    for (size_t i = 0; i < 100; ++i) list.push_back(i);
+    for (size_t i = 0; i < 100; ++i) list.set(i * 37 % 100, list[i * 37 % 100] + 1);
+    for (size_t i = 100; i-- > 0;) EXPECT_EQ(list[i], i + 1);
+}
+
 TEST(ScratchMap, agrees_with_a_map_beyond_its_buffer) {
     ScratchMap<uint64_t> map;
     std::map<uint64_t, std::string> model;

@@ -1,0 +1,156 @@
+"""Damages or removes each kind of file in a backup. Backups with an odd seed are encrypted."""
+import itertools
+import json
+import os
+import pathlib
+import random
+import shutil
+
+import harness
+
+KINDS = {"sandstore-backup.json": False, "sandstore-backup.copy": False, "backups/*.manifest": False,
+         "backups/*.copy": False, "index/*": False, "packs/*": True, "chunks/*/*": True}  # Whether it may cost data.
+
+
+def flip(path, at):
+    content = bytearray(path.read_bytes())
+    content[at] ^= 1
+    path.write_bytes(content)
+
+
+HARMS = {"flip": flip, "cut": os.truncate, "remove": lambda path, _: path.unlink()}
+
+
+class Damage(harness.ClusterTest):
+    def setUp(self):
+        self.store = self.cluster(size=1).start()
+        self.store.await_ready()
+        self.folder = pathlib.Path(self.store.folder)
+        self.vault, self.key = self.folder / "vault", []
+        source = random.Random(1)
+        self.files = {f"folder-{number % 3}/file-{number:02}": source.randbytes(size)
+                      for number, size in enumerate([1 << 20, 70_000, *range(100, 20_000, 2000)])}
+        for name, content in self.files.items():
+            (self.folder / "in" / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.folder / "in" / name).write_bytes(content)
+        self.store.fs("sync", f"{self.folder}/in", ":/")
+
+    def backup(self, verb, *flags, status=0):
+        done = self.store.sandstore("backup", verb, str(self.vault), *self.key, *flags)
+        said = (done.stdout + done.stderr).decode(errors="replace")
+        self.assertIn(done.returncode, (0, 1) if status is None else (status,), said)
+        self.status = done.returncode
+        return said
+
+    def restored(self, *flags, status=None):
+        """What the command said, and the files."""
+        said, out = self.backup("restore", "--into=/back", *flags, status=status), self.folder / "out"
+        shutil.rmtree(out, ignore_errors=True)
+        self.store.fs("sync", ":/back", str(out))
+        self.store.fs("rm", "-r", "/back")
+        return said, {str(path.relative_to(out)): path.read_bytes() for path in out.rglob("*") if path.is_file()}
+
+    def damage(self, piece):
+        path = next(path for path in self.vault.rglob("*") if path.is_file() and piece in path.read_bytes())
+        flip(path, path.read_bytes().index(piece))
+
+    def test_damage_costs_only_what_it_touches_and_the_next_backup_repairs_it(self, seeds=(0,)):
+        for seed, kind, harm in itertools.product(seeds, KINDS, HARMS):
+            with self.subTest(seed=seed, kind=kind, harm=harm):
+                self.key = ["--encryption-key=sixteen bytes or more"] * (seed % 2)
+                shutil.rmtree(self.vault, ignore_errors=True)
+                self.backup("create")
+                [path] = self.vault.glob(kind)
+                HARMS[harm](path, int(random.Random(f"{seed} {kind} {harm}").random() * path.stat().st_size))
+                is_optional = harm == "remove" and kind in ("sandstore-backup.copy", "index/*")
+                self.backup("verify", status=0 if is_optional else 1)
+                said, files = self.restored()
+                lost = {name for name in self.files if f"/{name} is not restored" in said}
+                self.assertTrue(files == {name: self.files[name] for name in self.files.keys() - lost}, said)
+                self.assertEqual(self.status, int(bool(lost)))
+                self.assertLessEqual(len(lost), 0 if not KINDS[kind] else 1 if harm == "flip" else len(self.files) - 1)
+                self.assertEqual(json.loads(self.backup("create", "--json").splitlines()[0])["new_chunks"], len(lost))
+                self.backup("verify")
+                self.assertEqual(list(self.vault.glob("backups/*.damage")), [])
+
+    def test_a_manifest_without_a_copy_loses_only_its_damaged_records(self, seeds=(0,)):
+        for seed in seeds:
+            self.key = ["--encryption-key=sixteen bytes or more"] * (seed % 2)
+            shutil.rmtree(self.vault, ignore_errors=True)
+            self.backup("create")
+            [manifest] = self.vault.glob("backups/*.manifest")
+            manifest.with_suffix(".copy").unlink()
+            size, source = manifest.stat().st_size, random.Random(seed)
+            for at in 3, 8, 30, size - 1, *(int((part + source.random()) * size / 12) for part in range(12)):
+                with self.subTest(seed=seed, at=at):
+                    flip(manifest, at)
+                    try:
+                        _, files = self.restored(status=1)
+                    finally:
+                        flip(manifest, at)
+                    found, written = ({(os.path.basename(name), content) for name, content in each.items()}
+                                      for each in (files, self.files))
+                    self.assertTrue(found <= written and len(found) >= len(written) - 1, sorted(files))
+
+    @harness.long_running
+    def test_more_seeds(self):
+        self.test_damage_costs_only_what_it_touches_and_the_next_backup_repairs_it(range(1, 6))
+        self.test_a_manifest_without_a_copy_loses_only_its_damaged_records(range(1, 6))
+
+    def test_every_name_and_clone_of_a_damaged_file_is_reported(self):
+        head, tail = bytes([1]) * (8 << 20), os.urandom(5000)
+        self.store.put("/long", head + tail)
+        self.store.fs("ln", "/long", "/other-name")
+        self.store.fs("clone", "/long", "/twin")
+        self.backup("create")
+        self.damage(tail)
+        said, files = self.restored(status=1)
+        self.assertEqual((files.keys(), said.count("is not restored: 5000 of its bytes")), (self.files.keys(), 3))
+        _, files = self.restored("--partial-files", status=1)
+        self.assertTrue(files["long"] == files["other-name"] == files["twin"] == head + bytes(5000))
+
+    def test_unnoticed_damage_is_found_by_rotating_shares_or_by_rereading(self):
+        total = json.loads(self.backup("create", "--json"))["chunk_bytes"]
+        self.assertEqual(sum(json.loads(self.backup("verify", "--read-percent=25", "--json"))["bytes"]
+                             for _ in range(4)), total)
+        for name in "folder-0/file-00", "folder-1/file-01":
+            self.damage(self.files[name][:32])
+        self.assertEqual(json.loads(self.backup("create", "--reread", "--json"))["new_chunks"], 2)
+        self.backup("verify")
+
+    def test_prune_keeps_the_only_copy_of_a_damaged_chunk(self):
+        self.backup("create")
+        self.store.fs("rm", "/folder-1/file-01")
+        self.backup("create")
+        [pack] = self.vault.glob("packs/*")
+        intact = pack.read_bytes()
+        self.damage(self.files["folder-2/file-02"])
+        self.backup("prune", "--keep=1")
+        self.assertTrue(pack.exists())
+        pack.write_bytes(intact)
+        self.backup("prune", "--keep=1")
+        self.assertFalse(pack.exists())
+        self.backup("verify")
+
+    def test_one_path_is_restored_to_its_place_or_elsewhere(self):
+        self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
+        self.store.fs("chmod", "710", "/folder-2")
+        self.backup("create")
+        self.damage(self.files["folder-1/file-01"][:32])
+        inside = {name[9:]: content for name, content in self.files.items() if name.startswith("folder-2/")}
+        link = {"link": self.files["folder-0/file-03"]}
+        self.assertEqual(self.restored("--path=/folder-2", status=0)[1], inside | link)
+        self.assertEqual(self.restored("--path=/folder-2/link", status=0)[1], link)
+        self.assertEqual(self.restored("--path=/folder-1/file-01", status=1)[1], {})
+        for path, why in ("/folder-2", "not empty"), ("/folder-2/link", "already exists"), ("/none", "has no /none"):
+            self.assertIn(why, self.backup("restore", f"--path={path}", status=1))
+        self.backup("restore", "--path=", status=2)
+        self.store.fs("rm", "-r", "/folder-2")
+        for name in "link", "file-02":
+            self.backup("restore", f"--path=/folder-2/{name}")
+        self.assertEqual(self.store.fs("ls", "-a", "/folder-2").split(), [b"file-02", b"link"])
+        self.assertIn(b"drwx--x---", self.store.fs("ls", "-l", "/"))
+
+
+if __name__ == "__main__":
+    harness.main()
