@@ -42,8 +42,14 @@ if(NOT status EQUAL 0)  # The libraries need not come from Debian's packages.
 endif()
 install_files_below("${staging}/licenses" "${SANDSTORE_DOCDIR}/licenses" MESSAGE_NEVER)
 
-configure_file("${templates}/sandstore.service" "${staging}/sandstore.service" @ONLY)
-file(INSTALL "${staging}/sandstore.service" DESTINATION "${prefix}/lib/systemd/system")
+set(units sandstore.service)
+if(SANDSTORE_TOOLS STREQUAL "all")
+    list(APPEND units sandstore-backup.service sandstore-backup.timer)
+endif()
+foreach(unit IN LISTS units)
+    configure_file("${templates}/${unit}" "${staging}/${unit}" @ONLY)
+    file(INSTALL "${staging}/${unit}" DESTINATION "${prefix}/lib/systemd/system")
+endforeach()
 
 if(SANDSTORE_MOUNT STREQUAL "fuse")
     configure_file("${templates}/mount.sandstore" "${staging}/mount.sandstore" @ONLY)

@@ -97,6 +97,15 @@ class Chart(Rendering):
             if key.startswith(("Secret/", "PersistentVolumeClaim/")):
                 self.assertIn("helm.sh/resource-policy: keep", text, key)
 
+    def test_backups_to_s3_need_no_claim(self):
+        bucket = "{0}.s3.bucket=vault,{0}.s3.endpoint=https://s3.example.com,{0}.s3.existingSecret=keys,"
+        objects = self.render(bucket.format("backup") + bucket.format("restore") +
+                              "backup.enabled=true,backup.keepMonthly=6,backup.readPercent=5,restore.directory=old")
+        self.assertNotIn("sandstore-backups", "".join(objects.values()))
+        self.assertRegex(objects["CronJob/sandstore-backup"],
+                         r"(?s)s3://vault/sandstore\n.*--keep-monthly=6.*--read-percent=5.*s3.example.com.*keys")
+        self.assertRegex(objects["Job/sandstore-restore"], r"(?s)s3://vault/old\n.*s3.example.com.*keys")
+
     def test_existing_secrets_and_disabled_apis_leave_nothing_behind(self):
         objects = self.render("auth.existingSecret=a,tls.enabled=true,tls.existingSecret=t,encryption.enabled=true,"
                               "encryption.existingSecret=e,backup.enabled=true,backup.existingClaim=b,"
@@ -183,6 +192,7 @@ class Chart(Rendering):
                 ("tls.enabled=yes", "enabled"), ("persistence.size=10GB", "size"), ("config.peers=a", "peers"),
                 ("backup.schedule=daily", "schedule"), ("ingress.enabled=true", "ingress.hosts"),
                 ("ingress.enabled=true,ingress.hosts.s3=a,s3.enabled=false", "s3.enabled"),
+                ("backup.s3.bucket=vault", "endpoint"),
                 ("encryption.formerSecret=old", "encryption.enabled"),
                 ("image.digest=latest", "digest"), ("extraVolumes[0].name=data", "extraVolumes"),
                 ("tls.enabled=true,tls.existingSecret=a,tls.certificateSecret=b", "not both"),

@@ -424,6 +424,15 @@ groups:
           summary: "{{ $labels.instance }} cannot reach etcd"
           description: "The cluster stays available, but nodes cannot join or discover changed addresses."
           runbook: docs/operations/troubleshooting.md#etcd-is-unreachable
+      - alert: SandstoreBackupOld
+        expr: time() - max by (job) (sandstore_backup_last_success_timestamp_seconds{job="sandstore"}) > 36 * 3600
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last good backup is more than 36 hours old"
+          description: "Later backups have not run, have failed, or lack data. Read the log of `backup create`."
+          runbook: docs/operations/troubleshooting.md#the-last-backup-is-old
       - alert: SandstoreCertificateEnds
         expr: 0 < sandstore_tls_certificate_expires_seconds{job="sandstore"} < time() + 14 * 86400
         for: 10m

@@ -682,6 +682,21 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreVersionsMixed", alertstate="firing"}) or vector(0)
         eval_time: 520m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreBackupOld
+    interval: 1m
+    input_series:
+      - series: 'sandstore_backup_last_success_timestamp_seconds{job="sandstore", instance="node-1"}'
+        values: '-128400x40 2400x40'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreBackupOld", alertstate="firing"}) or vector(0)
+        eval_time: 15m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreBackupOld", alertstate="firing"}) or vector(0)
+        eval_time: 35m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreBackupOld", alertstate="firing"}) or vector(0)
+        eval_time: 60m
+        exp_samples: [{labels: '{}', value: 0}]
   - name: SandstoreCertificateEnds
     interval: 1m
     input_series:

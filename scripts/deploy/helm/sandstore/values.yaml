@@ -190,14 +190,25 @@ backup:
   enabled: false
   schedule: "0 2 * * *"
   keep: 14
+  keepDaily: 0  # Also keep the last backup of this many days,
+  keepWeekly: 0  # weeks
+  keepMonthly: 0  # and months.
+  readPercent: 0  # The share of the stored data to verify after each backup.
+  # A bucket at another service, instead of a claim.
+  s3: {}
+  #   bucket: vault
+  #   endpoint: https://s3.example.com
+  #   region: eu-west-1  # Optional.
+  #   existingSecret: vault-keys  # Its keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, https_proxy.
   existingClaim: ""  # Empty: create a claim, which uninstalling keeps.
   size: 20Gi
   storageClass: ""
-  directory: ""  # On the claim. Empty: the name prefix, followed by -encrypted with encryption.
+  directory: ""  # On the claim or in the bucket. Empty: the name prefix, followed by -encrypted with encryption.
 
 # Restores a backup at the end of `helm install`. Upgrades ignore it.
 restore:
-  claim: ""  # Empty: no restore.
+  claim: ""  # Empty, and no s3: no restore.
+  s3: {}  # As backup.s3.
   directory: ""
   backup: ""  # The ID. Empty: the newest.
   encryptionSecret: ""  # For an encrypted backup: the Secret with its encryption-key.

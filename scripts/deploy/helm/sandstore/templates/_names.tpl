@@ -210,6 +210,11 @@ persistence.size={{ .persistence.size }},persistence.storageClass={{ .persistenc
 {{ .Values.backup.existingClaim | default (printf "%s-backups" (include "sandstore.name" .)) }}
 {{- end -}}
 
+{{/* The argument of a backup command. Takes a list of backup.s3 or restore.s3, and the directory. */}}
+{{- define "sandstore.backupAddress" -}}
+{{ with first . }}s3://{{ .bucket }}{{ else }}/backups{{ end }}/{{ last . }}
+{{- end -}}
+
 {{/* A backup directory is either encrypted or not, so turning encryption on starts another. */}}
 {{- define "sandstore.backupDirectory" -}}
 {{- $suffix := .Values.encryption.enabled | ternary "-encrypted" "" -}}

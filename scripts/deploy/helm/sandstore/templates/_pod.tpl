@@ -5,6 +5,7 @@ What the nodes, the jobs and the test have in common. These templates take a dic
   tls               off, optional or required
   encryptionSecret  the Secret to mount as /etc/sandstore/encryption-key; optional
   claim             the volume claim to mount at /backups; optional
+  s3                backup.s3 or restore.s3, for the steps of a job; optional
   renews            whether a sidecar renews the certificate; optional
   early             whether the pod may run before the release's objects exist; optional
 */}}
@@ -198,6 +199,16 @@ key. `subject` holds the arguments of `sandstore cert`. Kubernetes may run it ag
     {{- with .step.env }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  {{- with .s3 }}
+    - {name: AWS_ENDPOINT_URL_S3, value: {{ quote .endpoint }}}
+    {{- with .region }}
+    - {name: AWS_REGION, value: {{ quote . }}}
+    {{- end }}
+  {{- with .existingSecret }}
+  envFrom:
+    - secretRef: {name: {{ quote . }}}
+  {{- end }}
+  {{- end }}
   resources:
     {{- toYaml .root.Values.jobResources | nindent 4 }}
   volumeMounts:

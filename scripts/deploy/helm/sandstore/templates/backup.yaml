@@ -1,7 +1,8 @@
 {{- if .Values.backup.enabled }}
-{{- $claim := include "sandstore.backupClaim" . }}
-{{- $directory := printf "/backups/%s" (include "sandstore.backupDirectory" .) }}
-{{- $job := dict "root" . "tls" (include "sandstore.tls" .) "claim" $claim "retries" 3 }}
+{{- $s3 := .Values.backup.s3 }}
+{{- $claim := empty $s3 | ternary (include "sandstore.backupClaim" .) "" }}
+{{- $directory := include "sandstore.backupAddress" (list $s3 (include "sandstore.backupDirectory" .)) }}
+{{- $job := dict "root" . "tls" (include "sandstore.tls" .) "claim" $claim "s3" $s3 "retries" 3 }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -12,11 +13,20 @@ spec:
   jobTemplate:
     spec:
       {{- $create := dict "name" "create" "args" (list "backup" "create" $directory) }}
-      {{- $keep := printf "--keep=%d" (int .Values.backup.keep) }}
-      {{- $prune := dict "name" "prune" "args" (list "backup" "prune" $directory $keep) }}
-      {{- $backup := dict "steps" (list $create $prune) "encryptionSecret" (include "sandstore.encryptionSecret" .) }}
+      {{- $prune := list "backup" "prune" $directory (printf "--keep=%d" (int .Values.backup.keep)) }}
+      {{- range $period := list "Daily" "Weekly" "Monthly" }}
+      {{- with get $.Values.backup (print "keep" $period) }}
+      {{- $prune = append $prune (printf "--keep-%s=%d" (lower $period) (int .)) }}
+      {{- end }}
+      {{- end }}
+      {{- $steps := list $create (dict "name" "prune" "args" $prune) }}
+      {{- with .Values.backup.readPercent }}
+      {{- $verify := list "backup" "verify" $directory (printf "--read-percent=%d" (int .)) }}
+      {{- $steps = append $steps (dict "name" "verify" "args" $verify) }}
+      {{- end }}
+      {{- $backup := dict "steps" $steps "encryptionSecret" (include "sandstore.encryptionSecret" .) }}
       {{- include "sandstore.jobSpec" (merge $backup $job) | nindent 6 }}
-{{- if not .Values.backup.existingClaim }}
+{{- if not (or $s3 .Values.backup.existingClaim) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

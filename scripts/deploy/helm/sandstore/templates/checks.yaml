@@ -34,12 +34,23 @@
 {{- end }}
 {{- end }}
 
-{{- with .Values.restore }}
-{{- if and (values . | compact) (not (and .claim .directory)) }}
-{{- fail "a restore needs both restore.claim and restore.directory" }}
+{{- range list .Values.backup.s3 (.Values.restore).s3 | compact }}
+{{- if not (and .bucket .endpoint) }}
+{{- fail "backup.s3 and restore.s3 need a bucket and an endpoint" }}
 {{- end }}
-{{- $own := list (include "sandstore.backupClaim" $) (include "sandstore.backupDirectory" $) }}
-{{- if and $.Release.IsInstall $.Values.backup.enabled (deepEqual $own (list .claim .directory)) (not .backup) }}
+{{- end }}
+{{- if or (and .Values.backup.s3 .Values.backup.existingClaim) (and (.Values.restore).s3 (.Values.restore).claim) }}
+{{- fail "give a backup or a restore a claim or s3, not both" }}
+{{- end }}
+
+{{- with .Values.restore }}
+{{- if and (values . | compact) (not (and (or .claim .s3) .directory)) }}
+{{- fail "a restore needs restore.directory, and restore.claim or restore.s3" }}
+{{- end }}
+{{- $store := ($.Values.backup.s3).bucket | default (include "sandstore.backupClaim" $) }}
+{{- $own := list $store (include "sandstore.backupDirectory" $) }}
+{{- $source := list ((.s3).bucket | default .claim) .directory }}
+{{- if and $.Release.IsInstall $.Values.backup.enabled (deepEqual $own $source) (not .backup) }}
 {{- fail "set restore.backup: this release backs up into restore.directory, so the newest backup could be its own" }}
 {{- end }}
 {{- end }}

@@ -47,12 +47,13 @@ not depend on a working cluster. Where Helm cannot look, as in `helm template`, 
 {{- end }}
 
 {{- with .Values.restore }}
-{{- if .claim }}
+{{- if or .claim .s3 }}
+{{- $source := include "sandstore.backupAddress" (list .s3 .directory) }}
 {{- $await := list "health" "--wait=30m" (printf "--http=%s:9400" (include "sandstore.service" $)) }}
-{{- $restore := list "backup" "restore" (printf "/backups/%s" .directory) (printf "--backup=%s" .backup) }}
+{{- $restore := list "backup" "restore" $source (printf "--backup=%s" .backup) }}
 ---
 {{ include "sandstore.hook" (dict "root" $ "tls" $tls "suffix" "-restore" "hook" "post-install" "keep" true
-  "retries" 3 "claim" .claim "encryptionSecret" .encryptionSecret
+  "retries" 3 "claim" .claim "s3" .s3 "encryptionSecret" .encryptionSecret
   "steps" (list (dict "name" "await-cluster" "args" $await) (dict "name" "restore" "args" $restore))) }}
 {{- end }}
 {{- end }}
