@@ -47,7 +47,7 @@ sandstore_library(runtime/sim USES runtime/trace)
 sandstore_library(net USES runtime/disk runtime/trace ALONE default_security default_wire)
 sandstore_library(net/http USES net ALONE http_wire)
 sandstore_library(net/tls USES net LINK PkgConfig::OPENSSL NEEDS openssl)
-sandstore_library(net/curl COLD USES net LINK PkgConfig::LIBCURL NEEDS curl)
+sandstore_library(net/curl COLD USES net LINK PkgConfig::LIBCURL NEEDS curl ALONE http_client)
 sandstore_library(net/fuse USES net LINK PkgConfig::FUSE3 NEEDS fuse)
 
 sandstore_library(actors/log USES runtime/disk)
@@ -74,7 +74,7 @@ sandstore_library(actors/groups COLD USES actors/frontend actors/range
                   HOT group_actors group_host group_host_pulse group_host_shards group_pulse)
 sandstore_library(actors/shard USES actors/table)
 
-sandstore_library(client USES net actors/fs actors/objects ALONE no_tls)
+sandstore_library(client USES net actors/fs actors/objects actors/stripe ALONE no_tls)
 include(scripts/cmake/client-library.cmake)
 
 # Only this file knows the commit, so that a new commit rebuilds nothing else. The image build has no .git.
@@ -138,17 +138,18 @@ sandstore_library(apps/demo COLD USES apps/common)
 sandstore_library(apps/fsck COLD USES apps/common HOT chunk_check volume_check)
 sandstore_library(apps/doctor COLD USES apps/common apps/config actors/etcd)
 sandstore_library(apps/backup COLD USES apps/common actors/range actors/root runtime/pages
-                  HOT chunk_stream exported_namespace scratch scratch_env tar_reader tar_writer)
+                  HOT chunk_format chunk_queue chunk_saver chunk_stream exported_namespace manifest namespace_export
+                  pack_index record_file scratch scratch_env stored_chunks tar_reader tar_writer verifier)
 sandstore_library(apps/node COLD USES apps/common apps/config actors/groups actors/status actors/stripe runtime/pages)
 sandstore_library(apps/trace COLD USES apps/common actors/groups actors/status actors/stripe)
 sandstore_library(apps/cluster COLD USES apps/backup apps/node actors/etcd ALONE cluster_init cluster_recover)
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
-sandstore_library(apps/s3 COLD USES apps/backup apps/fs services/s3/protocol NEEDS openssl)
+sandstore_library(apps/s3 COLD USES apps/backup apps/fs net/curl services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd NEEDS openssl)
 sandstore_library(apps/minio COLD USES apps/access apps/gateways apps/node apps/s3 NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/lifecycle
-                  services/search/snapshots NEEDS search)
+                  services/search/snapshots net/curl NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/search_command COLD USES apps/common services/search/indexer NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)

@@ -129,7 +129,7 @@ int run_address_command(int argc, char** argv, const FsSpec& own, const AddressW
     add_selection_flags(&spec);
     if (tls_module().open_buckets != nullptr) {
         spec.groups.push_back({"Service (credentials default to AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)",
-                               {"endpoint_url", "region", "no_sign_request", "ca_bundle"}});
+                               {"endpoint_url", "region", "no_sign_request", "ca_bundle", "retry_for"}});
     }
     const std::string notes =
         str_cat("An address is a local path, :/PATH in the cluster, or s3://BUCKET/KEY.\n", own.notes);
