@@ -100,6 +100,7 @@ bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes) {
 
 bool has_too_few_copies(const ChunkCopies& chunk, const CopyHomes& nodes) {
     const auto counts = [&](const std::string& node) {
+        if (nodes.gone.contains(node)) return false;
         return chunk.holders.contains(node) || (nodes.stays(node) && !nodes.answers(node));
     };
     return static_cast<size_t>(std::ranges::count_if(chunk.places, counts)) < nodes.copies_of(chunk);

@@ -256,7 +256,12 @@ void Mover::know_nodes(Round& round, Context& context) {
     nodes.homes = data_nodes_of(members);
     if (members.voters().empty()) nodes.homes = listed_;
     for (const std::string& node : nodes.homes) {
-        if (up_.contains(node)) continue;
+        // A node keeps listing the chunks of its last disk after that has failed. It is replaced like one that is down.
+        const auto stats = stats_.find(node);
+        if (up_.contains(node) && (stats == stats_.end() || stats->second.problem().empty())) {
+            away_since_us_.erase(node);
+            continue;
+        }
         const uint64_t since_us = away_since_us_.try_emplace(node, context.now_us()).first->second;
         if (context.now_us() - since_us >= settings_.repair_delay_us()) nodes.gone.insert(node);
     }

@@ -182,6 +182,30 @@ TEST_F(MoverTest, a_node_away_for_longer_than_the_delay_gets_its_copies_made_els
     EXPECT_EQ(fetches, Names{"node-4 1"});
 }
 
+TEST_F(MoverTest, replicas_on_a_last_disk_that_stays_broken_do_not_count_and_are_rebuilt) {
+    place(1, {"node-1", "node-2", "node-3"});
+    for (const char* node : {"node-1", "node-2", "node-3"}) hold(node, {1});
+    lead();
+    const auto after = [&](uint64_t duration_us, const char* problem) {
+        pb::ChunkStats stats;
+        stats.set_node_id("node-3");
+        stats.set_problem(problem);
+        kit.deliver(message_of(stats), Address("node-3", pb::ACTOR_CHUNKS));
+        for (const uint64_t end_us = kit.now_us() + duration_us; kit.now_us() < end_us;) round();
+        return round();
+    };
+    EXPECT_EQ(after(kDelayUs + 2 * kIntervalUs, "No such device").fewer(), 1u);
+    EXPECT_EQ(places.at(1), (Names{"node-1", "node-2", "node-3"})) << "no node can take over";
+    EXPECT_EQ(after(0, "").fewer(), 0u);
+
+    peer_up("node-4");
+    configure({"node-1", "node-2", "node-3", "node-4"});
+    after(0, "No such device");
+    EXPECT_EQ(fetches, Names{}) << "the delay begins again";
+    EXPECT_EQ(after(kDelayUs + 2 * kIntervalUs, "No such device").fewer(), 0u);
+    EXPECT_EQ(places.at(1), (Names{"node-1", "node-2", "node-4"}));
+}
+
 TEST_F(MoverTest, a_chunk_gets_as_many_copies_as_it_says_more_or_fewer) {
     place(1, {"node-1", "node-2", "node-3"});
     place(2, {"node-1", "node-2", "node-3"});
