@@ -61,10 +61,11 @@ int fs_setcoding(int argc, char** argv) {
                                                     "DATA+PARITY nodes, at most PARITY of them in one zone or rack. "
                                                     "Otherwise the command warns and files stay replicated.\n"
                                                     "`off` keeps files replicated; `inherit` uses "
-                                                    "the parent directory's setting. Files are\n"
-                                                    "encoded in the background once they have been unmodified for the "
-                                                    "nodes' --code-after, and remain readable and\n"
-                                                    "writable. Encoded data stays encoded until it is rewritten.\n"});
+                                                    "the parent directory's setting. Uploads are\n"
+                                                    "encoded as they are written. Other files are encoded in the "
+                                                    "background once they have been unmodified for the\n"
+                                                    "nodes' --code-after, and remain readable and writable. Encoded "
+                                                    "data stays encoded until it is rewritten.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::optional<FileCoding> coding = parse_coding(parsed.positionals.front());
