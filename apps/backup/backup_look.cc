@@ -107,15 +107,32 @@ int remove_backups(BackupDirectory& directory, const std::vector<std::string>& i
     return 0;
 }
 
-// The newest backup that omits nothing, or empty. Later backups lack data that only this one may still have.
-std::string newest_complete_backup(const BackupDirectory& directory) {
-    const std::vector<std::string> ids = directory.backup_ids();
+// Reads only the chunks that the listing or the damage notes put in doubt.
+bool has_lost_chunks(StoredChunks& stored, const BackupChunks& chunks) {
+    for (size_t i = 0; i < chunks.size(); ++i) {
+        const pb::BackupChunk chunk = chunks[i];
+        if (stored.is_listed(chunk) && !stored.damage().has(stored.locate(chunk).front().file)) continue;
+        if (Payload bytes; !stored.read(chunk, &bytes).empty() && bytes.empty()) return true;
+    }
+    return false;
+}
+
+// The newest of `ids` that omits nothing and has no known losses. Later backups lack data that only this one may still
+// have. If all have lost chunks, the newest that omits nothing; or empty.
+std::string newest_complete_backup(const BackupDirectory& directory, const std::vector<std::string>& ids) {
+    std::string newest_with_losses;
     for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
         std::string error;
+        BackupChunks chunks;
         const auto manifest = directory.read_manifest(*id, &error);
-        if (manifest != nullptr && manifest->header().omitted().empty()) return *id;
+        if (manifest == nullptr || !manifest->header().omitted().empty() || !manifest->read_chunks(&chunks)) continue;
+        for (pb::BackupEntry entry; manifest->next(&entry);) {
+        }
+        if (!manifest->problem().empty()) continue;
+        if (!has_lost_chunks(directory.chunks(), chunks)) return *id;
+        if (newest_with_losses.empty()) newest_with_losses = *id;
     }
-    return {};
+    return newest_with_losses;
 }
 
 // Null: told, and the exit status is 1.
@@ -245,10 +262,11 @@ int backup_prune(int argc, char** argv) {
     if (directory == nullptr) return 1;
     const bool is_by_periods =
         (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
+    const std::vector<std::string> candidates = directory->backup_ids();
     std::vector<std::string> ids = expired_backups(
-        directory->backup_ids(),
-        {is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly, FLAGS_keep_monthly});
-    if (const std::string complete = newest_complete_backup(*directory); std::erase(ids, complete) != 0) {
+        candidates, {is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly, FLAGS_keep_monthly});
+    const std::string complete = ids.empty() ? "" : newest_complete_backup(*directory, candidates);
+    if (std::erase(ids, complete) != 0) {
         backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
     }
     if (!FLAGS_prune_dry_run) return remove_backups(*directory, ids);

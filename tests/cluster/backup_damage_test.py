@@ -132,6 +132,27 @@ class Damage(harness.ClusterTest):
         self.assertFalse(pack.exists())
         self.backup("verify")
 
+    def test_prune_keeps_the_last_intact_backup(self):
+        def cut_manifest(backup):
+            for path in self.vault.glob(f"backups/{backup}.*"):
+                os.truncate(path, path.stat().st_size - 100)
+
+        def remove_pack(_):
+            next(path for path in self.vault.glob("packs/*") if content in path.read_bytes()).unlink()
+
+        def find_flipped_bit(_):
+            self.damage(content)
+            self.backup("verify", status=1)
+
+        for harm in cut_manifest, remove_pack, find_flipped_bit:
+            with self.subTest(harm=harm.__name__):
+                shutil.rmtree(self.vault, ignore_errors=True)
+                intact, content = self.backup("create").split()[0], os.urandom(5000)
+                self.store.put("/folder-1/file-01", content)
+                harm(self.backup("create").split()[0])
+                self.assertIn(f"keeping {intact}", self.backup("prune", "--keep=1"))
+                self.backup("verify", intact)
+
     def test_one_path_is_restored_to_its_place_or_elsewhere(self):
         self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
         self.store.fs("chmod", "710", "/folder-2")
