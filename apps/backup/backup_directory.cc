@@ -14,6 +14,7 @@
 #include "apps/backup/manifest_salvage.h"
 #include "apps/backup/scratch_env.h"
 #include "runtime/crc32c.h"
+#include "runtime/event_runtime.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
 
@@ -23,6 +24,7 @@ namespace {
 
 constexpr uint32_t kEncryptedFormat = 3;  // Of a directory: older programs must not add plain backups to it.
 constexpr uint64_t kDescriptionBytesMax = 64 << 10;
+constexpr uint64_t kBackupClockSkewMaxUs = 600'000'000;
 constexpr const char* kUnfinishedMark = "unfinished";
 constexpr const char* kDescriptionCopy = "sandstore-backup.copy";
 constexpr std::string_view kManifestSuffix = ".manifest";
@@ -193,6 +195,10 @@ std::vector<std::string> BackupDirectory::backup_ids() const {
     for (const std::string& name : manifest_files_)
         ids.insert(name.substr(0, name.rfind('.')).substr(name.find('/') + 1));
     return {ids.begin(), ids.end()};
+}
+
+bool BackupDirectory::is_from_the_future(const std::string& backup_id) const {
+    return backup_id > new_backup_id(SystemClock().wall_us() + kBackupClockSkewMaxUs);
 }
 
 std::unique_ptr<ManifestReader> BackupDirectory::read_manifest(const std::string& backup_id, std::string* error) const {

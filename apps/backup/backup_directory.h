@@ -40,6 +40,8 @@ class BackupDirectory {
 
     // --- Backups
     std::vector<std::string> backup_ids() const;  // Those that were complete when it was opened, oldest first.
+    // If so, its writer's clock or this machine's is wrong, and the ID does not tell which backup is newer.
+    bool is_from_the_future(const std::string& backup_id) const;
     // The directory must outlive the reader and the writer. Null: `error` says why.
     std::unique_ptr<ManifestReader> read_manifest(const std::string& backup_id, std::string* error) const;
     std::unique_ptr<BackupContents> salvage_manifest(const std::string& backup_id) const;

@@ -262,7 +262,11 @@ int backup_prune(int argc, char** argv) {
     if (directory == nullptr) return 1;
     const bool is_by_periods =
         (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
-    const std::vector<std::string> candidates = directory->backup_ids();
+    std::vector<std::string> candidates = directory->backup_ids();
+    for (; !candidates.empty() && directory->is_from_the_future(candidates.back()); candidates.pop_back()) {
+        backup_says(str_cat("keeping ", candidates.back(),
+                            " as well: it is dated in the future; check the clock, or remove it with `backup delete`"));
+    }
     std::vector<std::string> ids = expired_backups(
         candidates, {is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly, FLAGS_keep_monthly});
     const std::string complete = ids.empty() ? "" : newest_complete_backup(*directory, candidates);

@@ -214,6 +214,12 @@ int restore_from_directory(const std::string& path, Client& client, RestoreSelec
     if (directory == nullptr) return backup_failed(error);
     const std::vector<std::string> ids = directory->backup_ids();
     if (ids.empty()) return backup_failed(str_cat(path, ": contains no complete backup"));
+    if (FLAGS_backup.empty() && directory->is_from_the_future(ids.back()) &&
+        !directory->is_from_the_future(ids.front())) {
+        return backup_failed(str_cat(path, ": backup ", ids.back(),
+                                     " is dated in the future and may not be the newest; ",
+                                     "check the clock, or select a backup with --backup"));
+    }
     const std::string id = FLAGS_backup.empty() ? ids.back() : FLAGS_backup;
     if (std::ranges::find(ids, id) == ids.end()) {
         return backup_failed(str_cat(path, ": no such backup: ", id, "; `sandstore backup list` shows the IDs"));

@@ -153,6 +153,16 @@ class Damage(harness.ClusterTest):
                 self.assertIn(f"keeping {intact}", self.backup("prune", "--keep=1"))
                 self.backup("verify", intact)
 
+    def test_a_backup_from_the_future_does_not_displace_the_newest(self):
+        old, future = self.backup("create").split()[0], "29990101T000000.000000Z"
+        shutil.copy(self.vault / f"backups/{old}.manifest", self.vault / f"backups/{future}.manifest")
+        self.store.put("/new", b"new")
+        newest = self.backup("create").split()[0]
+        self.backup("prune", "--keep=1")
+        self.assertEqual({path.stem for path in self.vault.glob("backups/*.manifest")}, {newest, future})
+        self.assertIn("dated in the future", self.backup("restore", "--into=/back", status=1))
+        self.assertIn("new", self.restored(f"--backup={newest}", status=0)[1])
+
     def test_one_path_is_restored_to_its_place_or_elsewhere(self):
         self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
         self.store.fs("chmod", "710", "/folder-2")
