@@ -307,7 +307,7 @@ bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes
             needed.put(identity_of(chunk), chunk);
         }
     }
-    const ChunkSaver::Freed freed = ChunkSaver(*chunks_, {}).keep_only(needed);
+    const ChunkSaver::Freed freed = ChunkSaver(*chunks_, {.rescues_first = false}).keep_only(needed);
     *removed = freed.chunks;
     *removed_bytes = freed.bytes;
     damage_->replace();

@@ -26,6 +26,7 @@ ChunkSaver::ChunkSaver(StoredChunks& stored, Options options)
         const bool may_be_torn = !pack.is_indexed && stored_.storage().can_tear_writes();
         if (options_.rereads || may_be_torn || pack.bytes != pack.expected_bytes) examine(pack);
     }
+    if (!options_.rescues_first) return;
     // The intact chunks of a damaged pack are rescued first, because the cluster may no longer be able to give them.
     for (size_t i = 0; i < index_.packs().size(); ++i) {  // The loop adds packs.
         Pack& pack = index_.packs()[i];
@@ -165,34 +166,37 @@ void ChunkSaver::remove(const std::string& file) {
 }
 
 // A pack with the only copy of a needed chunk stays even if that is damaged: the fault may be the reader's, or pass.
-ChunkSaver::Freed ChunkSaver::delete_evacuated(const IsNeeded& is_needed) {
+void ChunkSaver::delete_evacuated(const IsNeeded& is_needed, Freed* freed) {
     sync();
-    Freed freed;
-    std::set<std::string> remaining;
     for (Pack& pack : index_.packs()) {
-        const pb::BackupPack contents = pack.is_leaving ? index_.contents_of(pack) : pb::BackupPack();
+        if (!pack.is_leaving || pack.is_gone) continue;
+        const pb::BackupPack contents = index_.contents_of(pack);
         const auto is_only_here = [&](pb::BackupChunk chunk) { return is_needed(chunk) && !reuse_packed(&chunk); };
-        if (!pack.is_leaving || std::ranges::any_of(contents.chunks(), is_only_here)) {
-            if (!pack.is_gone) remaining.insert(pack.file);
-            continue;
-        }
-        SANDSTORE_CHECK(!pack.is_gone, pack.file, " is deleted twice");
+        if (std::ranges::any_of(contents.chunks(), is_only_here)) continue;
         remove(pack.file);
         pack.is_gone = true;
         for (const pb::BackupChunk& chunk : contents.chunks()) {
-            if (!is_needed(chunk)) freed = {freed.chunks + 1, freed.bytes + stored_.format().stored_bytes(chunk)};
+            if (!is_needed(chunk)) *freed = {freed->chunks + 1, freed->bytes + stored_.format().stored_bytes(chunk)};
         }
+    }
+}
+
+void ChunkSaver::save_index() {
+    std::set<std::string> remaining;
+    for (const Pack& pack : index_.packs()) {
+        if (!pack.is_gone) remaining.insert(pack.file);
     }
     stored_.damage().forget_if([&](const std::string& file) {
         return !file.starts_with("backups/") && !remaining.contains(file) && !stored_.own_files().contains(file);
     });
     index_.save(true);
     sync();
-    return freed;
 }
 
 void ChunkSaver::finish() {
-    delete_evacuated(any_chunk);
+    Freed freed;
+    delete_evacuated(any_chunk, &freed);
+    save_index();
 }
 
 ChunkSaver::Freed ChunkSaver::keep_only(const ScratchMap<std::string, pb::BackupChunk>& needed) {
@@ -206,7 +210,7 @@ ChunkSaver::Freed ChunkSaver::keep_only(const ScratchMap<std::string, pb::Backup
         has_all = has_all && (has_own_file || reuse_packed(&chunk));
         return true;
     });
-    std::vector<Pack*> sparse;
+    std::multimap<uint64_t, Pack*> sparse;  // By the bytes that must be copied.
     for (Pack& pack : index_.packs()) {
         if (pack.is_gone || pack.is_leaving) continue;
         const pb::BackupPack contents = index_.contents_of(pack);
@@ -214,7 +218,8 @@ ChunkSaver::Freed ChunkSaver::keep_only(const ScratchMap<std::string, pb::Backup
         for (const pb::BackupChunk& chunk : contents.chunks())
             unused += is_needed(chunk) ? 0 : stored_.format().stored_bytes(chunk);
         // A pack of unknown contents may hold what is missing.
-        if (pack.expected_bytes == 0 ? has_all : unused >= pack.bytes / kUnusedShareOfPack) sparse.push_back(&pack);
+        if (pack.expected_bytes == 0 ? has_all : (!is_sound(pack) || unused >= pack.bytes / kUnusedShareOfPack))
+            sparse.emplace(pack.expected_bytes - unused, &pack);
     }
     // Deleting what needs no copying comes first, so that it works on a full disk.
     Freed freed;
@@ -224,18 +229,28 @@ ChunkSaver::Freed ChunkSaver::keep_only(const ScratchMap<std::string, pb::Backup
         freed = {freed.chunks + 1, freed.bytes + bytes};
         return true;
     });
-    for (Pack* pack : sparse) {
+    for (const auto& [used_bytes, pack] : sparse) {
         const pb::BackupPack contents = index_.contents_of(*pack);
         if (std::ranges::any_of(contents.chunks(), is_needed)) continue;
         remove(pack->file);
         pack->is_gone = true;
         freed = {freed.chunks + static_cast<uint64_t>(contents.chunks_size()), freed.bytes + pack->bytes};
     }
-    for (Pack* pack : sparse) {
-        if (!pack->is_gone) evacuate(pack, is_needed);
+    // A batch is one pack, or copies no more than has been freed, so free space for one pack is enough.
+    uint64_t batch_bytes = 0;
+    for (const auto& [used_bytes, pack] : sparse) {
+        if (pack->is_gone) continue;
+        if (batch_bytes != 0 && batch_bytes + used_bytes > freed.bytes) {
+            delete_evacuated(is_needed, &freed);
+            batch_bytes = 0;
+        }
+        if (batch_bytes == 0) sync();  // A bucket defers its deletes until then.
+        evacuate(pack, is_needed);
+        batch_bytes += used_bytes;
     }
-    const Freed by_copying = delete_evacuated(is_needed);
-    return {freed.chunks + by_copying.chunks, freed.bytes + by_copying.bytes};
+    delete_evacuated(is_needed, &freed);
+    save_index();
+    return freed;
 }
 
 }  // namespace sandstore

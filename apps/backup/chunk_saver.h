@@ -19,6 +19,7 @@ class ChunkSaver {
         bool rereads = false;                   // Trust no stored chunk without reading it.
         bool was_interrupted = false;           // The last writer may not have synced its files.
         std::function<void()> between = [] {};  // Called often during long work.
+        bool rescues_first = true;              // False leaves damaged packs to keep_only(), which frees space first.
     };
     struct Freed {
         uint64_t chunks = 0;
@@ -51,7 +52,8 @@ class ChunkSaver {
     void close_pack();
     void examine(const Pack& pack);
     void evacuate(Pack* pack, const IsNeeded& is_needed);
-    Freed delete_evacuated(const IsNeeded& is_needed);
+    void delete_evacuated(const IsNeeded& is_needed, Freed* freed);
+    void save_index();
     void remove(const std::string& file);
 
     StoredChunks& stored_;

@@ -5,6 +5,7 @@ import os
 import pathlib
 import random
 import shutil
+import subprocess
 
 import harness
 
@@ -162,6 +163,42 @@ class Damage(harness.ClusterTest):
         self.assertEqual({path.stem for path in self.vault.glob("backups/*.manifest")}, {newest, future})
         self.assertIn("dated in the future", self.backup("restore", "--into=/back", status=1))
         self.assertIn("new", self.restored(f"--backup={newest}", status=0)[1])
+
+    def use_small_disk(self):
+        disk = self.folder / "disk"
+        disk.mkdir()
+        if harness.run(["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", str(disk)]).returncode != 0:
+            self.skipTest("needs root, to mount a tmpfs")
+        self.addCleanup(subprocess.run, ["umount", disk], check=True)
+        self.vault = disk / "vault"
+
+    def fill_disk(self, free_bytes):
+        (self.vault.parent / "filler").write_bytes(bytes(shutil.disk_usage(self.vault).free - free_bytes))
+
+    def test_prune_needs_free_space_for_only_one_pack(self):
+        self.use_small_disk()
+        self.backup("create")
+        for number in range(4):
+            for name in "kept", "deleted":
+                self.store.put(f"/{name}-{number}", os.urandom(200_000))
+            self.backup("create")
+            self.store.fs("rm", f"/deleted-{number}")
+        self.backup("create")
+        self.fill_disk(free_bytes=250_000)
+        self.backup("prune", "--keep=1")
+        self.assertGreater(shutil.disk_usage(self.vault).free, 1_000_000)
+        self.backup("verify")
+
+    def test_a_damaged_pack_does_not_stop_prune_on_a_full_disk(self):
+        self.use_small_disk()
+        self.backup("create")
+        self.store.fs("rm", "/folder-0/file-00", "/folder-2/file-02")
+        self.backup("create")
+        self.damage(self.files["folder-2/file-02"])
+        self.backup("verify", status=1)
+        self.fill_disk(free_bytes=0)
+        self.backup("prune", "--keep=1")
+        self.backup("verify")
 
     def test_one_path_is_restored_to_its_place_or_elsewhere(self):
         self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
