@@ -139,7 +139,10 @@ bool RestoreTarget::add(const pb::BackupEntry& entry, uint64_t same_as) {
         return false;
     }
     if (entry.other_name()) {
-        writer_->add_name(entry);
+        // The link of an earlier run leads to the incomplete file if that has been written again.
+        const bool is_stale =
+            inode != 0 && (replaced_inodes_.contains(inode) || !comparer_->difference(entry, inode).empty());
+        if (!is_stale || remove_existing(entry, inode)) writer_->add_name(entry);
         return false;
     }
     if (inode != 0 && comparer_->difference(entry, inode).empty()) {
@@ -148,6 +151,7 @@ bool RestoreTarget::add(const pb::BackupEntry& entry, uint64_t same_as) {
         return false;
     }
     if (inode != 0 && !remove_existing(entry, inode)) return false;
+    if (inode != 0 && entry.has_other_names()) replaced_inodes_.put(inode);
     if (entry.type() != pb::FILE_TYPE_NONE) {
         writer_->add_node(entry);
         return false;

@@ -80,6 +80,7 @@ class RestoreTarget {
     std::unique_ptr<TreeComparer> comparer_;
     uint64_t compared_inode_ = 0;
     uint64_t kept_files_ = 0;
+    ScratchMap<uint64_t> replaced_inodes_;  // Incomplete files of an earlier run that have hard links.
     std::string error_;
 };
 

@@ -200,6 +200,18 @@ class Damage(harness.ClusterTest):
         self.backup("prune", "--keep=1")
         self.backup("verify")
 
+    def test_a_resumed_restore_relinks_a_file_that_was_damaged(self):
+        self.store.fs("ln", "/folder-2/file-02", "/link")
+        stray = f"/.restore-back-{self.backup('create').split()[0]}/stray"
+        self.store.fs("mkdir", "-p", stray)  # Stops the first run after it has made the links.
+        [pack] = self.vault.glob("packs/*")
+        intact = pack.read_bytes()
+        self.damage(self.files["folder-2/file-02"])
+        self.assertIn("not in the backup", self.backup("restore", "--into=/back", "--partial-files", status=1))
+        self.store.fs("rm", "-r", stray)
+        pack.write_bytes(intact)
+        self.assertTrue(self.restored(status=0)[1] == self.files | {"link": self.files["folder-2/file-02"]})
+
     def test_one_path_is_restored_to_its_place_or_elsewhere(self):
         self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
         self.store.fs("chmod", "710", "/folder-2")
