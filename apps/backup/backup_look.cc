@@ -204,12 +204,13 @@ int backup_verify(int argc, char** argv) {
                 "sandstore backup verify DIR [BACKUP...]", 10'000, {"read_percent", "json"});
     spec.notes =
         "Reports damaged chunks and the files that they affect. The next `backup create` copies damaged data again.\n"
-        "Exit status: 0 intact, 1 damaged.\n";
+        "Exit status: 0 intact, 1 damaged or no backup.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kRead);
     std::vector<std::string> ids;
     if (directory == nullptr || !chosen_backups(*directory, parsed, &ids)) return 1;
+    if (ids.empty()) return backup_failed(str_cat(directory->path(), ": contains no complete backup"));
     catch_interrupts();
     const VerifiedShare share = VerifiedShare::next_in(directory->chunks().storage(), FLAGS_read_percent);
     Verifier verifier(*directory, share);

@@ -212,6 +212,11 @@ class Damage(harness.ClusterTest):
         pack.write_bytes(intact)
         self.assertTrue(self.restored(status=0)[1] == self.files | {"link": self.files["folder-2/file-02"]})
 
+    def test_verify_fails_without_any_backup(self):
+        self.backup("create")
+        shutil.rmtree(self.vault / "backups")
+        self.assertIn("contains no complete backup", self.backup("verify", status=1))
+
     def test_one_path_is_restored_to_its_place_or_elsewhere(self):
         self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
         self.store.fs("chmod", "710", "/folder-2")
