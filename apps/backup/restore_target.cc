@@ -2,10 +2,12 @@
 
 #include <map>
 
+#include "actors/fs/limits.h"
 #include "actors/objects/object_keys.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/remove_tree.h"
 #include "client/calls.h"
+#include "runtime/crc32c.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -34,7 +36,8 @@ Result<std::vector<pb::DirectoryEntry>> list_page(Client& client, const std::str
 RestoreTarget::RestoreTarget(Client& client, std::string into, std::string backup_id)
     : client_(client), into_(tidy_path(into)) {
     const std::string parent = into_.substr(0, into_.rfind('/') + 1);
-    const std::string name = base_name(into_);
+    std::string name = base_name(into_);
+    if (str_cat(".restored-", name, "-", backup_id).size() > kNameBytesMax) name = str_format("%08x", crc32c(name));
     work_ = str_cat(parent, ".restore-", name.empty() ? "" : str_cat(name, "-"), backup_id);
     done_ = str_cat(parent, ".restored-", name.empty() ? "" : str_cat(name, "-"), backup_id);
 }

@@ -217,6 +217,11 @@ class Damage(harness.ClusterTest):
         shutil.rmtree(self.vault / "backups")
         self.assertIn("contains no complete backup", self.backup("verify", status=1))
 
+    def test_a_directory_with_the_longest_name_is_restored(self):
+        self.backup("create")
+        self.backup("restore", "--path=/folder-2", f"--into=/{'n' * 255}")
+        self.assertEqual(self.store.cat(f"/{'n' * 255}/file-02"), self.files["folder-2/file-02"])
+
     def test_one_path_is_restored_to_its_place_or_elsewhere(self):
         self.store.fs("ln", "/folder-0/file-03", "/folder-2/link")
         self.store.fs("chmod", "710", "/folder-2")
