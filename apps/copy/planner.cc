@@ -27,6 +27,16 @@ TreeEntry behind_link(const CopyEnd& link) {
     }
 }
 
+// Without the permission to list, a missing key is denied like one that exists.
+bool may_exist(const CopyEnd& file) {
+    try {
+        return file.find().exists();
+    } catch (const std::runtime_error& why) {
+        if (!file.is_bucket() || file.tree->copier()->is_outage(why) || is_interrupted()) throw;
+        return true;
+    }
+}
+
 // The functions that return a bool say whether nothing is left behind: in the source of a move, or else in a
 // directory that is being removed.
 class CopyPlanner {
@@ -86,8 +96,7 @@ class CopyPlanner {
     static std::string as_prefix(const std::string& name) { return name.empty() ? "" : name + "/"; }
 
     void add(const CopyStep& step) {
-        // A user who cannot look at the destination gets an error here too.
-        if (source_in_target_ && step.name.starts_with(*source_in_target_) && job_.to.at(step.name).find().exists())
+        if (source_in_target_ && step.name.starts_with(*source_in_target_) && may_exist(job_.to.at(step.name)))
             refuse_overlap(job_);
         plan_.add(step);
     }

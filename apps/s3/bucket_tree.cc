@@ -23,6 +23,21 @@ std::optional<NamedValues> tags_if_readable(const Place& object, const Fields& h
     return std::nullopt;
 }
 
+// A directory bucket also identifies itself to a user who may read or write its objects, but not list them.
+Fields bucket_headers(const Place& prefix) {
+    try {
+        return prefix.list_first_key().headers;
+    } catch (const Refused& listing) {
+        if (listing.code != kAccessDenied.http) throw;
+        try {
+            return prefix.call_bucket({"HEAD", {}, {{kDirectoryHeader, "?"}}}).headers;
+        } catch (const Refused& head) {
+            if (head.code / 100 != 4 && head.code != kNotImplemented.http) throw;
+        }
+        throw;
+    }
+}
+
 class BucketTree final : public Tree, Copier {
  public:
     BucketTree(Endpoint& endpoint, ClusterTree& cluster, std::unique_ptr<Endpoint> owned = nullptr)
@@ -151,7 +166,7 @@ class BucketTree final : public Tree, Copier {
         const std::lock_guard lock(mutex_);
         if (const auto known = directories_.find(prefix.bucket); known != directories_.end()) return known->second;
         try {
-            Fields headers = prefix.list_first_key().headers;
+            Fields headers = bucket_headers(prefix);
             std::optional<std::string>& directory = directories_[prefix.bucket];
             if (headers[kBucketTypeHeader] == "directory") directory = headers[kDirectoryHeader];
             return directory;

@@ -137,6 +137,7 @@ Task<> create_bucket(Call& call) {
 
 Task<> head_bucket(Call& call) {
     if (call.bucket->is_directory()) call.add_header(kBucketTypeHeader, "directory");
+    identify_directory(call);
     call.add_header("x-amz-bucket-region", call.options.region);
     return call.answer(kOk);
 }

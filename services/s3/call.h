@@ -57,6 +57,8 @@ class Call {
                    const pb::ObjectVersion* existing = nullptr);
     // As has_right() on `object`, for a response header that is left out without the permission.
     bool may_show(std::string_view action) const;
+    // HeadBucket with kDirectoryHeader needs no s3:ListBucket on a directory bucket where the caller may use some key.
+    bool may_identify_bucket() const;
     [[noreturn]] void deny() const;              // The one that was asked for last.
     void demand_right(std::string_view action);  // On what the request names.
     // A version that is there and no marker, if they may do this with it. Who may not list is not told what is missing.

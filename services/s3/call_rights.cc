@@ -4,6 +4,7 @@
 #include "services/s3/call.h"
 #include "services/s3/condition_keys.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -109,6 +110,14 @@ bool Call::may_show(std::string_view action) const {
     if (authorization_->is_unrestricted(action, bucket.get())) return true;
     const std::string resource = resource_of(request.bucket, request.key);
     return authorization_->allows(permission_for(action_on(action, version()), resource, &object), bucket.get());
+}
+
+bool Call::may_identify_bucket() const {
+    if (operation != "HeadBucket" || !request.headers.contains(kDirectoryHeader) || !bucket->is_directory())
+        return false;
+    const std::string keys = resource_of(request.bucket, "") + "/";
+    return authorization_->may_allow("s3:PutObject", keys, *bucket) ||
+           authorization_->may_allow("s3:GetObject", keys, *bucket);
 }
 
 // Some operations learn only from their body what they need permission for. Before that body is read, this refuses a

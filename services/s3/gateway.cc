@@ -88,7 +88,7 @@ Task<> Gateway::dispatch(Call& call) {
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
         call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);
-    } else if (operation.check == Operation::kBefore) {
+    } else if (operation.check == Operation::kBefore && !call.may_identify_bucket()) {
         call.demand_right(operation.action);
     }
     // Tags and other attributes can change while the ETag stays, so these reads never answer "not modified".

@@ -192,6 +192,30 @@ class Addresses(ToolsTest):
         self.ok(ada, "cp", "source/empty", ":/lake/keep/old/it")
         self.refused("overlap", ada, "mv", "-r", ":/lake/keep", "s3://lake/keep/old")
 
+    def test_a_user_who_can_only_upload_does_not_overwrite_the_source(self):
+        ada = self.lake_user({"Action": "s3:PutObject"})
+        write_tree("nested", {"x": b"outer", "in/x": b"inner"})
+        self.ok(ada, "cp", "-r", "nested", ":/lake/in")
+        for target in ("s3://lake", "s3://lake/in/in"):
+            self.refused("overlap", ada, "cp", "-r", ":/lake/in", target)
+        for source, target in itertools.product(("nested", ":/lake/in"), ("s3://bucket/in", "s3://lake/beside")):
+            self.ok(ada, "cp", "-r", source, target)
+        self.assertEqual([self.read(":/lake/in/x"), self.read(":/lake/in/in/x")], [b"outer", b"inner"])
+
+    def test_mv_renames_for_a_user_who_cannot_list(self):
+        ada = self.lake_user({"Action": "s3:*Object"})
+        inode = re.search(rb"Inode: \d+\s", self.do("fs", "stat", "/lake/keep/it"))[0]
+        self.ok(ada, "mv", ":/lake/keep/it", "s3://lake/moved")
+        self.assertIn(inode, self.do("fs", "stat", "/lake/moved"))
+
+    def test_a_directory_bucket_identifies_itself_only_to_its_users(self):
+        keys = self.lake_user({"Action": "s3:PutObject", "Resource": "arn:aws:s3:::lake/in/*"})
+        ada = self.s3_of(keys, region="north-1")
+        self.do("s3", "mb", "s3://deep", "--directory=/lake/deep")
+        self.assertEqual(ada.ask("HEAD", "lake").status, 403)
+        for bucket, status in (("lake", 200), ("deep", 403)):
+            self.assertEqual(ada.ask("HEAD", bucket, x_sandstore_directory="?").status, status)
+
     def test_a_malformed_variable_matters_only_where_it_is_used(self):
         node = self.nodes.nodes[0]
         malformed = {**self.root, "SANDSTORE_SERVERS": "tcp://127.0.0.1:x", "SANDSTORE_TIMEOUT": "soon"}
