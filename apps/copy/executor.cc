@@ -25,7 +25,10 @@ constexpr std::chrono::seconds kQuietPeriod(1);
 class CopyExecutor {
  public:
     CopyExecutor(const CopyJob& job, CopyReport& report) : job_(job), report_(report) {
-        if (options_.moves && !job.renames) writers_.emplace();
+        if (!options_.moves || job.renames) return;
+        writers_.emplace();
+        const StorageLocation source = job.from.tree->locate(job.from.parent().path, options_.has_servers);
+        sees_locks_ = source.service == StorageLocation::kOwnCluster;
     }
 
     void run(CopyPlan& plan) {
@@ -264,6 +267,11 @@ class CopyExecutor {
     void check_has_no_writer(const FileCopy& file) const {
         if (writers_->has_writer(file.from, file.source))
             throw PathError(file.from.path, "is open for writing, so it was not deleted");
+        // The cluster does not record opens, so a lock is the only sign of an idle writer on another machine.
+        if (!sees_locks_ || !file.source.is_file()) return;
+        if (job_.cluster->is_locked(file.from.path,
+                                    file.source.inode != 0 ? file.source.inode : file.from.find().inode))
+            throw PathError(file.from.path, "is locked by a process on a mount, so it was not deleted");
     }
 
     void copy_content(const CopyStep& step, FileCopy& file) {
@@ -354,6 +362,7 @@ class CopyExecutor {
     const bool keeps_facts_ = !job_.has_bucket() && (job_.is_tree || options_.moves);
     const std::chrono::steady_clock::time_point planned_at_ = std::chrono::steady_clock::now();
     std::optional<FileWriters> writers_;
+    bool sees_locks_ = false;  // The sources of a move are files of the cluster at --servers.
     std::array<std::mutex, 64> inode_locks_;
     std::mutex mutex_;
     Steps copied_;  // Of this batch of a move. Guarded by `mutex_`.

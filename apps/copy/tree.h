@@ -116,6 +116,7 @@ class SharedTree : public FileTree {
  public:
     virtual void rename(const std::string& from, const std::string& to, bool replaces) = 0;
     virtual void remove_with_contents(const std::string& directory) = 0;
+    virtual bool is_locked(const std::string& path, uint64_t inode) = 0;        // On any mount. Thread safe.
     virtual void take_owner(const std::string& path, const TreeEntry& of) = 0;  // As far as the caller may.
 };
 

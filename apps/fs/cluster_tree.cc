@@ -158,6 +158,23 @@ void ClusterTree::rename(const std::string& from, const std::string& to, bool re
     throw_if_failed(str_cat(from, " -> ", to), client().rename(tidy_path(from), tidy_path(to), !replaces));
 }
 
+bool ClusterTree::is_locked(const std::string& path, uint64_t inode) {
+    const auto turn = lock();
+    for (const bool is_flock : {false, true}) {
+        pb::Query query;
+        pb::Lock& wanted = *query.mutable_test_lock()->mutable_lock();
+        wanted.set_inode(inode);
+        wanted.set_whole_file(is_flock);
+        wanted.set_type(pb::LOCK_TYPE_WRITE);  // Shared locks count too: an idle SQLite connection holds only one.
+        const Message reply = call_cluster(client(), message_of(std::move(query)));
+        const ClientStatus status(status_of_reply(reply));
+        if (status.code == pb::STATUS_ESTALE || status.message == kNotAtLevel0) return false;
+        throw_if_failed(path, status);
+        if (reply->query_result().has_lock()) return true;
+    }
+    return false;
+}
+
 void ClusterTree::take_owner(const std::string& path, const TreeEntry& of) {
     pb::SetAttributes set = facts_for(path, {}, {});
     set.set_gid(of.gid);

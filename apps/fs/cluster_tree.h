@@ -35,6 +35,7 @@ class ClusterTree final : public SharedTree {
     ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) override;
     void rename(const std::string& from, const std::string& to, bool replaces) override;
     void remove_with_contents(const std::string& directory) override;
+    bool is_locked(const std::string& path, uint64_t inode) override;
     void take_owner(const std::string& path, const TreeEntry& of) override;
 
  private:

@@ -1,5 +1,6 @@
 """cp, sync, ls and rm behave alike for local paths, :/PATH and s3://, and commands find the cluster by --servers."""
 import contextlib
+import fcntl
 import itertools
 import json
 import os
@@ -215,6 +216,22 @@ class Addresses(ToolsTest):
         self.assertEqual(ada.ask("HEAD", "lake").status, 403)
         for bucket, status in (("lake", 200), ("deep", 403)):
             self.assertEqual(ada.ask("HEAD", bucket, x_sandstore_directory="?").status, status)
+
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_mv_keeps_a_file_that_is_locked_on_another_mount(self):
+        ada = self.lake_user({"Action": "s3:*"})
+        for mount in ("here", "there"):
+            os.mkdir(mount)
+            self.do("mount", mount, "--subdir=/lake")
+            self.addCleanup(unmount, os.path.abspath(mount))
+        with open("there/keep/it", "rb") as file:  # Not for writing, which /proc would show.
+            for lock in (fcntl.flock, fcntl.lockf):
+                lock(file, fcntl.LOCK_SH)
+                for source in (":/lake/keep", "s3://lake/keep", "here/keep"):
+                    self.refused("is locked", ada, "mv", "-r", source, "s3://bucket")
+                lock(file, fcntl.LOCK_UN)
+            self.ok(ada, "mv", "-r", ":/lake/keep", "s3://bucket")
+        self.assertEqual(self.read("s3://bucket/it"), b"2")
 
     def test_a_malformed_variable_matters_only_where_it_is_used(self):
         node = self.nodes.nodes[0]
