@@ -11,6 +11,7 @@ namespace {
 
 constexpr size_t kPlannedNameBytesMax = 4096;           // PATH_MAX. It bounds the recursion.
 constexpr uint64_t kFirstStepNumber = 100'000'000'000;  // All have as many digits, so they sort as text.
+constexpr const char* kLinkToTarget = "is a symbolic link to its destination, which was therefore not replaced";
 
 // An empty object that stands for a directory.
 bool is_directory_marker(const std::string& name, const TreeEntry& entry) {
@@ -25,6 +26,10 @@ TreeEntry behind_link(const CopyEnd& link) {
         if (error.code != pb::STATUS_ELOOP && error.code != pb::STATUS_EACCES) throw;
         return {};
     }
+}
+
+bool is_link_to(const CopyEnd& link, const TreeEntry& source, const TreeEntry& target) {
+    return source.is_link() && target.exists() && is_same_file(behind_link(link), target);
 }
 
 // Without the permission to list, a missing key is denied like one that exists.
@@ -68,6 +73,7 @@ class CopyPlanner {
         const TreeEntry target = job_.to.is_bucket() ? TreeEntry() : job_.to.find(!options_.moves);
         if (source.is_directory() || target.is_directory())
             throw PathError((source.is_directory() ? job_.from : job_.to).path, ClientStatus(pb::STATUS_EISDIR));
+        if (is_link_to(job_.from, source, target)) throw PathError(job_.from.path, kLinkToTarget);
         if (job_.renames) return add({kTransfer, kRename, "", source, target});
         if ((job_.to.is_local() || job_.to.tree == job_.from.tree) && is_same_file(source, target))
             throw PathError(job_.to.path, "is the same file as " + job_.from.text());
@@ -182,6 +188,7 @@ class CopyPlanner {
             if (target.is_directory() && !options_.deletes)
                 return fail(job_.to, name, "the destination is a directory (--delete removes it and its contents)");
             if (source.is_link() && !behind_link(job_.from.at(name)).exists()) return skip(name, true);
+            if (is_link_to(job_.from.at(name), source, target)) return fail(job_.from, name, kLinkToTarget);
             if (source_in_target_ &&
                 (source_in_target_->starts_with(name + "/") || name.starts_with(*source_in_target_)))
                 refuse_overlap(job_);

@@ -233,6 +233,16 @@ class Addresses(ToolsTest):
             self.ok(ada, "mv", "-r", ":/lake/keep", "s3://bucket")
         self.assertEqual(self.read("s3://bucket/it"), b"2")
 
+    def test_a_link_does_not_replace_what_it_leads_to(self):
+        self.do("cp", "-r", "source", ":/real")
+        self.do("fs", "mkdir", "-p", "/links/keep")
+        self.do("fs", "ln", "-s", "../../real/keep/it", "/links/keep/it")
+        self.do("fs", "ln", "-s", "../real/deep", "/links/deep")
+        for command in ("mv :/links/keep/it :/real/keep", "mv -r :/links/keep :/real/keep",
+                        "cp -r :/links/keep :/real/keep", "sync --delete :/links :/real"):
+            self.refused("link to its destination", self.root, *command.split())
+        self.assertEqual({name: self.read(f":/real/{name}") for name in FILES}, FILES)
+
     def test_a_malformed_variable_matters_only_where_it_is_used(self):
         node = self.nodes.nodes[0]
         malformed = {**self.root, "SANDSTORE_SERVERS": "tcp://127.0.0.1:x", "SANDSTORE_TIMEOUT": "soon"}
