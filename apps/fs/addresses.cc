@@ -53,6 +53,8 @@ CopyCounts AddressTrees::copy_contents(const CopyEnd& from, const CopyEnd& to, c
 void AddressTrees::copy(const CopyEnd& from, CopyEnd to, const CopyOptions& options) {
     const bool is_mv = options.moves && !options.follows_aws_cli;
     const bool is_link = is_mv && !from.is_bucket() && name_to_unlink(from, "move").find().is_link();
+    if (is_mv && from.is_bucket() && from.path.ends_with('/') && !from.tree->is_directory(from.path))
+        throw PathError(from.text(), "no such object or prefix (404)");
     if (!is_link && means_contents(from, options)) return static_cast<void>(copy_contents(from, to, options));
     const bool has_slash = from.path.ends_with('/');
     if (has_slash && is_link) throw PathError(from.path, ClientStatus(pb::STATUS_ENOTDIR));

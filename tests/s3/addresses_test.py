@@ -243,6 +243,11 @@ class Addresses(ToolsTest):
             self.refused("link to its destination", self.root, *command.split())
         self.assertEqual({name: self.read(f":/real/{name}") for name in FILES}, FILES)
 
+    def test_mv_of_a_missing_prefix_fails(self):
+        for source in ("s3://bucket/typo", "s3://bucket/typo/"):
+            self.refused("no such object or prefix", self.root, "mv", "-r", source, "moved")
+        self.do("s3", "mv", "-r", "s3://bucket/typo/", "moved")  # As the AWS CLI.
+
     def test_a_malformed_variable_matters_only_where_it_is_used(self):
         node = self.nodes.nodes[0]
         malformed = {**self.root, "SANDSTORE_SERVERS": "tcp://127.0.0.1:x", "SANDSTORE_TIMEOUT": "soon"}
