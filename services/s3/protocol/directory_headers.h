@@ -10,8 +10,9 @@ inline constexpr const char* kBucketTypeHeader = "x-sandstore-bucket-type";
 // ETag, that changes when `s3 mv` has copied a file onto itself through another bucket.
 inline constexpr const char* kInodeHeader = "x-sandstore-inode";
 
-// A client that sends this header with HeadBucket, ListObjects, HeadObject or GetObject gets it back as INODE-BIRTH_TIME_US of the
-// bucket's directory. The path is not disclosed: the client looks it up with its own file permissions.
+// A client that sends this header with HeadBucket, ListObjects, HeadObject or GetObject gets it back as
+// INODE-BIRTH_TIME_US of the bucket's directory. The path is not disclosed: the client looks it up with its own file
+// permissions.
 inline constexpr const char* kDirectoryHeader = "x-sandstore-directory";
 
 }  // namespace sandstore::s3
