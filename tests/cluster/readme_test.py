@@ -168,8 +168,8 @@ class Readme(Reader):
             for command in commands:
                 self.follow(command)
             checked += [command for command in commands if command.prints]
-        interfaces = {command.text.split()[1] for command in checked if command.text.startswith("sandstore ")}
-        self.assertLessEqual({"fs", "s3", "kv", "search"}, interfaces)
+        for interface in (" :/", " s3://", "sandstore kv ", "sandstore search "):
+            self.assertIn(interface, "\n".join(command.text for command in checked))
         return checked
 
     def test_tour_works_and_its_data_outlives_the_leader(self):
