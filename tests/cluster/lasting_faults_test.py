@@ -45,7 +45,7 @@ class LastingFaults(ClusterTest):
         cluster = self.start()
         first = S3(cluster.nodes[0].s3_port)
         first.put("locked", x_amz_bucket_object_lock_enabled="true")
-        tomorrow = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
+        tomorrow = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
         version = first.put("locked/kept", b"", x_amz_object_lock_mode="COMPLIANCE",
                             content_md5="1B2M2Y8AsgTpgAmY7PhCfg==",
                             x_amz_object_lock_retain_until_date=tomorrow.strftime("%Y-%m-%dT%H:%M:%SZ"),
