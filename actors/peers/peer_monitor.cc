@@ -238,7 +238,7 @@ void PeerMonitor::judge_disks(Context& context) {
 }
 
 void PeerMonitor::judge_clocks(const Context& context) {
-    // Whoever can commit reaches a majority of the voters. Too few of those cannot outvote a clock, so others help.
+    // A node that can commit reaches a majority of the voters. With too few to outvote a clock, all members count.
     constexpr size_t kClocksMin = 3;
     const std::set<std::string>& judges = voters_.size() >= kClocksMin ? voters_ : members_;
     if (judges.empty() && peers_.empty()) return;

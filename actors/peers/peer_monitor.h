@@ -65,7 +65,7 @@ class PeerMonitor final : public Actor {
 
     pb::StartPeers settings_;
     uint64_t rounds_ = 0;
-    std::map<std::string, Peer> peers_;  // The other members, and whoever else is connected.
+    std::map<std::string, Peer> peers_;  // The other members, and any other connected node.
     std::set<std::string> members_;
     std::set<std::string> voters_;
     RequestId status_request_ = 0;
