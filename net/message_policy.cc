@@ -95,6 +95,7 @@ Travels between_nodes(Body body) {
         case Body::kChunkAuditReply:
         case Body::kClusterStatus:
         case Body::kRowsTaken:
+        case Body::kCheckPages:
         case Body::kShardReply:
         case Body::kAccessReply:
             return Travels::kAsReply;
@@ -196,6 +197,9 @@ Travels between_nodes(Body body) {
         case Body::kPagesInUse:
         case Body::kCacheShare:
         case Body::kStateDamaged:
+        case Body::kDiskAccount:
+        case Body::kCollectPages:
+        case Body::kReleaseDiskSpace:
         case Body::kStartBalancer:
         case Body::kGroupShape:
         case Body::kHostShard:

@@ -63,6 +63,8 @@ inline constexpr Level kSharedUpload = 13;         // An upload can start with t
 inline constexpr Level kFencedCreates = 14;   // A delegation lasts until it is recalled, and fences late creates.
 inline constexpr Level kBoundedResults = 14;  // An etcd transaction can name the size from which its keys are deferred.
 inline constexpr Level kBucketCacheTime = 14;  // A bucket records how long gateways cache its settings.
+inline constexpr Level kNarrowHolds = 14;      // A hold can free the chunks that its holder does not need.
+inline constexpr Level kPageChecks = 14;       // Nodes answer CheckPages, and export a damaged state as pages.
 inline constexpr Level kCodedWrites = 14;      // A commit can add stripes.
 inline constexpr Level kLastBackup = 14;       // The root group records the time of the last good backup.
 
