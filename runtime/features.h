@@ -65,6 +65,10 @@ inline constexpr Level kBoundedResults = 14;  // An etcd transaction can name th
 inline constexpr Level kBucketCacheTime = 14;  // A bucket records how long gateways cache its settings.
 inline constexpr Level kNarrowHolds = 14;      // A hold can free the chunks that its holder does not need.
 inline constexpr Level kPageChecks = 14;       // Nodes answer CheckPages, and export a damaged state as pages.
+inline constexpr Level kCloneRange = 14;       // Ranges of files share chunks.
+inline constexpr Level kMountRegistry = 14;    // Mounts describe themselves, and can be evicted.
+inline constexpr Level kMovedFiles = 14;       // A file that was moved away returns if a mount writes to it.
+inline constexpr Level kFileIdentity = 14;     // S3 updates a file's metadata in place, and prunes plain directories.
 inline constexpr Level kCodedWrites = 14;      // A commit can add stripes.
 inline constexpr Level kLastBackup = 14;       // The root group records the time of the last good backup.
 

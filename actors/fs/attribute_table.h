@@ -21,6 +21,8 @@ class AttributeTable {
     static constexpr std::string_view kDefaultAcl = "system.posix_acl_default";
     // Of a file that is open without a name, where there are identities: the directories above it, as varints.
     static constexpr std::string_view kRemovedFrom = "sandstore.removed-from";
+    // Of a file without a name that was moved away (moved_files.h): the name that it had.
+    static constexpr std::string_view kMovedName = "sandstore.moved-name";
     // Of the root, and not listed: Namespace::last_backup_us(). Earlier releases copy it into their backups, and could
     // not restore a name that begins with kOwnAttributes.
     static constexpr std::string_view kLastBackup = "trusted.sandstore.last-backup";

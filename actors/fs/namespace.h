@@ -213,6 +213,9 @@ class Namespace {
     friend class StorageGuard;  // Likewise.
     friend class ServedTree;    // These two serve directories as buckets (actors/directory_bucket/).
     friend class FileObjectChange;
+    friend class MovedFiles;  // These three are operations of mounts.
+    friend class RangeClone;
+    friend class FileHandles;
     friend class BlobRegistry;  // These three manage delegations and blocks (actors/root/grant_table.h).
     friend class GrantConflicts;
     friend class FileState;

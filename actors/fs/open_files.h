@@ -53,6 +53,7 @@ class OpenFiles {
     void add_removed(uint64_t inode, uint64_t index);   // New; checked.
     void use(uint64_t session, uint64_t inode);         // One that is_removed(); checked.
     void stop_using(uint64_t session, uint64_t inode);  // Nothing happens when it is not used.
+    void cancel_removal(uint64_t inode);                // The file has a name again.
     // Files that nobody can have open any more: they are forgotten here. At most so many.
     std::vector<uint64_t> take_unused(size_t files_max);
 

@@ -228,6 +228,8 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeFileObject:
+        case pb::Mutation::kCloneRange:
+        case pb::Mutation::kEvictMount:
         case pb::Mutation::kChangeBlobs:
         case pb::Mutation::kRecall:
         case pb::Mutation::kChangeRows:
@@ -317,6 +319,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kReadKeyspace:
             case pb::Query::kReadObjects:
             case pb::Query::kReadRows:  // Of another group.
+            case pb::Query::kListMounts:
             case pb::Query::kWatchRows:
             case pb::Query::kDigestRows:
             case pb::Query::kExportState:  // The state machine's own affair.

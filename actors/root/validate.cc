@@ -348,6 +348,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
             return check_attribute(mutation.set_extended_attribute());
         case pb::Mutation::kChangeRange:
             return check_range(mutation.change_range());
+        case pb::Mutation::kCloneRange:
+        case pb::Mutation::kEvictMount:
+            break;
         case pb::Mutation::kKeepFiles:
             return check_kept(mutation.keep_files());
         case pb::Mutation::kLockFile:
@@ -500,6 +503,7 @@ Outcome check_query(const pb::Query& query) {
             }
             return {};
         case pb::Query::kRangesToCode:
+        case pb::Query::kListMounts:
         case pb::Query::kWatchChanges:
             return {};
         case pb::Query::kReadLink:

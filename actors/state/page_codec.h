@@ -129,6 +129,7 @@ class PageDecoder {
     }
 
     uint64_t version() const { return version_; }
+    bool at_end() const { return body_.at_end(); }
     bool is_complete() const { return is_valid_ && !body_.damaged() && body_.at_end() && children_.empty(); }
 
  private:
