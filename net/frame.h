@@ -24,6 +24,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "messages/envelope.pb.h"
 #include "net/memory_budget.h"
@@ -95,6 +96,9 @@ class FrameDecoder {
     size_t memory_wanted() const { return memory_wanted_; }
     void give_memory(MemoryCharge charge);
 
+    // The bytes that the current frame's payload still lacks; 0 outside a payload.
+    size_t payload_wanted() const { return state_ == State::kPayload ? payload_missing() : 0; }
+
     FrameError error() const { return error_; }
     bool mid_frame() const { return state_ != State::kHeader || end_ > begin_; }
 
@@ -111,6 +115,7 @@ class FrameDecoder {
     void count_frame();
     Next read_body();
     void take_payload_from_staging();
+    void add_to_payload(size_t bytes);
     void finish(uint64_t now_us, Message* message);
     void make_staging_room();
     void adapt_empty_staging();
@@ -138,7 +143,8 @@ class FrameDecoder {
     Memory payload_;
     size_t payload_capacity_ = 0;
     size_t payload_size_ = 0;
-    uint32_t payload_crc_ = 0;  // Of what has arrived.
+    uint32_t payload_crc_ = 0;          // Of what has arrived.
+    std::vector<uint32_t> block_crcs_;  // Of its whole blocks, which payload_crc_ covers until the end.
     size_t memory_wanted_ = 0;
     MemoryCharge charge_;  // For a large frame, or one that nobody waits for.
 

@@ -255,7 +255,7 @@ void Dispatcher::send(const Address& to, Message message) {
 void Dispatcher::ask(const Address& to, Message message, uint64_t timeout_us, std::function<void(Message)> done) {
     turn_now_us_ = clock_.monotonic_us();
     const RequestId id = open_request(to, {pb::ACTOR_EXTERNAL, 0}, 0, &next_outside_request_, &message, timeout_us);
-    outside_done_[id] = std::move(done);
+    outside_done_[id] = {std::move(done), current_work_class, std::nullopt};
     send(to, std::move(message));
 }
 
@@ -499,7 +499,7 @@ void Dispatcher::run_outside_inbox() {
     for (Message& message : arrived) {
         auto found = outside_done_.find(message->reply_to());
         if (found == outside_done_.end()) continue;
-        std::function<void(Message)> done = std::move(found->second);
+        std::function<void(Message)> done = std::move(found->second.done);
         outside_done_.erase(found);
         done(std::move(message));
     }

@@ -23,6 +23,7 @@
 #include "runtime/peer_table.h"
 #include "runtime/random.h"
 #include "runtime/ring_queue.h"
+#include "runtime/work_class.h"
 
 namespace sandstore {
 
@@ -80,7 +81,7 @@ class Dispatcher final : public PortHost {
 
     // --- For the world outside actors
     void send(const Address& to, Message message);  // From ACTOR_EXTERNAL.
-    // `done` is called from run() with the reply, or with RequestFailed.
+    // `done` is called with the reply, or with RequestFailed: from the thread's LoopScheduler, or else from run().
     void ask(const Address& to, Message message, uint64_t timeout_us, std::function<void(Message)> done);
 
     // The latest view of this node's PeerMonitor. Requests to silent peers fail at once, and messages to relayed peers
@@ -105,7 +106,8 @@ class Dispatcher final : public PortHost {
     // Moves what is due at the clock's time into the mailboxes.
     void fire_due();
     std::optional<uint64_t> next_due_us();
-    bool has_work() const { return !ready_.empty() || !outside_inbox_.empty(); }
+    bool has_work() const { return !ready_.empty() || !busy_.empty() || !outside_inbox_.empty(); }
+    bool has_light_work() const { return !ready_.empty(); }  // For an actor that did not use up its last slice.
     void flush_recorder();
     // Set once by fail_stop or a broken invariant; nothing is delivered after it.
     const std::optional<std::string>& stop_reason() const { return stop_reason_; }
@@ -130,6 +132,11 @@ class Dispatcher final : public PortHost {
         std::string to_node;  // Empty: local.
         uint32_t incarnation;
         bool awaits_silent_peer;
+    };
+    struct OutsideRequest {
+        std::function<void(Message)> done;
+        WorkClass work_class;
+        std::optional<Message> reply;  // While it waits in the LoopScheduler.
     };
     struct TimerFacts {
         uint32_t tag = 0;
@@ -176,6 +183,7 @@ class Dispatcher final : public PortHost {
                            Message* message, uint64_t timeout_us);
     void count_drop(std::string_view reason, const Message& message);
     void run_outside_inbox();
+    size_t run_slice(Cell& cell, size_t messages_max);
 
     Options options_;
     const Clock& clock_;
@@ -190,7 +198,8 @@ class Dispatcher final : public PortHost {
     std::vector<std::vector<Cell*>> cell_table_;  // By actor kind, then instance: the hot lookup.
     std::map<LocalAddress, Port*> ports_;
     RingQueue<Cell*> ready_;
-    bool hurried_ = false;  // The loop is to have the next turn.
+    RingQueue<Cell*> busy_;  // Actors that have used up a slice and still have messages.
+    bool hurried_ = false;   // The loop is to have the next turn.
 
     std::unordered_map<RequestKey, OpenRequest, RequestKeyHash> open_requests_;
     std::priority_queue<Due, std::vector<Due>, std::greater<>> dues_;
@@ -199,7 +208,7 @@ class Dispatcher final : public PortHost {
     uint64_t next_order_ = 0;
 
     std::deque<Message> outside_inbox_;
-    std::unordered_map<RequestId, std::function<void(Message)>> outside_done_;
+    std::unordered_map<RequestId, OutsideRequest> outside_done_;
     uint64_t next_outside_request_;
 
     uint64_t turn_now_us_ = 0;

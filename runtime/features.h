@@ -69,6 +69,7 @@ inline constexpr Level kCloneRange = 14;       // Ranges of files share chunks.
 inline constexpr Level kMountRegistry = 14;    // Mounts describe themselves, and can be evicted.
 inline constexpr Level kMovedFiles = 14;       // A file that was moved away returns if a mount writes to it.
 inline constexpr Level kFileIdentity = 14;     // S3 updates a file's metadata in place, and prunes plain directories.
+inline constexpr Level kUnlimitedInodes = 14;  // Only disk and memory bound the number of inodes.
 inline constexpr Level kCodedWrites = 14;      // A commit can add stripes.
 inline constexpr Level kLastBackup = 14;       // The root group records the time of the last good backup.
 

@@ -16,8 +16,11 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <memory>
 #include <mutex>
 #include <string_view>
+
+#include "runtime/work_class.h"
 
 namespace sandstore {
 
@@ -46,6 +49,7 @@ inline constexpr uint64_t kHttpConnectionBytes = 64 << 10;
 
 std::string_view name_of(MemoryUse use);  // As in metrics: "search_cache".
 
+class LoopStep;
 class MemoryProbe;
 class MemoryWait;
 
@@ -230,6 +234,8 @@ class MemoryWait {
     std::chrono::steady_clock::time_point deadline_;
     std::coroutine_handle<> waiter_;  // Not null while it is queued.
     std::list<MemoryWait*>::iterator place_;
+    WorkClass work_class_ = current_work_class;
+    std::shared_ptr<LoopStep> resumption_;
 };
 
 // Charges memory that its owner counts itself. At each sample, on the event loop, `measure` returns the bytes in use.

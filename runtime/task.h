@@ -15,6 +15,8 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/work_class.h"
+
 namespace sandstore {
 
 template <typename Value>
@@ -85,6 +87,7 @@ class Awaited {
     auto callback() const {
         return [state = state_](Value value) {
             state->value.emplace(std::move(value));
+            const WorkClassScope scope(state->work_class);
             if (state->waiter) std::exchange(state->waiter, nullptr).resume();
         };
     }
@@ -94,11 +97,15 @@ class Awaited {
     struct State {
         std::optional<Value> value;
         std::coroutine_handle<> waiter;
+        WorkClass work_class;
     };
     struct Awaiter {
         State* state;
         bool await_ready() const { return state->value.has_value(); }
-        void await_suspend(std::coroutine_handle<> waiter) const { state->waiter = waiter; }
+        void await_suspend(std::coroutine_handle<> waiter) const {
+            state->waiter = waiter;
+            state->work_class = current_work_class;
+        }
         Value await_resume() const { return std::move(*state->value); }
     };
 

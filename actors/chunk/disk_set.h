@@ -62,6 +62,9 @@ class DiskSet {
     uint64_t intact_bytes() const;
     uint64_t damaged() const;
     size_t memory_bytes() const;
+    // The indexes of all disks hold at most so many chunks; beyond that no disk has room. 0: no limit.
+    void set_chunk_count_max(uint64_t count) { chunk_count_max_ = count; }
+    bool is_index_full() const { return chunk_count_max_ != 0 && intact() >= chunk_count_max_; }
     // One page of digests, from the bucket of `after` on. A chunk that is on two disks counts twice.
     void fill_digests(ChunkKey after, pb::ChunkDigests* page) const;
     uint64_t holdings_version() const;  // ChunkStats.holdings_version
@@ -144,6 +147,7 @@ class DiskSet {
 
     Options options_;
     std::vector<std::unique_ptr<Disk>> disks_;  // By number, which is the port's instance. 0: the data directory.
+    uint64_t chunk_count_max_ = 0;
     Then opened_;
     uint64_t scrub_passes_ = 0;  // Over all disks that had chunks at the time. It never decreases.
 

@@ -30,7 +30,10 @@ inline constexpr uint32_t kReservedNamesLevel =
 inline constexpr int kCallerListMax = 64;  // Of its groups, and of its exports.
 
 inline constexpr uint64_t kFileBytesMax = uint64_t{1} << 53;
-inline constexpr uint64_t kInodesMax = 100'000'000;
+inline constexpr uint64_t kInodesMax = 100'000'000;  // Below level 14. From there on, the leader's admission decides.
+constexpr uint64_t inodes_max(uint32_t level) {
+    return level < feature::kUnlimitedInodes ? kInodesMax : UINT64_MAX;
+}
 inline constexpr size_t kFileExtentsMax = size_t{1} << 20;
 
 // Of one CommitExtents: 8 GiB in chunks of 8 MiB, applied within some milliseconds.

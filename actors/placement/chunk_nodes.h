@@ -27,6 +27,7 @@ class ChunkNodes {
         bool is_up = false;
         bool takes_writes = true;  // As it says itself.
         bool has_stats = false;
+        bool has_full_index = false;
         bool takes_parts = false;  // Of chunks; an older program does not.
         std::string address;
         std::string zone;  // Empty: not known.

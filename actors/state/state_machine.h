@@ -167,6 +167,7 @@ class StateMachine final : public Actor {
 
     // --- Of a table's group (state_machine_load.cc)
     void watch_load(Context& context);
+    void note_read(const pb::Query& query, Context& context);
     void on_load_timer(Context& context);
     void on_hand_rows(const Message& message, Context& context);
 

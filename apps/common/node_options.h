@@ -95,6 +95,8 @@ struct NodeOptions {
     uint64_t inline_bytes_max = 4096;          // Of content that clients put into the log itself. 0: none.
     uint64_t memory_budget_bytes = 256 << 20;  // That clients may make the node hold.
     uint64_t spin_us = 0;                      // Loop and log's disk thread look for more before they sleep.
+    size_t io_threads = 0;                     // 0: the event loop does their work.
+    uint64_t chunk_index_bytes = 0;            // Memory limit of the chunk index. 0: none.
     uint64_t code_after_us = 3600'000'000;   // A file that has not changed for so long is coded, where it is asked for.
     uint64_t repair_delay_us = 600'000'000;  // A node away for longer gets its chunks' copies made elsewhere.
     uint64_t repair_interval_us = 10'000'000;  // Between rounds of the chunk audit, repair and erasure coding.

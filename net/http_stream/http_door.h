@@ -88,6 +88,10 @@ class HttpExchange {
 
     // The next bytes of the body; none: it is complete. A client that waits for "100 Continue" gets it now.
     Task<std::string> read();
+    // As read(), but into `buffer`, which must not be empty, and without a copy. Returns the number of bytes. They are
+    // first passed to `process`, which may run on an I/O thread, and whose exception is thrown here.
+    using Processor = std::function<void(std::span<char>)>;
+    Task<size_t> read_into(std::span<char> buffer, const Processor& process);
     // The whole body, or nothing if it exceeds `bytes_max`. An announced length is refused before anything is read.
     Task<std::optional<std::string>> read_all(size_t bytes_max);
     // `headers`: lines, each with its end. The body has `length` bytes, which begin with `first`; it is left out where
@@ -114,6 +118,7 @@ class HttpExchange {
     RequestParser::Result parse(std::string* body);
     Task<bool> receive();  // False: the other side has ended.
     Task<> write(Payload bytes);
+    Task<> write_bulk(Payload bytes);
     Task<> write_body(Payload head, Payload body);
     Task<> write_paced(Payload head, Payload body, Slice first);
     Task<> wait(short events);
@@ -169,6 +174,7 @@ class HttpDoor {
         // Takes over a connection that begins with the HTTP/2 preface. `input` has been read from it already.
         std::function<Task<>(HttpExchange&, int socket, Channel&, std::string input)> serve_http2 = {};
         std::function<void()> drain_http2 = {};  // Has those connections end after their calls in progress.
+        LoopService service = LoopService::kHttp;
     };
 
     HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);

@@ -45,6 +45,9 @@ class RequestParser {
     bool has_head() const;
     bool is_done() const;
     RequestHead& head();
+    // How many of the next bytes on the connection are known to be body, without any framing.
+    uint64_t plain_body_bytes() const;
+    void skip_body(std::string_view bytes);  // Instead of feed(), for at most that many.
 
  private:
     class Reader;
