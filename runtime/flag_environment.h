@@ -21,6 +21,18 @@ std::string flag_value(std::string_view flag);
 // the command does not take the flag, or the value is invalid.
 std::string set_flag(std::string_view flag, const std::string& value, const std::string& source);
 
+// What a program adds to the parsing of all its commands. Either may be null.
+struct FlagHooks {
+    // Runs after the command line, the environment and --config are applied. It may set further flags and add
+    // warnings. Returns an empty string, or else the usage error.
+    std::string (*fill_defaults)(const CommandSpec&, const Environment&, ParsedCommandLine*) = nullptr;
+    std::string (*short_help)(const CommandSpec&) = nullptr;  // For --help. --help-all prints help_text().
+};
+FlagHooks& flag_hooks();
+
+// Returns what the flag accepts, such as "number 1..7". The command must take the flag.
+std::string flag_expectation(std::string_view flag);
+
 // Returns the value of a variable without the blanks, quotes and trailing "# comment" that an env file can leave in it.
 // Returns an empty string if the variable is not set.
 std::string plain_variable(const Environment& environment, std::string_view name);

@@ -27,6 +27,8 @@ struct ServiceRequest {
     uint64_t timeout_ms = 0;       // For the whole request. 0: none.
     bool is_direct = false;        // Use no proxy: the server is one of the cluster's own nodes, or link-local.
     std::function<bool()> is_cancelled = {};  // Polled ten times a second.
+    std::string_view only_ca = {};            // PEM. If it is set, no other CA is trusted.
+    bool skips_verification = false;          // For a response that the caller verifies. Send no secret.
 };
 
 struct ServiceResponse {

@@ -34,6 +34,7 @@ struct QuotaExhausted : ConnectionLost {
 };
 
 class HttpDoor;
+struct TrustedProxies;
 
 // The caller of a request that the web console's API has authenticated and passes on to another front end.
 struct ConsoleCaller {
@@ -51,6 +52,8 @@ class HttpExchange {
 
     RequestHead& head() { return parser_->head(); }
     const std::string& remote() const { return remote_; }
+    // The address (host:port) of the client that sent `request`. It is remote() unless that is a trusted proxy.
+    std::string client_address(const RequestHead& request) const;
     // A node's `address` (host:port) for this client. If only this machine could use it, and the client is elsewhere,
     // it gets the host that the client has connected to. A client of a forwarded port counts as local by its Host.
     std::string address_for_client(const std::string& address, const RequestHead& request) const;
@@ -110,6 +113,7 @@ class HttpExchange {
     friend class HttpDoor;
 
     Task<> serve();
+    Task<> read_proxy_header();
     Task<> greet();
     Task<bool> read_head();
     Task<bool> read_http2_preface();
@@ -128,6 +132,7 @@ class HttpExchange {
     HttpDoor& door_;
     const int socket_;
     const std::string remote_;
+    std::string proxied_remote_;  // From the PROXY protocol. Empty: none.
     const uint64_t accepted_us_;
     std::unique_ptr<Channel> channel_;
     EventPointer readable_;
@@ -180,6 +185,7 @@ class HttpDoor {
     HttpDoor(event_base* base, PortHost& host, Options options, Handler handler);
 
     std::function<void(HttpExchange&)> on_request;  // Sees each head before the handler does. It may be null.
+    std::shared_ptr<TrustedProxies> proxies;        // Null: no proxy is trusted.
     Listener& listener() { return listener_; }
     void add_connections(size_t count) { options_.connections_max += count; }
     // The steps of a graceful shutdown. After the first, every response closes its connection.

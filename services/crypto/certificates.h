@@ -47,6 +47,12 @@ std::optional<Certificate> make_node_certificate(const Certificate& authority, s
 std::optional<Certificate> make_client_certificate(const Certificate& authority, std::string_view name,
                                                    const Validity& validity, std::string* error);
 
+// Like make_node_certificate(), but for the private key `key` (PEM; empty: a new one), and valid from `from_s` until
+// `until_s` (Unix time) or the CA's expiry.
+std::optional<Certificate> sign_node_key(const Certificate& authority, std::string_view node_id,
+                                         const std::vector<std::string>& hosts, std::string_view key, int64_t from_s,
+                                         int64_t until_s, std::string* error);
+
 // Returns the certificate among those of `authority` that belongs to its key, as PEM. Fails if that cannot sign at
 // `now_s`.
 std::optional<std::string> signing_certificate(const Certificate& authority, int64_t now_s, std::string* error);

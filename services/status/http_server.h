@@ -80,6 +80,9 @@ class HttpServer {
 
     // Call these before the first request. `handler` runs on the loop and must not wait.
     void add_handler(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
+    // The same for a path that the HttpApi does not guard. `route` checks the method and the caller, and may wait.
+    using OpenRoute = std::function<Task<HttpAnswerText>(HttpExchange&, const std::string& body)>;
+    void add_open_route(std::string path, OpenRoute route) { open_routes_[std::move(path)] = std::move(route); }
     void set_api(HttpApi* api) { api_ = api; }
     void mount(Mount mount);
     AskStatus& ask_status() { return ask_status_; }  // To wrap it.
@@ -100,6 +103,7 @@ class HttpServer {
     const HttpServerOptions options_;
     HttpApi* api_ = nullptr;
     std::map<std::string, HttpHandler, std::less<>> handlers_;
+    std::map<std::string, OpenRoute, std::less<>> open_routes_;
     Mount mount_;
     RequestQuota probes_;
     RequestQuota requests_;

@@ -40,6 +40,9 @@ uint64_t under_replicated_ranges(const pb::ClusterStatus& status);
 // cluster_serves(), copies_are_intact() and no critical problem on any node: the verdict of GET /health.
 Verdict cluster_health(const pb::ClusterStatus& status);
 
+// Whether all data would stay readable and writable after the loss of any one node that is up now.
+Verdict survives_node_loss(const pb::ClusterStatus& status);
+
 // Whether a draining node, up or down, can be removed because other nodes have taken over all its data.
 Verdict is_drained(const pb::ClusterStatus& status, const std::string& node_id);
 
