@@ -63,6 +63,7 @@ constexpr FullPolicy full_policy_of(pb::Envelope::BodyCase body) {
         case pb::Envelope::kAllowDeletions:
         case pb::Envelope::kRunRepair:
         case pb::Envelope::kHandRows:
+        case pb::Envelope::kCheckPages:
             return FullPolicy::kReject;
         case pb::Envelope::kAppendEntries:
         case pb::Envelope::kChunkStats:
