@@ -1,9 +1,10 @@
-// Changes of names and attributes, and what is known of them without asking.
+#include "actors/mount/mount_attributes.h"
+
 #include <algorithm>
 
 #include "actors/fs/acting_user.h"
 #include "actors/fs/limits.h"
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {
@@ -88,93 +89,94 @@ std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
 
 // --- Changes of names and attributes --------------------------------------------------------------------------------
 
-void MountActor::change(const Call& call, pb::Mutation mutation, Context& context) {
-    kernel_.end_walk(call.thread);
+void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& context) {
+    mount_.kernel.end_walk(call.thread);
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
     // A file that lost its content after a successful close must not replace another file.
-    if (settings_.async_close() && mutation.has_rename() && kernel_.inode_at(name_of(mutation.rename().to())) != 0) {
-        const pb::Status loss = take_unreported_error(kernel_.inode_at(name_of(mutation.rename().from())));
-        if (loss.code() != pb::STATUS_OK) return answer(call, loss, context);
+    if (mount_.settings.async_close() && mutation.has_rename() &&
+        mount_.kernel.inode_at(name_of(mutation.rename().to())) != 0) {
+        const pb::Status loss =
+            mount_.writes.take_unreported_error(mount_.kernel.inode_at(name_of(mutation.rename().from())));
+        if (loss.code() != pb::STATUS_OK) return mount_.calls.answer(call, loss, context);
     }
     std::optional<EntryName> made;
     if (const pb::At* at = entry_made_by(mutation)) made = name_of(*at);
-    if (made) finding_.insert(call.number);
+    if (made) mount_.calls.note_finding(call);
     const auto changed = [this, call, made](const Message& reply, Context& turn) {
         const pb::Attributes& attributes = reply->mutation_result().attributes();
         const pb::Status status = status_of_answer(reply);
-        if (status.code() != pb::STATUS_OK || attributes.inode() == 0) return answer(call, status, turn);
+        if (status.code() != pb::STATUS_OK || attributes.inode() == 0) return mount_.calls.answer(call, status, turn);
         // on_changed() has cached the attributes if they are current.
         Call current = call;
-        if (cached_attributes(attributes.inode(), turn) != nullptr) current.known.own = changes_.now().own;
-        answer_attributes(current, attributes, made ? &*made : nullptr, turn);
+        if (cached_attributes(attributes.inode(), turn) != nullptr) current.known.own = mount_.changes.now().own;
+        mount_.lookups.answer_attributes(current, attributes, made ? &*made : nullptr, turn);
     };
     const uint64_t inode = mutation.has_link_file() ? mutation.link_file().from().inode() : inode_changed_by(mutation);
     const auto stored = [this, call, changed, mutation = std::move(mutation)](Context& turn) {
         send_change(call, mutation, changed, turn);
     };
-    after_stored(inode, call, stored, context);
+    mount_.writes.after_stored(inode, call, stored, context);
 }
 
 // `then` is not called if the call has ended before the mutation was sent.
-void MountActor::send_change(const Call& call, pb::Mutation mutation, Then then, Context& context) {
-    if (has_ended(call)) return;
-    stalled_.erase(call.number);  // From here on it gets its real outcome.
+void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then then, Context& context) {
+    if (mount_.calls.has_ended(call)) return;
+    mount_.calls.end_stall(call);  // From here on it gets its real outcome.
     mutation.set_uid(call.uid);
     mutation.set_gid(call.gid);
     mutation.set_umask(call.umask);
-    if (mutation.has_remove_file()) mutation.mutable_remove_file()->set_keep_us(settings_.trash_us());
-    if (mutation.has_remove_directory()) mutation.mutable_remove_directory()->set_keep_us(settings_.trash_us());
+    if (mutation.has_remove_file()) mutation.mutable_remove_file()->set_keep_us(mount_.settings.trash_us());
+    if (mutation.has_remove_directory()) mutation.mutable_remove_directory()->set_keep_us(mount_.settings.trash_us());
     if (changes_content(mutation)) {
         const uint64_t inode = inode_changed_by(mutation);
-        if (is_fenced_off(inode, call.handle)) {
+        if (mount_.locks.is_fenced_off(inode, call.handle)) {
             pb::MutationResult refused;
             *refused.mutable_status() = lost_lock_status();
             return then(message_of(std::move(refused)), context);
         }
-        mutation.set_fenced(needs_fence(inode));
+        mutation.set_fenced(mount_.locks.needs_fence(inode));
     }
-    fenced_stores_ += mutation.fenced() ? 1 : 0;
-    if (mutation.set_attributes().has_size()) begin_truncation(inode_changed_by(mutation));
-    for (const EntryName& name : entries_changed_by(mutation)) {
-        if (const auto held = delegations_.find(name.first); held != delegations_.end())
-            held->second.add_name(name.second);
-    }
-    ask_for_delegation(&mutation, context);
+    if (mutation.fenced()) mount_.registration.begin_fenced();
+    if (mutation.set_attributes().has_size()) mount_.reads.begin_truncation(inode_changed_by(mutation));
+    for (const EntryName& name : entries_changed_by(mutation)) mount_.delegations.note_name(name);
+    mount_.delegations.ask_for_delegation(&mutation, context);
     Call sent = call;
-    sent.known = changes_.now();
+    sent.known = mount_.changes.now();
     Message request = message_of(mutation);
     const auto answered = [this, sent, mutation = std::move(mutation), then = std::move(then)](Message reply,
                                                                                                Context& turn) {
         if (mutation.fenced()) {
-            --fenced_stores_;
+            mount_.registration.end_fenced();
             if (status_of_answer(reply).code() == pb::STATUS_ENOLCK) {
                 *reply->mutable_mutation_result()->mutable_status() = lost_lock_status();
-                lose_registration(turn);
+                mount_.registration.lose_registration(turn);
             }
         }
-        if (mutation.set_attributes().has_size()) end_truncation(inode_changed_by(mutation), sent.number, turn);
+        if (mutation.set_attributes().has_size())
+            mount_.reads.end_truncation(inode_changed_by(mutation), sent.number, turn);
         on_changed(sent, mutation, reply, turn);
         then(std::move(reply), turn);
     };
-    ask(std::move(request), answered, context);
+    mount_.requests.ask(std::move(request), answered, context);
 }
 
 // The watch does not report this mount's own changes, so the caches are updated here.
-void MountActor::on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context) {
+void MountAttributes::on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply,
+                                 Context& context) {
     const pb::MutationResult& result = reply->mutation_result();
     const pb::Status status = status_of_answer(reply);
     const std::vector<EntryName> entries = entries_changed_by(mutation);
     const uint64_t inode = inode_changed_by(mutation);
     if (is_temporary(status)) {  // It may have been applied.
-        invalidate(inode, context);
+        mount_.watch.invalidate(inode, context);
         for (const EntryName& name : entries) {
-            invalidate(name.first, context);
-            invalidate(name, context);
+            mount_.watch.invalidate(name.first, context);
+            mount_.watch.invalidate(name, context);
         }
-        return send_invalidations(context);
+        return mount_.watch.send_invalidations(context);
     }
     if (status.code() != pb::STATUS_OK) return;
-    if (mutation.delegation().wants_directory()) take_delegation(call, mutation, result, context);
+    if (mutation.delegation().wants_directory()) mount_.delegations.take_delegation(call, mutation, result, context);
     takes_attributes_ = takes_attributes_ || result.has_directory();
     if (const pb::Attributes* before = cached_attributes(inode, context)) {
         may_set_owner_ = may_set_owner_ || (result.has_attributes() && before->uid() != result.attributes().uid() &&
@@ -184,7 +186,7 @@ void MountActor::on_changed(const Call& call, const pb::Mutation& mutation, cons
     if (mutation.has_remove_file() || mutation.has_remove_directory()) note_unlinked(entries.front());
     if (result.has_directory()) note_own_change(result.directory(), call.known, context);
     for (const EntryName& name : entries) {
-        changes_.add(name, By::kThisMount);
+        mount_.changes.add(name, By::kThisMount);
         if (name.first != result.directory().inode()) note_own_change(name.first);
     }
     if (result.has_attributes()) {
@@ -192,83 +194,91 @@ void MountActor::on_changed(const Call& call, const pb::Mutation& mutation, cons
     } else if (inode != 0) {
         note_own_change(inode);
     }
-    if (mutation.has_set_extended_attribute()) kernel_.note_extended_attributes(inode, true);
+    if (mutation.has_set_extended_attribute()) mount_.kernel.note_extended_attributes(inode, true);
     if (changes_content(mutation)) note_resized(mutation, result.attributes());
 }
 
 // The kernel moves the entry that it has cached, which may not be the one that the cluster has moved.
-void MountActor::note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context) {
+void MountAttributes::note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context) {
     const EntryName from = name_of(rename.from());
     const EntryName to = name_of(rename.to());
-    const bool is_as_cached = kernel_.inode_at(from) == inode && changes_.is_unchanged(to, call.known);
-    if (const uint64_t replaced = kernel_.inode_at(to); replaced != 0) note_own_change(replaced);
+    const bool is_as_cached = mount_.kernel.inode_at(from) == inode && mount_.changes.is_unchanged(to, call.known);
+    if (const uint64_t replaced = mount_.kernel.inode_at(to); replaced != 0) note_own_change(replaced);
     if (rename.exchange()) {
-        kernel_.exchange_entries(from, to);
-        kernel_.distrust_entry(from);
+        mount_.kernel.exchange_entries(from, to);
+        mount_.kernel.distrust_entry(from);
     } else {
-        kernel_.move_entry(from, to);
+        mount_.kernel.move_entry(from, to);
     }
-    if (!is_as_cached) kernel_.distrust_entry(to);
-    send_invalidations(context);
+    if (!is_as_cached) mount_.kernel.distrust_entry(to);
+    mount_.watch.send_invalidations(context);
 }
 
-void MountActor::note_unlinked(const EntryName& name) {
-    if (const uint64_t inode = kernel_.inode_at(name); inode != 0) {
+void MountAttributes::note_unlinked(const EntryName& name) {
+    if (const uint64_t inode = mount_.kernel.inode_at(name); inode != 0) {
         note_own_change(inode);
     } else {
         attributes_.clear();  // Any of these files may have lost a link.
     }
-    kernel_.remove_entry(name);
+    mount_.kernel.remove_entry(name);
 }
 
-void MountActor::note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes) {
+void MountAttributes::note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes) {
     const uint64_t inode = inode_changed_by(mutation);
     const bool is_emptied = mutation.set_attributes().has_size() && mutation.set_attributes().size() == 0;
-    if (is_emptied) errors_of_closed_.erase(inode);
-    File* file = find_file(inode);
+    if (is_emptied) mount_.writes.take_kept_error(inode);
+    File* file = mount_.files.find_file(inode);
     if (file == nullptr) return;
-    forget_ahead(*file);
+    mount_.reads.forget_ahead(*file);
     if (is_emptied) file->error.is_synced = file->error.is_reported = true;
     file->stored_size = attributes.size();
 }
 
 // --- Cached attributes ----------------------------------------------------------------------------------------------
 
-void MountActor::note_own_change(const pb::Attributes& attributes, RecentChanges::Moment known, Context& context) {
-    const bool is_current = changes_.is_unchanged(attributes.inode(), known);
+void MountAttributes::note_own_change(const pb::Attributes& attributes, RecentChanges::Moment known, Context& context) {
+    const bool is_current = mount_.changes.is_unchanged(attributes.inode(), known);
     note_own_change(attributes.inode());
     if (is_current) cache_attributes(attributes, context);
 }
 
-void MountActor::note_own_change(uint64_t inode) {
-    changes_.add(inode, By::kThisMount);
+void MountAttributes::note_own_change(uint64_t inode) {
+    mount_.changes.add(inode, By::kThisMount);
     attributes_.erase(inode);
 }
 
-void MountActor::cache_attributes(const pb::Attributes& attributes, Context& context) {
-    kernel_.note_extended_attributes(attributes.inode(), attributes.extended());
-    if (settings_.remember_ms() == 0) return;
+void MountAttributes::cache_attributes(const pb::Attributes& attributes, Context& context) {
+    mount_.kernel.note_extended_attributes(attributes.inode(), attributes.extended());
+    if (mount_.settings.remember_ms() == 0) return;
     // The cluster's attributes of a directory lack the deferred files.
-    if (const auto held = delegations_.find(attributes.inode());
-        held != delegations_.end() && !held->second.deferred.empty())
-        return;
+    if (mount_.delegations.has_deferred_files(attributes.inode())) return;
     if (attributes_.size() >= kRememberedMax) attributes_.clear();
-    attributes_[attributes.inode()] = {attributes, context.now_us() + settings_.remember_ms() * 1000};
+    attributes_[attributes.inode()] = {attributes, context.now_us() + mount_.settings.remember_ms() * 1000};
 }
 
-const pb::Attributes* MountActor::cached_attributes(uint64_t inode, const Context& context) const {
+const pb::Attributes* MountAttributes::cached_attributes(uint64_t inode, const Context& context) const {
     const auto found = attributes_.find(inode);
     return found == attributes_.end() || found->second.until_us <= context.now_us() ? nullptr
                                                                                     : &found->second.attributes;
+}
+
+void MountAttributes::predict_new_entry(uint64_t inode, const Context& context) {
+    const auto cached = attributes_.find(inode);
+    if (cached == attributes_.end()) return;
+    pb::Attributes& directory = cached->second.attributes;
+    directory.set_size(directory.size() + 1);
+    directory.set_change_time_us(std::max(directory.change_time_us(), context.wall_us()));
+    directory.set_modify_time_us(directory.change_time_us());
+    directory.clear_modify_time_rest_ns();
 }
 
 // --- Attributes that come with the last bytes -----------------------------------------------------------------------
 
 // Programs that copy a file set its times, owner and mode one by one before they close it. These changes become one log
 // entry with its last bytes, and are stored by the same rules.
-bool MountActor::put_off(const Call& call, const pb::SetAttributes& set, Context& context) {
+bool MountAttributes::put_off(const Call& call, const pb::SetAttributes& set, Context& context) {
     const uint64_t inode = set.at().inode();
-    File* file = find_file(inode);
+    File* file = mount_.files.find_file(inode);
     if (file == nullptr || !set.at().path().empty() || !takes_attributes_ || !is_plain(set)) return false;
     const auto is_appended = [](const WriteBuffer::Piece& piece) { return piece.append; };
     if (!file->has_unsent_bytes() && !(file->is_new && file->stores.empty())) return false;
@@ -286,13 +296,13 @@ bool MountActor::put_off(const Call& call, const pb::SetAttributes& set, Context
     if (set.has_access_time_us()) file->then->clear_access_time_rest_ns();
     if (set.has_modify_time_us()) file->then->clear_modify_time_rest_ns();
     file->then->MergeFrom(set);
-    note_dirty(inode, context);
+    mount_.writes.note_dirty(inode, context);
     return foretell(call, inode, context);
 }
 
 // Answers with the attributes that the file will have when it is stored. Returns false if they are not known.
-bool MountActor::foretell(const Call& call, uint64_t inode, Context& context) {
-    const File& file = files_.at(inode);
+bool MountAttributes::foretell(const Call& call, uint64_t inode, Context& context) {
+    const File& file = mount_.files.at(inode);
     const pb::Attributes* cached = cached_attributes(inode, context);
     const auto has_attributes = [](const auto& store) { return store.second.request.has_then(); };
     if (cached == nullptr || (!file.then && !file.deferred) || std::ranges::any_of(file.stores, has_attributes))
@@ -304,7 +314,7 @@ bool MountActor::foretell(const Call& call, uint64_t inode, Context& context) {
         attributes.set_change_time_us(std::max(attributes.change_time_us(), context.wall_us()));
     }
     file.add_unstored_bytes(&attributes);
-    answer(call, std::move(reply), context);
+    mount_.calls.answer(call, std::move(reply), context);
     return true;
 }
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "actors/fs/limits.h"
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -24,10 +24,11 @@ bool affects_creates(const pb::SetAttributes& set, const pb::Attributes* before)
 
 // --- Calls that need no request
 
-bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
+bool MountDelegations::create_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
     // A program acts on a lock file as soon as open returns, and the writers of a log share one file.
-    const bool is_safe = !request.create().exclusive() && feature_level_ >= feature::kFencedCreates;
-    if ((request.append() || !(is_safe || settings_.async_close())) && !planted("lock-file-deferred")) return false;
+    const bool is_safe = !request.create().exclusive() && mount_.watch.feature_level() >= feature::kFencedCreates;
+    if ((request.append() || !(is_safe || mount_.settings.async_close())) && !planted("lock-file-deferred"))
+        return false;
     const EntryName name = name_of(request.create().at());
     Delegation* delegation = held_delegation(name.first, context);
     if (delegation == nullptr || delegation->may_have(name.second) || name.second.size() > kNameBytesMax ||
@@ -61,61 +62,56 @@ bool MountActor::create_deferred(const Call& call, const pb::OpenFile& request, 
 
     note_deferred_name(name, inode, 1, context);
     Call current = call;
-    current.known = changes_.now();
-    finish_open(current, make_handle(inode, true, context), attributes, name, context);
-    cache_attributes(attributes, context);
-    File& file = files_.at(inode);
+    current.known = mount_.changes.now();
+    mount_.files.finish_open(current, mount_.files.make_handle(inode, true, context), attributes, name, context);
+    mount_.attributes.cache_attributes(attributes, context);
+    File& file = mount_.files.at(inode);
     file.is_new = true;
     deferred.number = file.written.reserve();
     file.deferred = std::move(deferred);
     ++deferred_count_;
-    note_dirty(inode, context);
+    mount_.writes.note_dirty(inode, context);
     return true;
 }
 
 // rsync opens a file once more to set its mode.
-bool MountActor::open_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
-    File* file = find_file(request.inode());
-    const pb::Attributes* attributes = cached_attributes(request.inode(), context);
+bool MountDelegations::open_deferred(const Call& call, const pb::OpenFile& request, Context& context) {
+    File* file = mount_.files.find_file(request.inode());
+    const pb::Attributes* attributes = mount_.attributes.cached_attributes(request.inode(), context);
     if (file == nullptr || !file->deferred || file->deferred->attempts > 0 || attributes == nullptr ||
         request.truncate() || !knows_path_to(file->deferred->name.first, context)) {
         return false;
     }
-    if (kernel_.must_repeat_open(call.thread, *attributes, call.since_us)) {
-        answer(call, make_status(pb::STATUS_ESTALE), context);
+    if (mount_.kernel.must_repeat_open(call.thread, *attributes, call.since_us)) {
+        mount_.calls.answer(call, make_status(pb::STATUS_ESTALE), context);
     } else {
         file->deferred->is_reopened = file->deferred->is_closed;
-        finish_open(call, make_handle(request.inode(), request.write(), context), *attributes, std::nullopt, context);
+        mount_.files.finish_open(call, mount_.files.make_handle(request.inode(), request.write(), context), *attributes,
+                                 std::nullopt, context);
     }
     return true;
 }
 
-void MountActor::note_deferred_name(const EntryName& name, uint64_t inode, uint64_t added, const Context& context) {
+void MountDelegations::note_deferred_name(const EntryName& name, uint64_t inode, uint64_t added,
+                                          const Context& context) {
     Delegation& delegation = delegations_.at(name.first);
     delegation.add_name(name.second);
     delegation.deferred.emplace(name.second, inode);
-    changes_.add(name, By::kThisMount);
-    changes_.add(name.first, By::kThisMount);
-    const auto cached = attributes_.find(name.first);
-    if (cached == attributes_.end()) return;
-    pb::Attributes& directory = cached->second.attributes;
-    directory.set_size(directory.size() + added);
-    if (added == 0) return;
-    directory.set_change_time_us(std::max(directory.change_time_us(), context.wall_us()));
-    directory.set_modify_time_us(directory.change_time_us());
-    directory.clear_modify_time_rest_ns();
+    mount_.changes.add(name, By::kThisMount);
+    mount_.changes.add(name.first, By::kThisMount);
+    if (added != 0) mount_.attributes.predict_new_entry(name.first, context);
 }
 
 // Other clients wait for the file only until it exists, so all of it must fit into its first commit.
-bool MountActor::close_deferred(uint64_t inode, Context& context) {
-    File& file = files_.at(inode);
-    if (!settings_.async_close() || !file.deferred || file.deferred->attempts > 0 || !file.fits_first_store() ||
+bool MountDelegations::close_deferred(uint64_t inode, Context& context) {
+    File& file = mount_.files.at(inode);
+    if (!mount_.settings.async_close() || !file.deferred || file.deferred->attempts > 0 || !file.fits_first_store() ||
         held_delegation(file.deferred->name.first, context) == nullptr) {
         return false;
     }
     file.deferred->is_closed = true;
     file.deferred->is_reopened = false;
-    end_append(inode, context);
+    mount_.writes.end_append(inode, context);
     if (file.written_end == 0 || file.deferred->attempts > 0) return true;
     if (!file.then) {
         file.then.emplace();
@@ -125,31 +121,32 @@ bool MountActor::close_deferred(uint64_t inode, Context& context) {
     return true;
 }
 
-bool MountActor::rename_deferred(const Call& call, const pb::Rename& rename, Context& context) {
+bool MountDelegations::rename_deferred(const Call& call, const pb::Rename& rename, Context& context) {
     const EntryName from = name_of(rename.from());
     const EntryName to = name_of(rename.to());
     Delegation* delegation = held_delegation(from.first, context);
-    if (!settings_.async_close() || rename.exchange() || delegation == nullptr || to.first != from.first ||
+    if (!mount_.settings.async_close() || rename.exchange() || delegation == nullptr || to.first != from.first ||
         to.second.size() > kNameBytesMax || delegation->may_have(to.second)) {
         return false;
     }
     const auto found = delegation->deferred.find(from.second);
-    if (found == delegation->deferred.end() || files_.at(found->second).deferred->attempts > 0) return false;
+    if (found == delegation->deferred.end() || mount_.files.at(found->second).deferred->attempts > 0) return false;
     const uint64_t inode = found->second;
     delegation->deferred.erase(found);
-    files_.at(inode).deferred->name = to;
-    changes_.add(from, By::kThisMount);
+    mount_.files.at(inode).deferred->name = to;
+    mount_.changes.add(from, By::kThisMount);
     note_deferred_name(to, inode, 0, context);
-    kernel_.end_walk(call.thread);
-    kernel_.move_entry(from, to);
-    answer(call, pb::Status(), context);
+    mount_.kernel.end_walk(call.thread);
+    mount_.kernel.move_entry(from, to);
+    mount_.calls.answer(call, pb::Status(), context);
     return true;
 }
 
 // --- Calls that the cluster can answer only once it has these files
 
-void MountActor::add_deferred_at(const pb::At& at, std::vector<uint64_t>* inodes) {
-    if (const File* file = find_file(at.inode()); file != nullptr && file->deferred) inodes->push_back(at.inode());
+void MountDelegations::add_deferred_at(const pb::At& at, std::vector<uint64_t>* inodes) {
+    if (const File* file = mount_.files.find_file(at.inode()); file != nullptr && file->deferred)
+        inodes->push_back(at.inode());
     const auto delegation = delegations_.find(at.inode());
     if (delegation == delegations_.end()) return;
     const std::map<std::string, uint64_t>& deferred = delegation->second.deferred;
@@ -158,17 +155,18 @@ void MountActor::add_deferred_at(const pb::At& at, std::vector<uint64_t>* inodes
     for (const auto& [name, inode] : deferred) inodes->push_back(inode);
 }
 
-std::vector<uint64_t> MountActor::deferred_before(const pb::KernelCall& request) {
+std::vector<uint64_t> MountDelegations::deferred_before(const pb::KernelCall& request) {
     std::vector<uint64_t> inodes;
     const auto add_handle = [&](uint64_t handle) {
-        if (const auto found = listings_.find(handle); found != listings_.end())
-            add_deferred_at(at_inode(found->second.inode), &inodes);
-        if (const auto found = handles_.find(handle); found != handles_.end() && !request.has_sync())
+        if (const uint64_t directory = mount_.listing.directory_of(handle); directory != 0)
+            add_deferred_at(at_inode(directory), &inodes);
+        if (const auto found = mount_.files.handles().find(handle);
+            found != mount_.files.handles().end() && !request.has_sync())
             add_deferred_at(at_inode(found->second.inode), &inodes);
     };
     const pb::Query& query = request.question();
     if (query.has_stat()) {
-        if (find_file(query.stat().at().inode()) == nullptr) add_deferred_at(query.stat().at(), &inodes);
+        if (mount_.files.find_file(query.stat().at().inode()) == nullptr) add_deferred_at(query.stat().at(), &inodes);
     } else if (request.has_question() || (request.has_change() && changes_directory(request.change()))) {
         for (const auto& [directory, delegation] : delegations_) add_deferred_at(at_inode(directory), &inodes);
     } else if (request.has_change()) {
@@ -188,18 +186,19 @@ std::vector<uint64_t> MountActor::deferred_before(const pb::KernelCall& request)
 }
 
 // Such a change can decide whether a create below the directory is allowed, and what it does.
-bool MountActor::changes_directory(const pb::Mutation& mutation) const {
+bool MountDelegations::changes_directory(const pb::Mutation& mutation) const {
     if (mutation.has_rename()) {
-        const uint64_t replaced = kernel_.inode_at(name_of(mutation.rename().to()));
-        return kernel_.may_be_directory(kernel_.inode_at(name_of(mutation.rename().from()))) ||
-               (replaced != 0 && kernel_.may_be_directory(replaced));
+        const uint64_t replaced = mount_.kernel.inode_at(name_of(mutation.rename().to()));
+        return mount_.kernel.may_be_directory(mount_.kernel.inode_at(name_of(mutation.rename().from()))) ||
+               (replaced != 0 && mount_.kernel.may_be_directory(replaced));
     }
     const uint64_t inode = inode_changed_by(mutation);
-    return mutation.has_remove_directory() || (inode != 0 && kernel_.may_be_directory(inode));
+    return mutation.has_remove_directory() || (inode != 0 && mount_.kernel.may_be_directory(inode));
 }
 
 // Returns false if the call is to be dispatched now.
-bool MountActor::intercept(const Call& call, Message& message, Context& context) {
+bool MountDelegations::intercept(const Call& call, Message& message, Context& context) {
+    if (delegations_.empty()) return false;
     const pb::KernelCall& request = message->kernel_call();
     const pb::Mutation& change = request.change();
     if (request.has_change() && changes_directory(change)) {
@@ -207,26 +206,28 @@ bool MountActor::intercept(const Call& call, Message& message, Context& context)
         const bool denies_search = set.has_mode() && (set.mode() & kOwnerSearchBit) == 0;  // Also of all below it.
         if (change.has_rename() || denies_search || change.set_extended_attribute().name().starts_with("sandstore."))
             end_all_delegations();
-        if (change.has_remove_directory()) disown_directory(kernel_.inode_at(name_of(change.remove_directory().at())));
-        if (change.has_set_extended_attribute() || affects_creates(set, cached_attributes(set.at().inode(), context)))
+        if (change.has_remove_directory())
+            disown_directory(mount_.kernel.inode_at(name_of(change.remove_directory().at())));
+        if (change.has_set_extended_attribute() ||
+            affects_creates(set, mount_.attributes.cached_attributes(set.at().inode(), context)))
             end_delegation(inode_changed_by(change));
     }
     if (deferred_count_ == 0) return false;
-    if (request.has_question() && answer_from_memory(call, request.question(), context)) return true;
+    if (request.has_question() && mount_.lookups.answer_from_memory(call, request.question(), context)) return true;
     if (change.has_rename() && rename_deferred(call, change.rename(), context)) return true;
     const std::vector<uint64_t> inodes = deferred_before(request);
     if (inodes.empty() || planted("own-call-overtakes-create")) return false;
-    stall(call, context);
+    mount_.calls.stall(call, context);
     const auto waiting = std::make_shared<std::pair<size_t, Message>>(inodes.size(), std::move(message));
     const Next created = [this, call, waiting](Context& turn) {
-        if (--waiting->first > 0 || has_ended(call)) return;
-        if (!interrupted_.contains(call.number)) stalled_.erase(call.number);
+        if (--waiting->first > 0 || mount_.calls.has_ended(call)) return;
+        if (!mount_.calls.is_interrupted(call)) mount_.calls.end_stall(call);
         Call later = call;
-        later.known = changes_.now();
-        dispatch(later, std::move(waiting->second), turn);
+        later.known = mount_.changes.now();
+        mount_.calls.dispatch(later, std::move(waiting->second), turn);
     };
     for (const uint64_t inode : inodes) {
-        files_.at(inode).deferred->waiters.push_back(created);
+        mount_.files.at(inode).deferred->waiters.push_back(created);
         hasten_create(inode, context);
     }
     return true;
@@ -234,11 +235,11 @@ bool MountActor::intercept(const Call& call, Message& message, Context& context)
 
 // --- The first commit
 
-void MountActor::hasten_create(uint64_t inode, Context& context) {
-    if (!std::exchange(files_.at(inode).deferred->is_due, true)) store(inode, context);
+void MountDelegations::hasten_create(uint64_t inode, Context& context) {
+    if (!std::exchange(mount_.files.at(inode).deferred->is_due, true)) mount_.writes.store(inode, context);
 }
 
-void MountActor::add_create(File& file, pb::ClientWrite* request, const Context& context) {
+void MountDelegations::add_create(File& file, pb::ClientWrite* request, const Context& context) {
     File::Deferred& deferred = *file.deferred;
     ++deferred.attempts;
     deferred.is_due = true;
@@ -249,14 +250,16 @@ void MountActor::add_create(File& file, pb::ClientWrite* request, const Context&
     request->set_create(true);
     *request->mutable_deferred() = deferred.request;
     // After a close that has succeeded, refusing the file would lose it silently.
-    request->mutable_deferred()->set_fenced(feature_level_ >= feature::kFencedCreates && !deferred.is_closed);
+    request->mutable_deferred()->set_fenced(mount_.watch.feature_level() >= feature::kFencedCreates &&
+                                            !deferred.is_closed);
     request->mutable_delegation()->set_holder(holder_);
     request->mutable_delegation()->set_wants_inodes(wants_inode_numbers(context));
 }
 
 // Returns what is to run once the store has ended. If content was refused, the file is created without it.
-std::vector<MountActor::Next> MountActor::on_create_ended(uint64_t inode, const Message& reply, Context& context) {
-    File& file = files_.at(inode);
+std::vector<MountDelegations::Next> MountDelegations::on_create_ended(uint64_t inode, const Message& reply,
+                                                                      Context& context) {
+    File& file = mount_.files.at(inode);
     const pb::Status status = status_of_answer(reply);
     const EntryName name = file.deferred->name;
     if (reply->client_write_reply().delegation().directory() == name.first) {
@@ -278,10 +281,10 @@ std::vector<MountActor::Next> MountActor::on_create_ended(uint64_t inode, const 
         if (file.then) file.written.stored(file.then_number);
         file.then.reset();
         inode_numbers_.clear();
-        invalidate(name, context);
-        invalidate(name.first, context);
+        mount_.watch.invalidate(name, context);
+        mount_.watch.invalidate(name.first, context);
     }
-    changes_.add(name.first, By::kThisMount);
+    mount_.changes.add(name.first, By::kThisMount);
     delegations_.at(name.first).deferred.erase(name.second);
     --deferred_count_;
     if (file.deferred->is_closed) file.is_new = false;

@@ -1,8 +1,10 @@
 // Getting, keeping and returning the delegations of directories.
+#include "actors/mount/mount_delegations.h"
+
 #include <algorithm>
 
 #include "actors/fs/limits.h"
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -20,21 +22,22 @@ static_assert(4 * kDelegationIdleUs <= kDelegationUs);
 
 }  // namespace
 
-Delegation* MountActor::held_delegation(uint64_t directory, const Context& context) {
+Delegation* MountDelegations::held_delegation(uint64_t directory, const Context& context) {
     const auto found = delegations_.find(directory);
     if (found == delegations_.end() || found->second.phase != Delegation::Phase::kHeld) return nullptr;
     return context.now_us() < found->second.until_us || planted("delegation-outlives-lease") ? &found->second : nullptr;
 }
 
-bool MountActor::wants_inode_numbers(const Context& context) {
+bool MountDelegations::wants_inode_numbers(const Context& context) {
     if (context.now_us() - inode_numbers_us_ > kInodeNumbersKeptUs) inode_numbers_.clear();
     if (inode_numbers_.size() >= kInodeNumbersMin || context.now_us() < inode_request_ends_us_) return false;
     inode_request_ends_us_ = context.now_us() + kDeferredUs;
     return true;
 }
 
-void MountActor::ask_for_delegation(pb::Mutation* mutation, Context& context) {
-    if (feature_level_ < kDelegationLevel || settings_.remember_ms() == 0 || delegations_.size() >= kDelegationsMax)
+void MountDelegations::ask_for_delegation(pb::Mutation* mutation, Context& context) {
+    if (mount_.watch.feature_level() < kDelegationLevel || mount_.settings.remember_ms() == 0 ||
+        delegations_.size() >= kDelegationsMax)
         return;
     const uint64_t directory = mutation->create_file().at().inode();
     const bool is_own = own_directories_.contains(directory) && !delegations_.contains(directory);
@@ -44,8 +47,8 @@ void MountActor::ask_for_delegation(pb::Mutation* mutation, Context& context) {
     mutation->mutable_delegation()->set_wants_inodes(wants_inode_numbers(context));
 }
 
-void MountActor::take_delegation(const Call& call, const pb::Mutation& mutation, const pb::MutationResult& result,
-                                 Context& context) {
+void MountDelegations::take_delegation(const Call& call, const pb::Mutation& mutation, const pb::MutationResult& result,
+                                       Context& context) {
     if (mutation.has_make_directory()) {
         own_directories_.insert(result.attributes().inode());
         if (own_directories_.size() > kRememberedMax) own_directories_.erase(own_directories_.begin());
@@ -64,7 +67,7 @@ void MountActor::take_delegation(const Call& call, const pb::Mutation& mutation,
 }
 
 // `asked_us` precedes the start of the cluster's lease.
-void MountActor::renew_delegation(const pb::DelegationGrant& grant, uint64_t asked_us, const Context& context) {
+void MountDelegations::renew_delegation(const pb::DelegationGrant& grant, uint64_t asked_us, const Context& context) {
     Delegation& delegation = delegations_.at(grant.directory());
     delegation.until_us = std::max(delegation.until_us, asked_us + kDelegationIdleUs);
     if (grant.inodes() == 0) return;
@@ -73,34 +76,34 @@ void MountActor::renew_delegation(const pb::DelegationGrant& grant, uint64_t ask
     inode_request_ends_us_ = 0;
 }
 
-void MountActor::end_delegation(uint64_t directory) {
+void MountDelegations::end_delegation(uint64_t directory) {
     const auto found = delegations_.find(directory);
     if (found != delegations_.end()) found->second.phase = std::max(found->second.phase, Delegation::Phase::kEnding);
 }
 
-void MountActor::end_all_delegations() {
+void MountDelegations::end_all_delegations() {
     for (const auto& [directory, delegation] : delegations_) end_delegation(directory);
 }
 
 // A directory that other clients use is not requested again.
-void MountActor::disown_directory(uint64_t directory) {
+void MountDelegations::disown_directory(uint64_t directory) {
     own_directories_.erase(directory);
     end_delegation(directory);
 }
 
 // The kernel may have followed a stale path. Once the mount has caught up with the changes before the grant, only a
 // symbolic link can have been replaced without a recall.
-bool MountActor::knows_path_to(uint64_t directory, const Context& context) {
+bool MountDelegations::knows_path_to(uint64_t directory, const Context& context) {
     const Delegation* delegation = held_delegation(directory, context);
     return delegation != nullptr && delegation->number <= delegations_caught_up_ && followed_links_.empty();
 }
 
-bool MountActor::is_known_missing(const EntryName& name, const Context& context) {
+bool MountDelegations::is_known_missing(const EntryName& name, const Context& context) {
     return knows_path_to(name.first, context) && name.second.size() <= kNameBytesMax &&
            !delegations_.at(name.first).may_have(name.second);
 }
 
-void MountActor::tend_delegations(Context& context) {
+void MountDelegations::tend_delegations(Context& context) {
     bool returns_some = false;
     for (auto& [directory, delegation] : delegations_) {
         if (held_delegation(directory, context) == nullptr || delegation.name_hashes.size() > kNamesPerDelegationMax) {
@@ -108,7 +111,7 @@ void MountActor::tend_delegations(Context& context) {
         }
         const bool is_ending = delegation.phase == Delegation::Phase::kEnding;
         for (const auto& [name, inode] : delegation.deferred) {
-            const File::Deferred& file = *files_.at(inode).deferred;
+            const File::Deferred& file = *mount_.files.at(inode).deferred;
             // A program may still rename the file that it has closed last, and set its attributes.
             const bool is_finished = file.is_closed && inode != last_deferred_;
             if (is_ending || is_finished || context.now_us() >= file.since_us + kDeferredUs)
@@ -116,29 +119,43 @@ void MountActor::tend_delegations(Context& context) {
         }
         if (!is_ending || !delegation.deferred.empty()) continue;
         delegation.phase = Delegation::Phase::kReturning;
-        note_own_change(directory);  // Its cached times are predictions.
+        mount_.attributes.note_own_change(directory);  // Its cached times are predictions.
         returns_some = true;
     }
-    if (returns_some) keep_files(context);
+    if (returns_some) mount_.registration.keep_files(context);
     is_tending_delegations_ = std::ranges::any_of(
         delegations_, [](const auto& other) { return other.second.phase != Delegation::Phase::kReturning; });
     if (!is_tending_delegations_) return;
-    after(
+    mount_.requests.after(
         kDelegationTickUs, [this](Context& turn) { tend_delegations(turn); }, context);
 }
 
-void MountActor::add_returned(pb::KeepFiles* request) const {
+void MountDelegations::add_returned(pb::KeepFiles* request) const {
     for (const auto& [directory, delegation] : delegations_) {
         if (delegation.phase == Delegation::Phase::kReturning) request->add_returned(directory);
     }
 }
 
 // After a failure the lease ends the delegation. The request could still be applied, and would end a new one too.
-void MountActor::on_returned(const pb::KeepFiles& request, const pb::Status& status) {
+void MountDelegations::on_returned(const pb::KeepFiles& request, const pb::Status& status) {
     for (const uint64_t directory : request.returned()) {
         delegations_.erase(directory);
         if (status.code() != pb::STATUS_OK) own_directories_.erase(directory);
     }
+}
+
+void MountDelegations::note_name(const EntryName& name) {
+    if (const auto held = delegations_.find(name.first); held != delegations_.end()) held->second.add_name(name.second);
+}
+
+bool MountDelegations::has_deferred_files(uint64_t directory) const {
+    const auto held = delegations_.find(directory);
+    return held != delegations_.end() && !held->second.deferred.empty();
+}
+
+pb::Status MountDelegations::take_directory_error(uint64_t directory) {
+    const auto error = directory_errors_.extract(directory);
+    return error ? error.mapped() : pb::Status();
 }
 
 }  // namespace sandstore

@@ -1,7 +1,8 @@
-// Directories as they are read, and where a file's holes are.
+#include "actors/mount/mount_listing.h"
+
 #include <algorithm>
 
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {
@@ -15,9 +16,14 @@ constexpr size_t kCookiesKeptAtRewindMax = 1'000'000;
 
 // --- Directories -----------------------------------------------------------------------------------------------------
 
-void MountActor::list(const Call& call, const pb::ListEntries& request, Context& context) {
+uint64_t MountListing::directory_of(uint64_t handle) const {
+    const auto found = listings_.find(handle);
+    return found == listings_.end() ? 0 : found->second.inode;
+}
+
+void MountListing::list(const Call& call, const pb::ListEntries& request, Context& context) {
     const auto found = listings_.find(request.handle());
-    if (found == listings_.end()) return answer(call, make_status(pb::STATUS_EBADF), context);
+    if (found == listings_.end()) return mount_.calls.answer(call, make_status(pb::STATUS_EBADF), context);
     Listing& listing = found->second;
     if (request.rewind()) {
         if (listing.names.size() > kCookiesKeptAtRewindMax) {
@@ -43,19 +49,19 @@ void MountActor::list(const Call& call, const pb::ListEntries& request, Context&
     give_entries(call, request, listing, first, context);
 }
 
-void MountActor::fetch_page(const Call& call, const pb::ListEntries& request, const std::string& after,
-                            Context& context) {
+void MountListing::fetch_page(const Call& call, const pb::ListEntries& request, const std::string& after,
+                              Context& context) {
     pb::Query query;
     pb::ListDirectory& wanted = *query.mutable_list_directory();
     wanted.mutable_at()->set_inode(listings_.at(request.handle()).inode);
     wanted.set_after(after);
     wanted.set_limit(kEntriesPerPage);
     const auto fetched = [this, call, request, after](Message reply, Context& turn) {
-        if (has_ended(call)) return;
+        if (mount_.calls.has_ended(call)) return;
         Listing& listing = listings_.at(request.handle());
         const pb::Status status = status_of_answer(reply);
         const bool is_removed = status.code() == pb::STATUS_ESTALE;  // Such a directory is empty.
-        if (status.code() != pb::STATUS_OK && !is_removed) return answer(call, status, turn);
+        if (status.code() != pb::STATUS_OK && !is_removed) return mount_.calls.answer(call, status, turn);
         pb::QueryResult& result = *reply->mutable_query_result();
         listing.page.clear();
         for (pb::DirectoryEntry& entry : *result.mutable_entries()) {
@@ -67,16 +73,16 @@ void MountActor::fetch_page(const Call& call, const pb::ListEntries& request, co
         listing.has_page = true;
         listing.is_last_page = !result.more() || listing.page.empty();
         listing.page_known = call.known;
-        listing.page_until_us = turn.now_us() + settings_.remember_ms() * 1000;
+        listing.page_until_us = turn.now_us() + mount_.settings.remember_ms() * 1000;
         pb::ListEntries again = request;
         again.set_rewind(false);
         list(call, again, turn);
     };
-    ask(message_of(std::move(query)), fetched, context);
+    mount_.requests.ask(message_of(std::move(query)), fetched, context);
 }
 
-void MountActor::give_entries(const Call& call, const pb::ListEntries& request, Listing& listing, size_t first,
-                              Context& context) {
+void MountListing::give_entries(const Call& call, const pb::ListEntries& request, Listing& listing, size_t first,
+                                Context& context) {
     pb::KernelReply reply;
     reply.set_remember_ms((listing.page_until_us - std::min(listing.page_until_us, context.now_us())) / 1000);
     uint64_t bytes = 0;
@@ -88,30 +94,31 @@ void MountActor::give_entries(const Call& call, const pb::ListEntries& request, 
         pb::DirectoryEntry& given = *reply.add_entries() = entry;
         const EntryName name{listing.inode, entry.name()};
         const uint64_t inode = entry.attributes().inode();
-        const bool is_current = changes_.is_unchanged(name, listing.page_known) &&
-                                changes_.is_unchanged(inode, listing.page_known) && !written_to_.contains(inode);
+        const bool is_current = mount_.changes.is_unchanged(name, listing.page_known) &&
+                                mount_.changes.is_unchanged(inode, listing.page_known) &&
+                                !mount_.writes.is_dirty(inode);
         if (request.with_attributes() && is_current && reply.remember_ms() > 0) {
-            kernel_.add_entry(name, entry.attributes(), true);
+            mount_.kernel.add_entry(name, entry.attributes(), true);
         } else {
             given.mutable_attributes()->set_links(0);
         }
     }
-    answer(call, std::move(reply), context);
+    mount_.calls.answer(call, std::move(reply), context);
 }
 
 // --- Holes -----------------------------------------------------------------------------------------------------------
 
-void MountActor::seek(const Call& call, const pb::SeekFile& request, Context& context) {
-    const Handle* handle = find_handle(call, request.handle(), context);
+void MountListing::seek(const Call& call, const pb::SeekFile& request, Context& context) {
+    const Handle* handle = mount_.files.find_handle(call, request.handle(), context);
     if (handle == nullptr) return;
     const uint64_t inode = handle->inode;
     const auto look = [this, call, inode, request](Context& turn) {
         seek_from(call, inode, request.offset(), request.hole(), turn);
     };
-    after_stored(inode, call, look, context);
+    mount_.writes.after_stored(inode, call, look, context);
 }
 
-void MountActor::seek_from(const Call& call, uint64_t inode, uint64_t offset, bool hole, Context& context) {
+void MountListing::seek_from(const Call& call, uint64_t inode, uint64_t offset, bool hole, Context& context) {
     pb::Query query;
     query.mutable_read_extents()->mutable_at()->set_inode(inode);
     query.mutable_read_extents()->set_offset(offset);
@@ -120,25 +127,25 @@ void MountActor::seek_from(const Call& call, uint64_t inode, uint64_t offset, bo
         pb::KernelReply answered;
         *answered.mutable_status() = status_of_answer(reply);
         const pb::QueryResult& result = reply->query_result();
-        if (answered.status().code() != pb::STATUS_OK) return answer(call, std::move(answered), turn);
-        if (offset >= result.attributes().size()) return answer(call, make_status(pb::STATUS_ENXIO), turn);
+        if (answered.status().code() != pb::STATUS_OK) return mount_.calls.answer(call, std::move(answered), turn);
+        if (offset >= result.attributes().size()) return mount_.calls.answer(call, make_status(pb::STATUS_ENXIO), turn);
         uint64_t end = offset;  // Of the data that follows on from the offset.
         for (const pb::Extent& extent : result.extents()) {
             if (!hole) {
                 answered.set_offset(std::max(offset, extent.offset()));
-                return answer(call, std::move(answered), turn);
+                return mount_.calls.answer(call, std::move(answered), turn);
             }
             if (extent.offset() > end) break;
             end = extent.offset() + extent.length();
         }
-        if (!hole) return answer(call, make_status(pb::STATUS_ENXIO), turn);
+        if (!hole) return mount_.calls.answer(call, make_status(pb::STATUS_ENXIO), turn);
         const bool goes_on =
             result.more() && end == result.extents().rbegin()->offset() + result.extents().rbegin()->length();
         if (goes_on && end < result.attributes().size()) return seek_from(call, inode, end, true, turn);
         answered.set_offset(std::min(end, result.attributes().size()));
-        answer(call, std::move(answered), turn);
+        mount_.calls.answer(call, std::move(answered), turn);
     };
-    ask(message_of(std::move(query)), found, context);
+    mount_.requests.ask(message_of(std::move(query)), found, context);
 }
 
 }  // namespace sandstore

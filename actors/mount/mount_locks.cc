@@ -2,10 +2,12 @@
 //
 // Requests to the cluster have no timeout, so their outcome is always known. The kernel's call can end earlier, by a
 // signal or a timeout; a lock that is granted after that is undone.
+#include "actors/mount/mount_locks.h"
+
 #include <algorithm>
 
 #include "actors/fs/limits.h"
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -17,7 +19,7 @@ pb::Status lost_lock_status() {
 
 // --- Calls -----------------------------------------------------------------------------------------------------------
 
-void MountActor::lock(const Call& call, const pb::KernelLock& request, Context& context) {
+void MountLocks::lock(const Call& call, const pb::KernelLock& request, Context& context) {
     if (request.test()) {
         pb::Query query;
         *query.mutable_test_lock()->mutable_lock() = request.lock();
@@ -25,24 +27,36 @@ void MountActor::lock(const Call& call, const pb::KernelLock& request, Context& 
             pb::KernelReply reply;
             *reply.mutable_status() = status_of_answer(answered);
             if (answered->query_result().has_lock()) *reply.mutable_lock() = answered->query_result().lock();
-            answer(call, std::move(reply), turn);
+            mount_.calls.answer(call, std::move(reply), turn);
         };
-        return ask(message_of(std::move(query)), tested, context);
+        return mount_.requests.ask(message_of(std::move(query)), tested, context);
     }
-    stall(call, context);
+    mount_.calls.stall(call, context);
     LockStep step;
     step.call = call;
     step.lock = request.lock();
     step.wait = request.wait();
     if (request.lock().type() == pb::LOCK_TYPE_NONE) {
         step.kind = LockStep::Kind::kRelease;
-        step.done = [this, call](Context& turn) { answer(call, pb::Status(), turn); };
+        step.done = [this, call](Context& turn) { mount_.calls.answer(call, pb::Status(), turn); };
     }
     add_lock_step(std::move(step), context);
 }
 
+void MountLocks::unlock_description(uint64_t inode, const pb::CloseFile& request, Context& context) {
+    // Locks of a process have ended with its close(2). What is left belongs to the open file description.
+    if (request.unlock()) unlock_all(inode, {request.lock_owner(), true}, 0, nullptr, context);
+    std::vector<OwnerKey> owners;
+    if (const auto locks = locks_.find(inode); locks != locks_.end() && !planted("description-lock-kept")) {
+        for (const auto& [key, owner] : locks->second.owners) {
+            if (!key.second && owner.handle == request.handle()) owners.push_back(key);
+        }
+    }
+    for (const OwnerKey& owner : owners) unlock_all(inode, owner, request.handle(), nullptr, context);
+}
+
 // With a handle, the locks stay if the owner has since locked through another one. `next` may be null.
-void MountActor::unlock_all(uint64_t inode, OwnerKey owner, uint64_t handle, Next next, Context& context) {
+void MountLocks::unlock_all(uint64_t inode, OwnerKey owner, uint64_t handle, Next next, Context& context) {
     const auto locks = locks_.find(inode);
     if (locks == locks_.end() || !locks->second.owners.contains(owner)) {
         if (next) next(context);
@@ -59,7 +73,7 @@ void MountActor::unlock_all(uint64_t inode, OwnerKey owner, uint64_t handle, Nex
 }
 
 // Returns false if the call is not waiting for a lock that another owner holds.
-bool MountActor::cancel_wait(uint64_t call, Context& context) {
+bool MountLocks::cancel_wait(uint64_t call, Context& context) {
     const auto is_call = [call](const auto& wait) { return wait.second.call.number == call; };
     const auto found = std::ranges::find_if(waits_, is_call);
     if (found == waits_.end()) return false;
@@ -68,13 +82,13 @@ bool MountActor::cancel_wait(uint64_t call, Context& context) {
     step.kind = LockStep::Kind::kCancel;
     step.waiting = found->first;
     waits_.erase(found);
-    answer(step.call, make_status(pb::STATUS_EINTR), context);
+    mount_.calls.answer(step.call, make_status(pb::STATUS_EINTR), context);
     add_lock_step(std::move(step), context);
     return true;
 }
 
 // A wait also ends when the registration does. So the lock is requested again, which changes nothing if it is held.
-void MountActor::end_waits(const pb::Changes& changes, Context& context) {
+void MountLocks::end_waits(const pb::Changes& changes, Context& context) {
     std::vector<LockStep> ended;
     for (auto at = waits_.begin(); at != waits_.end() && at->first <= changes.index();) {
         if (std::ranges::find(changes.waiting(), at->first) != changes.waiting().end()) {
@@ -89,13 +103,13 @@ void MountActor::end_waits(const pb::Changes& changes, Context& context) {
 
 // --- Steps -----------------------------------------------------------------------------------------------------------
 
-void MountActor::add_lock_step(LockStep step, Context& context) {
+void MountLocks::add_lock_step(LockStep step, Context& context) {
     const uint64_t inode = step.lock.inode();
     locks_[inode].steps.push_back(std::move(step));
     run_lock_steps(inode, context);
 }
 
-void MountActor::run_lock_steps(uint64_t inode, Context& context) {
+void MountLocks::run_lock_steps(uint64_t inode, Context& context) {
     FileLocks& locks = locks_.at(inode);
     if (locks.is_busy) return;
     if (locks.steps.empty()) {
@@ -108,11 +122,11 @@ void MountActor::run_lock_steps(uint64_t inode, Context& context) {
     locks.steps.pop_front();
     // The next holder sees what was written under the lock.
     if (step.kind == LockStep::Kind::kRelease && planted("unlock-before-store")) return send_lock_step(step, context);
-    after_stored(
+    mount_.writes.after_stored(
         inode, [this, step](Context& turn) { send_lock_step(step, turn); }, context);
 }
 
-void MountActor::end_lock_step(const LockStep& step, Context& context) {
+void MountLocks::end_lock_step(const LockStep& step, Context& context) {
     const uint64_t inode = step.lock.inode();
     FileLocks& locks = locks_.at(inode);
     if (step.kind == LockStep::Kind::kRelease) {
@@ -128,13 +142,13 @@ void MountActor::end_lock_step(const LockStep& step, Context& context) {
         const auto next = [this, inode](Context& turn) {
             if (locks_.contains(inode)) run_lock_steps(inode, turn);
         };
-        after(0, next, context);
+        mount_.requests.after(0, next, context);
     }
     if (step.done) step.done(context);
 }
 
 // Makes the cluster's state of the lock's range what the kernel was told, before any other step runs.
-void MountActor::undo_lock(const pb::Lock& lock) {
+void MountLocks::undo_lock(const pb::Lock& lock) {
     FileLocks& locks = locks_.at(lock.inode());
     const LockOwner& owner = locks.owners[{lock.owner(), lock.whole_file()}];
     if (owner.is_lost || planted("abandoned-lock-kept")) return;
@@ -145,12 +159,12 @@ void MountActor::undo_lock(const pb::Lock& lock) {
     }
 }
 
-void MountActor::send_lock_step(LockStep step, Context& context) {
+void MountLocks::send_lock_step(LockStep step, Context& context) {
     const LockOwner& owner = locks_.at(step.lock.inode()).owners[{step.lock.owner(), step.lock.whole_file()}];
     const bool acquires = step.kind == LockStep::Kind::kAcquire;
     // An owner that has lost a lock may act on what it read under it, so it gets no other before it has unlocked.
-    if (acquires && owner.is_lost) answer(step.call, lost_lock_status(), context);
-    if (acquires && has_ended(step.call)) {
+    if (acquires && owner.is_lost) mount_.calls.answer(step.call, lost_lock_status(), context);
+    if (acquires && mount_.calls.has_ended(step.call)) {
         if (step.has_waited) undo_lock(step.lock);
         return end_lock_step(step, context);
     }
@@ -160,10 +174,9 @@ void MountActor::send_lock_step(LockStep step, Context& context) {
     }
     if (step.kind == LockStep::Kind::kRestore && owner.is_lost) return end_lock_step(step, context);
     const bool holds_nothing = step.kind == LockStep::Kind::kRelease && owner.held.empty();
-    if (holds_nothing || (!is_registered_ && !acquires)) return end_lock_step(step, context);
-    if (!is_registered_) {
-        after_kept_.emplace_back([this, step](Context& turn) { send_lock_step(step, turn); });
-        return keep_files(context);
+    if (holds_nothing || (!mount_.registration.is_registered() && !acquires)) return end_lock_step(step, context);
+    if (!mount_.registration.is_registered()) {
+        return mount_.registration.after_renewal([this, step](Context& turn) { send_lock_step(step, turn); }, context);
     }
     pb::Mutation mutation;
     if (step.kind == LockStep::Kind::kCancel) {
@@ -172,86 +185,86 @@ void MountActor::send_lock_step(LockStep step, Context& context) {
         *mutation.mutable_lock_file()->mutable_lock() = step.lock;
         mutation.mutable_lock_file()->set_wait(step.wait);
     }
-    const auto answered = [this, step = std::move(step), registration = registration_](
+    const auto answered = [this, step = std::move(step), registration = mount_.registration.epoch()](
                               const Message& reply, Context& turn) { on_lock_reply(step, registration, reply, turn); };
-    ask(message_of(std::move(mutation)), answered, context, kNoTimeoutUs);
+    mount_.requests.ask(message_of(std::move(mutation)), answered, context, kNoTimeoutUs);
 }
 
-void MountActor::on_lock_reply(LockStep step, uint64_t registration, const Message& reply, Context& context) {
+void MountLocks::on_lock_reply(LockStep step, uint64_t registration, const Message& reply, Context& context) {
     const pb::Status status = status_of_answer(reply);
     const bool acquires = step.kind == LockStep::Kind::kAcquire;
     const auto again = [this, step](Context& turn) { send_lock_step(step, turn); };
     const bool is_held_back = status.code() == pb::STATUS_ENOSPC && !acquires;
-    if (is_temporary(status) || is_held_back) return after(kRetryUs, again, context);
+    if (is_temporary(status) || is_held_back) return mount_.requests.after(kRetryUs, again, context);
     if (status.code() == pb::STATUS_ENOLCK && !std::exchange(step.has_renewed, true)) {
         // Either there are too many locks, or the registration has ended. A renewal tells which.
-        after_kept_.emplace_back([this, step](Context& turn) { send_lock_step(step, turn); });
-        return keep_files(context);
+        return mount_.registration.after_renewal([this, step](Context& turn) { send_lock_step(step, turn); }, context);
     }
     const bool is_done = status.code() == pb::STATUS_OK;
     if (step.kind == LockStep::Kind::kCancel && !is_done) undo_lock(step.lock);  // It was granted in the meantime.
     if (step.kind == LockStep::Kind::kRestore && status.code() == pb::STATUS_EAGAIN) {
         locks_.at(step.lock.inode()).owners[{step.lock.owner(), step.lock.whole_file()}].is_lost = true;
     }
-    if (acquires && !is_done) answer(step.call, status, context);
+    if (acquires && !is_done) mount_.calls.answer(step.call, status, context);
     if (!acquires || !is_done) return end_lock_step(step, context);
     const uint64_t waiting = reply->mutation_result().waiting();
     if (waiting == 0) return on_lock_granted(step, registration, reply->mutation_result().index(), context);
     step.has_waited = true;
     step.has_renewed = false;
-    stalled_.erase(step.call.number);
+    mount_.calls.end_stall(step.call);
     waits_[waiting] = step;
-    if (has_ended(step.call) || interrupted_.contains(step.call.number)) {
+    if (mount_.calls.has_ended(step.call) || mount_.calls.is_interrupted(step.call)) {
         cancel_wait(step.call.number, context);
-    } else if (waiting <= seen_index_) {  // The wait may be over, and the next change may be long in coming.
+    } else if (waiting <=
+               mount_.watch.seen_index()) {  // The wait may be over, and the next change may be long in coming.
         pb::Query query;
         query.mutable_watch_changes();
         const auto listed = [this](const Message& waits, Context& turn) {
             if (status_of_answer(waits).code() == pb::STATUS_OK) end_waits(waits->query_result().changes(), turn);
         };
-        ask(message_of(std::move(query)), listed, context, kNoTimeoutUs);
+        mount_.requests.ask(message_of(std::move(query)), listed, context, kNoTimeoutUs);
     }
     end_lock_step(step, context);
 }
 
 // The program continues when the kernel has dropped all that earlier holders changed.
-void MountActor::on_lock_granted(const LockStep& step, uint64_t registration, uint64_t index, Context& context) {
-    if (seen_index_ < index && !has_ended(step.call) && registration == registration_ &&
-        !planted("lock-without-catching-up")) {
+void MountLocks::on_lock_granted(const LockStep& step, uint64_t registration, uint64_t index, Context& context) {
+    if (mount_.watch.seen_index() < index && !mount_.calls.has_ended(step.call) &&
+        registration == mount_.registration.epoch() && !planted("lock-without-catching-up")) {
         const auto heard = [this, step, registration, index](const Message& reply, Context& turn) {
             const pb::Status status = status_of_answer(reply);
-            if (status.code() != pb::STATUS_OK && !is_temporary(status)) answer(step.call, status, turn);
+            if (status.code() != pb::STATUS_OK && !is_temporary(status)) mount_.calls.answer(step.call, status, turn);
             const auto again = [this, step, registration, index](Context& later) {
                 on_lock_granted(step, registration, index, later);
             };
-            if (status.code() == pb::STATUS_OK && seen_index_ >= index) return again(turn);
-            after(kRetryUs, again, turn);
+            if (status.code() == pb::STATUS_OK && mount_.watch.seen_index() >= index) return again(turn);
+            mount_.requests.after(kRetryUs, again, turn);
         };
-        return ask_for_changes(seen_index_, 0, heard, context);
+        return mount_.watch.ask_for_changes(mount_.watch.seen_index(), 0, heard, context);
     }
     const auto grant = [this, step, registration](Context& turn) {
-        if (registration != registration_) {
+        if (registration != mount_.registration.epoch()) {
             LockStep again = step;
             again.has_waited = true;  // The request may have been applied under the new registration.
             return send_lock_step(std::move(again), turn);
         }
-        if (has_ended(step.call)) {
+        if (mount_.calls.has_ended(step.call)) {
             undo_lock(step.lock);
         } else {
             LockOwner& owner = locks_.at(step.lock.inode()).owners[{step.lock.owner(), step.lock.whole_file()}];
             owner.held.set(step.lock);
             owner.handle = step.call.handle;
-            answer(step.call, pb::Status(), turn);
+            mount_.calls.answer(step.call, pb::Status(), turn);
         }
         end_lock_step(step, turn);
     };
     if (planted("lock-before-invalidation")) return grant(context);
-    after_invalidated(grant, context);
+    mount_.watch.after_invalidated(grant, context);
 }
 
 // --- Fencing ---------------------------------------------------------------------------------------------------------
 
-void MountActor::lose_locks(uint64_t inode, Context& context) {
+void MountLocks::lose_locks(uint64_t inode, Context& context) {
     const auto locks = locks_.find(inode);
     if (locks == locks_.end() || planted("lost-lock-unnoticed")) return;
     bool was_locked = false;
@@ -259,20 +272,20 @@ void MountActor::lose_locks(uint64_t inode, Context& context) {
         owner.is_lost = !owner.held.empty();
         was_locked = was_locked || owner.is_lost;
     }
-    if (!was_locked || !written_to_.contains(inode)) return;
-    fail_writes(inode, lost_lock_status(), context);
-    continue_storing(inode, context);
+    if (!was_locked || !mount_.writes.is_dirty(inode)) return;
+    mount_.writes.fail_writes(inode, lost_lock_status(), context);
+    mount_.writes.continue_storing(inode, context);
 }
 
-bool MountActor::needs_fence(uint64_t inode) const {
+bool MountLocks::needs_fence(uint64_t inode) const {
     const auto locks = locks_.find(inode);
     const auto is_holding = [](const auto& owner) { return !owner.second.held.empty(); };
-    return feature_level_ >= kFencingLevel && locks != locks_.end() &&
+    return mount_.watch.feature_level() >= kFencingLevel && locks != locks_.end() &&
            std::ranges::any_of(locks->second.owners, is_holding);
 }
 
 // The whole file is fenced off, because a program can write through another descriptor than the one that it locked.
-bool MountActor::is_fenced_off(uint64_t inode, uint64_t handle) const {
+bool MountLocks::is_fenced_off(uint64_t inode, uint64_t handle) const {
     const auto locks = locks_.find(inode);
     if (locks == locks_.end()) return false;
     const auto is_lost = [](const auto& owner) { return owner.second.is_lost; };
@@ -284,10 +297,17 @@ bool MountActor::is_fenced_off(uint64_t inode, uint64_t handle) const {
            (std::ranges::any_of(owners, is_lost) && std::ranges::none_of(owners, holds_new_lock));
 }
 
-bool MountActor::has_lost_lock(uint64_t inode, uint64_t handle) const {
+bool MountLocks::has_lost_lock(uint64_t inode, uint64_t handle) const {
     const auto locks = locks_.find(inode);
     const auto is_lost = [handle](const auto& owner) { return owner.second.is_lost && owner.second.handle == handle; };
     return locks != locks_.end() && std::ranges::any_of(locks->second.owners, is_lost);
+}
+
+void MountLocks::lose_all_locks(Context& context) {
+    std::vector<uint64_t> locked;
+    locked.reserve(locks_.size());
+    for (const auto& [inode, locks] : locks_) locked.push_back(inode);
+    for (const uint64_t inode : locked) lose_locks(inode, context);
 }
 
 }  // namespace sandstore

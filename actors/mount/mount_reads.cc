@@ -1,36 +1,38 @@
-// Reading open files, with read-ahead.
+#include "actors/mount/mount_reads.h"
+
 #include <algorithm>
 
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
 
-void MountActor::read(const Call& call, const pb::ReadFile& request, Context& context) {
-    const Handle* handle = find_handle(call, request.handle(), context);
+void MountReads::read(const Call& call, const pb::ReadFile& request, Context& context) {
+    const Handle* handle = mount_.files.find_handle(call, request.handle(), context);
     if (handle == nullptr) return;
     const uint64_t inode = handle->inode;
-    if (has_lost_lock(inode, request.handle())) return answer(call, lost_lock_status(), context);
-    const File* file = find_file(inode);
+    if (mount_.locks.has_lost_lock(inode, request.handle()))
+        return mount_.calls.answer(call, lost_lock_status(), context);
+    const File* file = mount_.files.find_file(inode);
     if (file->notes_read) note_read(inode, context);
     const File::Read read{call, request.offset(), request.length()};
     const auto go_on = [this, inode, read](Context& turn) {
-        if (!has_ended(read.call)) read_on(files_.at(inode), inode, read, turn);
+        if (!mount_.calls.has_ended(read.call)) read_on(mount_.files.at(inode), inode, read, turn);
     };
     if (file->is_clean()) return go_on(context);
-    after_stored(inode, call, go_on, context);
+    mount_.writes.after_stored(inode, call, go_on, context);
 }
 
-void MountActor::read_on(File& file, uint64_t inode, File::Read read, Context& context) {
+void MountReads::read_on(File& file, uint64_t inode, File::Read read, Context& context) {
     const uint64_t before = file.ahead.bytes();
     const bool goes_on = file.ahead.goes_on(read.offset, read.length);
-    const bool has_room = ahead_bytes_ < kAheadBytesMax && settings_.ahead_bytes() > 0;
+    const bool has_room = ahead_bytes_ < kAheadBytesMax && mount_.settings.ahead_bytes() > 0;
     if (!goes_on || !has_room) {
         ahead_bytes_ += file.ahead.bytes() - before;
         return read_directly(inode, read, context);
     }
-    for (const uint64_t offset : file.ahead.wanted(read.offset, read.length, settings_.ahead_bytes())) {
+    for (const uint64_t offset : file.ahead.wanted(read.offset, read.length, mount_.settings.ahead_bytes())) {
         read_block(inode, offset, context);
     }
     std::optional<Payload> bytes = file.ahead.get(read.offset, read.length);
@@ -39,43 +41,43 @@ void MountActor::read_on(File& file, uint64_t inode, File::Read read, Context& c
     file.reads.push_back(std::move(read));
 }
 
-Message MountActor::read_request(uint64_t inode, uint64_t offset, uint64_t length, const Context& context) const {
+Message MountReads::read_request(uint64_t inode, uint64_t offset, uint64_t length, const Context& context) const {
     pb::ClientRead read;
     *read.mutable_at() = at_inode(inode);
     read.set_offset(offset);
     read.set_length(length);
-    const uint64_t unchanged_ms = (context.now_us() - files_.at(inode).changed_us) / 1000;
+    const uint64_t unchanged_ms = (context.now_us() - mount_.files.at(inode).changed_us) / 1000;
     read.set_max_age_ms(planted("extents-outlive-invalidation") ? kReadAgeMs : std::min(unchanged_ms, kReadAgeMs));
     return message_of(std::move(read));
 }
 
-void MountActor::read_directly(uint64_t inode, const File::Read& read, Context& context) {
-    ask(
+void MountReads::read_directly(uint64_t inode, const File::Read& read, Context& context) {
+    mount_.requests.ask(
         read_request(inode, read.offset, read.length, context),
         [this, inode, read](Message reply, Context& turn) {
             const pb::Status status = status_of_answer(reply);
-            if (status.code() != pb::STATUS_OK) return answer(read.call, status, turn);
+            if (status.code() != pb::STATUS_OK) return mount_.calls.answer(read.call, status, turn);
             answer_read(inode, read, std::move(reply.payload), turn);
         },
         context);
 }
 
-void MountActor::read_block(uint64_t inode, uint64_t offset, Context& context) {
-    const File& file = files_.at(inode);
-    ask(
+void MountReads::read_block(uint64_t inode, uint64_t offset, Context& context) {
+    const File& file = mount_.files.at(inode);
+    mount_.requests.ask(
         read_request(inode, offset, ReadAhead::kBlockBytes, context),
         [this, inode, offset, generation = file.ahead.generation(), opened = file.first_handle](Message reply,
                                                                                                 Context& turn) {
             // Generations start over when the file is opened again.
-            const File* current = find_file(inode);
+            const File* current = mount_.files.find_file(inode);
             if (current == nullptr || current->first_handle != opened) return;
             on_block(inode, offset, generation, std::move(reply), turn);
         },
         context);
 }
 
-void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, Message reply, Context& context) {
-    File* file = &files_.at(inode);
+void MountReads::on_block(uint64_t inode, uint64_t offset, uint64_t generation, Message reply, Context& context) {
+    File* file = &mount_.files.at(inode);
     const uint64_t before = file->ahead.bytes();
     const bool good = status_of_answer(reply).code() == pb::STATUS_OK;
     if (good) file->ahead.put(offset, generation, std::move(reply.payload));
@@ -102,29 +104,30 @@ void MountActor::on_block(uint64_t inode, uint64_t offset, uint64_t generation, 
 // The kernel fills up a short reply with zeros. It also takes it for the end of the file, but not during a truncation
 // or after a concurrent stat(2), and then a program reads those zeros. So the reply waits until the kernel has the new
 // size. It does not get one for another client's truncation, which the FUSE adapter detects by the size in the reply.
-void MountActor::answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
-    if (bytes.size() == read.length) return answer(read.call, pb::KernelReply(), context, std::move(bytes));
+void MountReads::answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
+    if (bytes.size() == read.length)
+        return mount_.calls.answer(read.call, pb::KernelReply(), context, std::move(bytes));
     const auto truncation = truncations_.find(inode);
     if (truncation == truncations_.end() || read.offset + bytes.size() >= truncation->second.old_size) {
         pb::KernelReply reply;
-        reply.mutable_attributes()->set_size(kernel_.size_of(inode));
-        return answer(read.call, std::move(reply), context, std::move(bytes));
+        reply.mutable_attributes()->set_size(mount_.kernel.size_of(inode));
+        return mount_.calls.answer(read.call, std::move(reply), context, std::move(bytes));
     }
     truncation->second.short_reads.emplace_back([this, call = read.call, bytes = std::move(bytes)](Context& turn) {
-        answer(call, pb::KernelReply(), turn, bytes);
+        mount_.calls.answer(call, pb::KernelReply(), turn, bytes);
     });
 }
 
-void MountActor::begin_truncation(uint64_t inode) {
-    const File* file = find_file(inode);
+void MountReads::begin_truncation(uint64_t inode) {
+    const File* file = mount_.files.find_file(inode);
     Truncation& truncation = truncations_[inode];
     ++truncation.in_flight;
     truncation.old_size =
-        std::max({truncation.old_size, kernel_.size_of(inode), file == nullptr ? 0 : file->stored_size});
+        std::max({truncation.old_size, mount_.kernel.size_of(inode), file == nullptr ? 0 : file->stored_size});
 }
 
 // The kernel sets the size and then waits for the pages that are being read, so no request shows that it has.
-void MountActor::end_truncation(uint64_t inode, uint64_t call, Context& context) {
+void MountReads::end_truncation(uint64_t inode, uint64_t call, Context& context) {
     Truncation& truncation = truncations_.at(inode);
     --truncation.in_flight;
     truncation.answered_call = call;
@@ -132,10 +135,10 @@ void MountActor::end_truncation(uint64_t inode, uint64_t call, Context& context)
         const auto found = truncations_.find(inode);
         if (found != truncations_.end() && found->second.answered_call == call) settle_truncation(inode, turn);
     };
-    after(kTruncationSettlesUs, settled, context);
+    mount_.requests.after(kTruncationSettlesUs, settled, context);
 }
 
-void MountActor::settle_truncation(uint64_t inode, Context& context) {
+void MountReads::settle_truncation(uint64_t inode, Context& context) {
     const auto found = truncations_.find(inode);
     if (found == truncations_.end() || found->second.in_flight > 0) return;
     const std::vector<Next> reads = std::move(found->second.short_reads);
@@ -144,19 +147,19 @@ void MountActor::settle_truncation(uint64_t inode, Context& context) {
 }
 
 // As relatime does: only now and then, and nobody waits for it.
-void MountActor::note_read(uint64_t inode, Context& context) {
-    find_file(inode)->notes_read = false;
+void MountReads::note_read(uint64_t inode, Context& context) {
+    mount_.files.find_file(inode)->notes_read = false;
     pb::Mutation mutation;
     *mutation.mutable_set_attributes()->mutable_at() = at_inode(inode);
     mutation.mutable_set_attributes()->set_access_time_now(true);
     mutation.mutable_set_attributes()->set_was_read(true);
-    attributes_.erase(inode);
-    ask(
-        message_of(std::move(mutation)), [this, inode](const Message&, Context&) { attributes_.erase(inode); },
+    mount_.attributes.forget(inode);
+    mount_.requests.ask(
+        message_of(std::move(mutation)), [this, inode](const Message&, Context&) { mount_.attributes.forget(inode); },
         context);
 }
 
-void MountActor::forget_ahead(File& file) {
+void MountReads::forget_ahead(File& file) {
     ahead_bytes_ -= file.ahead.bytes();
     file.ahead.forget();
 }

@@ -1,7 +1,7 @@
 // Storing buffered writes in the cluster, with a bounded number of requests and with retries.
 #include <algorithm>
 
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -40,7 +40,7 @@ bool has_store_due(OpenFile& file) {
     if (file.deferred) {
         return file.stores.empty() && (file.deferred->is_due || !file.waiters.empty() || !file.fits_first_store());
     }
-    if (file.stores.size() >= MountActor::kStoresInParallel) return false;
+    if (file.stores.size() >= MountWrites::kStoresInParallel) return false;
     if (has_next_piece(file)) return may_store_next_piece(file);
     const bool wants_all = file.stores_all || !file.waiters.empty();
     if (file.then && file.written.empty() && wants_all) return file.stores.empty();
@@ -57,8 +57,8 @@ void take_pieces(OpenFile& file, OpenFile::Store* store) {
         const uint64_t end = piece.offset + piece.bytes.size();
         store->ranges.push_back({piece.number, piece.offset, end});
         store->request.set_append(piece.append);
-        const bool is_full = piece.append || piece.bytes.size() > MountActor::kShortBytes ||
-                             store->ranges.size() == MountActor::kPiecesPerStore;
+        const bool is_full = piece.append || piece.bytes.size() > MountWrites::kShortBytes ||
+                             store->ranges.size() == MountWrites::kPiecesPerStore;
         if (content.empty()) {
             content = std::move(piece.bytes);
         } else {
@@ -66,7 +66,7 @@ void take_pieces(OpenFile& file, OpenFile::Store* store) {
         }
         if (is_full || !has_next_piece(file) || !may_store_next_piece(file)) break;
         const WriteBuffer::Piece& next = file.ready.front();
-        if (next.append || next.bytes.size() > MountActor::kShortBytes || next.offset < end) break;
+        if (next.append || next.bytes.size() > MountWrites::kShortBytes || next.offset < end) break;
     }
     store->bytes = Payload(std::move(content));
     store->extends = store->ranges.back().end > file.stored_size;
@@ -100,37 +100,48 @@ void take_attributes(OpenFile& file, OpenFile::Store* store) {
 
 // --- When ------------------------------------------------------------------------------------------------------------
 
-void MountActor::after_stored(uint64_t inode, const Call& call, Next next, Context& context) {
-    if (written_to_.contains(inode)) stall(call, context);
+void MountWrites::after_stored(uint64_t inode, const Call& call, Next next, Context& context) {
+    if (written_to_.contains(inode)) mount_.calls.stall(call, context);
     after_stored(inode, std::move(next), context);
 }
 
-void MountActor::after_stored(uint64_t inode, Next next, Context& context) {
-    File* file = find_file(inode);
+void MountWrites::after_stored(uint64_t inode, Next next, Context& context) {
+    File* file = mount_.files.find_file(inode);
     if (file == nullptr || file->is_clean()) return next(context);
     file->waiters.push_back({file->written.next_number() - 1, std::move(next)});
     store(inode, context);
 }
 
-void MountActor::note_dirty(uint64_t inode, Context& context) {
+void MountWrites::drain(Next next, Context& context) {
+    const auto left = std::make_shared<size_t>(written_to_.size() + 1);
+    const Next stored = [left, next = std::move(next)](Context& turn) {
+        if (--*left == 0) next(turn);
+    };
+    held_writes_.clear();  // They were never acknowledged.
+    const std::vector<uint64_t> inodes(written_to_.begin(), written_to_.end());
+    for (const uint64_t inode : inodes) after_stored(inode, stored, context);
+    stored(context);
+}
+
+void MountWrites::note_dirty(uint64_t inode, Context& context) {
     written_to_.insert(inode);
     if (std::exchange(storing_soon_, true)) return;
     const auto due = [this](Context& turn) {
         storing_soon_ = false;
         store_everything(turn);
     };
-    after(kStoredAfterUs, due, context);
+    mount_.requests.after(kStoredAfterUs, due, context);
 }
 
-void MountActor::store_everything(Context& context) {
+void MountWrites::store_everything(Context& context) {
     for (const uint64_t inode : written_to_) {
-        files_.at(inode).stores_all = true;
+        mount_.files.at(inode).stores_all = true;
         store(inode, context);
     }
 }
 
-void MountActor::store(uint64_t inode, Context& context) {
-    File& file = files_.at(inode);
+void MountWrites::store(uint64_t inode, Context& context) {
+    File& file = mount_.files.at(inode);
     while (has_store_due(file)) {
         if (has_store_slot() || planted("overload-drops-writes")) {
             form_store(inode, file, context);
@@ -149,7 +160,7 @@ void MountActor::store(uint64_t inode, Context& context) {
 
 // --- Requests --------------------------------------------------------------------------------------------------------
 
-void MountActor::form_store(uint64_t inode, File& file, Context& context) {
+void MountWrites::form_store(uint64_t inode, File& file, Context& context) {
     const uint64_t id = next_store_++;
     File::Store store;
     *store.request.mutable_at() = at_inode(inode);
@@ -160,7 +171,7 @@ void MountActor::form_store(uint64_t inode, File& file, Context& context) {
                         (file.deferred->is_closed || !file.waiters.empty());
         file.stores_all = file.stores_all || takes_content;
         if (takes_content) has_next_piece(file);
-        add_create(file, &store.request, context);
+        mount_.delegations.add_create(file, &store.request, context);
     }
     if (takes_content && !file.ready.empty()) take_pieces(file, &store);
     store.is_alone = store.request.append() || file.deferred;
@@ -171,14 +182,14 @@ void MountActor::form_store(uint64_t inode, File& file, Context& context) {
     send_store(inode, id, context);
 }
 
-void MountActor::send_store(uint64_t inode, uint64_t id, Context& context) {
-    File& file = files_.at(inode);
+void MountWrites::send_store(uint64_t inode, uint64_t id, Context& context) {
+    File& file = mount_.files.at(inode);
     File::Store& store = file.stores.at(id);
     store.is_sent = true;
     if (store.extends && file.stream == 0) file.stream = next_store_++;
     if (store.extends) store.request.set_stream(file.stream);
-    store.request.set_fenced(needs_fence(inode));
-    fenced_stores_ += store.request.fenced() ? 1 : 0;
+    store.request.set_fenced(mount_.locks.needs_fence(inode));
+    if (store.request.fenced()) mount_.registration.begin_fenced();
     Message request = message_of(store.request, store.bytes);
     if (store.bytes.empty() && !store.request.has_deferred()) {
         pb::Mutation mutation;
@@ -190,55 +201,55 @@ void MountActor::send_store(uint64_t inode, uint64_t id, Context& context) {
     // An append must not be applied twice, so the client library repeats it under one sequence number for any time.
     // A late copy of a create could undo later writes.
     uint64_t timeout_us = store.request.append() || store.request.has_deferred() ? kNoTimeoutUs : kStoreTimeoutUs;
-    if (planted("append-repeated") || planted("outage-drops-writes")) timeout_us = settings_.timeout_us();
-    const auto stored = [this, inode, id, known = changes_.now()](const Message& reply, Context& turn) {
+    if (planted("append-repeated") || planted("outage-drops-writes")) timeout_us = mount_.settings.timeout_us();
+    const auto stored = [this, inode, id, known = mount_.changes.now()](const Message& reply, Context& turn) {
         on_stored(inode, id, known, reply, turn);
     };
-    ask(std::move(request), stored, context, timeout_us);
+    mount_.requests.ask(std::move(request), stored, context, timeout_us);
 }
 
-void MountActor::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment known, const Message& reply,
-                           Context& context) {
-    File& file = files_.at(inode);  // It is open as long as something of it is not stored.
+void MountWrites::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment known, const Message& reply,
+                            Context& context) {
+    File& file = mount_.files.at(inode);  // It is open as long as something of it is not stored.
     File::Store& store = file.stores.at(id);
     store.is_sent = false;
     const bool was_fenced = store.request.fenced();
-    fenced_stores_ -= was_fenced ? 1 : 0;
-    forget_ahead(file);  // It may have been read while this was in flight.
+    if (was_fenced) mount_.registration.end_fenced();
+    mount_.reads.forget_ahead(file);  // It may have been read while this was in flight.
     const pb::Status status = status_of_answer(reply);
     const bool is_refused = status.code() == pb::STATUS_RESOURCE_EXHAUSTED || status.code() == pb::STATUS_ECANCELED;
     const bool gives_up = planted("outage-drops-writes") || planted("overload-drops-writes");
     const bool is_repeatable = !store.request.append() || planted("append-repeated");
     const bool may_retry = (is_refused || (is_temporary(status) && is_repeatable)) && !gives_up;
     std::vector<Next> after_create;
-    if (file.deferred && !may_retry) after_create = on_create_ended(inode, reply, context);
+    if (file.deferred && !may_retry) after_create = mount_.delegations.on_create_ended(inode, reply, context);
     if (status.code() == pb::STATUS_OK) {
         progress_us_ = context.now_us();
         const pb::Attributes& attributes = reply->has_client_write_reply() ? reply->client_write_reply().attributes()
                                                                            : reply->mutation_result().attributes();
-        note_own_change(attributes, known, context);
+        mount_.attributes.note_own_change(attributes, known, context);
         file.stored_size = attributes.size();
         // The kernel has cached appended bytes at the size that it knew.
         if (store.request.append() && reply->client_write_reply().offset() != store.ranges.front().offset &&
             !planted("misplaced-append-cached")) {
-            invalidate(inode, context);
-            send_invalidations(context);
+            mount_.watch.invalidate(inode, context);
+            mount_.watch.send_invalidations(context);
         }
         end_store(file, id);
     } else if (may_retry && store.errors_before == file.error.count) {
-        note_own_change(inode);
+        mount_.attributes.note_own_change(inode);
     } else if (may_retry) {  // The failure of another store has been reported for this one too.
         drop_store(inode, id, context);
     } else {
         const bool is_lock_lost = was_fenced && status.code() == pb::STATUS_ENOLCK;
         fail_writes(inode, is_lock_lost ? lost_lock_status() : status, context);
-        if (is_lock_lost) lose_registration(context);
+        if (is_lock_lost) mount_.registration.lose_registration(context);
     }
-    if (was_fenced && !is_registered_) keep_files(context);
-    if (const File* open = find_file(inode); open != nullptr && !open->stores.empty()) {
+    if (was_fenced && !mount_.registration.is_registered()) mount_.registration.keep_files(context);
+    if (const File* open = mount_.files.find_file(inode); open != nullptr && !open->stores.empty()) {
         const auto is_sent = [](const auto& other) { return other.second.is_sent; };
         if (std::ranges::none_of(open->stores, is_sent)) {
-            after(
+            mount_.requests.after(
                 kRetryUs, [this, inode](Context& turn) { retry_stores(inode, turn); }, context);
         }
     }
@@ -246,7 +257,7 @@ void MountActor::on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment kn
     for (const Next& next : after_create) next(context);
 }
 
-void MountActor::end_store(File& file, uint64_t id) {
+void MountWrites::end_store(File& file, uint64_t id) {
     const File::Store& store = file.stores.at(id);
     for (const File::Range& range : store.ranges) file.written.stored(range.number);
     written_bytes_ -= store.bytes.size();
@@ -256,8 +267,8 @@ void MountActor::end_store(File& file, uint64_t id) {
 }
 
 // The attributes that were to go with the bytes are set by themselves: the mode may protect what is written later.
-void MountActor::drop_store(uint64_t inode, uint64_t id, Context& context) {
-    File& file = files_.at(inode);
+void MountWrites::drop_store(uint64_t inode, uint64_t id, Context& context) {
+    File& file = mount_.files.at(inode);
     const File::Store& store = file.stores.at(id);
     if (store.request.has_then() && !store.bytes.empty()) {
         pb::SetAttributes attributes = store.request.then();
@@ -274,8 +285,8 @@ void MountActor::drop_store(uint64_t inode, uint64_t id, Context& context) {
 }
 
 // All stores of the file are sent again in their order, as a new stream.
-void MountActor::retry_stores(uint64_t inode, Context& context) {
-    File* file = find_file(inode);
+void MountWrites::retry_stores(uint64_t inode, Context& context) {
+    File* file = mount_.files.find_file(inode);
     if (file == nullptr || std::ranges::any_of(file->stores, [](const auto& store) { return store.second.is_sent; })) {
         return;
     }
@@ -284,16 +295,16 @@ void MountActor::retry_stores(uint64_t inode, Context& context) {
 }
 
 // Runs what a store of this file that has ended makes possible.
-void MountActor::continue_storing(uint64_t inode, Context& context) {
+void MountWrites::continue_storing(uint64_t inode, Context& context) {
     while (!waiting_for_slot_.empty() && has_store_slot()) {
         const uint64_t next = waiting_for_slot_.front();
         waiting_for_slot_.pop_front();
-        if (File* waiting = find_file(next)) {
+        if (File* waiting = mount_.files.find_file(next)) {
             waiting->waits_for_slot = false;
             store(next, context);
         }
     }
-    if (File* file = find_file(inode)) {
+    if (File* file = mount_.files.find_file(inode)) {
         const uint64_t oldest = file->written.oldest_number();
         const auto first_done = std::ranges::stable_partition(
             file->waiters, [oldest](const File::Waiter& waiter) { return waiter.number >= oldest; });

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"
 
@@ -37,7 +38,7 @@ class MountTest : public testing::Test {
         *result.mutable_changes() = changes;
         result.mutable_changes()->set_index(index);
         kit_.answer(kit_.take(Body::kQuery), message_of(std::move(result)));
-        kit_.advance(MountActor::kWatchPauseUs);
+        kit_.advance(MountWatch::kWatchPauseUs);
         watch_ = kit_.take(Body::kQuery);
         EXPECT_EQ(watch_->query().watch_changes().after_index(), index);
     }
@@ -136,7 +137,7 @@ TEST_F(MountTest, what_is_written_is_stored_when_somebody_wants_to_know) {
 TEST_F(MountTest, or_after_a_second) {
     const uint64_t handle = open(5);
     EXPECT_EQ(code(write(handle, 0, "x")), pb::STATUS_OK);
-    kit_.advance(MountActor::kStoredAfterUs);
+    kit_.advance(MountWrites::kStoredAfterUs);
     EXPECT_TRUE(kit_.has(Body::kClientWrite));
 }
 
@@ -193,7 +194,7 @@ TEST_F(MountTest, writes_that_extend_a_file_commit_in_order_and_are_retried_in_o
     EXPECT_EQ(second->client_write().stream(), first->client_write().stream());
     kit_.fail(first, pb::STATUS_DEADLINE_EXCEEDED);
     kit_.fail(second, pb::STATUS_ECANCELED);
-    kit_.advance(MountActor::kRetryUs);
+    kit_.advance(MountPart::kRetryUs);
     const Message again = kit_.take(Body::kClientWrite);
     EXPECT_EQ(again->client_write().offset(), 0u);
     EXPECT_NE(again->client_write().stream(), first->client_write().stream());
@@ -339,14 +340,14 @@ TEST_F(MountTest, a_removed_file_that_is_open_here_is_kept_until_it_is_closed) {
     changes.add_removed(5);
     changes.add_removed(6);
     hear_next(101, changes);
-    kit_.advance(MountActor::kKeepDelayUs);
+    kit_.advance(MountRegistration::kKeepDelayUs);
     const Message kept = kit_.take(Body::kMutation);
     EXPECT_EQ(kept->mutation().keep_files().seen_index(), 101u);
     ASSERT_EQ(kept->mutation().keep_files().opened_size(), 1);
     EXPECT_EQ(kept->mutation().keep_files().opened(0), 5u);
     kit_.answer(kept, message_of(pb::MutationResult()));
     EXPECT_EQ(code(close(handle)), pb::STATUS_OK);
-    kit_.advance(MountActor::kKeepDelayUs);
+    kit_.advance(MountRegistration::kKeepDelayUs);
     EXPECT_EQ(kit_.take(Body::kMutation)->mutation().keep_files().closed(0), 5u);
 }
 
@@ -358,7 +359,7 @@ TEST_F(MountTest, a_file_that_is_being_made_may_be_removed_already) {
     pb::Changes changes;
     changes.add_removed(9);
     hear_next(102, changes);
-    kit_.advance(MountActor::kKeepDelayUs);
+    kit_.advance(MountRegistration::kKeepDelayUs);
     const Message early = kit_.take(Body::kMutation);
     EXPECT_LT(early->mutation().keep_files().seen_index(), 102u) << "nobody knows yet whether 9 is the new one";
     kit_.answer(early, message_of(pb::MutationResult()));
@@ -366,7 +367,7 @@ TEST_F(MountTest, a_file_that_is_being_made_may_be_removed_already) {
     *result.mutable_attributes() = attributes(9);
     kit_.answer(create, message_of(std::move(result)));
     EXPECT_EQ(code(made), pb::STATUS_OK);
-    kit_.advance(MountActor::kKeepDelayUs);
+    kit_.advance(MountRegistration::kKeepDelayUs);
     EXPECT_EQ(kit_.take(Body::kMutation)->mutation().keep_files().opened(0), 9u);
 }
 
@@ -376,7 +377,7 @@ TEST_F(MountTest, a_lock_is_waited_for_and_granted_after_the_changes_before_it) 
     pb::Changes changes;
     changes.add_waiting(103);
     hear_next(103, changes);
-    kit_.advance(MountActor::kWatchPauseUs);
+    kit_.advance(MountWatch::kWatchPauseUs);
     watch_ = kit_.take(Body::kQuery);
     changes.clear_waiting();
     changes.add_changes()->set_inode(5);
@@ -612,7 +613,7 @@ TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel
     kit_.answer(kit_.take(Body::kMutation), message_of(std::move(result)));
     EXPECT_EQ(code(truncated), pb::STATUS_OK);
     EXPECT_FALSE(kit_.has(Body::kKernelReply));
-    kit_.advance(MountActor::kTruncationSettlesUs);
+    kit_.advance(MountReads::kTruncationSettlesUs);
     EXPECT_EQ(code(cut), pb::STATUS_OK);
 }
 

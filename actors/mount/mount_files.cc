@@ -1,7 +1,8 @@
-// Opening, creating and closing files.
+#include "actors/mount/mount_files.h"
+
 #include <algorithm>
 
-#include "actors/mount/mount_actor.h"
+#include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -38,32 +39,32 @@ bool needs_access_time(const pb::Attributes& attributes, uint64_t wall_us) {
 
 // --- Handles ---------------------------------------------------------------------------------------------------------
 
-MountActor::File* MountActor::find_file(uint64_t inode) {
+MountFiles::File* MountFiles::find_file(uint64_t inode) {
     const auto found = files_.find(inode);
     return found == files_.end() ? nullptr : &found->second;
 }
 
-MountActor::Handle* MountActor::find_handle(const Call& call, uint64_t handle, Context& context) {
+MountFiles::Handle* MountFiles::find_handle(const Call& call, uint64_t handle, Context& context) {
     const auto found = handles_.find(handle);
     if (found != handles_.end()) return &found->second;
-    answer(call, make_status(pb::STATUS_EBADF), context);
+    mount_.calls.answer(call, make_status(pb::STATUS_EBADF), context);
     return nullptr;
 }
 
-uint64_t MountActor::make_handle(uint64_t inode, bool writes, Context& context) {
+uint64_t MountFiles::make_handle(uint64_t inode, bool writes, Context& context) {
     File& file = files_[inode];
     if (file.handles++ == 0) {
         file.first_handle = next_handle_;
         file.changed_us = context.now_us();
-        kernel_.set_open(inode, true);
-        if (auto earlier = errors_of_closed_.extract(inode)) file.error = std::move(earlier.mapped());
+        mount_.kernel.set_open(inode, true);
+        file.error = mount_.writes.take_kept_error(inode);
     }
     const uint64_t errors = file.error.count;
     handles_[next_handle_] = {inode, writes, errors, file.error.is_synced ? errors : errors - 1, errors};
     return next_handle_++;
 }
 
-void MountActor::drop_handle(uint64_t handle, Context& context) {
+void MountFiles::drop_handle(uint64_t handle, Context& context) {
     const uint64_t inode = handles_.at(handle).inode;
     File& file = files_.at(inode);
     if (file.handles == 1 && file.deferred && file.deferred->is_closed) {  // This does not hasten its commit.
@@ -71,28 +72,24 @@ void MountActor::drop_handle(uint64_t handle, Context& context) {
         return;
     }
     if (file.handles == 1 && !file.is_clean()) {
-        return after_stored(
+        return mount_.writes.after_stored(
             inode, [this, handle](Context& turn) { drop_handle(handle, turn); }, context);
     }
     handles_.erase(handle);
     if (--file.handles > 0) return;
-    if (!file.error.is_synced) errors_of_closed_[inode] = file.error;
-    if (errors_of_closed_.size() > kRememberedMax) {
-        has_forgotten_loss_ = has_forgotten_loss_ || !errors_of_closed_.begin()->second.is_reported;
-        errors_of_closed_.erase(errors_of_closed_.begin());
-    }
-    forget_ahead(file);
+    mount_.writes.keep_error(inode, file.error);
+    mount_.reads.forget_ahead(file);
     files_.erase(inode);
-    kernel_.set_open(inode, false);
-    release_if_unused(inode, context);
+    mount_.kernel.set_open(inode, false);
+    mount_.registration.release_if_unused(inode, context);
 }
 
 // --- Opening ---------------------------------------------------------------------------------------------------------
 
-void MountActor::open(const Call& call, const pb::OpenFile& request, Context& context) {
-    if (request.has_create() && create_deferred(call, request, context)) return;
+void MountFiles::open(const Call& call, const pb::OpenFile& request, Context& context) {
+    if (request.has_create() && mount_.delegations.create_deferred(call, request, context)) return;
     if (request.has_create()) return create(call, request, context);
-    if (open_deferred(call, request, context)) return;
+    if (mount_.delegations.open_deferred(call, request, context)) return;
     const uint64_t handle = request.directory() ? 0 : make_handle(request.inode(), request.write(), context);
     const auto found = [this, handle, request](const Call& asked, const Message& reply, Context& turn) {
         const bool has_caught_up = reply->query_result().has_changes() || (request.inode() & kViewInode) != 0;
@@ -105,46 +102,47 @@ void MountActor::open(const Call& call, const pb::OpenFile& request, Context& co
             const bool is_heard = status_of_answer(changes).code() == pb::STATUS_OK;
             on_open_stat(asked, handle, request, is_heard ? *kept : changes, last);
         };
-        ask_for_changes(std::max<uint64_t>(seen_index_, 1) - 1, 0, heard, turn);
+        mount_.watch.ask_for_changes(std::max<uint64_t>(mount_.watch.seen_index(), 1) - 1, 0, heard, turn);
     };
     const auto stored = [this, call, handle, found, inode = request.inode()](Context& turn) {
-        if (has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
-        stall(call, turn);
-        stat(call, at_inode(inode), found, turn);
+        if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
+        mount_.calls.stall(call, turn);
+        mount_.lookups.stat(call, at_inode(inode), found, turn);
     };
-    after_stored(request.inode(), call, stored, context);
+    mount_.writes.after_stored(request.inode(), call, stored, context);
 }
 
-void MountActor::on_open_stat(const Call& call, uint64_t handle, const pb::OpenFile& request, const Message& reply,
+void MountFiles::on_open_stat(const Call& call, uint64_t handle, const pb::OpenFile& request, const Message& reply,
                               Context& context) {
     pb::Status status = status_of_answer(reply);
     pb::Attributes attributes = reply->query_result().attributes();
-    if (const auto removed = kernel_.removed_directory(request.inode());
+    if (const auto removed = mount_.kernel.removed_directory(request.inode());
         removed && status.code() == pb::STATUS_ESTALE && (request.inode() & kViewInode) == 0) {
         attributes = *removed;
         status = {};
     }
-    if (status.code() != pb::STATUS_OK || has_ended(call)) return fail_open(call, handle, status, context);
+    if (status.code() != pb::STATUS_OK || mount_.calls.has_ended(call)) return fail_open(call, handle, status, context);
     const bool is_refused = attributes.links() == 0 && planted("replaced-file-stale");
-    if (is_refused || (settings_.remember_ms() > 0 && !planted("stale-path-used") &&
-                       kernel_.must_repeat_open(call.thread, attributes, call.since_us))) {
+    if (is_refused || (mount_.settings.remember_ms() > 0 && !planted("stale-path-used") &&
+                       mount_.kernel.must_repeat_open(call.thread, attributes, call.since_us))) {
         return fail_open(call, handle, make_status(pb::STATUS_ESTALE), context);
     }
     if (request.directory()) {
         pb::KernelReply opened;
         opened.set_handle(next_handle_++);
-        listings_[opened.handle()].inode = request.inode();
-        return answer(call, std::move(opened), context);
+        mount_.listing.open_listing(opened.handle(), request.inode());
+        return mount_.calls.answer(call, std::move(opened), context);
     }
     if (request.write() && attributes.read_only()) {
         return fail_open(call, handle, make_status(pb::STATUS_EROFS), context);
     }
     if (request.truncate()) return truncate_opened(call, handle, std::nullopt, context);
-    if (changes_.is_unchanged(attributes.inode(), call.known)) cache_attributes(attributes, context);
+    if (mount_.changes.is_unchanged(attributes.inode(), call.known))
+        mount_.attributes.cache_attributes(attributes, context);
     finish_open(call, handle, attributes, std::nullopt, context);
 }
 
-void MountActor::truncate_opened(const Call& call, uint64_t handle, const std::optional<EntryName>& name,
+void MountFiles::truncate_opened(const Call& call, uint64_t handle, const std::optional<EntryName>& name,
                                  Context& context) {
     pb::Mutation mutation;
     *mutation.mutable_set_attributes()->mutable_at() = at_inode(handles_.at(handle).inode);
@@ -154,110 +152,104 @@ void MountActor::truncate_opened(const Call& call, uint64_t handle, const std::o
         const pb::Status status = status_of_answer(reply);
         if (status.code() != pb::STATUS_OK) return fail_open(call, handle, status, turn);
         Handle& opened = handles_.at(handle);
-        kernel_.note_emptied(opened.inode);
+        mount_.kernel.note_emptied(opened.inode);
         opened.errors_synced = opened.errors_at_open = files_.at(opened.inode).error.count;
         finish_open(call, handle, reply->mutation_result().attributes(), name, turn);
     };
     const auto stored = [this, call, handle, mutation, truncated](Context& turn) {
-        if (has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
-        send_change(call, mutation, truncated, turn);
+        if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
+        mount_.attributes.send_change(call, mutation, truncated, turn);
     };
-    after_stored(handles_.at(handle).inode, call, stored, context);
+    mount_.writes.after_stored(handles_.at(handle).inode, call, stored, context);
 }
 
 // The kernel checks no permissions on a file that this call returns, so the file has to be new.
-void MountActor::create(const Call& call, const pb::OpenFile& request, Context& context) {
+void MountFiles::create(const Call& call, const pb::OpenFile& request, Context& context) {
     pb::Mutation mutation;
     *mutation.mutable_create_file() = request.create();
     if (!planted("create-opens-existing-file")) mutation.mutable_create_file()->set_exclusive(true);
-    finding_.insert(call.number);
+    mount_.calls.note_finding(call);
     const auto created = [this, call, request](const Message& reply, Context& turn) {
         const pb::Status status = status_of_answer(reply);
         const EntryName name = name_of(request.create().at());
         if (status.code() == pb::STATUS_EEXIST && !request.create().exclusive()) {
             return open_existing(call, request, turn);
         }
-        if (status.code() != pb::STATUS_OK) return answer(call, status, turn);
+        if (status.code() != pb::STATUS_OK) return mount_.calls.answer(call, status, turn);
         const pb::Attributes& attributes = reply->mutation_result().attributes();
         const uint64_t handle = make_handle(attributes.inode(), request.write(), turn);
         files_.at(attributes.inode()).is_new = true;
         Call current = call;
-        if (cached_attributes(attributes.inode(), turn) != nullptr) current.known.own = changes_.now().own;
+        if (mount_.attributes.cached_attributes(attributes.inode(), turn) != nullptr)
+            current.known.own = mount_.changes.now().own;
         finish_open(current, handle, attributes, name, turn);
     };
-    send_change(call, std::move(mutation), created, context);
+    mount_.attributes.send_change(call, std::move(mutation), created, context);
 }
 
 // Another client has taken the name since the lookup. ESTALE makes the kernel look it up again and check permissions,
 // but only once per system call, and the name may keep coming and going. So the clear cases are decided here.
-void MountActor::open_existing(const Call& call, const pb::OpenFile& request, Context& context) {
+void MountFiles::open_existing(const Call& call, const pb::OpenFile& request, Context& context) {
     const auto found = [this, request](const Call& asked, const Message& reply, Context& turn) {
         const pb::Status status = status_of_answer(reply);
         const EntryName name = name_of(request.create().at());
         const pb::Attributes& attributes = reply->query_result().attributes();
-        if (status.code() == pb::STATUS_ENOENT && turn.now_us() - asked.since_us < settings_.timeout_us()) {
+        if (status.code() == pb::STATUS_ENOENT && turn.now_us() - asked.since_us < mount_.settings.timeout_us()) {
             return create(asked, request, turn);
         }
-        if (status.code() != pb::STATUS_OK) return answer(asked, status, turn);
+        if (status.code() != pb::STATUS_OK) return mount_.calls.answer(asked, status, turn);
         // For another user's file the kernel has further rules, such as fs.protected_regular.
         const std::optional<bool> allowed = mode_allows(asked, request, attributes);
         if (allowed != true || asked.uid != attributes.uid()) {
-            const bool is_last_attempt = kernel_.note_create_conflict(asked.thread, name);
-            if (!allowed || !is_last_attempt) return answer(asked, make_status(pb::STATUS_ESTALE), turn);
-            if (!*allowed) return answer(asked, make_status(pb::STATUS_EACCES), turn);
+            const bool is_last_attempt = mount_.kernel.note_create_conflict(asked.thread, name);
+            if (!allowed || !is_last_attempt) return mount_.calls.answer(asked, make_status(pb::STATUS_ESTALE), turn);
+            if (!*allowed) return mount_.calls.answer(asked, make_status(pb::STATUS_EACCES), turn);
         }
         const uint64_t handle = make_handle(attributes.inode(), request.write(), turn);
         if (request.truncate()) return truncate_opened(asked, handle, name, turn);
         finish_open(asked, handle, attributes, name, turn);
     };
-    stat(call, request.create().at(), found, context);
+    mount_.lookups.stat(call, request.create().at(), found, context);
 }
 
 // `name`: the reply also gives the kernel this entry.
-void MountActor::finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
+void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
                              const std::optional<EntryName>& name, Context& context) {
     const uint64_t inode = attributes.inode();
-    kernel_.end_walk(call.thread);
+    mount_.kernel.end_walk(call.thread);
     File& file = files_.at(inode);
-    file.notes_read =
-        !settings_.no_access_times() && !settings_.read_only() && needs_access_time(attributes, context.wall_us());
+    file.notes_read = !mount_.settings.no_access_times() && !mount_.settings.read_only() &&
+                      needs_access_time(attributes, context.wall_us());
     file.stored_size = attributes.size();
     pb::KernelReply reply;
     reply.set_handle(handle);
     const bool is_in_view = (inode & kViewInode) != 0;
-    reply.set_keep_pages((!is_in_view && !kernel_.is_being_invalidated(inode)) || planted("open-keeps-old-pages"));
+    reply.set_keep_pages((!is_in_view && !mount_.kernel.is_being_invalidated(inode)) ||
+                         planted("open-keeps-old-pages"));
     if (name) {
-        give_attributes(call, attributes, &*name, &reply);
+        mount_.lookups.give_attributes(call, attributes, &*name, &reply);
     } else {
         *reply.mutable_attributes() = attributes;
-        reply.set_forget_attributes(kernel_.has_stale_attributes(inode));
+        reply.set_forget_attributes(mount_.kernel.has_stale_attributes(inode));
     }
-    answer(call, std::move(reply), context);
+    mount_.calls.answer(call, std::move(reply), context);
 }
 
-void MountActor::fail_open(const Call& call, uint64_t handle, const pb::Status& status, Context& context) {
+void MountFiles::fail_open(const Call& call, uint64_t handle, const pb::Status& status, Context& context) {
     if (handle != 0) drop_handle(handle, context);
-    answer(call, status, context);
+    mount_.calls.answer(call, status, context);
 }
 
 // --- Closing ---------------------------------------------------------------------------------------------------------
 
 // The kernel does not wait for this call, but it sends few of them at once, so the work is done after the answer.
-void MountActor::close(const Call& call, const pb::CloseFile& request, Context& context) {
-    if (listings_.erase(request.handle()) > 0) return answer(call, pb::Status(), context);
+void MountFiles::close(const Call& call, const pb::CloseFile& request, Context& context) {
+    if (mount_.listing.close_listing(request.handle())) return mount_.calls.answer(call, pb::Status(), context);
     const Handle* handle = find_handle(call, request.handle(), context);
     if (handle == nullptr) return;
     const uint64_t inode = handle->inode;
-    answer(call, pb::Status(), context);
-    // Locks of a process have ended with its close(2). What is left belongs to the open file description.
-    if (request.unlock()) unlock_all(inode, {request.lock_owner(), true}, 0, nullptr, context);
-    std::vector<OwnerKey> owners;
-    if (const auto locks = locks_.find(inode); locks != locks_.end() && !planted("description-lock-kept")) {
-        for (const auto& [key, owner] : locks->second.owners) {
-            if (!key.second && owner.handle == request.handle()) owners.push_back(key);
-        }
-    }
-    for (const OwnerKey& owner : owners) unlock_all(inode, owner, request.handle(), nullptr, context);
+    mount_.calls.answer(call, pb::Status(), context);
+    mount_.locks.unlock_description(inode, request, context);
     drop_handle(request.handle(), context);
 }
 

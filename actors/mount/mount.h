@@ -1,0 +1,38 @@
+// The state of a MountActor. Each part owns its fields, and uses the others through their public functions.
+#pragma once
+
+#include "actors/mount/mount_attributes.h"
+#include "actors/mount/mount_calls.h"
+#include "actors/mount/mount_delegations.h"
+#include "actors/mount/mount_files.h"
+#include "actors/mount/mount_listing.h"
+#include "actors/mount/mount_locks.h"
+#include "actors/mount/mount_lookups.h"
+#include "actors/mount/mount_reads.h"
+#include "actors/mount/mount_registration.h"
+#include "actors/mount/mount_requests.h"
+#include "actors/mount/mount_watch.h"
+#include "actors/mount/mount_writes.h"
+
+namespace sandstore {
+
+struct Mount {
+    pb::StartMount settings;
+    KernelCache kernel;
+    RecentChanges changes;
+
+    MountRequests requests{*this};
+    MountCalls calls{*this};
+    MountLookups lookups{*this};
+    MountAttributes attributes{*this};
+    MountFiles files{*this};
+    MountDelegations delegations{*this};
+    MountReads reads{*this};
+    MountWrites writes{*this};
+    MountListing listing{*this};
+    MountRegistration registration{*this};
+    MountWatch watch{*this};
+    MountLocks locks{*this};
+};
+
+}  // namespace sandstore

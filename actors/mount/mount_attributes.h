@@ -1,0 +1,44 @@
+// The mount's changes of names and attributes, and its cache of attributes.
+#pragma once
+
+#include <unordered_map>
+
+#include "actors/mount/mount_part.h"
+
+namespace sandstore {
+
+class MountAttributes : public MountPart {
+ public:
+    using MountPart::MountPart;
+
+    void change(const Call& call, pb::Mutation mutation, Context& context);
+    void send_change(const Call& call, pb::Mutation mutation, Then then, Context& context);
+    // Notes a change by this mount, and caches the attributes unless another change has overtaken them.
+    void note_own_change(const pb::Attributes& attributes, RecentChanges::Moment known, Context& context);
+    void note_own_change(uint64_t inode);
+    void cache_attributes(const pb::Attributes& attributes, Context& context);
+    const pb::Attributes* cached_attributes(uint64_t inode, const Context& context) const;
+    bool foretell(const Call& call, uint64_t inode, Context& context);
+
+    void predict_new_entry(uint64_t inode, const Context& context);  // In this directory's cached attributes.
+    void forget(uint64_t inode) { attributes_.erase(inode); }
+    void forget_all() { attributes_.clear(); }
+
+ private:
+    struct CachedAttributes {
+        pb::Attributes attributes;
+        uint64_t until_us = 0;
+    };
+
+    void on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context);
+    void note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context);
+    void note_unlinked(const EntryName& name);
+    void note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes);
+    bool put_off(const Call& call, const pb::SetAttributes& set, Context& context);
+
+    std::unordered_map<uint64_t, CachedAttributes> attributes_;  // From opens and own changes. Never iterated.
+    bool takes_attributes_ = false;                              // The cluster takes them together with bytes.
+    bool may_set_owner_ = false;  // The cluster has let this client give a file to another user.
+};
+
+}  // namespace sandstore

@@ -1,0 +1,159 @@
+#include "actors/mount/mount_calls.h"
+
+#include <algorithm>
+
+#include "actors/mount/mount.h"
+#include "runtime/message_of.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+const google::protobuf::OneofDescriptor& operations() {
+    static const auto* const found = pb::KernelCall::descriptor()->FindOneofByName("operation");
+    return *found;
+}
+
+const std::vector<std::string>& operation_names() {
+    static const std::vector<std::string> kNames = [] {
+        std::vector<std::string> names;
+        for (int i = 0; i < operations().field_count(); ++i) names.push_back(operations().field(i)->name());
+        return names;
+    }();
+    return kNames;
+}
+
+// The kernel takes a reply in one writev(2), which refuses more than IOV_MAX (1,024) buffers.
+constexpr size_t kReplyPiecesMax = 512;
+constexpr uint64_t kStalledCheckUs = 100'000;
+// While stores succeed, a stalled call waits for at most this many timeouts.
+constexpr uint64_t kStalledTimeoutsMax = 10;
+
+bool only_looks(pb::KernelCall::OperationCase kind) {
+    return kind == pb::KernelCall::kQuestion || kind == pb::KernelCall::kRead || kind == pb::KernelCall::kList ||
+           kind == pb::KernelCall::kSeek || kind == pb::KernelCall::kSync;
+}
+
+}  // namespace
+
+void MountCalls::add_metrics(Context& context) {
+    if (!metrics_) metrics_.emplace(context.metrics(), "mount", operation_names());
+    unstored_bytes_ = &context.metrics().gauge("sandstore_mount_unstored_bytes",
+                                               "Bytes written by applications and not yet stored in the cluster.");
+}
+
+void MountCalls::on_kernel_call(Message message, Context& context) {
+    pb::KernelCall& request = *message->mutable_kernel_call();
+    if (request.has_interrupt()) return interrupt(request.interrupt().call(), context);
+    if (request.has_release_inodes()) return mount_.lookups.release_inodes(request.release_inodes(), context);
+    if (request.has_traits()) return mount_.watch.set_traits(request.traits(), context);
+    const Call call{request.call(),   reply_to(message),       request.uid(),    request.gid(),
+                    request.umask(),  request.thread(),        request.handle(), mount_.changes.now(),
+                    context.now_us(), request.operation_case()};
+    calls_.emplace(call.number, call);
+    next_call_ = std::max(next_call_, call.number + 1);
+    if (!mount_.delegations.intercept(call, message, context)) dispatch(call, std::move(message), context);
+}
+
+void MountCalls::dispatch(const Call& call, Message message, Context& context) {
+    pb::KernelCall& request = *message->mutable_kernel_call();
+    switch (request.operation_case()) {
+        case pb::KernelCall::kChange:
+            return mount_.attributes.change(call, std::move(*request.mutable_change()), context);
+        case pb::KernelCall::kQuestion:
+            return mount_.lookups.question(call, std::move(*request.mutable_question()), context);
+        case pb::KernelCall::kOpen:
+            return mount_.files.open(call, request.open(), context);
+        case pb::KernelCall::kRead:
+            return mount_.reads.read(call, request.read(), context);
+        case pb::KernelCall::kWrite:
+            return mount_.writes.write(call, request.write(), message.payload, context);
+        case pb::KernelCall::kFlush:
+            return mount_.writes.flush(call, request.flush(), context);
+        case pb::KernelCall::kSync:
+            return mount_.writes.sync(call, request.sync().handle(), context);
+        case pb::KernelCall::kClose:
+            return mount_.files.close(call, request.close(), context);
+        case pb::KernelCall::kList:
+            return mount_.listing.list(call, request.list(), context);
+        case pb::KernelCall::kSeek:
+            return mount_.listing.seek(call, request.seek(), context);
+        case pb::KernelCall::kLock:
+            return mount_.locks.lock(call, request.lock(), context);
+        case pb::KernelCall::kWriteBack:
+            return mount_.writes.write_back_pages(call, context);
+        case pb::KernelCall::kInterrupt:
+        case pb::KernelCall::kReleaseInodes:
+        case pb::KernelCall::kTraits:
+        case pb::KernelCall::OPERATION_NOT_SET:
+            calls_.erase(call.number);
+            return context.unexpected(message);
+    }
+}
+
+void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& context, Payload bytes) {
+    if (calls_.erase(call.number) == 0) return;
+    stalled_.erase(call.number);
+    interrupted_.erase(call.number);
+    if (is_walk_step(call)) mount_.kernel.note_answer(call.since_us, context.now_us());
+    if (finding_.erase(call.number) > 0) mount_.registration.acknowledge_removals(context);
+    if (metrics_) {
+        const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);
+        metrics_->observe(static_cast<size_t>(field->index_in_oneof()), reply.status().code(),
+                          context.now_us() - call.since_us);
+        unstored_bytes_->set(static_cast<double>(mount_.writes.unstored_bytes()));
+    }
+    if (bytes.pieces().size() > kReplyPiecesMax && !planted("fragmented-read-unanswered")) bytes = bytes.flat();
+    reply.set_names(mount_.kernel.traits().names());
+    context.reply(call.asker, message_of(std::move(reply), std::move(bytes)));
+}
+
+void MountCalls::answer(const Call& call, const pb::Status& status, Context& context) {
+    pb::KernelReply reply;
+    *reply.mutable_status() = status;
+    answer(call, std::move(reply), context);
+}
+
+// --- Timeouts and signals --------------------------------------------------------------------------------------------
+
+void MountCalls::stall(const Call& call, Context& context) {
+    if (has_ended(call)) return;
+    stalled_.insert(call.number);
+    if (std::exchange(is_checking_stalled_, true)) return;
+    mount_.requests.after(
+        kStalledCheckUs, [this](Context& turn) { check_stalled(turn); }, context);
+}
+
+// Under overload a call waits as long as the cluster makes progress. In an outage it times out, and its work continues.
+void MountCalls::check_stalled(Context& context) {
+    is_checking_stalled_ = false;
+    for (const uint64_t number : std::vector<uint64_t>(stalled_.begin(), stalled_.end())) {
+        const Call call = calls_.at(number);
+        const uint64_t waited_us = context.now_us() - call.since_us;
+        const uint64_t idle_us = context.now_us() - std::max(call.since_us, mount_.writes.progress_us());
+        const bool is_write = call.kind == pb::KernelCall::kWrite;
+        const bool is_overdue = !is_write && waited_us >= kStalledTimeoutsMax * mount_.settings.timeout_us();
+        if (interrupted_.contains(number) && waited_us >= kPatienceUs) {
+            answer(call, make_status(pb::STATUS_EINTR), context);
+        } else if (idle_us >= mount_.settings.timeout_us() || is_overdue) {
+            answer(call, make_status(pb::STATUS_DEADLINE_EXCEEDED, "the cluster did not respond in time"), context);
+        } else {
+            stall(call, context);
+        }
+    }
+}
+
+void MountCalls::interrupt(uint64_t call, Context& context) {
+    const auto found = calls_.find(call);
+    if (found == calls_.end() || mount_.locks.cancel_wait(call, context)) return;
+    interrupted_.insert(call);
+    if (only_looks(found->second.kind)) stall(found->second, context);
+}
+
+uint64_t MountCalls::oldest_walk_us(const Context& context) const {
+    const auto oldest = std::ranges::find_if(calls_, [](const auto& call) { return is_walk_step(call.second); });
+    return oldest == calls_.end() ? context.now_us() : oldest->second.since_us;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,54 @@
+// The kernel's calls that have no answer yet: their dispatch, timeouts and interrupts.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+
+#include "actors/mount/mount_part.h"
+#include "runtime/metrics.h"
+#include "runtime/request_metrics.h"
+
+namespace sandstore {
+
+class MountCalls : public MountPart {
+ public:
+    // Few programs expect EINTR from file operations, so a signal ends a call only when it has taken this long.
+    static constexpr uint64_t kPatienceUs = 3'000'000;
+
+    using MountPart::MountPart;
+
+    void on_kernel_call(Message message, Context& context);
+    void dispatch(const Call& call, Message message, Context& context);
+    // Only the first answer to a call is sent.
+    void answer(const Call& call, pb::KernelReply reply, Context& context, Payload bytes = {});
+    void answer(const Call& call, const pb::Status& status, Context& context);
+    // The call waits for something that has no timeout of its own, so it gets one, and signals can end it.
+    void stall(const Call& call, Context& context);
+
+    void add_metrics(Context& context);
+    bool has_ended(const Call& call) const { return !calls_.contains(call.number); }
+    void end_stall(const Call& call) { stalled_.erase(call.number); }
+    bool is_interrupted(const Call& call) const { return interrupted_.contains(call.number); }
+    uint64_t next_number() const { return next_call_; }
+    // The call may give the kernel an inode.
+    void note_finding(const Call& call) { finding_.insert(call.number); }
+    bool is_finding_before(uint64_t number) const { return !finding_.empty() && *finding_.begin() < number; }
+    // When the oldest unanswered lookup or open arrived; the present if there is none.
+    uint64_t oldest_walk_us(const Context& context) const;
+
+ private:
+    void check_stalled(Context& context);
+    void interrupt(uint64_t call, Context& context);
+
+    std::map<uint64_t, Call> calls_;  // Without an answer.
+    std::set<uint64_t> stalled_;      // Of these: see stall();
+    std::set<uint64_t> interrupted_;  // their threads got a signal;
+    std::set<uint64_t> finding_;      // they may give the kernel an inode.
+    uint64_t next_call_ = 1;          // Numbers of calls rise.
+    bool is_checking_stalled_ = false;
+    std::optional<RequestMetrics> metrics_;  // From the start on.
+    Gauge* unstored_bytes_ = nullptr;
+};
+
+}  // namespace sandstore

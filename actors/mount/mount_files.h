@@ -1,0 +1,43 @@
+// The open files and their handles: open, create and close.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <ranges>
+
+#include "actors/mount/mount_part.h"
+
+namespace sandstore {
+
+class MountFiles : public MountPart {
+ public:
+    using MountPart::MountPart;
+
+    void open(const Call& call, const pb::OpenFile& request, Context& context);
+    void finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
+                     const std::optional<EntryName>& name, Context& context);
+    void close(const Call& call, const pb::CloseFile& request, Context& context);
+    uint64_t make_handle(uint64_t inode, bool writes, Context& context);
+    File* find_file(uint64_t inode);
+    Handle* find_handle(const Call& call, uint64_t handle, Context& context);
+
+    File& at(uint64_t inode) { return files_.at(inode); }
+    Handle& handle_at(uint64_t handle) { return handles_.at(handle); }
+    auto all() { return std::views::all(files_); }  // Pairs of an inode and its file.
+    const std::map<uint64_t, Handle>& handles() const { return handles_; }
+
+ private:
+    void on_open_stat(const Call& call, uint64_t handle, const pb::OpenFile& request, const Message& reply,
+                      Context& context);
+    void create(const Call& call, const pb::OpenFile& request, Context& context);
+    void open_existing(const Call& call, const pb::OpenFile& request, Context& context);
+    void truncate_opened(const Call& call, uint64_t handle, const std::optional<EntryName>& name, Context& context);
+    void fail_open(const Call& call, uint64_t handle, const pb::Status& status, Context& context);
+    void drop_handle(uint64_t handle, Context& context);
+
+    std::map<uint64_t, File> files_;
+    std::map<uint64_t, Handle> handles_;
+    uint64_t next_handle_ = 1;
+};
+
+}  // namespace sandstore

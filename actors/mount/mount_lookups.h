@@ -1,0 +1,30 @@
+// Lookups, attributes and other queries.
+#pragma once
+
+#include "actors/mount/mount_part.h"
+
+namespace sandstore {
+
+class MountLookups : public MountPart {
+ public:
+    using ThenStat = std::function<void(const Call& call, const Message& reply, Context& context)>;
+
+    using MountPart::MountPart;
+
+    void question(const Call& call, pb::Query query, Context& context);
+    bool answer_from_memory(const Call& call, const pb::Query& query, Context& context);
+    // Runs `then` when all changes up to the answer have been taken in, with a call whose `known` says so.
+    void stat(const Call& call, const pb::At& at, ThenStat then, Context& context);
+    // Fills in the reply, and notes that the kernel has the attributes, and with a name the entry.
+    void give_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
+                         pb::KernelReply* reply);
+    void answer_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name, Context& context);
+    void release_inodes(const pb::ReleaseInodes& request, Context& context);
+
+ private:
+    void look_up(const Call& call, const pb::At& at, Context& context);
+    void answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context);
+    void get_attributes(const Call& call, const pb::At& at, Context& context);
+};
+
+}  // namespace sandstore
