@@ -25,6 +25,15 @@ class FolderCycles(unittest.TestCase):
         self.assertEqual([place[:2] for place in found], [("apps/a/a.cc", 1), ("apps/b/b.h", 2), ("apps/c/c.cc", 1)])
 
 
+class ClassFiles(unittest.TestCase):
+    def test_a_fifth_file_is_found(self):
+        files = {f"actors/a/{n}.cc": f"void Thing::part_{n}() {{\n}}\n" for n in range(4)}
+        files["actors/a/user.cc"] = "void use() {\n    Thing::part_0();\n}\n"
+        self.assertEqual(findings(tidy.class_files, files), [])
+        files["actors/a/4.cc"] = "Thing::~Thing() = default;\n"
+        self.assertEqual([place[0] for place in findings(tidy.class_files, files)], ["actors/a/4.cc"])
+
+
 class SharedAuthentication(unittest.TestCase):
     def test_reading_the_header_is_found_and_removing_it_is_not(self):
         files = {"services/a/a.cc": 'head.headers.erase("authorization");\nauto key = head.header("authorization");\n'}
