@@ -47,13 +47,18 @@ pb::NameCaching KernelCache::names_at(uint64_t time_us) const {
 // --- What the kernel is given ----------------------------------------------------------------------------------------
 
 void KernelCache::add_entry(const EntryName& name, const pb::Attributes& attributes, bool is_current) {
-    Node& node = nodes_[attributes.inode()];
-    ++node.lookups;
+    nodes_.try_emplace(attributes.inode());
     add_attributes(attributes, is_current);
-    if (inode_at(name) == attributes.inode()) return;
+    add_lookup(name, attributes.inode());
+}
+
+void KernelCache::add_lookup(const EntryName& name, uint64_t inode) {
+    Node& node = nodes_.at(inode);
+    ++node.lookups;
+    if (inode_at(name) == inode) return;
     // A directory has one entry, which the kernel moves.
     if (node.type == pb::FILE_TYPE_DIRECTORY && !node.entries.empty()) remove_entry(node.entries.front()->first);
-    link(name, attributes.inode());
+    link(name, inode);
 }
 
 void KernelCache::link(const EntryName& name, uint64_t inode) {
@@ -123,9 +128,22 @@ uint64_t KernelCache::inode_at(const EntryName& name) const {
     return found == entries_.end() ? 0 : found->second;
 }
 
-uint64_t KernelCache::size_of(uint64_t inode) const {
-    const auto found = nodes_.find(inode);
-    return found == nodes_.end() ? 0 : found->second.size;
+std::string KernelCache::path_of(uint64_t inode) const {
+    std::string path;
+    while (inode != traits_.root_inode()) {
+        const auto found = nodes_.find(inode);
+        if (found == nodes_.end() || found->second.entries.empty() || path.size() > kPathBytesMax) return "";
+        const EntryName& name = found->second.entries.back()->first;
+        path.insert(0, "/" + name.second);
+        inode = name.first;
+    }
+    return path;
+}
+
+bool KernelCache::has_permissions_of(const pb::Attributes& attributes) const {
+    const auto found = nodes_.find(attributes.inode());
+    return found == nodes_.end() || (found->second.mode == attributes.mode() && found->second.uid == attributes.uid() &&
+                                     found->second.gid == attributes.gid());
 }
 
 bool KernelCache::has_no_extended_attributes(uint64_t inode) const {

@@ -46,6 +46,8 @@ class KernelCache {
     // --- What the kernel is given. `is_current`: no change has overtaken the attributes.
     void add_entry(const EntryName& name, const pb::Attributes& attributes, bool is_current);  // Counts one lookup.
     void add_attributes(const pb::Attributes& attributes, bool is_current);
+    // Counts one lookup of a known inode, whose attributes the kernel ignores.
+    void add_lookup(const EntryName& name, uint64_t inode);
     void note_emptied(uint64_t inode);  // By an open with O_TRUNC, whose reply has no attributes.
     void set_open(uint64_t inode, bool is_open);
     void release(uint64_t inode, uint64_t lookups);
@@ -57,7 +59,8 @@ class KernelCache {
     bool knows(uint64_t inode) const { return nodes_.contains(inode); }
     bool knows_only_root() const { return nodes_.size() == 1; }
     uint64_t inode_at(const EntryName& name) const;  // 0: the entry is not cached.
-    uint64_t size_of(uint64_t inode) const;          // As the kernel was last given it; 0 if the inode is unknown.
+    std::string path_of(uint64_t inode) const;       // From the root, by cached entries. Empty if there is none.
+    bool has_permissions_of(const pb::Attributes& attributes) const;  // It was last given this mode and owner.
     bool has_no_extended_attributes(uint64_t inode) const;
     bool may_be_directory(uint64_t inode) const;
     void note_extended_attributes(uint64_t inode, bool may_have_some);

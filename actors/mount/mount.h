@@ -1,6 +1,7 @@
 // The state of a MountActor. Each part owns its fields, and uses the others through their public functions.
 #pragma once
 
+#include "actors/mount/kernel_sizes.h"
 #include "actors/mount/mount_attributes.h"
 #include "actors/mount/mount_calls.h"
 #include "actors/mount/mount_delegations.h"
@@ -33,6 +34,7 @@ struct Mount {
     MountRegistration registration{*this};
     MountWatch watch{*this};
     MountLocks locks{*this};
+    KernelSizes sizes{*this};
 };
 
 }  // namespace sandstore

@@ -24,6 +24,7 @@ void MountActor::receive(Message message, Context& context) {
         case pb::Envelope::kQueryResult:
         case pb::Envelope::kClientWriteReply:
         case pb::Envelope::kClientReadReply:
+        case pb::Envelope::kKernelReply:
         case pb::Envelope::kStatusReply:
         case pb::Envelope::kRequestFailed:
             return mount_->requests.on_reply(std::move(message), context);

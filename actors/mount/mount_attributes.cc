@@ -102,13 +102,18 @@ void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& c
     std::optional<EntryName> made;
     if (const pb::At* at = entry_made_by(mutation)) made = name_of(*at);
     if (made) mount_.calls.note_finding(call);
-    const auto changed = [this, call, made](const Message& reply, Context& turn) {
+    // The kernel gets no attributes with the replies to the other changes.
+    const bool has_attributes = made || mutation.has_set_attributes();
+    const auto changed = [this, call, made, has_attributes, truncates = mutation.set_attributes().has_size()](
+                             const Message& reply, Context& turn) {
         const pb::Attributes& attributes = reply->mutation_result().attributes();
         const pb::Status status = status_of_answer(reply);
-        if (status.code() != pb::STATUS_OK || attributes.inode() == 0) return mount_.calls.answer(call, status, turn);
+        if (status.code() != pb::STATUS_OK || attributes.inode() == 0 || !has_attributes)
+            return mount_.calls.answer(call, status, turn);
         // on_changed() has cached the attributes if they are current.
         Call current = call;
         if (cached_attributes(attributes.inode(), turn) != nullptr) current.known.own = mount_.changes.now().own;
+        if (truncates) return mount_.lookups.send_attributes(current, attributes, nullptr, std::nullopt, turn);
         mount_.lookups.answer_attributes(current, attributes, made ? &*made : nullptr, turn);
     };
     const uint64_t inode = mutation.has_link_file() ? mutation.link_file().from().inode() : inode_changed_by(mutation);
@@ -137,7 +142,7 @@ void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then 
         mutation.set_fenced(mount_.locks.needs_fence(inode));
     }
     if (mutation.fenced()) mount_.registration.begin_fenced();
-    if (mutation.set_attributes().has_size()) mount_.reads.begin_truncation(inode_changed_by(mutation));
+    if (mutation.set_attributes().has_size()) mount_.sizes.begin_truncation(inode_changed_by(mutation));
     for (const EntryName& name : entries_changed_by(mutation)) mount_.delegations.note_name(name);
     mount_.delegations.ask_for_delegation(&mutation, context);
     Call sent = call;
@@ -152,12 +157,22 @@ void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then 
                 mount_.registration.lose_registration(turn);
             }
         }
-        if (mutation.set_attributes().has_size())
-            mount_.reads.end_truncation(inode_changed_by(mutation), sent.number, turn);
+        note_kernel_size(mutation, reply, turn);
         on_changed(sent, mutation, reply, turn);
         then(std::move(reply), turn);
     };
     mount_.requests.ask(std::move(request), answered, context);
+}
+
+// The kernel derives the size from these changes itself.
+void MountAttributes::note_kernel_size(const pb::Mutation& mutation, const Message& reply, Context& context) {
+    const uint64_t inode = inode_changed_by(mutation);
+    const bool is_done = status_of_answer(reply).code() == pb::STATUS_OK;
+    if (const pb::SetAttributes& set = mutation.set_attributes(); set.has_size())
+        mount_.sizes.end_truncation(inode, is_done ? std::optional(set.size()) : std::nullopt, context);
+    if (const pb::ChangeRange& range = mutation.change_range();
+        is_done && mutation.has_change_range() && !range.keep_size())
+        mount_.sizes.note_write(inode, range.offset() + range.length());
 }
 
 // The watch does not report this mount's own changes, so the caches are updated here.
@@ -307,14 +322,19 @@ bool MountAttributes::foretell(const Call& call, uint64_t inode, Context& contex
     const auto has_attributes = [](const auto& store) { return store.second.request.has_then(); };
     if (cached == nullptr || (!file.then && !file.deferred) || std::ranges::any_of(file.stores, has_attributes))
         return false;
-    pb::KernelReply reply;
-    pb::Attributes& attributes = *reply.mutable_attributes() = *cached;
+    pb::Attributes attributes = *cached;
     if (file.then) {
         apply(*file.then, &attributes);
         attributes.set_change_time_us(std::max(attributes.change_time_us(), context.wall_us()));
     }
-    file.add_unstored_bytes(&attributes);
-    mount_.calls.answer(call, std::move(reply), context);
+    pb::KernelReply reply;
+    file.add_unstored_bytes(&(*reply.mutable_attributes() = attributes));
+    if (mount_.sizes.must_hold(reply.attributes())) {
+        mount_.lookups.answer_attributes(call, attributes, nullptr, context);
+    } else {
+        mount_.sizes.note_attributes(reply.attributes());
+        mount_.calls.answer(call, std::move(reply), context);
+    }
     return true;
 }
 

@@ -32,6 +32,7 @@ class MountAttributes : public MountPart {
 
     void on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context);
     void note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context);
+    void note_kernel_size(const pb::Mutation& mutation, const Message& reply, Context& context);
     void note_unlinked(const EntryName& name);
     void note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes);
     bool put_off(const Call& call, const pb::SetAttributes& set, Context& context);

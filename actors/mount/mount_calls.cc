@@ -48,11 +48,13 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     if (request.has_interrupt()) return interrupt(request.interrupt().call(), context);
     if (request.has_release_inodes()) return mount_.lookups.release_inodes(request.release_inodes(), context);
     if (request.has_traits()) return mount_.watch.set_traits(request.traits(), context);
-    const Call call{request.call(),   reply_to(message),       request.uid(),    request.gid(),
-                    request.umask(),  request.thread(),        request.handle(), mount_.changes.now(),
-                    context.now_us(), request.operation_case()};
+    const Call call{request.call(),   reply_to(message),        request.uid(),    request.gid(),
+                    request.umask(),  request.thread(),         request.handle(), mount_.changes.now(),
+                    context.now_us(), request.operation_case(), request.is_own()};
     calls_.emplace(call.number, call);
     next_call_ = std::max(next_call_, call.number + 1);
+    const pb::At& asked = request.question().stat().at();
+    if (call.is_own && asked.path().empty() && mount_.sizes.answer_refresh(call, asked.inode(), context)) return;
     if (!mount_.delegations.intercept(call, message, context)) dispatch(call, std::move(message), context);
 }
 

@@ -61,9 +61,11 @@ bool MountDelegations::create_deferred(const Call& call, const pb::OpenFile& req
     attributes.set_change_time_us(deferred.request.time_us());
 
     note_deferred_name(name, inode, 1, context);
+    pb::OpenFile writing = request;
+    writing.set_write(true);  // Its close reports a failed create.
     Call current = call;
     current.known = mount_.changes.now();
-    mount_.files.finish_open(current, mount_.files.make_handle(inode, true, context), attributes, name, context);
+    mount_.files.finish_open(current, mount_.files.make_handle(inode, writing, context), attributes, name, context);
     mount_.attributes.cache_attributes(attributes, context);
     File& file = mount_.files.at(inode);
     file.is_new = true;
@@ -86,7 +88,7 @@ bool MountDelegations::open_deferred(const Call& call, const pb::OpenFile& reque
         mount_.calls.answer(call, make_status(pb::STATUS_ESTALE), context);
     } else {
         file->deferred->is_reopened = file->deferred->is_closed;
-        mount_.files.finish_open(call, mount_.files.make_handle(request.inode(), request.write(), context), *attributes,
+        mount_.files.finish_open(call, mount_.files.make_handle(request.inode(), request, context), *attributes,
                                  std::nullopt, context);
     }
     return true;

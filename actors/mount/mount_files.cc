@@ -51,7 +51,7 @@ MountFiles::Handle* MountFiles::find_handle(const Call& call, uint64_t handle, C
     return nullptr;
 }
 
-uint64_t MountFiles::make_handle(uint64_t inode, bool writes, Context& context) {
+uint64_t MountFiles::make_handle(uint64_t inode, const pb::OpenFile& request, Context& context) {
     File& file = files_[inode];
     if (file.handles++ == 0) {
         file.first_handle = next_handle_;
@@ -60,7 +60,8 @@ uint64_t MountFiles::make_handle(uint64_t inode, bool writes, Context& context) 
         file.error = mount_.writes.take_kept_error(inode);
     }
     const uint64_t errors = file.error.count;
-    handles_[next_handle_] = {inode, writes, errors, file.error.is_synced ? errors : errors - 1, errors};
+    handles_[next_handle_] = {
+        inode, request.read(), request.write(), errors, file.error.is_synced ? errors : errors - 1, errors};
     return next_handle_++;
 }
 
@@ -90,7 +91,7 @@ void MountFiles::open(const Call& call, const pb::OpenFile& request, Context& co
     if (request.has_create() && mount_.delegations.create_deferred(call, request, context)) return;
     if (request.has_create()) return create(call, request, context);
     if (mount_.delegations.open_deferred(call, request, context)) return;
-    const uint64_t handle = request.directory() ? 0 : make_handle(request.inode(), request.write(), context);
+    const uint64_t handle = request.directory() ? 0 : make_handle(request.inode(), request, context);
     const auto found = [this, handle, request](const Call& asked, const Message& reply, Context& turn) {
         const bool has_caught_up = reply->query_result().has_changes() || (request.inode() & kViewInode) != 0;
         if (has_caught_up || status_of_answer(reply).code() != pb::STATUS_OK) {
@@ -177,7 +178,7 @@ void MountFiles::create(const Call& call, const pb::OpenFile& request, Context& 
         }
         if (status.code() != pb::STATUS_OK) return mount_.calls.answer(call, status, turn);
         const pb::Attributes& attributes = reply->mutation_result().attributes();
-        const uint64_t handle = make_handle(attributes.inode(), request.write(), turn);
+        const uint64_t handle = make_handle(attributes.inode(), request, turn);
         files_.at(attributes.inode()).is_new = true;
         Call current = call;
         if (mount_.attributes.cached_attributes(attributes.inode(), turn) != nullptr)
@@ -205,7 +206,7 @@ void MountFiles::open_existing(const Call& call, const pb::OpenFile& request, Co
             if (!allowed || !is_last_attempt) return mount_.calls.answer(asked, make_status(pb::STATUS_ESTALE), turn);
             if (!*allowed) return mount_.calls.answer(asked, make_status(pb::STATUS_EACCES), turn);
         }
-        const uint64_t handle = make_handle(attributes.inode(), request.write(), turn);
+        const uint64_t handle = make_handle(attributes.inode(), request, turn);
         if (request.truncate()) return truncate_opened(asked, handle, name, turn);
         finish_open(asked, handle, attributes, name, turn);
     };
@@ -221,6 +222,9 @@ void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attrib
     file.notes_read = !mount_.settings.no_access_times() && !mount_.settings.read_only() &&
                       needs_access_time(attributes, context.wall_us());
     file.stored_size = attributes.size();
+    const bool reads = handles_.at(handle).reads;
+    const bool is_first_reader = reads && !std::exchange(file.has_reader, true);
+    if (reads) file.last_reader = call.thread;
     pb::KernelReply reply;
     reply.set_handle(handle);
     const bool is_in_view = (inode & kViewInode) != 0;
@@ -230,7 +234,9 @@ void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attrib
         mount_.lookups.give_attributes(call, attributes, &*name, &reply);
     } else {
         *reply.mutable_attributes() = attributes;
-        reply.set_forget_attributes(mount_.kernel.has_stale_attributes(inode));
+        // No reply that was sent before the file had a reader may change its size from now on.
+        reply.set_forget_attributes(mount_.kernel.has_stale_attributes(inode) ||
+                                    (is_first_reader && mount_.sizes.is_uncertain(inode)));
     }
     mount_.calls.answer(call, std::move(reply), context);
 }

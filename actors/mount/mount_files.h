@@ -17,7 +17,7 @@ class MountFiles : public MountPart {
     void finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
                      const std::optional<EntryName>& name, Context& context);
     void close(const Call& call, const pb::CloseFile& request, Context& context);
-    uint64_t make_handle(uint64_t inode, bool writes, Context& context);
+    uint64_t make_handle(uint64_t inode, const pb::OpenFile& request, Context& context);
     File* find_file(uint64_t inode);
     Handle* find_handle(const Call& call, uint64_t handle, Context& context);
 

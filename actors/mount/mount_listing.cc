@@ -97,8 +97,10 @@ void MountListing::give_entries(const Call& call, const pb::ListEntries& request
         const bool is_current = mount_.changes.is_unchanged(name, listing.page_known) &&
                                 mount_.changes.is_unchanged(inode, listing.page_known) &&
                                 !mount_.writes.is_dirty(inode);
-        if (request.with_attributes() && is_current && reply.remember_ms() > 0) {
+        if (request.with_attributes() && is_current && reply.remember_ms() > 0 &&
+            !mount_.sizes.must_hold(entry.attributes())) {
             mount_.kernel.add_entry(name, entry.attributes(), true);
+            mount_.sizes.note_attributes(entry.attributes());
         } else {
             given.mutable_attributes()->set_links(0);
         }

@@ -159,13 +159,41 @@ void MountLookups::give_attributes(const Call& call, const pb::Attributes& attri
     } else {
         mount_.kernel.add_attributes(given, is_current);
     }
+    mount_.sizes.note_attributes(given);
 }
 
 void MountLookups::answer_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
                                      Context& context) {
     if (mount_.calls.has_ended(call)) return;
+    pb::Attributes given = attributes;
+    if (const File* file = mount_.files.find_file(attributes.inode())) file->add_unstored_bytes(&given);
+    if (!mount_.sizes.must_hold(given)) return send_attributes(call, attributes, name, std::nullopt, context);
+    if (call.is_own) return send_attributes(call, attributes, name, given.size(), context);  // A step finds the file.
+    const auto release = [this, call, given, entry = name == nullptr ? std::nullopt : std::optional(*name)](
+                             std::optional<uint64_t> kernel_size, Context& turn) {
+        send_attributes(call, given, entry ? &*entry : nullptr, kernel_size, turn);
+    };
+    mount_.sizes.hold_reply(call, given, release, context);
+}
+
+void MountLookups::send_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
+                                   std::optional<uint64_t> kernel_size, Context& context) {
+    if (mount_.calls.has_ended(call)) return;
     pb::KernelReply reply;
-    give_attributes(call, attributes, name, &reply);
+    if (!kernel_size || !mount_.kernel.knows(attributes.inode())) {
+        give_attributes(call, attributes, name, &reply);
+    } else if (call.kind == pb::KernelCall::kQuestion) {
+        *reply.mutable_attributes() = attributes;
+        reply.set_forget_attributes(true);
+        if (name != nullptr) mount_.kernel.add_lookup(*name, attributes.inode());
+        // The kernel uses them after all if it has just evicted the inode.
+        if (mount_.files.find_file(attributes.inode()) == nullptr) mount_.sizes.note_attributes(attributes);
+    } else {  // The kernel never ignores the reply to a change.
+        pb::Attributes resized = attributes;
+        resized.set_size(*kernel_size);
+        give_attributes(call, resized, name, &reply);
+        reply.clear_remember_ms();
+    }
     mount_.calls.answer(call, std::move(reply), context);
 }
 

@@ -19,6 +19,9 @@ class MountLookups : public MountPart {
     void give_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
                          pb::KernelReply* reply);
     void answer_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name, Context& context);
+    // The same without waiting for the kernel's size. `kernel_size`: as in KernelSizes::Release.
+    void send_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
+                         std::optional<uint64_t> kernel_size, Context& context);
     void release_inodes(const pb::ReleaseInodes& request, Context& context);
 
  private:

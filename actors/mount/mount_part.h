@@ -15,6 +15,7 @@ struct Mount;
 // An open file description.
 struct MountHandle {
     uint64_t inode = 0;
+    bool reads = false;
     bool writes = false;
     uint64_t errors_at_open = 0;  // WritebackError::count at these times:
     uint64_t errors_synced = 0;   // when fsync last returned,

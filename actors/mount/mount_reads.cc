@@ -14,9 +14,10 @@ void MountReads::read(const Call& call, const pb::ReadFile& request, Context& co
     const uint64_t inode = handle->inode;
     if (mount_.locks.has_lost_lock(inode, request.handle()))
         return mount_.calls.answer(call, lost_lock_status(), context);
-    const File* file = mount_.files.find_file(inode);
+    File* file = mount_.files.find_file(inode);
+    file->last_reader = call.thread;
     if (file->notes_read) note_read(inode, context);
-    const File::Read read{call, request.offset(), request.length()};
+    const File::Read read{call, request.offset(), request.length(), request.fills_cache()};
     const auto go_on = [this, inode, read](Context& turn) {
         if (!mount_.calls.has_ended(read.call)) read_on(mount_.files.at(inode), inode, read, turn);
     };
@@ -101,49 +102,19 @@ void MountReads::on_block(uint64_t inode, uint64_t offset, uint64_t generation, 
     ahead_bytes_ += file->ahead.bytes() - before;
 }
 
-// The kernel fills up a short reply with zeros. It also takes it for the end of the file, but not during a truncation
-// or after a concurrent stat(2), and then a program reads those zeros. So the reply waits until the kernel has the new
-// size. It does not get one for another client's truncation, which the FUSE adapter detects by the size in the reply.
 void MountReads::answer_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
-    if (bytes.size() == read.length)
-        return mount_.calls.answer(read.call, pb::KernelReply(), context, std::move(bytes));
-    const auto truncation = truncations_.find(inode);
-    if (truncation == truncations_.end() || read.offset + bytes.size() >= truncation->second.old_size) {
-        pb::KernelReply reply;
-        reply.mutable_attributes()->set_size(mount_.kernel.size_of(inode));
-        return mount_.calls.answer(read.call, std::move(reply), context, std::move(bytes));
-    }
-    truncation->second.short_reads.emplace_back([this, call = read.call, bytes = std::move(bytes)](Context& turn) {
-        mount_.calls.answer(call, pb::KernelReply(), turn, bytes);
-    });
+    if (bytes.size() < read.length && read.fills_cache)
+        return mount_.sizes.answer_short_read(inode, read, std::move(bytes), context);
+    mount_.calls.answer(read.call, pb::KernelReply(), context, std::move(bytes));
 }
 
-void MountReads::begin_truncation(uint64_t inode) {
-    const File* file = mount_.files.find_file(inode);
-    Truncation& truncation = truncations_[inode];
-    ++truncation.in_flight;
-    truncation.old_size =
-        std::max({truncation.old_size, mount_.kernel.size_of(inode), file == nullptr ? 0 : file->stored_size});
-}
-
-// The kernel sets the size and then waits for the pages that are being read, so no request shows that it has.
-void MountReads::end_truncation(uint64_t inode, uint64_t call, Context& context) {
-    Truncation& truncation = truncations_.at(inode);
-    --truncation.in_flight;
-    truncation.answered_call = call;
-    const auto settled = [this, inode, call](Context& turn) {
-        const auto found = truncations_.find(inode);
-        if (found != truncations_.end() && found->second.answered_call == call) settle_truncation(inode, turn);
+void MountReads::read_again(uint64_t inode, const File::Read& read, Context& context) {
+    const auto stored = [this, inode, read](Context& turn) {
+        if (mount_.calls.has_ended(read.call)) return;
+        mount_.files.at(inode).changed_us = turn.now_us();
+        read_directly(inode, read, turn);
     };
-    mount_.requests.after(kTruncationSettlesUs, settled, context);
-}
-
-void MountReads::settle_truncation(uint64_t inode, Context& context) {
-    const auto found = truncations_.find(inode);
-    if (found == truncations_.end() || found->second.in_flight > 0) return;
-    const std::vector<Next> reads = std::move(found->second.short_reads);
-    truncations_.erase(found);
-    for (const Next& next : reads) next(context);
+    mount_.writes.after_stored(inode, stored, context);
 }
 
 // As relatime does: only now and then, and nobody waits for it.

@@ -145,6 +145,7 @@ void MountRegistration::on_kept(const pb::KeepFiles& request, const Message& rep
 void MountRegistration::release_if_unused(uint64_t inode, Context& context) {
     if (mount_.kernel.knows(inode)) return;
     mount_.attributes.forget(inode);
+    mount_.sizes.forget(inode);
     mount_.delegations.forget_link(inode);
     if (kept_.erase(inode) == 0) return;
     to_keep_.erase(inode);

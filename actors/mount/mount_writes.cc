@@ -29,8 +29,6 @@ bool may_be_first_part(uint64_t offset, uint64_t length) {
 void MountWrites::write(const Call& call, const pb::WriteFile& request, const Payload& bytes, Context& context) {
     HeldWrite write{call, request, bytes};
     const auto handle = mount_.files.handles().find(request.handle());
-    if (handle != mount_.files.handles().end() && !request.mapped())
-        mount_.reads.settle_truncation(handle->second.inode, context);
     const bool ends_append =
         handle != mount_.files.handles().end() && mount_.files.at(handle->second.inode).open_append != 0;
     if ((held_writes_.empty() || ends_append) && try_write(write, context)) return;
@@ -105,6 +103,7 @@ bool MountWrites::try_write(const HeldWrite& write, Context& context) {
     if (appends && may_be_first_part(request.offset(), view.size())) await_rest_of_append(inode, call.number, context);
     note_dirty(inode, context);
     if (!request.mapped()) {
+        mount_.sizes.note_write(inode, request.offset() + view.size(), appends ? request.offset() : 0);
         store(inode, context);
         mount_.calls.answer(call, pb::Status(), context);
         return true;

@@ -31,6 +31,7 @@ struct MountCall {
     RecentChanges::Moment known;  // Its answer includes all changes up to here.
     uint64_t since_us = 0;
     pb::KernelCall::OperationCase kind = pb::KernelCall::OPERATION_NOT_SET;
+    bool is_own = false;  // KernelCall.is_own.
 };
 
 // The latest failure to store what write(2) had accepted.
@@ -79,6 +80,8 @@ struct OpenFile {
         MountCall call;
         uint64_t offset = 0;
         uint64_t length = 0;
+        bool fills_cache = false;
+        bool is_last_attempt = false;
     };
 
     bool is_clean() const { return written.oldest_number() == UINT64_MAX; }
@@ -96,6 +99,8 @@ struct OpenFile {
     uint64_t handles = 0;
     uint64_t first_handle = 0;  // Tells this record from those of the file's earlier opens.
     bool is_new = false;        // This mount created it and has not closed it since.
+    bool has_reader = false;    // Some open for reading has succeeded.
+    uint32_t last_reader = 0;   // A thread.
     bool notes_read = false;    // The next read updates the access time.
 
     WriteBuffer written;

@@ -239,7 +239,6 @@ void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
     ask(request, std::move(call),
         [inode, appends = (info->flags & O_APPEND) != 0](fuse_req_t asked, const Message& answer) {
             if (appends) door_of(asked).append_offsets()[inode] = answer->kernel_reply().attributes().size();
-            if (answer->kernel_reply().forget_attributes()) door_of(asked).invalidate_attributes(inode);
             reply_open(asked, answer);
         });
 }
@@ -254,17 +253,14 @@ void create(fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode
     ask(request, std::move(call), reply_create);
 }
 
-void read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, fuse_file_info* info) {
-    pb::KernelCall call;
+void read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, fuse_file_info* info) {
+    pb::KernelCall call = call_of(request);
     call.mutable_read()->set_handle(info->fh);
     call.mutable_read()->set_offset(static_cast<uint64_t>(offset));
     call.mutable_read()->set_length(size);
     // A read that bypasses the page cache names its caller's locks.
-    if ((info->flags & O_DIRECT) != 0 || info->lock_owner != 0) return ask(request, std::move(call), reply_bytes);
-    KernelDoor& door = door_of(request);
-    const ShortReads::Read begun = door.short_reads().begin({request, inode, static_cast<uint64_t>(offset), size});
-    const auto answered = [&door, begun](const Message& answer) { door.short_reads().end(begun, answer); };
-    let_interrupt(request, door.ask(std::move(call), {}, answered));
+    call.mutable_read()->set_fills_cache(info->lock_owner == 0);
+    ask(request, std::move(call), reply_bytes);
 }
 
 // The request has the descriptor's flags, which pwritev2(2) can override for one write.

@@ -47,14 +47,14 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
     event_add(readable_.get(), nullptr);
     invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory, options_.root_inode);
-    short_reads_ = std::make_unique<ShortReads>(base, *invalidator_);
+    steps_ = std::make_unique<InodeSteps>(base, session_, options_.directory);
 }
 
 KernelDoor::~KernelDoor() {
     readable_.reset();
-    short_reads_.reset();
     invalidator_.reset();
     fuse_session_unmount(session_);
+    steps_.reset();
     fuse_session_destroy(session_);
 }
 
@@ -79,10 +79,15 @@ void KernelDoor::read_calls() {
 uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     const uint64_t number = next_call_++;
     call.set_call(number);
+    call.set_is_own(call.has_question() && steps_->has_thread(static_cast<pid_t>(call.thread())));
     const uint64_t timeout_us = call.has_write_back() ? options_.write_back_us : kForEverUs;
     dispatcher_.ask(Address(pb::ACTOR_MOUNT), message_of(std::move(call), std::move(bytes)), timeout_us,
                     [this, answer = std::move(answer)](Message reply) {
                         if (reply->has_kernel_reply()) show_owner(reply->mutable_kernel_reply());
+                        // This does not block, unlike the invalidation of pages.
+                        if (reply->kernel_reply().forget_attributes())
+                            fuse_lowlevel_notify_inval_inode(session_, reply->kernel_reply().attributes().inode(), -1,
+                                                             0);
                         answer(std::move(reply));
                     });
     return number;
@@ -101,7 +106,8 @@ void KernelDoor::begin(bool can_expire, bool may_inspect) {
 
 void KernelDoor::identify(uint32_t thread) {
     const pb::NameCaching names = thread == 0 ? pb::NAME_CACHING_NONE : pb::NAME_CACHING_FILES;
-    if (names <= traits_.names() || identified_.contains(thread)) return;
+    if (names <= traits_.names() || identified_.contains(thread) || steps_->has_thread(static_cast<pid_t>(thread)))
+        return;
     if (may_inspect_ && shows_system_call(static_cast<pid_t>(thread))) {
         if (identified_.size() >= kIdentifiedMax) identified_.clear();
         identified_.insert(thread);
@@ -145,13 +151,14 @@ void KernelDoor::tell(pb::KernelCall call) {
 
 void KernelDoor::handle(Message message) {
     if (!message->has_forget_cached()) return;
-    short_reads_->invalidate(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
+    if (message->forget_cached().has_step()) {
+        return steps_->run(message->forget_cached().step(), [this, asker = reply_to(message)](pb::KernelReply reply) {
+            dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(std::move(reply)));
+        });
+    }
+    invalidator_->run(std::move(*message->mutable_forget_cached()), [this, asker = reply_to(message)] {
         dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(pb::StatusReply()));
     });
-}
-
-void KernelDoor::invalidate_attributes(uint64_t inode) {
-    fuse_lowlevel_notify_inval_inode(session_, inode, -1, 0);
 }
 
 void KernelDoor::unmount() {
@@ -161,17 +168,18 @@ void KernelDoor::unmount() {
     ask(std::move(call), {}, [this](const Message& reply) { detach(reply->has_kernel_reply()); });
 }
 
-// The loop answers calls until the invalidator is idle, because that may be waiting for one.
+// The loop answers calls until the steps and the invalidator are idle, because they may be waiting for one.
 void KernelDoor::detach(bool has_all_pages) {
     if (std::exchange(is_detaching_, true)) return;
     has_dropped_pages_ = !has_all_pages;
     invalidator_->skip_all();
-    invalidator_->run({}, [this] {
+    const auto unmount = [this] {
         event_del(readable_.get());
         fuse_session_exit(session_);
         fuse_session_unmount(session_);
         options_.on_unmounted();
-    });
+    };
+    steps_->stop([this, unmount] { invalidator_->run({}, unmount); });
 }
 
 }  // namespace sandstore

@@ -1,7 +1,7 @@
 // The kernel's side of a mount: FUSE's descriptor, watched by the loop. Each call of the kernel becomes a KernelCall
 // to the MountActor of this process (messages/mount.proto), and its answer the kernel's.
 //
-// In   ForgetCached (a request)    from the MountActor; see invalidator.h
+// In   ForgetCached (a request)    from the MountActor; see invalidator.h and inode_steps.h
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,8 @@
 
 #include "messages/mount.pb.h"
 #include "net/event_handle.h"
+#include "net/fuse/inode_steps.h"
 #include "net/fuse/invalidator.h"
-#include "net/fuse/short_reads.h"
 #include "runtime/dispatcher.h"
 
 struct fuse_session;
@@ -63,9 +63,6 @@ class KernelDoor final : public Port {
     void identify(uint32_t thread);
     // Where the next append to each inode is expected. Only a hint: it saves asking the kernel about most appends.
     std::unordered_map<uint64_t, uint64_t>& append_offsets() { return append_offsets_; }
-    ShortReads& short_reads() { return *short_reads_; }
-    // Does not block, unlike the invalidation of pages.
-    void invalidate_attributes(uint64_t inode);
 
  private:
     void send_traits();
@@ -82,7 +79,7 @@ class KernelDoor final : public Port {
     EventPointer readable_;
     uint64_t next_call_ = 1;
     std::unique_ptr<Invalidator> invalidator_;
-    std::unique_ptr<ShortReads> short_reads_;
+    std::unique_ptr<InodeSteps> steps_;
     std::unordered_map<uint64_t, uint64_t> append_offsets_;
     pb::KernelTraits traits_;
     bool may_inspect_ = false;

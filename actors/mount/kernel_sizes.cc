@@ -1,0 +1,420 @@
+#include "actors/mount/kernel_sizes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/mount/mount.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr uint64_t kSizePauseUs = 500;
+constexpr uint64_t kSizePauseMaxUs = 20'000;
+// A probe by path can wait for the very lookup whose reply is held.
+constexpr uint64_t kSizeProbeTimeoutUs = 5'000'000;
+constexpr uint32_t kSizeFailuresMax = 64;
+// The kernel ignores attributes while a write extends the file, and that write may be waiting for a held read.
+constexpr uint32_t kFailuresBesideAppendMax = 8;
+constexpr uint32_t kDropPollsMax = 16;
+constexpr int kStepThreadsMax = 8;
+
+pb::Status unknown_size_status() {
+    return make_status(pb::STATUS_ESTALE, "the file was shortened, and the kernel has not adopted its new size");
+}
+
+}  // namespace
+
+// --- What the kernel is told
+
+void KernelSizes::Bounds::include(uint64_t size) {
+    low = std::min(low, size);
+    high = std::max(high, size);
+}
+
+void KernelSizes::note_attributes(const pb::Attributes& attributes) {
+    if (attributes.type() != pb::FILE_TYPE_REGULAR || !mount_.kernel.knows(attributes.inode())) return;
+    const auto [found, is_new] = bounds_.try_emplace(attributes.inode());
+    Bounds& bounds = found->second;
+    if (is_new) bounds.low = attributes.size();
+    if (std::exchange(bounds.latest, attributes.size()) != attributes.size()) bounds.is_truncated = false;
+    const bool differs = bounds.low != attributes.size() || bounds.high != attributes.size();
+    bounds.include(attributes.size());
+    if (const auto resize = resizes_.find(attributes.inode()); differs && resize != resizes_.end()) {
+        resize->second.needs_probe = true;
+        ++resize->second.version;
+    }
+}
+
+void KernelSizes::note_write(uint64_t inode, uint64_t end, uint64_t append_offset) {
+    Bounds& bounds = bounds_[inode];
+    const auto found = resizes_.find(inode);
+    // The kernel's inode lock orders a write after the whole of a truncation.
+    if (std::exchange(bounds.is_truncated, false) && found == resizes_.end()) bounds.low = bounds.high = bounds.latest;
+    bounds.unseen = end > bounds.low ? std::optional(end) : std::nullopt;
+    bounds.first_call = mount_.calls.next_number();
+    const auto raise = [end](uint64_t& size) { size = std::max(size, end); };
+    raise(bounds.low);
+    raise(bounds.high);
+    raise(bounds.latest);
+    if (found == resizes_.end()) return;
+    Resize& resize = found->second;
+    raise(resize.probe_write_end);
+    raise(resize.fetch_write_end);
+    resize.fetch_append_offset = std::min(resize.fetch_append_offset, append_offset);
+    const auto extends = [&](const Target& target) {
+        return append_offset <= target.attributes.size() && target.attributes.size() < end;
+    };
+    if (resize.target && extends(*resize.target)) resize.target->attributes.set_size(end);
+    // Only a lower size is still needed. The refresh to a higher one could clear the cached bytes of the next append.
+    if (resize.target && resize.target->attributes.size() >= bounds.low) resize.target.reset();
+    const bool grows = resize.attempt && resize.attempt->phase < Attempt::Phase::kOffered &&
+                       resize.attempt->target.attributes.size() >= resize.attempt->old_size;
+    if (grows || (resize.attempt && extends(resize.attempt->target))) {
+        resize.attempt.reset();
+        resize.needs_probe = true;
+    }
+}
+
+void KernelSizes::begin_truncation(uint64_t inode) {
+    ++bounds_[inode].truncations;
+}
+
+void KernelSizes::end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context) {
+    Bounds& bounds = bounds_[inode];
+    bounds.truncations -= std::min(bounds.truncations, 1U);
+    if (size) {
+        bounds.include(*size);
+        bounds.unseen = bounds.latest = *size;
+        bounds.is_truncated = true;
+        bounds.first_call = mount_.calls.next_number();
+    }
+    const auto found = resizes_.find(inode);
+    if (found == resizes_.end()) return;
+    Resize& resize = found->second;
+    if (size) {
+        resize.target.reset();
+        resize.attempt.reset();
+        resize.needs_probe = true;
+        ++resize.version;
+        ++resize.truncations;
+    }
+    pause(inode, resize, 0, context);
+}
+
+bool KernelSizes::is_uncertain(uint64_t inode) const {
+    const auto found = bounds_.find(inode);
+    return found != bounds_.end() && found->second.low != found->second.high;
+}
+
+// --- Holding and releasing
+
+bool KernelSizes::must_hold(const pb::Attributes& attributes) const {
+    const auto found = bounds_.find(attributes.inode());
+    if (found == bounds_.end() || planted("size-grows-over-padding")) return false;
+    if (resizes_.contains(attributes.inode())) return true;
+    const File* file = mount_.files.find_file(attributes.inode());
+    return file != nullptr && file->has_reader &&
+           (found->second.low != attributes.size() || found->second.high != attributes.size());
+}
+
+void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes, Release release, Context& context) {
+    const uint64_t inode = attributes.inode();
+    Resize& resize = resizes_[inode];
+    if (call.number >= bounds_[inode].first_call && call.number >= resize.newest_call) {
+        resize.newest_call = call.number + 1;
+        resize.target = Target{attributes, call.known, resize.newest_call};
+    }
+    resize.replies.push_back({call.number, attributes.size(), std::move(release)});
+    if (call.kind == pb::KernelCall::kQuestion) mount_.calls.stall(call, context);
+    advance(inode, context);
+}
+
+void KernelSizes::answer_short_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
+    if (mount_.calls.has_ended(read.call)) return;
+    const bool is_safe = read.offset + bytes.size() >= bounds_[inode].high || planted("short-read-not-held");
+    if (is_safe && !resizes_.contains(inode))
+        return mount_.calls.answer(read.call, pb::KernelReply(), context, std::move(bytes));
+    resizes_[inode].reads.push_back({read, std::move(bytes)});
+    mount_.calls.stall(read.call, context);
+    advance(inode, context);
+}
+
+void KernelSizes::send_safe_reads(uint64_t inode, Resize& resize, Context& context) {
+    for (HeldRead& held : std::exchange(resize.reads, {})) {
+        if (mount_.calls.has_ended(held.read.call)) continue;
+        if (held.end() < bounds_[inode].high) {
+            resize.reads.push_back(std::move(held));
+            continue;
+        }
+        if (resize.attempt) resize.attempt->padded_from = std::min(resize.attempt->padded_from, held.end());
+        mount_.calls.answer(held.read.call, pb::KernelReply(), context, std::move(held.bytes));
+    }
+}
+
+// The file has this size, so the reads that end before it are out of date.
+void KernelSizes::read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context) {
+    std::erase_if(resize.reads, [&](const HeldRead& held) {
+        if (held.end() < size) mount_.reads.read_again(inode, held.read, context);
+        return held.end() < size;
+    });
+}
+
+void KernelSizes::release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context) {
+    const Bounds& bounds = bounds_[inode];
+    for (HeldReply& reply : std::exchange(resize.replies, {})) {
+        if (reply.call >= next_call) {
+            resize.replies.push_back(std::move(reply));
+        } else {
+            const bool is_same = reply.size == bounds.low && reply.size == bounds.high;
+            reply.release(is_same ? std::nullopt : std::optional(bounds.high), context);
+        }
+    }
+}
+
+// --- Changing the size
+
+void KernelSizes::advance(uint64_t inode, Context& context) {
+    Resize& resize = resizes_.at(inode);
+    Bounds& bounds = bounds_[inode];
+    send_safe_reads(inode, resize, context);
+    if (resize.is_probing) return;
+    if (resize.attempt) return continue_attempt(inode, resize, context);
+    if (resize.is_pausing) return;
+    if (!resize.needs_probe && resize.target && resize.target->attributes.size() == bounds.high &&
+        mount_.kernel.has_permissions_of(resize.target->attributes)) {
+        bounds.first_call = std::max(bounds.first_call, resize.target->next_call);
+        resize.target.reset();
+    }
+    // A caller that has seen the new size must not find the old pages, which a refresh drops last.
+    if (resize.steps == 0) release_replies(inode, resize, bounds.first_call, context);
+    if (resize.reads.empty() && resize.replies.empty()) {
+        if (resize.steps != 0 || resize.is_fetching) return;
+        if (bounds.unseen) bounds.include(*bounds.unseen);
+        if (!mount_.kernel.knows(inode)) forget(inode);
+        resizes_.erase(inode);
+        return;
+    }
+    if (bounds.truncations > 0) return;
+    if (resize.needs_probe) return probe(inode, resize, context);
+    const bool shrinks = resize.target && resize.target->attributes.size() < bounds.high;
+    if (shrinks) return begin_attempt(inode, resize, context);
+    if (!resize.reads.empty()) return fetch_target(inode, resize, context);
+    // An earlier refresh that is still running clears the page behind its own size.
+    if (resize.steps != 0) return;
+    resize.target ? begin_attempt(inode, resize, context) : fetch_target(inode, resize, context);
+}
+
+void KernelSizes::pause(uint64_t inode, Resize& resize, uint32_t count, Context& context) {
+    if (std::exchange(resize.is_pausing, true)) return;
+    const auto resume = [this, inode](Context& turn) {
+        Resize& paused = resizes_.at(inode);
+        paused.is_pausing = false;
+        paused.needs_probe = true;
+        advance(inode, turn);
+    };
+    mount_.requests.after(std::min(count * kSizePauseUs, kSizePauseMaxUs), resume, context);
+}
+
+void KernelSizes::send_step(pb::InodeStep::Kind kind, uint64_t inode, Then then, Context& context) {
+    const Resize& resize = resizes_.at(inode);
+    pb::ForgetCached request;
+    pb::InodeStep& step = *request.mutable_step();
+    step.set_kind(kind);
+    step.set_inode(inode);
+    if (kind == pb::InodeStep::DROP_PAGES) {
+        // For a lower size the kernel clears the rest of the last page, although a reader may be copying it.
+        const uint64_t size = resize.attempt->target.attributes.size();
+        step.set_offset(std::min(size, resize.attempt->old_size));
+        step.set_length(size < resize.attempt->old_size ? 1 : 0);
+    } else {
+        const auto add = [&step](uint32_t thread) {
+            if (thread != 0 && step.threads_size() < kStepThreadsMax && std::ranges::count(step.threads(), thread) == 0)
+                step.add_threads(thread);
+        };
+        for (const HeldRead& held : resize.reads) add(held.read.call.thread);
+        if (const File* file = mount_.files.find_file(inode)) add(file->last_reader);
+        step.set_path(mount_.kernel.path_of(inode));
+    }
+    mount_.requests.ask_kernel(std::move(request), std::move(then), context,
+                               kind == pb::InodeStep::PROBE ? kSizeProbeTimeoutUs : kNoTimeoutUs);
+}
+
+void KernelSizes::probe(uint64_t inode, Resize& resize, Context& context) {
+    resize.is_probing = true;
+    resize.probe_write_end = 0;
+    const auto probed = [this, inode, version = resize.version](const Message& reply, Context& turn) {
+        Resize& now = resizes_.at(inode);
+        now.is_probing = false;
+        if (!reply->has_kernel_reply()) {
+            release_replies(inode, now, UINT64_MAX, turn);
+        } else if (reply->kernel_reply().status().code() != pb::STATUS_OK) {
+            on_unreachable(inode, now, turn);
+        } else if (version == now.version) {
+            on_probed(inode, now, reply->kernel_reply().attributes().size(), turn);
+        }
+        advance(inode, turn);
+    };
+    send_step(pb::InodeStep::PROBE, inode, probed, context);
+}
+
+void KernelSizes::on_probed(uint64_t inode, Resize& resize, uint64_t size, Context& context) {
+    Bounds& bounds = bounds_[inode];
+    if (bounds.unseen == size) bounds.unseen.reset();
+    size = std::max(size, resize.probe_write_end);
+    bounds.low = bounds.high = size;
+    resize.needs_probe = false;
+    if (!resize.attempt || resize.attempt->phase < Attempt::Phase::kOffered) return;
+    const Attempt& attempt = *resize.attempt;
+    const uint64_t offered = attempt.target.attributes.size();
+    if (size == offered) {
+        bounds.unseen.reset();
+        bounds.first_call = std::max(bounds.first_call, attempt.target.next_call);
+        resize.attempt.reset();
+        resize.failures = 0;
+    } else if (attempt.phase == Attempt::Phase::kEnded || size != attempt.old_size) {
+        fail_attempt(inode, resize, context);
+    } else {
+        bounds.include(offered);
+    }
+}
+
+// Without a descriptor, the size that the kernel was given last has to do.
+void KernelSizes::on_unreachable(uint64_t inode, Resize& resize, Context& context) {
+    resize.attempt.reset();
+    resize.target.reset();
+    for (HeldRead& held : std::exchange(resize.reads, {})) {
+        if (held.end() >= bounds_[inode].latest && !held.bytes.empty()) {
+            mount_.calls.answer(held.read.call, pb::KernelReply(), context, std::move(held.bytes));
+        } else if (!std::exchange(held.read.is_last_attempt, true)) {
+            mount_.reads.read_again(inode, held.read, context);
+        } else {
+            mount_.calls.answer(held.read.call, unknown_size_status(), context);
+        }
+    }
+    for (const HeldReply& reply : std::exchange(resize.replies, {})) reply.release(std::nullopt, context);
+}
+
+void KernelSizes::fetch_target(uint64_t inode, Resize& resize, Context& context) {
+    if (std::exchange(resize.is_fetching, true)) return;
+    resize.fetch_write_end = 0;
+    resize.fetch_append_offset = UINT64_MAX;
+    const auto fetched = [this, inode, next_call = mount_.calls.next_number(), truncations = resize.truncations](
+                             const Call& asked, const Message& reply, Context& turn) {
+        Resize& now = resizes_.at(inode);
+        now.is_fetching = false;
+        if (const pb::Status status = status_of_answer(reply); status.code() != pb::STATUS_OK) {
+            for (const HeldRead& held : std::exchange(now.reads, {})) mount_.calls.answer(held.read.call, status, turn);
+            release_replies(inode, now, UINT64_MAX, turn);
+        } else if (truncations == now.truncations) {
+            on_fetched(inode, now, {reply->query_result().attributes(), asked.known, next_call}, turn);
+        }
+        advance(inode, turn);
+    };
+    const auto stored = [this, inode, fetched](Context& turn) {
+        mount_.lookups.stat({}, at_inode(inode), fetched, turn);
+    };
+    mount_.writes.after_stored(inode, stored, context);
+}
+
+void KernelSizes::on_fetched(uint64_t inode, Resize& resize, Target target, Context& context) {
+    if (resize.fetch_append_offset <= target.attributes.size())
+        target.attributes.set_size(std::max(target.attributes.size(), resize.fetch_write_end));
+    read_again(inode, resize, target.attributes.size(), context);
+    if (target.next_call < resize.newest_call) return;
+    resize.newest_call = target.next_call;
+    resize.target = std::move(target);
+}
+
+void KernelSizes::begin_attempt(uint64_t inode, Resize& resize, Context& context) {
+    const Bounds& bounds = bounds_[inode];
+    resize.attempt = Attempt{.id = next_attempt_++, .target = *resize.target, .old_size = bounds.low};
+    const auto dropped = [this, inode, id = resize.attempt->id](const Message&, Context& turn) {
+        Resize& now = resizes_.at(inode);
+        --now.steps;
+        if (now.attempt && now.attempt->id == id) now.attempt->is_dropped = true;
+        advance(inode, turn);
+    };
+    ++resize.steps;
+    send_step(pb::InodeStep::DROP_PAGES, inode, dropped, context);
+    continue_attempt(inode, resize, context);
+}
+
+// A drop or a refresh can be waiting for a held read, so only probes show their progress then.
+void KernelSizes::continue_attempt(uint64_t inode, Resize& resize, Context& context) {
+    Attempt& attempt = *resize.attempt;
+    const uint64_t size = attempt.target.attributes.size();
+    if (attempt.phase == Attempt::Phase::kRefreshing) return;
+    if (attempt.phase == Attempt::Phase::kEnded) return probe(inode, resize, context);
+    if (attempt.phase == Attempt::Phase::kOffered) {
+        if (resize.reads.empty() || resize.is_pausing) return;
+        return resize.needs_probe ? probe(inode, resize, context) : pause(inode, resize, ++attempt.polls, context);
+    }
+    if (size >= attempt.old_size && !resize.reads.empty()) {
+        resize.attempt.reset();
+        return fetch_target(inode, resize, context);
+    }
+    // Nobody copies from a page that is being read.
+    const auto has_last_page = [size](const HeldRead& held) {
+        return held.read.offset <= size && size < held.read.offset + held.read.length;
+    };
+    if (!attempt.is_dropped && attempt.polls < kDropPollsMax && std::ranges::none_of(resize.reads, has_last_page)) {
+        if (!resize.reads.empty() && !resize.is_pausing) pause(inode, resize, ++attempt.polls, context);
+        return;
+    }
+    attempt.phase = Attempt::Phase::kRefreshing;
+    attempt.polls = 0;
+    const auto refreshed = [this, inode, id = attempt.id](const Message&, Context& turn) {
+        Resize& now = resizes_.at(inode);
+        --now.steps;
+        ++now.version;
+        now.needs_probe = true;
+        if (now.attempt && now.attempt->id == id) now.attempt->phase = Attempt::Phase::kEnded;
+        advance(inode, turn);
+    };
+    ++resize.steps;
+    send_step(pb::InodeStep::REFRESH, inode, refreshed, context);
+}
+
+bool KernelSizes::answer_refresh(const Call& call, uint64_t inode, Context& context) {
+    if (!bounds_.contains(inode)) return false;
+    const auto found = resizes_.find(inode);
+    Attempt* attempt = found == resizes_.end() || !found->second.attempt ? nullptr : &*found->second.attempt;
+    if (attempt != nullptr && attempt->phase == Attempt::Phase::kRefreshing) {
+        if (attempt->target.attributes.size() <= attempt->padded_from || planted("size-grows-over-new-padding")) {
+            attempt->phase = Attempt::Phase::kOffered;
+            // The target includes all buffered writes, except for appends at an outdated size.
+            if (File* file = mount_.files.find_file(inode))
+                file->written_end = std::min(file->written_end, attempt->target.attributes.size());
+            Call offered = call;
+            offered.known = attempt->target.known;
+            pb::KernelReply reply;
+            mount_.lookups.give_attributes(offered, attempt->target.attributes, nullptr, &reply);
+            mount_.calls.answer(call, std::move(reply), context);
+            advance(inode, context);
+            return true;
+        }
+        found->second.target.reset();  // A read has found the file shorter.
+    }
+    mount_.calls.answer(call, make_status(pb::STATUS_EAGAIN), context);
+    return true;
+}
+
+void KernelSizes::fail_attempt(uint64_t inode, Resize& resize, Context& context) {
+    resize.attempt.reset();
+    const Bounds& bounds = bounds_[inode];
+    const auto has_last_page = [&](const HeldRead& held) { return held.read.offset + held.read.length > bounds.high; };
+    const File* file = mount_.files.find_file(inode);
+    const bool may_block_append = file != nullptr && file->writers > 0 && !bounds.is_truncated &&
+                                  bounds.truncations == 0 && std::ranges::any_of(resize.reads, has_last_page);
+    if (++resize.failures < (may_block_append ? kFailuresBesideAppendMax : kSizeFailuresMax))
+        return pause(inode, resize, resize.failures - 1, context);
+    resize.failures = 0;
+    resize.target.reset();
+    for (const HeldRead& held : std::exchange(resize.reads, {}))
+        mount_.calls.answer(held.read.call, unknown_size_status(), context);
+    release_replies(inode, resize, UINT64_MAX, context);
+}
+
+}  // namespace sandstore

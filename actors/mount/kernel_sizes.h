@@ -1,0 +1,129 @@
+// Changes the size that the kernel has for an open file in such a way that no reader sees padding.
+//
+// The kernel pads a short reply to a read with zeros, and caches those pages. A reader sees the padding whenever the
+// kernel's size lies beyond it. A short reply lowers that size only if nothing else has happened to the inode since the
+// request (fuse_read_update_size() in Linux), and attributes raise it before the old pages are dropped. Two rules help:
+//
+// 1. A short reply is sent only when the kernel's size is known not to exceed its end.
+// 2. While a file has readers, a reply with another size waits. The pages at the end of the file are dropped first, and
+//    then a stat(2) by the mount itself sets the size (pb::InodeStep).
+//
+// Timers only pace the probes and retries. A read whose size cannot be set fails with ESTALE.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "actors/mount/mount_part.h"
+
+namespace sandstore {
+
+class KernelSizes : public MountPart {
+ public:
+    // `kernel_size`: the kernel has this size instead, and must not adopt that of the reply.
+    using Release = std::function<void(std::optional<uint64_t> kernel_size, Context& context)>;
+
+    using MountPart::MountPart;
+
+    // --- What the kernel is told, apart from this class.
+    void note_attributes(const pb::Attributes& attributes);
+    // Or another change by this mount that can extend the file. An append has the kernel's offset in `append_offset`,
+    // and does not extend a shorter file that far.
+    void note_write(uint64_t inode, uint64_t end, uint64_t append_offset = 0);
+    void begin_truncation(uint64_t inode);
+    void end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context);  // No size: it has failed.
+    void forget(uint64_t inode) { bounds_.erase(inode); }
+
+    // Whether an earlier reply may have changed the size, or may yet do so.
+    bool is_uncertain(uint64_t inode) const;
+    // Whether a reply with these attributes has to go through hold_reply().
+    bool must_hold(const pb::Attributes& attributes) const;
+    // Runs `release` when the kernel has this size or a later one.
+    void hold_reply(const Call& call, const pb::Attributes& attributes, Release release, Context& context);
+    // Answers a read that fills the cache and ends early: now, later, or by reading again.
+    void answer_short_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
+    // Answers the request for attributes that InodeStep.REFRESH has caused. Returns false if the inode is no file.
+    bool answer_refresh(const Call& call, uint64_t inode, Context& context);
+
+ private:
+    // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
+    struct Bounds {
+        void include(uint64_t size);
+
+        uint64_t low = 0;
+        uint64_t high = 0;
+        uint64_t latest = 0;             // If the kernel has applied all replies in order.
+        uint64_t first_call = 0;         // The sizes that earlier calls have found are superseded.
+        std::optional<uint64_t> unseen;  // The result of this mount's last change, until a probe has shown it.
+        uint32_t truncations = 0;        // In flight.
+        bool is_truncated = false;       // No other size has followed that of a truncation.
+    };
+    struct HeldRead {
+        uint64_t end() const { return read.offset + bytes.size(); }
+
+        File::Read read;
+        Payload bytes;
+    };
+    struct HeldReply {
+        uint64_t call = 0;
+        uint64_t size = 0;
+        Release release;
+    };
+    struct Target {
+        pb::Attributes attributes;
+        RecentChanges::Moment known;
+        uint64_t next_call = 0;  // It is recent enough for all calls before this one.
+    };
+    // One change of the size: the pages are dropped, then the kernel asks, then it adopts the size.
+    struct Attempt {
+        enum class Phase : uint8_t { kDropping, kRefreshing, kOffered, kEnded };
+        uint64_t id = 0;
+        Phase phase = Phase::kDropping;
+        Target target;
+        uint64_t old_size = 0;
+        uint64_t padded_from = UINT64_MAX;  // By the short replies since it began.
+        uint32_t polls = 0;
+        bool is_dropped = false;
+    };
+    // Exists while anything of the file is held or in flight.
+    struct Resize {
+        std::vector<HeldRead> reads;
+        std::vector<HeldReply> replies;
+        std::optional<Target> target;
+        std::optional<Attempt> attempt;
+        uint64_t newest_call = 0;          // The highest Target::next_call so far.
+        uint64_t version = 0;              // Rises with all that outdates a probe in flight.
+        uint64_t truncations = 0;          // Likewise for a fetch.
+        uint64_t probe_write_end = 0;      // Of the writes since the probe began,
+        uint64_t fetch_write_end = 0;      // and since the fetch did.
+        uint64_t fetch_append_offset = 0;  // The lowest of the latter.
+        uint32_t steps = 0;                // Drops and refreshes in flight.
+        uint32_t failures = 0;
+        bool needs_probe = true;
+        bool is_probing = false;
+        bool is_fetching = false;
+        bool is_pausing = false;
+    };
+
+    void advance(uint64_t inode, Context& context);
+    void send_safe_reads(uint64_t inode, Resize& resize, Context& context);
+    void read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context);
+    void release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context);
+    void send_step(pb::InodeStep::Kind kind, uint64_t inode, Then then, Context& context);
+    void probe(uint64_t inode, Resize& resize, Context& context);
+    void on_probed(uint64_t inode, Resize& resize, uint64_t size, Context& context);
+    void on_unreachable(uint64_t inode, Resize& resize, Context& context);
+    void fetch_target(uint64_t inode, Resize& resize, Context& context);
+    void on_fetched(uint64_t inode, Resize& resize, Target target, Context& context);
+    void begin_attempt(uint64_t inode, Resize& resize, Context& context);
+    void continue_attempt(uint64_t inode, Resize& resize, Context& context);
+    void fail_attempt(uint64_t inode, Resize& resize, Context& context);
+    void pause(uint64_t inode, Resize& resize, uint32_t count, Context& context);
+
+    std::map<uint64_t, Bounds> bounds_;  // Of the regular files that the kernel knows.
+    std::map<uint64_t, Resize> resizes_;
+    uint64_t next_attempt_ = 1;
+};
+
+}  // namespace sandstore

@@ -1,0 +1,218 @@
+#include "net/fuse/inode_steps.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <sys/eventfd.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+#include <stdexcept>
+#include <system_error>
+#include <utility>
+
+#include "net/fuse/kernel_calls.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kDescriptorsSearchedMax = 4096;
+
+// The threads have descriptor tables of their own, which a sanitizer that intercepts open() and close() would confuse.
+int open_privately(const std::string& path, int flags) {
+    return static_cast<int>(syscall(SYS_openat, AT_FDCWD, path.c_str(), flags | O_CLOEXEC));
+}
+
+void close_privately(int descriptor) {
+    syscall(SYS_close, descriptor);
+}
+
+std::vector<int> descriptors_in(const std::string& directory) {
+    std::vector<int> descriptors;
+    const int listed = open_privately(directory, O_RDONLY | O_DIRECTORY);
+    if (listed < 0) return descriptors;
+    alignas(dirent64) std::array<char, 8192> entries{};
+    while (descriptors.size() < kDescriptorsSearchedMax) {
+        const long bytes = syscall(SYS_getdents64, listed, entries.data(), entries.size());
+        if (bytes <= 0) break;
+        for (long at = 0; at < bytes;) {
+            const auto* entry = reinterpret_cast<const dirent64*>(entries.data() + at);
+            if (entry->d_name[0] != '.')
+                descriptors.push_back(static_cast<int>(std::strtol(entry->d_name, nullptr, 10)));
+            at += entry->d_reclen;
+        }
+    }
+    close_privately(listed);
+    return descriptors;
+}
+
+// A thread that waits for its own process's answer cannot be killed. It must not keep the FUSE device open, or a killed
+// mount would never end.
+bool keep_only_descriptor(int kept) {
+    if (unshare(CLONE_FILES) != 0) return false;
+    if (syscall(SYS_close_range, 0, kept - 1, 0) == 0) return syscall(SYS_close_range, kept + 1, ~0U, 0) == 0;
+    const std::vector<int> all = descriptors_in("/proc/thread-self/fd");  // Before Linux 5.9.
+    for (const int descriptor : all) {
+        if (descriptor != kept) close_privately(descriptor);
+    }
+    return !all.empty();
+}
+
+// Asks no file system. Returns zeros on failure.
+struct statx cached_facts(int descriptor, const std::string& path) {
+    struct statx facts {};
+    statx(descriptor, path.c_str(), AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO | STATX_SIZE, &facts);
+    return facts;
+}
+
+dev_t device_of(const struct statx& facts) {
+    return makedev(facts.stx_dev_major, facts.stx_dev_minor);
+}
+
+pb::KernelReply unreachable_reply() {
+    pb::KernelReply reply;
+    reply.mutable_status()->set_code(pb::STATUS_ENOENT);
+    return reply;
+}
+
+}  // namespace
+
+InodeSteps::InodeSteps(event_base* base, fuse_session* session, std::string directory)
+    : session_(session), directory_(std::move(directory)), completions_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    if (completions_ < 0) throw std::runtime_error(str_cat("cannot create an eventfd: ", std::strerror(errno)));
+    completed_.reset(event_new(base, completions_, EV_READ | EV_PERSIST, on_completed, this));
+    event_add(completed_.get(), nullptr);
+    add_thread(pb::InodeStep::PROBE);  // It finds the device before the mount can be moved.
+}
+
+InodeSteps::~InodeSteps() {
+    {
+        const std::lock_guard lock(mutex_);
+        is_ending_ = true;
+    }
+    for (Pool& pool : pools_) {
+        pool.has_jobs.notify_all();
+        for (std::thread& thread : pool.threads) thread.join();
+    }
+    completed_.reset();
+    ::close(completions_);
+}
+
+void InodeSteps::run(pb::InodeStep step, Done done) {
+    if (is_stopped_) return done(unreachable_reply());
+    ++unfinished_;
+    const pb::InodeStep::Kind kind = step.kind();
+    Pool& pool = pools_.at(kind);
+    const std::lock_guard lock(mutex_);
+    pool.jobs.push_back({std::move(step), std::move(done), {}});
+    if (pool.threads.size() < std::min(pool.busy + pool.jobs.size(), kThreadsPerKindMax)) add_thread(kind);
+    pool.has_jobs.notify_one();
+}
+
+void InodeSteps::add_thread(pb::InodeStep::Kind kind) {
+    // The loop's signal handler writes to a descriptor that these threads do not have.
+    sigset_t all;
+    sigset_t before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    try {
+        pools_.at(kind).threads.emplace_back([this, kind] { work(kind); });
+    } catch (const std::system_error&) {  // The job waits for another thread.
+    }
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
+void InodeSteps::stop(std::function<void()> done) {
+    is_stopped_ = true;
+    if (unfinished_ == 0) return done();
+    on_idle_ = std::move(done);
+}
+
+bool InodeSteps::has_thread(pid_t thread) {
+    if (unfinished_ == 0) return false;
+    const std::lock_guard lock(mutex_);
+    return thread_ids_.contains(thread);
+}
+
+void InodeSteps::on_completed(int descriptor, short /*events*/, void* self) {
+    InodeSteps& steps = *static_cast<InodeSteps*>(self);
+    eventfd_t count = 0;
+    eventfd_read(descriptor, &count);
+    std::vector<Job> finished;
+    {
+        const std::lock_guard lock(steps.mutex_);
+        finished.swap(steps.finished_);
+    }
+    steps.unfinished_ -= finished.size();
+    for (Job& job : finished) job.done(std::move(job.reply));
+    if (steps.unfinished_ == 0 && steps.on_idle_) std::exchange(steps.on_idle_, nullptr)();
+}
+
+void InodeSteps::work(pb::InodeStep::Kind kind) {
+    const bool may_wait = kind == pb::InodeStep::DROP_PAGES || keep_only_descriptor(completions_);
+    std::call_once(has_device_, [this] { device_ = device_of(cached_facts(AT_FDCWD, directory_)); });
+    Pool& pool = pools_.at(kind);
+    std::unique_lock lock(mutex_);
+    thread_ids_.insert(gettid());
+    while (true) {
+        pool.has_jobs.wait(lock, [&] { return is_ending_ || !pool.jobs.empty(); });
+        if (is_ending_) return;
+        Job job = std::move(pool.jobs.front());
+        pool.jobs.pop_front();
+        ++pool.busy;
+        lock.unlock();
+        job.reply = may_wait ? carry_out(job.step) : unreachable_reply();
+        lock.lock();
+        --pool.busy;
+        finished_.push_back(std::move(job));
+        eventfd_write(completions_, 1);
+    }
+}
+
+pb::KernelReply InodeSteps::carry_out(const pb::InodeStep& step) const {
+    pb::KernelReply reply;
+    if (step.kind() == pb::InodeStep::DROP_PAGES) {
+        fuse_lowlevel_notify_inval_inode(session_, step.inode(), static_cast<off_t>(step.offset()),
+                                         static_cast<off_t>(step.length()));
+        return reply;
+    }
+    const int file = open_inode(step);
+    if (file < 0) return unreachable_reply();
+    struct statx facts {};
+    const int sync = step.kind() == pb::InodeStep::REFRESH ? AT_STATX_FORCE_SYNC : AT_STATX_DONT_SYNC;
+    const bool is_done = statx(file, "", AT_EMPTY_PATH | sync, STATX_SIZE, &facts) == 0;
+    close_privately(file);
+    reply.mutable_attributes()->set_size(facts.stx_size);
+    return is_done ? reply : unreachable_reply();
+}
+
+// A reader's descriptor needs no lookup, and also leads to a file that has lost its name.
+int InodeSteps::open_inode(const pb::InodeStep& step) const {
+    const auto is_inode = [&](const struct statx& facts) {
+        return facts.stx_ino == step.inode() && device_of(facts) == device_;
+    };
+    const auto open_checked = [&](const std::string& path, int flags) {
+        const int file = open_privately(path, O_PATH | flags);
+        if (file < 0 || is_inode(cached_facts(file, ""))) return file;
+        close_privately(file);
+        return -1;
+    };
+    for (const uint32_t thread : step.threads()) {
+        const std::string directory = str_cat("/proc/", thread, "/fd/");
+        for (const int descriptor : descriptors_in(directory)) {
+            const std::string link = str_cat(directory, descriptor);
+            if (!is_inode(cached_facts(AT_FDCWD, link))) continue;
+            if (const int file = open_checked(link, 0); file >= 0) return file;
+        }
+    }
+    return step.path().empty() ? -1 : open_checked(directory_ + step.path(), O_NOFOLLOW);
+}
+
+}  // namespace sandstore

@@ -1,0 +1,77 @@
+// Carries out pb::InodeStep. A step may wait for answers from the loop, and those may wait for another step, so each
+// runs on a thread of its own.
+#pragma once
+
+#include <sys/types.h>
+
+#include <array>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <mutex>
+#include <set>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "messages/mount.pb.h"
+#include "net/event_handle.h"
+
+struct fuse_session;
+
+namespace sandstore {
+
+class InodeSteps {
+ public:
+    using Done = std::function<void(pb::KernelReply reply)>;
+
+    // The session must be mounted on `directory`, and outlive this object. Throws std::runtime_error if it cannot start.
+    InodeSteps(event_base* base, fuse_session* session, std::string directory);
+    ~InodeSteps();  // Waits for the steps in progress, so the file system must be unmounted or idle.
+    InodeSteps(const InodeSteps&) = delete;
+    InodeSteps& operator=(const InodeSteps&) = delete;
+
+    void run(pb::InodeStep step, Done done);  // Calls `done` on the loop.
+    // Makes later steps fail, and calls `done` when none is in progress.
+    void stop(std::function<void()> done);
+    bool has_thread(pid_t thread);
+
+ private:
+    static constexpr size_t kThreadsPerKindMax = 128;
+
+    struct Job {
+        pb::InodeStep step;
+        Done done;
+        pb::KernelReply reply;
+    };
+    struct Pool {
+        std::deque<Job> jobs;
+        std::condition_variable has_jobs;
+        std::vector<std::thread> threads;
+        size_t busy = 0;
+    };
+
+    static void on_completed(int descriptor, short events, void* self);
+    void add_thread(pb::InodeStep::Kind kind);
+    void work(pb::InodeStep::Kind kind);
+    pb::KernelReply carry_out(const pb::InodeStep& step) const;
+    int open_inode(const pb::InodeStep& step) const;
+
+    fuse_session* const session_;
+    const std::string directory_;
+    std::once_flag has_device_;
+    dev_t device_ = 0;
+    const int completions_;  // An eventfd.
+    EventPointer completed_;
+    size_t unfinished_ = 0;  // This and the next two are used only by the loop.
+    bool is_stopped_ = false;
+    std::function<void()> on_idle_;
+
+    std::mutex mutex_;
+    std::array<Pool, pb::InodeStep::Kind_ARRAYSIZE> pools_;
+    std::vector<Job> finished_;
+    std::set<pid_t> thread_ids_;
+    bool is_ending_ = false;
+};
+
+}  // namespace sandstore
