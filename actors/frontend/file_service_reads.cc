@@ -118,6 +118,9 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
     if (result->has_conflict() && waits_for_grant(result->conflict(), pending.origin, context)) return;
     result->clear_conflict();
     if (feature_level_ < kBlobBlocksLevel) result->clear_coding();
+    if (pending.query.stat().handle_root() != 0)  // A forced recovery can use inode numbers again.
+        result->set_handle_generation(result->handle_generation() +
+                                      static_cast<uint32_t>(role_.term() / kTermsOfALife));
     if (pending.query.chunks_of_node().only_blocks())
         result->set_recovered(feature_level_ >= kBlobBlocksLevel && role_.term() >= kTermsOfALife);
     for (pb::Extent& extent : *result->mutable_extents()) {

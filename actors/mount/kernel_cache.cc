@@ -55,7 +55,7 @@ void KernelCache::add_entry(const EntryName& name, const pb::Attributes& attribu
 void KernelCache::add_lookup(const EntryName& name, uint64_t inode) {
     Node& node = nodes_.at(inode);
     ++node.lookups;
-    if (inode_at(name) == inode) return;
+    if (name.first == 0 || inode_at(name) == inode) return;  // A file handle has no name.
     // A directory has one entry, which the kernel moves.
     if (node.type == pb::FILE_TYPE_DIRECTORY && !node.entries.empty()) remove_entry(node.entries.front()->first);
     link(name, inode);

@@ -10,11 +10,21 @@ namespace sandstore {
 namespace {
 
 constexpr uint32_t kEntriesPerPage = 1000;
-constexpr size_t kCookiesKeptAtRewindMax = 1'000'000;
 
 }  // namespace
 
 // --- Directories -----------------------------------------------------------------------------------------------------
+
+void MountListing::open_listing(uint64_t handle, uint64_t directory) {
+    listings_[handle].inode = directory;
+    cookies_.open(directory);
+}
+
+bool MountListing::close_listing(uint64_t handle) {
+    const auto closed = listings_.extract(handle);
+    if (closed) cookies_.close(closed.mapped().inode);
+    return !closed.empty();
+}
 
 uint64_t MountListing::directory_of(uint64_t handle) const {
     const auto found = listings_.find(handle);
@@ -26,19 +36,20 @@ void MountListing::list(const Call& call, const pb::ListEntries& request, Contex
     if (found == listings_.end()) return mount_.calls.answer(call, make_status(pb::STATUS_EBADF), context);
     Listing& listing = found->second;
     if (request.rewind()) {
-        if (listing.names.size() > kCookiesKeptAtRewindMax) {
-            listing.names.clear();
-            listing.cookies.clear();
-        }
+        cookies_.rewind(listing.inode);
         return fetch_page(call, request, "", context);
     }
-    // A cookie of an earlier open of the directory: entries are counted until it is reached.
-    if (request.after() > listing.names.size()) {
+    if (request.after() > DirectoryCookies::kCookieMax) return mount_.calls.answer(call, pb::Status(), context);
+    const std::string* named = cookies_.find(listing.inode, request.after());
+    // An unknown cookie is searched for. If its name is gone, the listing starts over, so that it misses nothing.
+    if (named == nullptr && request.after() != 0) {
         const std::string last = listing.page.empty() ? "" : listing.page.back().name();
         if (!listing.has_page || !listing.is_last_page) return fetch_page(call, request, last, context);
-        return give_entries(call, request, listing, listing.page.size(), context);
+        pb::ListEntries restarted = request;
+        restarted.clear_after();
+        return fetch_page(call, restarted, "", context);
     }
-    const std::string after = request.after() == 0 ? "" : *listing.names[request.after() - 1];
+    const std::string after = named == nullptr ? "" : *named;
     // Below /.buckets, entries are in the order of their keys, which is not that of their names.
     const auto last = std::ranges::find(listing.page, after, &pb::DirectoryEntry::name);
     const size_t first = last == listing.page.end() ? 0 : static_cast<size_t>(last - listing.page.begin()) + 1;
@@ -65,8 +76,7 @@ void MountListing::fetch_page(const Call& call, const pb::ListEntries& request, 
         pb::QueryResult& result = *reply->mutable_query_result();
         listing.page.clear();
         for (pb::DirectoryEntry& entry : *result.mutable_entries()) {
-            const auto [cookie, is_new] = listing.cookies.try_emplace(entry.name(), listing.names.size() + 1);
-            if (is_new) listing.names.push_back(&cookie->first);
+            cookies_.add(listing.inode, entry.name());
             listing.page.push_back(std::move(entry));
         }
         listing.page_after = after;
@@ -90,7 +100,7 @@ void MountListing::give_entries(const Call& call, const pb::ListEntries& request
         const pb::DirectoryEntry& entry = listing.page[at];
         bytes += (request.entry_bytes() + entry.name().size() + 7) / 8 * 8;
         if (request.bytes_max() != 0 && bytes > request.bytes_max()) break;
-        reply.add_cookies(listing.cookies.at(entry.name()));
+        reply.add_cookies(cookies_.add(listing.inode, entry.name()));
         pb::DirectoryEntry& given = *reply.add_entries() = entry;
         const EntryName name{listing.inode, entry.name()};
         const uint64_t inode = entry.attributes().inode();

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/mount/directory_cookies.h"
 #include "actors/mount/mount_part.h"
 
 namespace sandstore {
@@ -16,18 +17,15 @@ class MountListing : public MountPart {
     void list(const Call& call, const pb::ListEntries& request, Context& context);
     void seek(const Call& call, const pb::SeekFile& request, Context& context);
 
-    void open_listing(uint64_t handle, uint64_t directory) { listings_[handle].inode = directory; }
-    bool close_listing(uint64_t handle) { return listings_.erase(handle) > 0; }  // False: it is no directory's handle.
-    uint64_t directory_of(uint64_t handle) const;                                // 0: likewise.
+    void open_listing(uint64_t handle, uint64_t directory);
+    bool close_listing(uint64_t handle);           // False: it is no directory's handle.
+    uint64_t directory_of(uint64_t handle) const;  // 0: likewise.
 
  private:
-    // A cookie stands for a name, so it means the same position however the directory changes.
     struct Listing {
         uint64_t inode = 0;
-        std::map<std::string, uint64_t> cookies;
-        std::vector<const std::string*> names;  // By cookie, from 1.
-        std::vector<pb::DirectoryEntry> page;   // As last fetched,
-        std::string page_after;                 // following this name.
+        std::vector<pb::DirectoryEntry> page;  // As last fetched,
+        std::string page_after;                // following this name.
         bool has_page = false;
         bool is_last_page = false;
         RecentChanges::Moment page_known;
@@ -40,6 +38,7 @@ class MountListing : public MountPart {
     void seek_from(const Call& call, uint64_t inode, uint64_t offset, bool hole, Context& context);
 
     std::map<uint64_t, Listing> listings_;
+    DirectoryCookies cookies_;
 };
 
 }  // namespace sandstore

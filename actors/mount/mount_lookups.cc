@@ -14,6 +14,7 @@ void MountLookups::question(const Call& call, pb::Query query, Context& context)
     if (answer_from_memory(call, query, context)) return;
     if (query.has_stat()) {
         const pb::At& at = query.stat().at();
+        if (at.path() == "." || at.path() == "..") return look_up_handle(call, at.inode(), at.path() == "..", context);
         return at.path().empty() ? get_attributes(call, at, context) : look_up(call, at, context);
     }
     if (query.has_read_link()) mount_.delegations.note_link(query.read_link().at().inode());
@@ -102,6 +103,29 @@ void MountLookups::look_up(const Call& call, const pb::At& at, Context& context)
         mount_.writes.after_stored(attributes.inode(), asked, stored, turn);
     };
     stat(call, at, found, context);
+}
+
+// The kernel resolves a file handle whose inode it has not cached, and then finds the way up from a directory.
+void MountLookups::look_up_handle(const Call& call, uint64_t inode, bool wants_parent, Context& context) {
+    // The inodes below /.buckets have a meaning only in this process.
+    if (inode >= kViewInode) return mount_.calls.answer(call, make_status(pb::STATUS_ESTALE), context);
+    mount_.calls.note_finding(call);
+    pb::Query query;
+    *query.mutable_stat()->mutable_at() = at_inode(inode);
+    query.mutable_stat()->set_handle_root(mount_.kernel.traits().root_inode());
+    const auto found = [this, call, wants_parent](const Message& reply, Context& turn) {
+        const pb::QueryResult& result = reply->query_result();
+        pb::Status status = status_of_answer(reply);
+        const bool is_resolved = wants_parent ? result.parent_inode() != 0 : result.handle_generation() != 0;
+        if (status.code() == pb::STATUS_OK && !is_resolved)
+            status = make_status(pb::STATUS_ESTALE, "the node's release does not support file handles");
+        if (status.code() != pb::STATUS_OK) return mount_.calls.answer(call, status, turn);
+        if (wants_parent) return look_up_handle(call, result.parent_inode(), false, turn);
+        const EntryName nameless;
+        answer_attributes(call, result.attributes(), &nameless, turn);
+    };
+    const auto stored = [this, query, found](Context& turn) { mount_.requests.ask(message_of(query), found, turn); };
+    mount_.writes.after_stored(inode, call, stored, context);
 }
 
 void MountLookups::answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context) {

@@ -26,6 +26,7 @@ class MountLookups : public MountPart {
 
  private:
     void look_up(const Call& call, const pb::At& at, Context& context);
+    void look_up_handle(const Call& call, uint64_t inode, bool wants_parent, Context& context);
     void answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context);
     void get_attributes(const Call& call, const pb::At& at, Context& context);
 };

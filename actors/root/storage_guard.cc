@@ -4,6 +4,7 @@
 #include <string>
 
 #include "actors/fs/extent_digest.h"
+#include "actors/fs/file_handles.h"
 #include "actors/fs/path.h"
 #include "actors/fs/protection.h"
 #include "actors/root/service_tables.h"
@@ -314,7 +315,9 @@ Outcome StorageGuard::list_directory(const pb::ListDirectory& query, pb::QueryRe
 Outcome StorageGuard::stat(const pb::Stat& query, pb::QueryResult* result) const {
     const pb::At& at = query.at();
     if (at.inode() != 0 && at.path() == kObjectData && hidden_in(at.inode()) != 0) return pb::STATUS_ENOENT;
-    return files_.stat(query, result);
+    if (Outcome outcome = files_.stat(query, result); !outcome.ok() || query.handle_root() == 0) return outcome;
+    const bool is_hidden = at.inode() != 0 && is_object_data(result->attributes().inode());
+    return FileHandles(files_).resolve(is_hidden ? 0 : query.handle_root(), result);
 }
 
 }  // namespace sandstore

@@ -57,6 +57,7 @@ class Mounted {
         try {
             KernelDoor::Options options{.directory = settings_.directory,
                                         .root_inode = *root,
+                                        .generation = generation_,
                                         .options = settings_.options,
                                         .write_back_us = kDrainUs,
                                         .uid = settings_.uid,
@@ -141,13 +142,16 @@ class Mounted {
     }
 
     Result<uint64_t> find_root() {
-        if (settings_.subdirectory.empty()) return kRootInode;
         pb::Query query;
         query.mutable_stat()->mutable_at()->set_path(settings_.subdirectory);
+        query.mutable_stat()->set_handle_root(kRootInode);
         Message request = message_of(std::move(query));
         const uint32_t instance = place_in_view(request.envelope()) ? kViewAddress.instance : 0;
         const Message reply = call({pb::ACTOR_CLIENT, instance}, std::move(request), settings_.timeout_us);
-        if (const ClientStatus status(status_of_answer(reply)); !status.ok()) return status;
+        generation_ = reply->query_result().handle_generation();
+        const ClientStatus status(status_of_answer(reply));
+        if (settings_.subdirectory.empty() && status.code == pb::STATUS_EACCES) return kRootInode;  // No export yet.
+        if (!status.ok()) return status;
         const pb::Attributes& found = reply->query_result().attributes();
         if (found.type() != pb::FILE_TYPE_DIRECTORY) return ClientStatus(pb::STATUS_ENOTDIR);
         return found.inode();
@@ -191,6 +195,7 @@ class Mounted {
     std::unique_ptr<Recording> recording_;
     EventRuntime runtime_{{.node_id = "mount"}, logger_, metrics_};
     std::unique_ptr<HttpServer> http_;
+    uint32_t generation_ = 0;
     bool was_admitted_ = false;
     bool unmounted_ = false;
 };

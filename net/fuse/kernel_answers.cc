@@ -66,10 +66,12 @@ bool may_cache_name(pb::NameCaching names, pb::FileType type) {
     return names == pb::NAME_CACHING_ALL || (names == pb::NAME_CACHING_FILES && !leads_on);
 }
 
-fuse_entry_param entry_of(const pb::Attributes& attributes, const pb::KernelReply& reply) {
+fuse_entry_param entry_of(fuse_req_t request, const pb::Attributes& attributes, const pb::KernelReply& reply) {
     fuse_entry_param entry{};
-    entry.ino = attributes.inode();
-    entry.generation = 1;  // Inodes are never used again.
+    const KernelDoor& door = *static_cast<KernelDoor*>(fuse_req_userdata(request));
+    const bool is_root = attributes.inode() == door.inode_of(FUSE_ROOT_ID);
+    entry.ino = is_root ? FUSE_ROOT_ID : attributes.inode();
+    entry.generation = is_root ? 0 : door.generation();
     entry.attr = stat_of(attributes);
     entry.attr_timeout = seconds_of(reply.remember_ms());
     if (may_cache_name(reply.names(), attributes.type())) entry.entry_timeout = entry.attr_timeout;
@@ -134,7 +136,7 @@ pb::Lock lock_of(fuse_ino_t inode, uint64_t owner, const struct flock& wanted) {
 
 void reply_entry(fuse_req_t request, const Message& answer) {
     const pb::KernelReply& reply = answer->kernel_reply();
-    const fuse_entry_param entry = entry_of(reply.attributes(), reply);
+    const fuse_entry_param entry = entry_of(request, reply.attributes(), reply);
     fuse_reply_entry(request, &entry);
 }
 
@@ -151,7 +153,7 @@ void reply_open(fuse_req_t request, const Message& answer) {
 
 void reply_create(fuse_req_t request, const Message& answer) {
     const pb::KernelReply& reply = answer->kernel_reply();
-    const fuse_entry_param entry = entry_of(reply.attributes(), reply);
+    const fuse_entry_param entry = entry_of(request, reply.attributes(), reply);
     const fuse_file_info info = info_of(reply);
     fuse_reply_create(request, &entry, &info);
 }
@@ -245,7 +247,7 @@ class ListingBuffer {
         const size_t left = bytes_.size() - used_;
         size_t needed = 0;
         if (listed_.with_attributes) {
-            fuse_entry_param entry = entry_of(attributes, reply);
+            fuse_entry_param entry = entry_of(request_, attributes, reply);
             if (attributes.links() == 0) entry.ino = 0;  // Only the name is told.
             needed = fuse_add_direntry_plus(request_, at, left, name, &entry, static_cast<off_t>(offset));
         } else {

@@ -455,6 +455,7 @@ void init(void* door, fuse_conn_info* connection) {
     const auto want = [connection](unsigned capability) { connection->want |= connection->capable & capability; };
     // The access lists are ours, and with them the umask.
     want(FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_CACHE_SYMLINKS);
+    want(FUSE_CAP_EXPORT_SUPPORT);
     // Other clients' writes are reported, not guessed from times. The kernel must still drop its pages when it learns
     // of a new size, which can precede that report: it has filled them with zeros beyond the old end.
     connection->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_EXPLICIT_INVAL_DATA);

@@ -28,6 +28,7 @@ class KernelDoor final : public Port {
     struct Options {
         std::string directory;             // Where it is mounted.
         uint64_t root_inode = 1;           // The directory of the cluster that is mounted.
+        uint32_t generation = 0;           // Of all file handles: QueryResult.handle_generation.
         std::vector<std::string> options;  // As mount(8) takes them: "ro", "allow_other".
         uint64_t write_back_us = 0;        // How long unmount() waits for the dirty pages of shared mappings.
         std::optional<uint32_t> uid;       // Whose everything looks to be. Not given: as the cluster has it.
@@ -55,6 +56,7 @@ class KernelDoor final : public Port {
     void tell(pb::KernelCall call);          // For calls without an answer.
     unsigned max_read_bytes() const;         // The option max_read; 0 without it.
     uint64_t inode_of(uint64_t node) const;  // The kernel calls the mounted directory 1, whatever its inode.
+    uint32_t generation() const { return options_.generation; }
     // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot
     // deadlock.
     void begin(bool can_expire, bool may_inspect);
