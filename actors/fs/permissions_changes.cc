@@ -67,6 +67,10 @@ Outcome Permissions::check_operation(const pb::Mutation& mutation) {
             return may_commit(mutation.commit_extents());
         case pb::Mutation::kReplaceExtents:  // That the bytes are the same, only the client says.
             return may_write(mutation.replace_extents().at());
+        case pb::Mutation::kCloneRange: {
+            const Outcome read = may_look(mutation.clone_range().from(), AtEnd::kFollow, kRead);
+            return read.ok() ? may_write(mutation.clone_range().to()) : read;
+        }
         case pb::Mutation::kChangeRange:
             return may_write(mutation.change_range().at());
         case pb::Mutation::kLeaseFile:

@@ -59,7 +59,7 @@ const pb::At* entry_made_by(const pb::Mutation& mutation) {
 }
 
 bool changes_content(const pb::Mutation& mutation) {
-    return mutation.set_attributes().has_size() || mutation.has_change_range();
+    return mutation.set_attributes().has_size() || mutation.has_change_range() || mutation.has_clone_range();
 }
 
 }  // namespace
@@ -70,6 +70,8 @@ uint64_t inode_changed_by(const pb::Mutation& mutation) {
     switch (mutation.operation_case()) {
         case pb::Mutation::kSetAttributes:
             return inode_of(mutation.set_attributes().at());
+        case pb::Mutation::kCloneRange:
+            return inode_of(mutation.clone_range().to());
         case pb::Mutation::kChangeRange:
             return inode_of(mutation.change_range().at());
         case pb::Mutation::kSetExtendedAttribute:
@@ -123,6 +125,35 @@ void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& c
     mount_.writes.after_stored(inode, call, stored, context);
 }
 
+// After EOPNOTSUPP the kernel copies the bytes itself, by the rules and with the errors of reads and writes.
+void MountAttributes::clone(const Call& call, uint64_t source_handle, const pb::Mutation& mutation, Context& context) {
+    // Fewer bytes would keep a whole chunk alive, and take longer than a buffered write.
+    constexpr uint64_t kClonedBytesMin = uint64_t{64} << 10;
+    const pb::CloneRange& range = mutation.clone_range();
+    const uint64_t from = range.from().inode();
+    const uint64_t to = range.to().inode();
+    if (mount_.watch.feature_level() < feature::kCloneRange || range.length() < kClonedBytesMin || from >= kViewInode)
+        return mount_.calls.answer(call, make_status(pb::STATUS_EOPNOTSUPP), context);
+    const auto cloned = [this, call](const Message& result, Context& turn) {
+        pb::KernelReply reply;
+        *reply.mutable_status() = status_of_answer(result);
+        reply.set_offset(result->mutation_result().cloned_bytes());
+        mount_.calls.answer(call, std::move(reply), turn);
+    };
+    const auto both_stored = [this, call, source_handle, mutation, from, to, cloned](Context& turn) {
+        const Handle* handle = mount_.files.find_handle(call, call.handle, turn);
+        if (handle == nullptr) return;
+        if (handle->errors_at_open != mount_.files.at(to).error.count ||
+            mount_.locks.has_lost_lock(from, source_handle))
+            return mount_.calls.answer(call, make_status(pb::STATUS_EOPNOTSUPP), turn);
+        send_change(call, mutation, cloned, turn);
+    };
+    const auto source_stored = [this, call, to, both_stored](Context& turn) {
+        mount_.writes.after_stored(to, call, both_stored, turn);
+    };
+    mount_.writes.after_stored(from, call, source_stored, context);
+}
+
 // `then` is not called if the call has ended before the mutation was sent.
 void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then then, Context& context) {
     if (mount_.calls.has_ended(call)) return;
@@ -173,6 +204,8 @@ void MountAttributes::note_kernel_size(const pb::Mutation& mutation, const Messa
     if (const pb::ChangeRange& range = mutation.change_range();
         is_done && mutation.has_change_range() && !range.keep_size())
         mount_.sizes.note_write(inode, range.offset() + range.length());
+    if (const uint64_t bytes = reply->mutation_result().cloned_bytes(); bytes != 0)
+        mount_.sizes.note_write(inode, mutation.clone_range().to_offset() + bytes);
 }
 
 // The watch does not report this mount's own changes, so the caches are updated here.
@@ -210,7 +243,7 @@ void MountAttributes::on_changed(const Call& call, const pb::Mutation& mutation,
         note_own_change(inode);
     }
     if (mutation.has_set_extended_attribute()) mount_.kernel.note_extended_attributes(inode, true);
-    if (changes_content(mutation)) note_resized(mutation, result.attributes());
+    if (changes_content(mutation) && result.has_attributes()) note_resized(mutation, result.attributes());
 }
 
 // The kernel moves the entry that it has cached, which may not be the one that the cluster has moved.

@@ -12,6 +12,7 @@ class MountAttributes : public MountPart {
     using MountPart::MountPart;
 
     void change(const Call& call, pb::Mutation mutation, Context& context);
+    void clone(const Call& call, uint64_t source_handle, const pb::Mutation& mutation, Context& context);
     void send_change(const Call& call, pb::Mutation mutation, Then then, Context& context);
     // Notes a change by this mount, and caches the attributes unless another change has overtaken them.
     void note_own_change(const pb::Attributes& attributes, RecentChanges::Moment known, Context& context);

@@ -62,6 +62,8 @@ void MountCalls::dispatch(const Call& call, Message message, Context& context) {
     pb::KernelCall& request = *message->mutable_kernel_call();
     switch (request.operation_case()) {
         case pb::KernelCall::kChange:
+            if (request.change().has_clone_range())
+                return mount_.attributes.clone(call, request.source_handle(), request.change(), context);
             return mount_.attributes.change(call, std::move(*request.mutable_change()), context);
         case pb::KernelCall::kQuestion:
             return mount_.lookups.question(call, std::move(*request.mutable_question()), context);

@@ -5,6 +5,7 @@
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/permissions.h"
+#include "actors/fs/range_clone.h"
 #include "actors/root/blob_registry.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
@@ -202,6 +203,8 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
             return namespace_.set_extended_attribute(mutation.set_extended_attribute(), when);
         case pb::Mutation::kChangeRange:
             return namespace_.change_range(mutation.change_range(), when, result);
+        case pb::Mutation::kCloneRange:
+            return RangeClone::apply(mutation.clone_range(), when, &namespace_, result);
         case pb::Mutation::kKeepFiles:
             return namespace_.keep_files(mutation.keep_files(), when);
         case pb::Mutation::kLockFile:
@@ -228,7 +231,6 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeFileObject:
-        case pb::Mutation::kCloneRange:
         case pb::Mutation::kEvictMount:
         case pb::Mutation::kChangeBlobs:
         case pb::Mutation::kRecall:

@@ -209,6 +209,8 @@ bool StorageGuard::allows(const pb::Mutation& mutation) const {
             return may_set(mutation.set_extended_attribute());
         case pb::Mutation::kCommitExtents:
             return may_write(mutation.commit_extents().at());
+        case pb::Mutation::kCloneRange:
+            return may_write(mutation.clone_range().to());
         case pb::Mutation::kChangeRange:
             return may_write(mutation.change_range().at());
         case pb::Mutation::kReplaceExtents: {  // An extent that replaces itself changes only a replication factor.

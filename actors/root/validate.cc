@@ -349,6 +349,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kChangeRange:
             return check_range(mutation.change_range());
         case pb::Mutation::kCloneRange:
+            return first_failure(check_at(mutation.clone_range().from()), check_at(mutation.clone_range().to()));
         case pb::Mutation::kEvictMount:
             break;
         case pb::Mutation::kKeepFiles:
@@ -391,6 +392,7 @@ uint32_t level_needed(const pb::Mutation& mutation) {
         return feature::kCodedWrites;
     if (mutation.release_hold().has_good_backup_age_us()) return feature::kLastBackup;
     if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
+    if (mutation.has_clone_range()) return feature::kCloneRange;
     if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
     const pb::ChangeObject& step = mutation.change_object();
     if (mutation.has_change_blobs() || step.has_forget_rows() || step.put().has_unregistered()) return kBlobBlocksLevel;

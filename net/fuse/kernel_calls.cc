@@ -328,6 +328,22 @@ void fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset, off
     ask(request, std::move(call), reply_nothing);
 }
 
+void copy_range(fuse_req_t request, fuse_ino_t from, off_t from_offset, fuse_file_info* source, fuse_ino_t to,
+                off_t to_offset, fuse_file_info* target, size_t length, int /*flags*/) {
+    constexpr size_t kCopiedBytesMax = size_t{1} << 30;  // The reply has 32 bits.
+    pb::KernelCall call = call_of(request);
+    call.set_handle(target->fh);
+    call.set_source_handle(source->fh);
+    pb::CloneRange& range = *call.mutable_change()->mutable_clone_range();
+    fill_at(request, from, nullptr, range.mutable_from());
+    fill_at(request, to, nullptr, range.mutable_to());
+    range.set_from_offset(static_cast<uint64_t>(from_offset));
+    range.set_to_offset(static_cast<uint64_t>(to_offset));
+    range.set_length(std::min(length, kCopiedBytesMax));
+    ask(request, std::move(call),
+        [](fuse_req_t asked, const Message& answer) { fuse_reply_write(asked, answer->kernel_reply().offset()); });
+}
+
 void lseek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_info* info) {
     pb::KernelCall call;
     call.mutable_seek()->set_handle(info->fh);
@@ -508,6 +524,7 @@ fuse_lowlevel_ops make_operations() {
     all.setlk = setlk;
     all.flock = flock;
     all.fallocate = fallocate;
+    all.copy_file_range = copy_range;
     all.lseek = lseek;
     return all;
 }

@@ -89,6 +89,8 @@ Need need_of(const pb::Mutation& mutation) {
         case pb::Mutation::kKeepFiles:
         case pb::Mutation::kLockFile:
             return looks("fs:Read");
+        case pb::Mutation::kCloneRange:
+            return {{{"fs:Write"}, {"fs:Read"}}, true};
         case pb::Mutation::kAbandonChunks:
             return looks("fs:Write");
         case pb::Mutation::kSetExtendedAttribute:
