@@ -142,7 +142,7 @@ sandstore_library(apps/backup COLD USES apps/common actors/range actors/root run
                   pack_index record_file scratch scratch_env stored_chunks tar_reader tar_writer verifier)
 sandstore_library(apps/node COLD USES apps/common apps/config actors/groups actors/status actors/stripe runtime/pages)
 sandstore_library(apps/trace COLD USES apps/common actors/groups actors/status actors/stripe)
-sandstore_library(apps/cluster COLD USES apps/backup apps/node actors/etcd ALONE cluster_init cluster_recover)
+sandstore_library(apps/cluster COLD USES apps/backup apps/fs apps/node actors/etcd ALONE cluster_init cluster_recover)
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)
 sandstore_library(apps/access COLD USES apps/common services/access NEEDS openssl)
 sandstore_library(apps/s3 COLD USES apps/backup apps/fs net/curl services/s3/protocol NEEDS openssl)

@@ -161,6 +161,7 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
         case pb::Mutation::kAbandonChunks:
         case pb::Mutation::kStartJob:
         case pb::Mutation::kEndJob:
+        case pb::Mutation::kEvictMount:
         case pb::Mutation::kKeepFiles:
         case pb::Mutation::kLockFile:
         case pb::Mutation::kChangeIdentities:  // A key must be removable at any time.

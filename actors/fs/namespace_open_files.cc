@@ -87,6 +87,7 @@ Outcome Namespace::test_lock(const pb::TestLock& query, pb::QueryResult* result)
 void Namespace::watch_changes(const pb::WatchChanges& query, uint64_t applied_index, pb::QueryResult* result) const {
     pb::Changes& changes = *result->mutable_changes();
     changes.set_index(applied_index);
+    changes.set_unregistered(!open_files_.is_client(query.session_id()));
     auto at = open_files_.unseen().upper_bound(OpenFiles::Removal{query.after_index(), UINT64_MAX});
     for (; at.valid(); at.next()) {
         if (changes.removed().size() >= static_cast<int>(kRemovedPerAnswerMax)) {

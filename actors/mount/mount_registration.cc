@@ -26,6 +26,15 @@ void MountRegistration::after_renewal(Next next, Context& context) {
     keep_files(context);
 }
 
+bool MountRegistration::must_describe() const {
+    return !is_described_ && mount_.settings.has_description() &&
+           mount_.watch.feature_level() >= feature::kMountRegistry;
+}
+
+void MountRegistration::check(const pb::Changes& changes, Context& context) {
+    if (is_registered_ && (changes.unregistered() || (must_describe() && !keeping_))) keep_files(context);
+}
+
 void MountRegistration::add_removals(const pb::Changes& changes, Context& context) {
     if (changes.removed().empty()) return;
     removals_.push_back(
@@ -80,6 +89,7 @@ void MountRegistration::keep_files(Context& context) {
     pb::Mutation mutation;
     pb::KeepFiles& keep = *mutation.mutable_keep_files();
     keep.set_renew(is_registered_ && mount_.watch.feature_level() >= kFencingLevel);
+    if (must_describe()) *keep.mutable_description() = mount_.settings.description();
     const int files_max = kFilesKeptPerCommandMax / 2;
     for (auto at = to_keep_.begin(); at != to_keep_.end() && keep.opened_size() < (keeps_singly_ ? 1 : files_max);) {
         keep.add_opened(*at++);
@@ -135,6 +145,7 @@ void MountRegistration::on_kept(const pb::KeepFiles& request, const Message& rep
         return lose_registration(context);
     }
     is_registered_ = true;
+    is_described_ = is_described_ || request.has_description();
     for (const uint64_t inode : request.opened()) to_keep_.erase(inode);
     for (const uint64_t inode : request.closed()) to_release_.erase(inode);
     keeps_singly_ = keeps_singly_ && !to_keep_.empty();
@@ -157,6 +168,7 @@ void MountRegistration::lose_registration(Context& context) {
     if (!std::exchange(is_registered_, false)) return;
     mount_.delegations.forget_inode_numbers();
     ++registration_;
+    is_described_ = false;
     context.warn("The cluster has ended this mount's lease; its locks and unlinked open files are lost");
     mount_.locks.lose_all_locks(context);
     mount_.watch.invalidate_everything(context);

@@ -23,6 +23,8 @@ class MountRegistration : public MountPart {
     void start(ReplyTo starter, Context& context);  // Replies when the first KeepFiles has ended.
     void leave(Then then, Context& context);
     void after_renewal(Next next, Context& context);
+    // Renews at once if the mount may have been evicted, or has yet to describe itself.
+    void check(const pb::Changes& changes, Context& context);
     void add_removals(const pb::Changes& changes, Context& context);
     void acknowledge_removals(Context& context);
     void forget_removals() { removals_.clear(); }
@@ -40,12 +42,14 @@ class MountRegistration : public MountPart {
         std::vector<uint64_t> inodes;
     };
 
+    bool must_describe() const;
     void renew(Context& context);
     void keep_files_soon(uint64_t delay_us, Context& context);
     void on_kept(const pb::KeepFiles& request, const Message& reply, Context& context);
 
     ReplyTo starter_;  // Waits for the first KeepFiles.
     bool is_registered_ = false;
+    bool is_described_ = false;
     bool leaving_ = false;
     uint64_t registration_ = 0;  // Rises when a registration is lost.
     uint64_t renewed_clock_us_ = 0;

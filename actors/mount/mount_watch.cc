@@ -66,6 +66,7 @@ void MountWatch::hear(uint64_t after_index, const pb::Changes& changes, Context&
         }
     }
     mount_.registration.add_removals(changes, context);
+    mount_.registration.check(changes, context);
     send_invalidations(context);
     mount_.locks.end_waits(changes, context);
 }

@@ -10,6 +10,7 @@
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
 #include "actors/root/grant_conflicts.h"
+#include "actors/root/mount_registry.h"
 #include "actors/root/storage_guard.h"
 #include "actors/root/validate.h"
 #include "actors/state/change_feed.h"
@@ -58,7 +59,9 @@ void FileState::pass_time() {
     namespace_.begin_collecting();
     namespace_.expire_holds(clock_us_);
     namespace_.expire_leases(clock_us_);
+    const size_t clients = namespace_.open_files().client_count();
     namespace_.expire_clients(clock_us_);
+    if (namespace_.open_files().client_count() < clients) forget_ended_mounts(namespace_, &grants_);
     grants_.expire(clock_us_);
     groups_.remove_gone(applied_index_, clock_us_);
 }
@@ -72,6 +75,7 @@ void FileState::keep_house() {
 void FileState::end_session(uint64_t session) {
     namespace_.end_leases_of(session);
     namespace_.end_client(session);
+    grants_.erase(GrantTable::kMount, session);
 }
 
 uint64_t FileState::work_due_us() const {
@@ -118,8 +122,10 @@ Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, p
         if (is_checked(mutation) || mutation.storage_access() == pb::STORAGE_ACCESS_GUARDED) return pb::STATUS_EPERM;
         return BlobRegistry(&namespace_, &grants_, when, result).apply(mutation.change_blobs());
     }
-    return mutation.has_delegation() ? perform_for_mount(mutation, when, result)
-                                     : perform_checked(mutation, when, result);
+    const Outcome outcome =
+        mutation.has_delegation() ? perform_for_mount(mutation, when, result) : perform_checked(mutation, when, result);
+    if (outcome.ok()) note_mount(mutation, namespace_, &grants_);
+    return outcome;
 }
 
 Outcome FileState::perform_checked(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
@@ -205,6 +211,8 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
             return namespace_.change_range(mutation.change_range(), when, result);
         case pb::Mutation::kCloneRange:
             return RangeClone::apply(mutation.clone_range(), when, &namespace_, result);
+        case pb::Mutation::kEvictMount:
+            return evict_mount(mutation.evict_mount().id(), &namespace_, &grants_);
         case pb::Mutation::kKeepFiles:
             return namespace_.keep_files(mutation.keep_files(), when);
         case pb::Mutation::kLockFile:
@@ -231,7 +239,6 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kChangeKeyspace:
         case pb::Mutation::kChangeObject:
         case pb::Mutation::kChangeFileObject:
-        case pb::Mutation::kEvictMount:
         case pb::Mutation::kChangeBlobs:
         case pb::Mutation::kRecall:
         case pb::Mutation::kChangeRows:
@@ -303,6 +310,9 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kListExtendedAttributes:
                 outcome = namespace_.list_extended_attributes(query.list_extended_attributes(), result);
                 break;
+            case pb::Query::kListMounts:
+                list_mounts(query.list_mounts(), namespace_, grants_, clock_us_, result);
+                break;
             case pb::Query::kTestLock:
                 outcome = namespace_.test_lock(query.test_lock(), result);
                 break;
@@ -321,7 +331,6 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
             case pb::Query::kReadKeyspace:
             case pb::Query::kReadObjects:
             case pb::Query::kReadRows:  // Of another group.
-            case pb::Query::kListMounts:
             case pb::Query::kWatchRows:
             case pb::Query::kDigestRows:
             case pb::Query::kExportState:  // The state machine's own affair.

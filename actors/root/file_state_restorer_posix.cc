@@ -182,7 +182,7 @@ StateRestorer::Problem FileStateRestorer::read_identity(StateDecoder& in) {
 StateRestorer::Problem FileStateRestorer::read_grant(StateDecoder& in) {
     const uint64_t kind = in.number();
     const uint64_t id = in.number();
-    GrantTable::Grant grant{in.number(), in.number(), in.number(), std::string(in.text(GroupTable::kNameBytesMax))};
+    GrantTable::Grant grant{in.number(), in.number(), in.number(), std::string(in.text(GrantTable::kTextBytesMax))};
     if (in.damaged()) return "A record is truncated";
     if (kind >= GrantTable::kKinds || std::pair(kind, id) <= last_grant_) return "Grants are out of order";
     if (kind == GrantTable::kBlock && !is_bucket_table(grant.table)) return "A block belongs to no bucket";

@@ -56,7 +56,7 @@ uint64_t GrantTable::hash_of(Kind kind, uint64_t id, const Grant& grant) {
 
 uint64_t GrantTable::walk_hash() const {
     uint64_t sum = 0;
-    for (const Kind kind : {kDelegation, kRecall, kInodes, kBlock}) {
+    for (const Kind kind : {kDelegation, kRecall, kInodes, kBlock, kMount}) {
         for (auto at = all(kind).begin(); at.valid(); at.next()) sum += hash_of(kind, at.key(), at.value());
     }
     return sum;

@@ -18,6 +18,7 @@ class GrantTable {
         kRecall,      // Likewise. `value` is 1 if it covers the subtree.
         kInodes,      // By the first of 64 reserved numbers. `value` has a bit for each unused one.
         kBlock,       // By its id. `value` is the bucket's epoch.
+        kMount,       // By its session. `table` is a pb::MountDescription (mount_registry.h).
         kKinds
     };
     struct Grant {
@@ -28,7 +29,8 @@ class GrantTable {
     };
     using Grants = CowMap<uint64_t, Grant>;
 
-    static constexpr std::array<size_t, kKinds> kCountMax = {1024, 1024, 16'384, 4096};
+    static constexpr std::array<size_t, kKinds> kCountMax = {1024, 1024, 16'384, 4096, 1024};
+    static constexpr size_t kTextBytesMax = 2048;
 
     const Grants& all(Kind kind) const { return grants_.at(kind); }
     const Grant* find(Kind kind, uint64_t id) const { return all(kind).find(id); }
@@ -50,8 +52,14 @@ class GrantTable {
     static uint64_t hash_of(Kind kind, uint64_t id, const Grant& grant);
 
     void persist(auto& archive) {
-        for (Grants& grants : grants_) archive(grants);
+        for (const Kind kind : {kDelegation, kRecall, kInodes, kBlock}) archive(grants_.at(kind));
         archive(earliest_end_us_, hash_);
+        // The table is the last member of its page, which release 0.4 can read as long as no mount is described.
+        if constexpr (requires { archive.at_end(); }) {
+            if (!archive.at_end()) archive(grants_.at(kMount));
+        } else if (!all(kMount).empty()) {
+            archive(grants_.at(kMount));
+        }
     }
     bool discard(size_t* nodes);
 

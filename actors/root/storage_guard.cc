@@ -229,6 +229,7 @@ bool StorageGuard::allows(const pb::Mutation& mutation) const {
         case pb::Mutation::kAbandonChunks:
         case pb::Mutation::kStartJob:
         case pb::Mutation::kEndJob:
+        case pb::Mutation::kEvictMount:
         case pb::Mutation::kKeepFiles:
         case pb::Mutation::kLockFile:
         case pb::Mutation::kMakeTable:

@@ -11,6 +11,7 @@
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/objects/stored_blob.h"
+#include "actors/root/grant_table.h"
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
 #include "runtime/names.h"
@@ -276,6 +277,8 @@ Outcome check_range(const pb::ChangeRange& range) {
 }
 
 Outcome check_kept(const pb::KeepFiles& request) {
+    if (request.description().ByteSizeLong() > GrantTable::kTextBytesMax)
+        return {pb::STATUS_INVALID_ARGUMENT, "the description of a mount may have at most 2048 bytes"};
     if (std::max(request.returned_size(), request.opened_size() + request.closed_size()) <= kFilesKeptPerCommandMax)
         return {};
     return {pb::STATUS_INVALID_ARGUMENT, "too many files in one request (limit 10000)"};
@@ -319,6 +322,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
             return {};
         case pb::Mutation::kChangeBlobs:
             return check_blobs(mutation.change_blobs());
+        case pb::Mutation::kEvictMount:
         case pb::Mutation::kRecall:
         case pb::Mutation::kReleaseHold:
         case pb::Mutation::kChangeFileObject:
@@ -350,8 +354,6 @@ Outcome check_operation(const pb::Mutation& mutation) {
             return check_range(mutation.change_range());
         case pb::Mutation::kCloneRange:
             return first_failure(check_at(mutation.clone_range().from()), check_at(mutation.clone_range().to()));
-        case pb::Mutation::kEvictMount:
-            break;
         case pb::Mutation::kKeepFiles:
             return check_kept(mutation.keep_files());
         case pb::Mutation::kLockFile:
@@ -393,6 +395,7 @@ uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.release_hold().has_good_backup_age_us()) return feature::kLastBackup;
     if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
     if (mutation.has_clone_range()) return feature::kCloneRange;
+    if (mutation.has_evict_mount() || mutation.keep_files().has_description()) return feature::kMountRegistry;
     if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
     const pb::ChangeObject& step = mutation.change_object();
     if (mutation.has_change_blobs() || step.has_forget_rows() || step.put().has_unregistered()) return kBlobBlocksLevel;

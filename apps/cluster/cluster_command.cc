@@ -26,6 +26,8 @@ constexpr Command kCommands[] = {
     {"drain", cluster_drain, "move all chunks off a node, which remains a member", "drain NODE"},
     {"rebalance", cluster_rebalance, "move chunks from fuller to emptier nodes", "rebalance"},
     {"groups", cluster_groups, "show the Raft groups with their members and leaders", "groups"},
+    {"mounts", cluster_mounts, "list the mounts with their locks and delegations", "mounts"},
+    {"evict", cluster_evict, "release the locks and delegations of a mount", "evict ID"},
     {"recover-tables", cluster_recover_tables, "recover tables that have permanently lost their quorum",
      "recover-tables [TABLE...]"},
     {"rejoin", cluster_rejoin, "readmit a voter that lost its disk", "rejoin NODE"},

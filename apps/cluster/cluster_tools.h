@@ -23,6 +23,8 @@ int cluster_snapshot(int argc, char** argv);
 int cluster_allow_deletions(int argc, char** argv);
 int cluster_raise_features(int argc, char** argv);
 int cluster_drain(int argc, char** argv);
+int cluster_mounts(int argc, char** argv);  // cluster_mounts.cc, as the next
+int cluster_evict(int argc, char** argv);
 int cluster_groups(int argc, char** argv);          // cluster_groups.cc
 int cluster_recover(int argc, char** argv);         // cluster_recover.cc
 int cluster_recover_tables(int argc, char** argv);  // cluster_recover_tables.cc

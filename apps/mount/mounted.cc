@@ -1,6 +1,7 @@
 #include "apps/mount/mounted.h"
 
 #include <signal.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <memory>
@@ -11,6 +12,7 @@
 #include "actors/mount/mount_actor.h"
 #include "actors/objects/view_places.h"
 #include "apps/common/add_bucket_view.h"
+#include "apps/common/remote_path.h"
 #include "apps/mount/mount_point.h"
 #include "client/client_actor.h"
 #include "client/result.h"
@@ -120,8 +122,23 @@ class Mounted {
         dispatcher.send(Address(pb::ACTOR_CLIENT), message_of(std::move(start)));
     }
 
+    pb::MountDescription description() const {
+        constexpr size_t kShownBytesMax = 512;
+        utsname system{};
+        uname(&system);
+        pb::MountDescription mount;
+        mount.set_host(system.nodename);
+        mount.set_mount_point(settings_.directory.substr(0, kShownBytesMax));
+        mount.set_directory(tidy_path(settings_.subdirectory).substr(0, kShownBytesMax));
+        mount.set_process(static_cast<uint32_t>(getpid()));
+        mount.set_version(std::string(version_number()));
+        mount.set_read_only(settings_.read_only);
+        return mount;
+    }
+
     std::string find_cluster() {
         pb::StartMount start;
+        *start.mutable_description() = description();
         start.set_timeout_us(settings_.timeout_us);
         start.set_remember_ms(settings_.remember_us / 1000);
         start.set_write_bytes_max(settings_.write_bytes_max);

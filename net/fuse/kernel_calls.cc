@@ -460,6 +460,7 @@ void flock(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info, int opera
     wanted.set_inode(inode);
     wanted.set_owner(info->lock_owner);
     wanted.set_whole_file(true);
+    wanted.set_process(static_cast<uint32_t>(fuse_req_ctx(request)->pid));
     const int kind = operation & ~LOCK_NB;
     wanted.set_type(kind == LOCK_UN ? pb::LOCK_TYPE_NONE : kind == LOCK_SH ? pb::LOCK_TYPE_READ : pb::LOCK_TYPE_WRITE);
     lock(request, info->fh, std::move(wanted), (operation & LOCK_NB) == 0 && kind != LOCK_UN);

@@ -122,6 +122,8 @@ Need need_of(const pb::Mutation& mutation) {
             return changes("kv:CreateTable", table_arn(mutation.make_table().name()));
         case pb::Mutation::kRemoveTable:
             return changes("kv:DeleteTable", table_arn(mutation.remove_table().name()));
+        case pb::Mutation::kEvictMount:
+            return changes("cluster:EvictMount");
         case pb::Mutation::kRecoverGroup:
             return changes("cluster:RecoverTables");
         default:
@@ -148,6 +150,8 @@ Need need_of(const pb::Query& query) {
                 asked.only_blocks() && !asked.has_mismatches_from())
                 return {{{"cluster:Backup"}, {"cluster:GetChunks"}}, false, true};
             return looks("cluster:GetChunks");
+        case pb::Query::kListMounts:  // It shows paths, so it is not among the reader's cluster:Get*.
+            return looks("cluster:ListMounts");
         case pb::Query::kExportState:
             return looks("cluster:Backup");
         case pb::Query::kListGroups: {

@@ -19,6 +19,8 @@ constexpr ClusterAction kActions[] = {
     {"cluster:TakeSnapshot", "cluster snapshot"},
     {"cluster:Repair", "fsck --repair"},
     {"cluster:SetQuota", "quota set"},
+    {"cluster:ListMounts", "cluster mounts"},
+    {"cluster:EvictMount", "cluster evict"},
     {"cluster:RemoveNode", "cluster remove"},
     {"cluster:RecoverTables", "cluster recover-tables"},
     {"cluster:AllowDeletions", "cluster allow-deletions"},
@@ -43,7 +45,7 @@ constexpr ClusterRole kRoles[] = {
     {"Sid": "Keep", "Effect": "Allow", "Resource": "*",
      "Action": ["cluster:AddNode", "cluster:PromoteNode", "cluster:DemoteNode", "cluster:DrainNode",
                 "cluster:RejoinNode", "cluster:Rebalance", "cluster:TransferLeadership", "cluster:TakeSnapshot",
-                "cluster:Repair", "cluster:SetQuota"]}
+                "cluster:Repair", "cluster:SetQuota", "cluster:ListMounts", "cluster:EvictMount"]}
   ]
 })"},
     {"admin", R"({
