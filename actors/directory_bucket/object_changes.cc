@@ -2,6 +2,7 @@
 
 #include "actors/directory_bucket/object_attributes.h"
 #include "actors/directory_bucket/served_tree.h"
+#include "actors/fs/moved_files.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/text.h"
 
@@ -217,6 +218,12 @@ class FileObjectChange {
             exists_ = false;
             return check_conditions();
         }
+        if (step_.remove().moved() && place_.wants_directory) {  // As if its last file had just been deleted.
+            place_.directory = place_.inode;
+            place_.names.emplace_back();
+            prune_parents();
+            return {};
+        }
         if (Outcome outcome = tree_.may_remove(place_.directory, place_.inode); !outcome.ok()) return outcome;
         if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
         if (place_.wants_directory && files_.inodes_.at(place_.inode).entries != 0) {
@@ -226,7 +233,13 @@ class FileObjectChange {
                                {{std::string(AttributeTable::kImplicitDirectory), implicit_mark(place_.inode)}});
             return {};
         }
-        files_.remove_child(place_.directory, place_.names.back(), place_.inode, when_);
+        if (step_.remove().moved()) {
+            MovedFiles(&files_).remove(place_.directory, place_.names.back(), place_.inode, when_);
+            // The file may need its directory again. The client has that pruned when it is sure.
+            if (files_.open_files_.is_removed(place_.inode)) return {};
+        } else {
+            files_.remove_child(place_.directory, place_.names.back(), place_.inode, when_);
+        }
         prune_parents();
         return {};
     }

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "actors/fs/limits.h"
+#include "actors/fs/moved_files.h"
 #include "actors/fs/path.h"
 #include "actors/state/state_format.h"
 #include "runtime/check.h"
@@ -298,8 +299,12 @@ Outcome Namespace::remove_file(const pb::RemoveFile& request, const Occasion& wh
     if (request.inode() != 0 && request.inode() != place.inode) {
         return {pb::STATUS_ESTALE, "the name now refers to a different file; nothing was removed"};
     }
-    const Outcome removed = remove_or_trash(place.parent, place.name, place.inode, request.keep_us(), when);
-    if (!removed.ok()) return removed;
+    if (request.moved()) {
+        MovedFiles(this).remove(place.parent, place.name, place.inode, when);
+    } else {
+        const Outcome removed = remove_or_trash(place.parent, place.name, place.inode, request.keep_us(), when);
+        if (!removed.ok()) return removed;
+    }
     tell_directory(place.parent, when, result);
     return {};
 }
@@ -322,7 +327,8 @@ Outcome Namespace::remove_directory(const pb::RemoveDirectory& request, const Oc
         return pb::STATUS_ENOTEMPTY;
     }
     // Unlike remove_tree(), this keeps a directory only for the sake of the trash in it.
-    const uint64_t keep_us = inode.entries == 0 ? 0 : request.keep_us();
+    uint64_t keep_us = inode.entries == 0 ? 0 : request.keep_us();
+    if (request.moved()) keep_us = MovedFiles(this).trash_time_us(place.inode);
     const Outcome removed = remove_or_trash(place.parent, place.name, place.inode, keep_us, when);
     if (!removed.ok()) return removed;
     tell_directory(place.parent, when, result);

@@ -5,6 +5,7 @@
 #include "actors/fs/extent_digest.h"
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
+#include "actors/fs/moved_files.h"
 #include "actors/fs/namespace.h"
 #include "actors/fs/prefetch.h"
 #include "actors/state/state_hasher.h"
@@ -188,6 +189,7 @@ static uint32_t set_id_bits(uint32_t mode) {
 // to tell versions apart, also when the leader's clock stands still or steps back.
 void Namespace::note_write(uint64_t id, const Inode& before, uint64_t offset, const Occasion& when) {
     if (when.level < kDirectoryBucketsLevel) return;
+    if (before.links == 0) MovedFiles(this).restore(id, when);
     if (inodes_.at(id).change_time_us == before.change_time_us) ++inodes_.edit(id)->change_time_us;
     // The metadata of an upload describes its content: rclone and s3cmd keep the MD5 and the modification time there.
     if (attributes_.remove(id, AttributeTable::kObjectDigests))

@@ -194,7 +194,8 @@ Outcome Namespace::list_extended_attributes(const pb::ListExtendedAttributes& qu
     if (Outcome outcome = locate_existing(query.at(), &id); !outcome.ok()) return outcome;
     attributes_.for_each(id, [&](const std::string& name, const std::string&) {
         if (name != AttributeTable::kLinkTarget && name != AttributeTable::kRemovedFrom &&
-            name != AttributeTable::kLastBackup && !AttributeTable::is_of_object(name))
+            name != AttributeTable::kMovedName && name != AttributeTable::kLastBackup &&
+            !AttributeTable::is_of_object(name))
             result->add_names(name);
         return true;
     });

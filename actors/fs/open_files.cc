@@ -91,6 +91,18 @@ void OpenFiles::stop_using(uint64_t session, uint64_t inode) {
     note_unused(inode, *file);
 }
 
+void OpenFiles::cancel_removal(uint64_t inode) {
+    SANDSTORE_CHECK(is_removed(inode), "inode ", inode, " is not removed");
+    for (auto at = clients_.begin(); at.valid(); at.next()) stop_using(at.key(), inode);
+    for (auto at = left_.begin(); at.valid(); at.next()) stop_using(at.key(), inode);
+    const Removed file = *removed_.find(inode);
+    SANDSTORE_CHECK(file.uses == 0, "inode ", inode, " has ", file.uses, " uses by unknown clients");
+    unseen_.erase(Removal{file.index, inode});
+    unused_.erase(inode);
+    removed_.erase(inode);
+    hash_ -= hash_of(inode, file.index);
+}
+
 void OpenFiles::note_unused(uint64_t inode, const Removed& file) {
     if (file.uses == 0 && file.index == 0) unused_.insert(inode, {});
 }

@@ -93,6 +93,7 @@ std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
 
 void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& context) {
     mount_.kernel.end_walk(call.thread);
+    mark_move(call, &mutation);
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
     // A file that lost its content after a successful close must not replace another file.
     if (mount_.settings.async_close() && mutation.has_rename() &&
@@ -123,6 +124,21 @@ void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& c
         send_change(call, mutation, changed, turn);
     };
     mount_.writes.after_stored(inode, call, stored, context);
+}
+
+bool MountAttributes::expect_move(const Call& call, uint64_t inode) {
+    if (mount_.watch.feature_level() < feature::kMovedFiles) return false;
+    if (expected_moves_.size() >= kRememberedMax) expected_moves_.erase(expected_moves_.begin());
+    expected_moves_.emplace(inode, call.uid, call.thread);
+    return true;
+}
+
+void MountAttributes::mark_move(const Call& call, pb::Mutation* mutation) {
+    if (expected_moves_.empty() || (!mutation->has_remove_file() && !mutation->has_remove_directory())) return;
+    const uint64_t inode = mount_.kernel.inode_at(entries_changed_by(*mutation).front());
+    if (expected_moves_.erase({inode, call.uid, call.thread}) == 0) return;
+    if (mutation->has_remove_directory()) return mutation->mutable_remove_directory()->set_moved(true);
+    mutation->mutable_remove_file()->set_moved(true);
 }
 
 // After EOPNOTSUPP the kernel copies the bytes itself, by the rules and with the errors of reads and writes.

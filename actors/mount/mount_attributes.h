@@ -1,6 +1,8 @@
 // The mount's changes of names and attributes, and its cache of attributes.
 #pragma once
 
+#include <set>
+#include <tuple>
 #include <unordered_map>
 
 #include "actors/mount/mount_part.h"
@@ -12,6 +14,7 @@ class MountAttributes : public MountPart {
     using MountPart::MountPart;
 
     void change(const Call& call, pb::Mutation mutation, Context& context);
+    bool expect_move(const Call& call, uint64_t inode);  // See kMoveAttribute. False: the cluster does not support it.
     void clone(const Call& call, uint64_t source_handle, const pb::Mutation& mutation, Context& context);
     void send_change(const Call& call, pb::Mutation mutation, Then then, Context& context);
     // Notes a change by this mount, and caches the attributes unless another change has overtaken them.
@@ -34,6 +37,7 @@ class MountAttributes : public MountPart {
     void on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context);
     void note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context);
     void note_kernel_size(const pb::Mutation& mutation, const Message& reply, Context& context);
+    void mark_move(const Call& call, pb::Mutation* mutation);
     void note_unlinked(const EntryName& name);
     void note_resized(const pb::Mutation& mutation, const pb::Attributes& attributes);
     bool put_off(const Call& call, const pb::SetAttributes& set, Context& context);
@@ -41,6 +45,7 @@ class MountAttributes : public MountPart {
     std::unordered_map<uint64_t, CachedAttributes> attributes_;  // From opens and own changes. Never iterated.
     bool takes_attributes_ = false;                              // The cluster takes them together with bytes.
     bool may_set_owner_ = false;  // The cluster has let this client give a file to another user.
+    std::set<std::tuple<uint64_t, uint32_t, uint32_t>> expected_moves_;  // Inode, user and thread.
 };
 
 }  // namespace sandstore

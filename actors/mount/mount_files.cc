@@ -59,6 +59,7 @@ uint64_t MountFiles::make_handle(uint64_t inode, const pb::OpenFile& request, Co
         mount_.kernel.set_open(inode, true);
         file.error = mount_.writes.take_kept_error(inode);
     }
+    if (request.write()) ++file.writers;
     const uint64_t errors = file.error.count;
     handles_[next_handle_] = {
         inode, request.read(), request.write(), errors, file.error.is_synced ? errors : errors - 1, errors};
@@ -76,6 +77,7 @@ void MountFiles::drop_handle(uint64_t handle, Context& context) {
         return mount_.writes.after_stored(
             inode, [this, handle](Context& turn) { drop_handle(handle, turn); }, context);
     }
+    if (handles_.at(handle).writes) --file.writers;
     handles_.erase(handle);
     if (--file.handles > 0) return;
     mount_.writes.keep_error(inode, file.error);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/fs/move_names.h"
 #include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -42,6 +43,11 @@ bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, 
         const pb::Attributes* cached = mount_.attributes.cached_attributes(inode, context);
         if (cached != nullptr) answer_attributes(call, *cached, nullptr, context);
         return cached != nullptr;
+    }
+    if (query.get_extended_attribute().name() == kMoveAttribute) {
+        const bool is_noted = mount_.attributes.expect_move(call, query.get_extended_attribute().at().inode());
+        mount_.calls.answer(call, make_status(is_noted ? pb::STATUS_OK : pb::STATUS_ENODATA), context);
+        return true;
     }
     const bool lists = query.has_list_extended_attributes();
     if ((!lists && !query.has_get_extended_attribute()) || query.get_extended_attribute().name() == kFlushAttribute)

@@ -79,7 +79,11 @@ void MountRegistration::keep_files(Context& context) {
             if (mount_.kernel.invalidate_entries_of(inode)) mount_.watch.invalidate(inode, context);
             const bool is_used =
                 planted("replaced-file-stale") ? mount_.files.find_file(inode) != nullptr : mount_.kernel.knows(inode);
-            if (is_used && kept_.insert(inode).second) to_keep_.insert(inode);
+            if (!is_used) continue;
+            // It may have been kept before, since a moved file can return and be removed again.
+            kept_.insert(inode);
+            to_keep_.insert(inode);
+            to_release_.erase(inode);
         }
         acknowledged_index_ = removals_.front().index;
         removals_.pop_front();
@@ -92,6 +96,9 @@ void MountRegistration::keep_files(Context& context) {
     if (must_describe()) *keep.mutable_description() = mount_.settings.description();
     const int files_max = kFilesKeptPerCommandMax / 2;
     for (auto at = to_keep_.begin(); at != to_keep_.end() && keep.opened_size() < (keeps_singly_ ? 1 : files_max);) {
+        const File* file = mount_.files.find_file(*at);
+        if (file != nullptr && file->writers > 0 && mount_.watch.feature_level() >= feature::kMovedFiles)
+            keep.add_writing(*at);
         keep.add_opened(*at++);
     }
     for (auto at = to_release_.begin(); at != to_release_.end() && keep.closed_size() < files_max;) {

@@ -97,6 +97,7 @@ struct OpenFile {
 
     std::optional<Deferred> deferred;
     uint64_t handles = 0;
+    uint64_t writers = 0;       // Of these.
     uint64_t first_handle = 0;  // Tells this record from those of the file's earlier opens.
     bool is_new = false;        // This mount created it and has not closed it since.
     bool has_reader = false;    // Some open for reading has succeeded.

@@ -4,6 +4,7 @@
 #include "actors/directory_bucket/object_reads.h"
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
+#include "actors/fs/moved_files.h"
 #include "actors/fs/permissions.h"
 #include "actors/fs/range_clone.h"
 #include "actors/root/blob_registry.h"
@@ -23,6 +24,19 @@ namespace {
 
 bool is_checked(const auto& request) {
     return request.has_caller() && !request.caller().unchecked();
+}
+
+// Only a client that could write to a moved file may bring it back.
+Outcome keep_files(const pb::Mutation& mutation, const Occasion& when, Namespace* files) {
+    if (Outcome outcome = files->keep_files(mutation.keep_files(), when); !outcome.ok()) return outcome;
+    for (const uint64_t inode : mutation.keep_files().writing()) {
+        pb::Mutation write;
+        write.mutable_change_range()->mutable_at()->set_inode(inode);
+        Occasion as_caller = when;
+        if (!is_checked(mutation) || Permissions(*files, mutation.caller(), when.session).check(write, &as_caller).ok())
+            MovedFiles(files).restore(inode, when);
+    }
+    return {};
 }
 
 }  // namespace
@@ -214,7 +228,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kEvictMount:
             return evict_mount(mutation.evict_mount().id(), &namespace_, &grants_);
         case pb::Mutation::kKeepFiles:
-            return namespace_.keep_files(mutation.keep_files(), when);
+            return keep_files(mutation, when, &namespace_);
         case pb::Mutation::kLockFile:
             return namespace_.lock_file(mutation.lock_file(), when, result);
         case pb::Mutation::kRemoveTree:

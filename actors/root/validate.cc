@@ -279,7 +279,8 @@ Outcome check_range(const pb::ChangeRange& range) {
 Outcome check_kept(const pb::KeepFiles& request) {
     if (request.description().ByteSizeLong() > GrantTable::kTextBytesMax)
         return {pb::STATUS_INVALID_ARGUMENT, "the description of a mount may have at most 2048 bytes"};
-    if (std::max(request.returned_size(), request.opened_size() + request.closed_size()) <= kFilesKeptPerCommandMax)
+    if (std::max({request.returned_size(), request.writing_size(), request.opened_size() + request.closed_size()}) <=
+        kFilesKeptPerCommandMax)
         return {};
     return {pb::STATUS_INVALID_ARGUMENT, "too many files in one request (limit 10000)"};
 }
@@ -396,6 +397,11 @@ uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
     if (mutation.has_clone_range()) return feature::kCloneRange;
     if (mutation.has_evict_mount() || mutation.keep_files().has_description()) return feature::kMountRegistry;
+    const pb::ChangeFileObject& object =
+        mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
+    if (mutation.remove_file().moved() || mutation.remove_directory().moved() || object.change().remove().moved() ||
+        !mutation.keep_files().writing().empty())
+        return feature::kMovedFiles;
     if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
     const pb::ChangeObject& step = mutation.change_object();
     if (mutation.has_change_blobs() || step.has_forget_rows() || step.put().has_unregistered()) return kBlobBlocksLevel;

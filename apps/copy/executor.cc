@@ -7,11 +7,13 @@
 #include <chrono>
 #include <thread>
 
+#include "actors/fs/move_names.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/copy/copier.h"
 #include "apps/copy/file_writers.h"
 #include "apps/copy/guards.h"
 #include "apps/copy/interruption.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
@@ -21,6 +23,9 @@ constexpr uint64_t kBatchBytesMax = 1 << 30;   // A move needs about so much spa
 constexpr uint64_t kLargeFileBytes = 8 << 20;  // Larger files are copied one at a time, with their parts in parallel.
 // A writer that cannot be seen, as on another machine, has this long to show itself before its file is deleted.
 constexpr std::chrono::seconds kQuietPeriod(1);
+// How long a move waits for the mounts to report their writers. A later report still brings the file back.
+constexpr std::chrono::seconds kMountsWaitMax(5);
+constexpr std::chrono::milliseconds kMountsPollInterval(20);
 
 class CopyExecutor {
  public:
@@ -64,6 +69,25 @@ class CopyExecutor {
             if (directory.is_local() && flushed.insert(directory.find().device).second) files_->flush(directory.path);
         }
         for_each(std::exchange(copied_, {}), &CopyExecutor::remove_source);
+        if (!removed_.empty()) await_mounts();
+        std::set<std::string> directories;
+        for (const CopyStep& step : removed_) directories.insert(job_.from.at(step.name).parent().path);
+        for_each(std::exchange(removed_, {}), &CopyExecutor::confirm_move);
+        for (const std::string& directory : directories) job_.from.tree->prune(directory);
+    }
+
+    void await_mounts() {
+        if (!sees_locks_) return std::this_thread::sleep_for(kQuietPeriod);
+        std::set<uint64_t> inodes;
+        for (const CopyStep& step : removed_) inodes.insert(step.source.inode);
+        const auto deadline = std::chrono::steady_clock::now() + (has_silent_mount_ ? kQuietPeriod : kMountsWaitMax);
+        while (!job_.cluster->are_removals_seen(inodes) && !is_interrupted()) {
+            if (std::chrono::steady_clock::now() >= deadline) {
+                has_silent_mount_ = true;
+                return;
+            }
+            std::this_thread::sleep_for(kMountsPollInterval);
+        }
     }
 
     void for_each(Steps steps, Work work) {
@@ -129,7 +153,7 @@ class CopyExecutor {
             case CopyStep::kFinishDirectory:
                 return acts_ ? update_directory(step, file) : void();
             case CopyStep::kRemoveSourceDirectory:
-                if (acts_ && !report_.has_failures()) file.from.tree->remove(file.from.path, file.source);
+                if (acts_ && !report_.has_failures()) file.from.tree->remove_moved(file.from.path, file.source);
         }
     }
 
@@ -267,7 +291,6 @@ class CopyExecutor {
     void check_has_no_writer(const FileCopy& file) const {
         if (writers_->has_writer(file.from, file.source))
             throw PathError(file.from.path, "is open for writing, so it was not deleted");
-        // The cluster does not record opens, so a lock is the only sign of an idle writer on another machine.
         if (!sees_locks_ || !file.source.is_file()) return;
         if (job_.cluster->is_locked(file.from.path,
                                     file.source.inode != 0 ? file.source.inode : file.from.find().inode))
@@ -312,7 +335,21 @@ class CopyExecutor {
         // Many services ignore If-Match on a DELETE, so remove() only closes the gap that this check leaves.
         if (has_changed(file.source, file.from.find()))
             throw PathError(file.from.path, "changed during the operation, so it was not deleted");
-        file.from.tree->remove(file.from.path, file.source);
+        const bool may_return = file.from.tree->remove_moved(file.from.path, file.source);
+        if (!may_return || !file.source.is_file()) return report_.add(CopyReport::kMoved, step.name);
+        const std::lock_guard adding(mutex_);
+        removed_.push_back(step);
+    }
+
+    void confirm_move(const CopyStep& step, FileCopy& file) {
+        CopyEnd source = file.from;
+        TreeEntry now = source.find();
+        if (now.exists() && now.inode != file.source.inode) {
+            source = source.at(str_cat(kRecoveredInfix, file.source.inode));
+            now = source.find();
+        }
+        if (now.inode == file.source.inode)
+            throw PathError(source.path, "is open for writing on a mount, so it was copied but not deleted");
         report_.add(CopyReport::kMoved, step.name);
     }
 
@@ -365,7 +402,9 @@ class CopyExecutor {
     bool sees_locks_ = false;  // The sources of a move are files of the cluster at --servers.
     std::array<std::mutex, 64> inode_locks_;
     std::mutex mutex_;
-    Steps copied_;  // Of this batch of a move. Guarded by `mutex_`.
+    Steps copied_;   // Of this batch of a move. Guarded by `mutex_`.
+    Steps removed_;  // Likewise: those that may return.
+    bool has_silent_mount_ = false;
 
     // Only jobs without a bucket change the following, and they have one thread.
     Steps retries_;

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 
@@ -95,11 +96,24 @@ class Tree {
     virtual StorageLocation locate(const std::string& directory, bool asks_cluster) = 0;
     // Removes a file or an empty directory. Where the tree can, it does so only if `seen` still has this name.
     virtual void remove(const std::string& path, const TreeEntry& seen) = 0;
+    // The same for the source of a move. Returns true if a cluster gives the file its name back should a mount have it
+    // open for writing (actors/fs/moved_files.h). A directory's trash is kept.
+    virtual bool remove_moved(const std::string& path, const TreeEntry& seen) {
+        remove(path, seen);
+        return false;
+    }
+    // Follows such a removal from `directory`, which a bucket then removes if it exists only for its keys.
+    virtual void prune(const std::string& /*directory*/) {}
 };
 
 class FileTree : public Tree {
  public:
     FileTree* files() override { return this; }
+    bool remove_moved(const std::string& path, const TreeEntry& seen) override {
+        if (seen.is_directory() && find(path + (path.ends_with('/') ? ".trash" : "/.trash"), false).exists())
+            throw PathError(path, "has a .trash, so the directory was not deleted");
+        return Tree::remove_moved(path, seen);
+    }
 
     virtual std::string read_link(const std::string& path) = 0;
     virtual void make_directory(const std::string& path) = 0;  // With its parents. One that exists is no error.
@@ -116,6 +130,8 @@ class SharedTree : public FileTree {
  public:
     virtual void rename(const std::string& from, const std::string& to, bool replaces) = 0;
     virtual void remove_with_contents(const std::string& directory) = 0;
+    // Whether every mount has reported which of these removed files it has open.
+    virtual bool are_removals_seen(const std::set<uint64_t>& inodes) = 0;
     virtual bool is_locked(const std::string& path, uint64_t inode) = 0;        // On any mount. Thread safe.
     virtual void take_owner(const std::string& path, const TreeEntry& of) = 0;  // As far as the caller may.
 };

@@ -149,6 +149,35 @@ void ClusterTree::remove(const std::string& path, const TreeEntry& seen) {
     if (status.code != pb::STATUS_ENOENT) throw_if_failed(path, status);
 }
 
+bool ClusterTree::remove_moved(const std::string& path, const TreeEntry& seen) {
+    pb::Mutation mutation;
+    if (seen.is_directory()) {
+        mutation.mutable_remove_directory()->mutable_at()->set_path(tidy_path(path));
+        mutation.mutable_remove_directory()->set_moved(true);
+    } else {
+        mutation.mutable_remove_file()->mutable_at()->set_path(path);
+        mutation.mutable_remove_file()->set_inode(seen.inode);
+        mutation.mutable_remove_file()->set_moved(true);
+    }
+    auto turn = lock();
+    const ClientStatus status(status_of_reply(call_cluster(client(), message_of(std::move(mutation)))));
+    turn.unlock();
+    if (status.code == pb::STATUS_INVALID_ARGUMENT)
+        return FileTree::remove_moved(path, seen);  // A lower feature level.
+    if (status.code != pb::STATUS_ENOENT) throw_if_failed(path, status);
+    return status.ok();
+}
+
+bool ClusterTree::are_removals_seen(const std::set<uint64_t>& inodes) {
+    pb::Query query;
+    query.mutable_watch_changes();
+    const Message reply = call_cluster(client(), message_of(std::move(query)));
+    const auto& unseen = reply->query_result().changes().removed();
+    return status_of_reply(reply).code() == pb::STATUS_OK &&
+           static_cast<size_t>(unseen.size()) < kRemovedPerAnswerMax &&
+           std::ranges::none_of(unseen, [&inodes](uint64_t inode) { return inodes.contains(inode); });
+}
+
 void ClusterTree::remove_with_contents(const std::string& directory) {
     const std::vector<RemovalFailure> failures = remove_tree(client(), tidy_path(directory), trash_us_);
     if (!failures.empty()) throw PathError(failures.front().path, failures.front().status);

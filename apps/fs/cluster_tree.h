@@ -27,6 +27,8 @@ class ClusterTree final : public SharedTree {
     void list(const std::string& directory, Depth depth, const Visitor& visit) override;
     StorageLocation locate(const std::string& directory, bool asks_cluster) override;
     void remove(const std::string& path, const TreeEntry& seen) override;
+    bool remove_moved(const std::string& path, const TreeEntry& seen) override;
+    bool are_removals_seen(const std::set<uint64_t>& inodes) override;
     std::string read_link(const std::string& path) override;
     void make_directory(const std::string& path) override;
     void make_link(const std::string& target, const std::string& path, bool is_hard) override;

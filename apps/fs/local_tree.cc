@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "actors/fs/move_names.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/mounted_path.h"
 #include "runtime/event_runtime.h"
@@ -133,6 +134,12 @@ class LocalTree final : public FileTree {
 
     void remove(const std::string& path, const TreeEntry& seen) override {
         throw_unless((seen.is_directory() ? ::rmdir : ::unlink)(path.c_str()) == 0 || errno == ENOENT, path);
+    }
+
+    bool remove_moved(const std::string& path, const TreeEntry& seen) override {
+        if (::lgetxattr(path.c_str(), kMoveAttribute, nullptr, 0) != 0) return FileTree::remove_moved(path, seen);
+        remove(path, seen);
+        return true;
     }
 
     void set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) override {

@@ -97,17 +97,35 @@ class BucketTree final : public Tree, Copier {
         return where;
     }
 
-    void remove(const std::string& path, const TreeEntry& seen) override {
+    void remove(const std::string& path, const TreeEntry& seen) override { remove(path, seen, {}); }
+
+    bool remove_moved(const std::string& path, const TreeEntry& seen) override {
+        const bool is_file = seen.inode != 0 && !path.ends_with('/');
+        return remove(path, seen, is_file ? Fields{{kMovedHeader, "true"}} : Fields()).contains(kMovedHeader);
+    }
+
+    void prune(const std::string& directory) override try {
+        const Place prefix = place(directory);
+        if (!prefix.path.empty()) prefix.call({"DELETE", {}, {{kMovedHeader, "true"}}});
+    } catch (const Refused& refused) {
+        if (refused.code != kAccessDenied.http) throw;
+    }
+
+    // Returns the headers of the response.
+    Fields remove(const std::string& path, const TreeEntry& seen, Fields headers) {
         const Place object = place(path);
+        const auto remove_any = [&object, headers] { return object.call({"DELETE", {}, headers}).headers; };
         // The listed ETag of a file changes when another of its hard links is removed.
         const bool is_stale = seen.inode == 0 && seen.etag.ends_with("-1\"") && served_directory(object);
-        if (!is_strong_etag(seen.etag) || is_stale) return object.remove();
+        if (!is_strong_etag(seen.etag) || is_stale) return remove_any();
         try {
-            object.call({"DELETE", {}, {{"if-match", seen.etag}}});
+            headers["if-match"] = seen.etag;
+            return object.call({"DELETE", {}, headers}).headers;
         } catch (const Refused& refused) {
             // The condition may be unsupported, or need the permission to read.
-            if (refused.code == kNotImplemented.http || refused.code == kAccessDenied.http) return object.remove();
+            if (refused.code == kNotImplemented.http || refused.code == kAccessDenied.http) return remove_any();
             if (refused.code != kNoSuchKey.http) throw;
+            return {};
         }
     }
 

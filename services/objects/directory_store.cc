@@ -101,6 +101,14 @@ Task<std::string> DirectoryStore::path_of(BucketPointer bucket) {
     co_return found.value();
 }
 
+Task<bool> DirectoryStore::has_level(feature::Level level) {
+    if (level_ >= level) co_return true;
+    const pb::ClusterStatus own = co_await router_.status(true);
+    for (const pb::NodeStatus& node : own.nodes())
+        level_ = std::max(level_, node.raft().configuration().feature_level());
+    co_return level_ >= level;
+}
+
 // --- Reading
 
 // An outdated result only costs time.
@@ -170,6 +178,10 @@ Task<> DirectoryStore::check_put(BucketPointer bucket, std::string key, uint64_t
 }
 
 Task<pb::ChangeFileObject> DirectoryStore::authorize(BucketPointer bucket, pb::ChangeObject step) {
+    if (step.remove().moved()) {
+        const bool is_supported = co_await has_level(feature::kMovedFiles);
+        step.mutable_remove()->set_moved(is_supported);
+    }
     co_await bucket.confirm(step.key());
     bucket = co_await store_.buckets().renew(bucket);
     auto change = request_for<pb::ChangeFileObject>(bucket->settings.directory(), writer_of(bucket));

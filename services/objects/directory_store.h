@@ -5,6 +5,7 @@
 // copies, and bodies of several chunks. A put moves the content of its blob into the new file.
 #pragma once
 
+#include "runtime/features.h"
 #include "services/objects/buckets.h"
 
 namespace sandstore::s3 {
@@ -20,6 +21,8 @@ class DirectoryStore {
     Task<pb::BucketDirectory> bind(std::string path);
     // Returns the directory's current path, or the recorded one if it cannot be found.
     Task<std::string> path_of(BucketPointer bucket);
+
+    Task<bool> has_level(feature::Level level);  // Whether the root group has reached it.
 
     // A get or a list. Without a `caller`, no file permissions are checked.
     Task<pb::ObjectsRead> read(const pb::BucketDirectory& directory, FileCaller caller, pb::ReadObjects question,
@@ -49,6 +52,7 @@ class DirectoryStore {
     ObjectStore& store_;
     Router& router_;
     cluster::LocalReads local_reads_;
+    feature::Level level_ = 0;
     bool is_voter_ = false;
     uint64_t role_known_until_us_ = 0;
     Errands errands_;

@@ -5,6 +5,7 @@
 #include "services/s3/long_operation.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
+#include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/form.h"
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/request_checks.h"
@@ -69,6 +70,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
                                        std::optional<std::string> if_match) {
     pb::ChangeObject step;
     step.mutable_remove()->set_version(version);
+    step.mutable_remove()->set_moved(call.bucket->is_directory() && call.request.header(kMovedHeader) == "true");
     step.set_bypass_governance(call.bypasses_governance(key));
     if (if_match) step.set_if_match(std::string(unquoted(*if_match)));
     if (!call.has_right(version == kCurrentVersion ? "s3:DeleteObject" : "s3:DeleteObjectVersion", call.bucket.get(),
@@ -228,6 +230,10 @@ Task<> delete_object(Call& call) {
     std::optional<std::string> if_match;
     if (call.request.headers.contains("if-match")) if_match = call.request.header("if-match");
     const pb::ObjectChanged changed = co_await remove_version(call, call.request.key, call.version(), if_match);
+    if (call.bucket->is_directory() && call.request.header(kMovedHeader) == "true") {
+        const bool is_supported = co_await call.store.directories().has_level(feature::kMovedFiles);
+        if (is_supported) call.add_header(kMovedHeader, "true");
+    }
     if (changed.marker()) call.add_header("x-amz-delete-marker", "true");
     call.add_version(changed.version());
     co_await call.answer(kNoContent);

@@ -1,4 +1,4 @@
-// Headers that only directory buckets return.
+// Headers that only directory buckets use.
 #pragma once
 
 namespace sandstore::s3 {
@@ -14,5 +14,10 @@ inline constexpr const char* kInodeHeader = "x-sandstore-inode";
 // INODE-BIRTH_TIME_US of the bucket's directory. The path is not disclosed: the client looks it up with its own file
 // permissions.
 inline constexpr const char* kDirectoryHeader = "x-sandstore-directory";
+
+// With DeleteObject: the file was moved elsewhere, and returns if a mount is writing to it (pb::RemoveFile.moved).
+// Its directory stays until a request with this header and the directory's key has it pruned. The response has the
+// header if the cluster supports it.
+inline constexpr const char* kMovedHeader = "x-sandstore-moved";
 
 }  // namespace sandstore::s3
