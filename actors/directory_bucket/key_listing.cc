@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/directory_bucket/object_attributes.h"
+#include "actors/directory_bucket/pruning.h"
 #include "actors/objects/object_keys.h"
 
 namespace sandstore {
@@ -18,6 +19,7 @@ class KeyWalk {
 
     // `path` is the key of `directory`, which has all keys with the prefix.
     void run(uint64_t directory, const std::string& path, std::string from) {
+        top_ = directory;
         for (resume_at_ = std::move(from); resume_at_ && resume_at_->starts_with(list_.prefix());) {
             from_ = std::move(*resume_at_);
             resume_at_.reset();
@@ -31,9 +33,20 @@ class KeyWalk {
         uint64_t inode = 0;
     };
 
+    // s3fs takes the marker of an empty directory in a recursive listing for a file. It is listed only if that key was
+    // put, or if the prefix has no files, since a client could not delete the prefix otherwise.
+    bool has_marker(uint64_t directory, const std::string& path) {
+        if (!tree_.is_object(directory)) return false;
+        if (path == list_.prefix() || !list_.delimiter().empty() ||
+            tree_.files().attributes().find(directory, AttributeTable::kObjectDigests) != nullptr)
+            return true;
+        if (!is_top_hollow_) is_top_hollow_ = is_hollow(tree_.files(), top_);
+        return *is_top_hollow_;
+    }
+
     // This and the following return false when the walk ends.
     bool walk(uint64_t directory, const std::string& path) {
-        const bool is_listed = !path.empty() && path >= from_ && tree_.is_object(directory);
+        const bool is_listed = !path.empty() && path >= from_ && has_marker(directory, path);
         if (is_listed && !add(inodes_.at(directory).parent, directory, path)) return false;
         std::string_view first = from_.starts_with(path) ? std::string_view(from_).substr(path.size()) : "";
         if (const size_t slash = first.find('/'); slash != std::string_view::npos) first = first.substr(0, slash + 1);
@@ -109,6 +122,8 @@ class KeyWalk {
     pb::ObjectsRead* result_;
     std::string from_;                      // The first key that may be listed.
     std::optional<std::string> resume_at_;  // After a common prefix that is no directory.
+    uint64_t top_ = 0;
+    std::optional<bool> is_top_hollow_;
     size_t steps_ = 0;
 };
 

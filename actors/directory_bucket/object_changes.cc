@@ -1,10 +1,10 @@
 #include "actors/directory_bucket/object_changes.h"
 
 #include "actors/directory_bucket/object_attributes.h"
+#include "actors/directory_bucket/pruning.h"
 #include "actors/directory_bucket/served_tree.h"
 #include "actors/fs/moved_files.h"
 #include "actors/objects/object_keys.h"
-#include "runtime/text.h"
 
 namespace sandstore {
 
@@ -54,6 +54,8 @@ class FileObjectChange {
         if (!tree_.can_serve(id))
             return {pb::STATUS_EINVAL, "the root, /.objects, snapshots and the trash cannot be served"};
         files_.attributes_.remove(id, AttributeTable::kImplicitDirectory);  // An enclosing bucket must not prune it.
+        if (request_.has_pruning())
+            files_.attributes_.set(id, AttributeTable::kImplicitDirectory, std::string(kServedMark));
         files_.fill_attributes(id, result_->mutable_attributes());
         return {};
     }
@@ -166,7 +168,7 @@ class FileObjectChange {
         make.set_mode(kAccessBits);
         if (Outcome outcome = files_.make_missing_directories(make, when_, innermost); !outcome.ok()) return outcome;
         for (uint64_t id = *innermost; id != place_.directory; id = files_.inodes_.at(id).parent)
-            files_.attributes_.set(id, AttributeTable::kImplicitDirectory, implicit_mark(id));
+            files_.attributes_.set(id, AttributeTable::kImplicitDirectory, implicit_mark(files_.inodes_.at(id)));
         return {};
     }
 
@@ -214,23 +216,22 @@ class FileObjectChange {
     // --- Removing
 
     Outcome remove() {
+        if (step_.remove().moved() && place_.wants_directory) {  // As if its last file had just been deleted.
+            if (place_.inode != 0) prune_parents(true);
+            return {};
+        }
         if (!exists_ || step_.remove().version() > kNullVersion) {
             exists_ = false;
             return check_conditions();
-        }
-        if (step_.remove().moved() && place_.wants_directory) {  // As if its last file had just been deleted.
-            place_.directory = place_.inode;
-            place_.names.emplace_back();
-            prune_parents();
-            return {};
         }
         if (Outcome outcome = tree_.may_remove(place_.directory, place_.inode); !outcome.ok()) return outcome;
         if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
         if (place_.wants_directory && files_.inodes_.at(place_.inode).entries != 0) {
             if (files_.is_empty(place_.inode)) return {pb::STATUS_ENOTDIR, "the directory has files in its trash"};
             if (Outcome outcome = tree_.may_write(place_.directory, place_.inode); !outcome.ok()) return outcome;
-            replace_attributes(place_.inode,
-                               {{std::string(AttributeTable::kImplicitDirectory), implicit_mark(place_.inode)}});
+            replace_attributes(place_.inode, {{std::string(AttributeTable::kImplicitDirectory),
+                                               implicit_mark(files_.inodes_.at(place_.inode))}});
+            if (request_.has_pruning()) prune_parents(true);
             return {};
         }
         if (step_.remove().moved()) {
@@ -240,35 +241,14 @@ class FileObjectChange {
         } else {
             files_.remove_child(place_.directory, place_.names.back(), place_.inode, when_);
         }
-        prune_parents();
+        prune_parents(false);
         return {};
     }
 
-    std::string implicit_mark(uint64_t directory) const {
-        const Inode& inode = files_.inodes_.at(directory);
-        return str_cat(inode.uid, ":", inode.gid, ":", uint32_t{inode.mode});
-    }
-
-    // A put has created the directory, and nobody has given it an owner, mode, quota or redundancy since.
-    bool is_implicit(uint64_t directory) const {
-        const std::string* mark = files_.attributes_.find(directory, AttributeTable::kImplicitDirectory);
-        const TreeAmount quota = files_.usage_.bounds_of(directory);
-        return mark != nullptr && *mark == implicit_mark(directory) && quota.bytes == 0 && quota.names == 0 &&
-               files_.inodes_.wishes().find(directory) == nullptr;
-    }
-
     // Detaches the whole chain of empty directories at once: one by one, the cost would be quadratic in its length.
-    void prune_parents() {
-        uint64_t pruned = 0;
-        uint64_t above = place_.directory;
-        size_t depth = place_.names.size() - 1;
-        for (; depth > 0; --depth) {
-            const Inode inode = files_.inodes_.at(above);
-            if (inode.entries != (pruned == 0 ? 0U : 1U) || !is_implicit(above)) break;
-            if (!tree_.may_remove(inode.parent, above).ok()) break;
-            pruned = std::exchange(above, inode.parent);
-        }
-        if (pruned != 0) files_.remove_for_good(above, place_.names[depth], pruned, when_);
+    void prune_parents(bool stays) {
+        const auto [top, depth] = find_pruned(tree_, request_, place_, stays);
+        if (top != 0) files_.remove_for_good(files_.inodes_.at(top).parent, place_.names[depth], top, when_);
     }
 
     const pb::ChangeFileObject& request_;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "actors/directory_bucket/object_changes.h"
+#include "actors/directory_bucket/pruning.h"
 #include "actors/objects/object_keys.h"
 #include "actors/objects/stored_blob.h"
 #include "actors/root/blob_registry.h"
@@ -20,6 +21,10 @@ std::optional<pb::Conflict> GrantConflicts::of(const pb::Mutation& mutation) {
             mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
         is_change_ = change.has_change();
         check_key(change.directory(), is_change_ ? change.change().key() : change.lease(), Reach::kDirectory);
+        if (const uint64_t pruned = change.has_pruning() ? directory_pruned_by(files_, change) : 0; pruned != 0) {
+            check_subtree(pruned);
+            check_directory(files_.inodes().at(pruned).parent);
+        }
     } else if (mutation.has_change_blobs()) {
         for (const std::string& blob : mutation.change_blobs().removed()) check_blob(blob);
     } else if (mutation.has_hold_chunks()) {

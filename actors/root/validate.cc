@@ -402,6 +402,9 @@ uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.remove_file().moved() || mutation.remove_directory().moved() || object.change().remove().moved() ||
         !mutation.keep_files().writing().empty())
         return feature::kMovedFiles;
+    if (object.has_pruning() || object.change().put().kept_inode() != 0 ||
+        mutation.change_object().put_part().part().has_own_range())
+        return feature::kFileIdentity;
     if (mutation.has_delegation() || mutation.has_recall()) return kDelegationLevel;
     const pb::ChangeObject& step = mutation.change_object();
     if (mutation.has_change_blobs() || step.has_forget_rows() || step.put().has_unregistered()) return kBlobBlocksLevel;

@@ -75,6 +75,8 @@ Task<pb::BucketDirectory> DirectoryStore::bind(std::string path) {
     pb::ChangeFileObject& change = *request->mutable_mutation()->mutable_change_file_object();
     change.mutable_directory()->set_path(path);
     change.set_bind(true);
+    const bool prunes = co_await has_level(feature::kFileIdentity);
+    if (prunes) change.mutable_pruning();
     const Message reply = co_await ask_files(router_, std::move(request));
     const pb::Status& status = status_of(reply);
     for (const pb::StatusCode code :
@@ -177,14 +179,30 @@ Task<> DirectoryStore::check_put(BucketPointer bucket, std::string key, uint64_t
     co_await query(std::move(wanted), nullptr);
 }
 
+// The list is needed for the buckets of earlier releases. A new one marks its directory, so the list may be old.
+Task<> DirectoryStore::learn_served_directories() {
+    constexpr uint64_t kServedKnownUs = 60'000'000;
+    if (router_.now_us() < served_known_until_us_) co_return;
+    const std::vector<BucketPointer> all = co_await store_.buckets().list();
+    served_known_until_us_ = router_.now_us() + kServedKnownUs;
+    pruning_.Clear();
+    for (const BucketPointer& bucket : all) {
+        if (bucket->is_directory()) pruning_.add_served(bucket->settings.directory().inode());
+    }
+}
+
 Task<pb::ChangeFileObject> DirectoryStore::authorize(BucketPointer bucket, pb::ChangeObject step) {
     if (step.remove().moved()) {
         const bool is_supported = co_await has_level(feature::kMovedFiles);
         step.mutable_remove()->set_moved(is_supported);
     }
+    bool prunes = step.has_remove() && step.key().find('/') != std::string::npos;
+    if (prunes) prunes = co_await has_level(feature::kFileIdentity);
+    if (prunes) co_await learn_served_directories();
     co_await bucket.confirm(step.key());
     bucket = co_await store_.buckets().renew(bucket);
     auto change = request_for<pb::ChangeFileObject>(bucket->settings.directory(), writer_of(bucket));
+    if (prunes) *change.mutable_pruning() = pruning_;
     *change.mutable_change() = std::move(step);
     co_return change;
 }

@@ -43,6 +43,7 @@ class DirectoryStore {
     Task<pb::ObjectsRead> query(pb::ReadFileObjects wanted, Reading* reading);
     bool has_local_replica();
     Task<> learn_role();
+    Task<> learn_served_directories();
     Task<> end_lease(uint64_t lease_id);
     Task<pb::ChangeFileObject> authorize(BucketPointer bucket, pb::ChangeObject step);
     Task<pb::ObjectChanged> commit(BucketPointer bucket, pb::ChangeObject step, std::string blob_file);
@@ -53,6 +54,8 @@ class DirectoryStore {
     Router& router_;
     cluster::LocalReads local_reads_;
     feature::Level level_ = 0;
+    pb::ChangeFileObject::Pruning pruning_;
+    uint64_t served_known_until_us_ = 0;
     bool is_voter_ = false;
     uint64_t role_known_until_us_ = 0;
     Errands errands_;
