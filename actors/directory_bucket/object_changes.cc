@@ -30,6 +30,7 @@ class FileObjectChange {
         exists_ = tree_.is_object(place_.inode);
         if (exists_) describe_file(files_, place_.inode, ObjectDetail::kFull, &current_);
         if (request_.has_lease()) return lease();
+        if (step_.put().kept_inode() != 0) return replace_metadata(step_.put());
         if (step_.has_put()) return put(step_.put().object());
         if (step_.has_remove()) return remove();
         if (step_.has_amend()) return amend(step_.amend());
@@ -118,6 +119,28 @@ class FileObjectChange {
         return {};
     }
 
+    // The file keeps its inode, content and modification time, whatever was written since the gateway read it.
+    Outcome replace_metadata(const pb::ChangeObject::Put& put) {
+        if (!exists_) return pb::STATUS_ENOENT;
+        if (Outcome outcome = tree_.may_write(place_.directory, place_.inode); !outcome.ok()) return outcome;
+        if (Outcome outcome = check_conditions(); !outcome.ok()) return outcome;
+        if (place_.inode != put.kept_inode()) return pb::STATUS_EEXIST;
+        Attributes attributes = attributes_for_object(put.object());
+        if (put.kept_change_time_us() != current_.file().change_time_us()) {
+            const std::string name(AttributeTable::kObjectDigests);
+            attributes.erase(name);
+            if (const std::string* digests = files_.attributes_.find(place_.inode, name)) attributes[name] = *digests;
+        }
+        if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
+        replace_attributes(place_.inode, attributes);
+        files_.fill_attributes(place_.inode, result_->mutable_attributes());
+        pb::ObjectVersion& changed = *result_->mutable_object()->mutable_leased();
+        describe_file(files_, place_.inode, ObjectDetail::kFull, &changed);
+        changed.clear_parts();
+        changed.clear_headers();
+        return {};
+    }
+
     // --- Putting
 
     Outcome put(const pb::ObjectVersion& object) {
@@ -140,6 +163,10 @@ class FileObjectChange {
             add_content(id, object.size());
         }
         replace_attributes(id, attributes);
+        // An HTTP date cannot tell two contents of one second apart, so the file must not count as is_as_uploaded.
+        if (exists_ && when_.level >= feature::kFileIdentity &&
+            current_.modified_us() / 1'000'000 == when_.time_us / 1'000'000)
+            ++files_.inodes_.edit(id)->change_time_us;
         files_.fill_attributes(id, result_->mutable_attributes());
         return {};
     }

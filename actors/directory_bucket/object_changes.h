@@ -1,7 +1,7 @@
 // Changes the files of a directory bucket as objects. One log entry checks permissions, conditions and quotas, creates
 // or removes parent directories, and changes the file; or it changes nothing.
 //
-// A put always creates a new inode, so that a client with the old file open keeps reading one version.
+// A put of content creates a new inode, so that a client with the old file open keeps reading one version.
 #pragma once
 
 #include "actors/fs/namespace.h"

@@ -21,6 +21,17 @@ void add_inline_content(const Namespace& files, pb::ObjectVersion* object) {
     if (data.size() == object->size()) object->set_data(std::move(data));
 }
 
+// A rename of a directory also gives a key other content.
+void add_change_times(const ServedTree& tree, const ServedTree::Place& place, pb::ObjectFile* file) {
+    const InodeTable& inodes = tree.files().inodes();
+    uint64_t latest_us = file->change_time_us();
+    for (uint64_t id = place.directory; id != tree.top(); id = inodes.at(id).parent)
+        latest_us = std::max(latest_us, inodes.at(id).change_time_us);
+    file->set_path_change_time_us(latest_us);
+    file->set_is_as_uploaded(file->change_time_us() == inodes.at(place.inode).birth_time_us &&
+                             tree.files().attributes().find(place.inode, AttributeTable::kObjectDigests) != nullptr);
+}
+
 }  // namespace
 
 Outcome read_file_objects(const Namespace& files, const pb::ReadFileObjects& query, pb::ObjectsRead* result) {
@@ -38,6 +49,7 @@ Outcome read_file_objects(const Namespace& files, const pb::ReadFileObjects& que
     }
     if (Outcome outcome = tree.may_read(place.directory, place.inode); !outcome.ok()) return outcome;
     describe_file(files, place.inode, ObjectDetail::kFull, result->mutable_object());
+    add_change_times(tree, place, result->mutable_object()->mutable_file());
     if (!read.get().without_data()) add_inline_content(files, result->mutable_object());
     return {};
 }

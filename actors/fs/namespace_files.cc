@@ -194,6 +194,9 @@ void Namespace::note_write(uint64_t id, const Inode& before, uint64_t offset, co
     // The metadata of an upload describes its content: rclone and s3cmd keep the MD5 and the modification time there.
     if (attributes_.remove(id, AttributeTable::kObjectDigests))
         attributes_.remove_with_prefix(id, AttributeTable::kObjectMetadata);
+    // An append can continue a gzip stream, and a new file may get the attribute before its content.
+    if (offset == 0 && before.size != 0 && when.level >= feature::kFileIdentity)
+        attributes_.remove(id, "user.s3.content-encoding");
     if (offset >= before.size || inodes_.at(id).content != before.content) return;
     std::vector<uint64_t> broken;
     for (auto at = leases_.begin(); at.valid(); at.next()) {

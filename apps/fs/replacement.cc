@@ -34,6 +34,7 @@ ClientStatus Replacement::commit(const pb::Attributes& written, uint32_t mode, c
         tree.take_owner(temporary_, {{.uid = old_.uid(), .gid = old_.gid()}});
     ExtendedAttributes all = old_.extended() ? tree.read_attributes(path_) : ExtendedAttributes();
     all.erase("security.capability");  // It was granted to the old content.
+    all.erase("user.s3.content-encoding");
     std::erase_if(all, [](const auto& one) { return one.first.starts_with(AttributeTable::kObjectMetadata); });
     for (const auto& [name, value] : attributes) all[name] = value;
     apply_attributes(tree, temporary_, all);

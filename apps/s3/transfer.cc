@@ -16,6 +16,7 @@
 #include "services/objects/errors.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/content_types.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -36,14 +37,8 @@ void check(int error) {
 }
 
 std::string type_of(std::string_view path) {
-    constexpr std::string_view kTypes =
-        "html=text/html htm=text/html css=text/css js=text/javascript txt=text/plain md=text/markdown csv=text/csv "
-        "json=application/json xml=application/xml pdf=application/pdf zip=application/zip wasm=application/wasm "
-        "png=image/png jpg=image/jpeg jpeg=image/jpeg gif=image/gif svg=image/svg+xml webp=image/webp mp4=video/mp4";
-    for (std::string_view type : list_in(kTypes, " ")) {
-        if (path.ends_with(str_cat(".", take_until(&type, "=")))) return std::string(type);
-    }
-    return "application/octet-stream";
+    const std::string_view type = content_type_by_name(path);
+    return std::string(type.empty() ? "application/octet-stream" : type);
 }
 
 // All that it gives is of one version, or it throws: at the latest before it gives the last part.

@@ -228,12 +228,20 @@ Task<pb::ObjectChanged> DirectoryStore::commit(BucketPointer bucket, pb::ChangeO
     Message request;
     *request->mutable_mutation()->mutable_change_file_object() = std::move(change);
     const Message reply = co_await ask_files(router_, std::move(request));
-    co_return file_changed(status_of(reply), reply->mutation_result().attributes());
+    pb::ObjectChanged changed = file_changed(status_of(reply), reply->mutation_result().attributes());
+    changed.MergeFrom(reply->mutation_result().object());
+    co_return changed;
 }
 
 Task<pb::ObjectChanged> DirectoryStore::change(BucketPointer bucket, pb::ChangeObject step) {
     if (!step.has_put()) co_return co_await commit(std::move(bucket), std::move(step), "");
     pb::ObjectVersion& object = *step.mutable_put()->mutable_object();
+    if (step.put().kept_inode() != 0) {
+        object.clear_data();
+        const pb::ObjectChanged changed = co_await commit(bucket, step, "");
+        if (changed.refusal() == pb::REFUSAL_NONE) co_await release_sources(bucket, step);
+        co_return changed;
+    }
     if (object.parts().empty()) {
         Payload content(std::exchange(*object.mutable_data(), {}));
         co_return co_await put(std::move(bucket), std::move(step), std::move(content), pb::ACKNOWLEDGE_QUORUM);

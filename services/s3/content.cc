@@ -103,7 +103,8 @@ bool is_wanted(const Request& request, std::string_view prefix, const pb::Object
                                      : names_it(header("match"), false);
     if (!holds) fail_condition(str_cat(prefix, has("match") ? "match" : "unmodified-since"));
     if (has("none-match")) return !names_it(header("none-match"), true);
-    return modified_us > parse_http_time(header("modified-since")).value_or(0);
+    const std::optional<uint64_t> known_us = parse_http_time(header("modified-since"));
+    return !known_us || modified_us > *known_us || (request.is_read() && !is_current_at(object, *known_us));
 }
 
 Task<CopySource> open_copy_source(Call& call) {
@@ -122,6 +123,7 @@ Task<CopySource> open_copy_source(Call& call) {
     source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true);
     if (source.object.has_file() && source.object.data().size() != source.object.size())
         source.object = co_await lease_object(call, source.bucket, source.key, source.version);
+    add_type_by_name(source.key, &source.object);
     customer_key(call, CustomerKey::kOfSource).demand_fits(source.object);
     if (!is_wanted(call.request, "x-amz-copy-source-if-", source.object)) {
         const bool has_etag = call.request.headers.contains("x-amz-copy-source-if-none-match");

@@ -2,6 +2,7 @@
 
 #include "runtime/text.h"
 #include "services/s3/content.h"
+#include "services/s3/protocol/content_types.h"
 #include "services/s3/protocol/directory_headers.h"
 
 namespace sandstore::s3 {
@@ -53,6 +54,44 @@ Task<pb::ObjectVersion> lease_object(Call& call, BucketPointer bucket, std::stri
     const char* action = version == kCurrentVersion ? "s3:GetObject" : "s3:GetObjectVersion";
     if (!call.has_right(action, bucket.get(), key, &object)) call.deny();
     co_return object;
+}
+
+Task<bool> is_copy_in_place(Call& call, const CopySource& source) {
+    if (!source.object.has_file() || source.bucket->settings.name() != call.request.bucket ||
+        source.key != call.request.key || source.key.ends_with('/'))
+        co_return false;
+    co_return co_await call.store.directories().has_level(feature::kFileIdentity);
+}
+
+void keep_file_of_own_parts(pb::ChangeObject::Put* put) {
+    const pb::ObjectPart::OwnRange& first = put->object().parts(0).own_range();
+    uint64_t end = 0;
+    bool is_whole = false;
+    bool was_resized = false;
+    for (const pb::ObjectPart& part : put->object().parts()) {
+        if (!part.has_own_range() || part.own_range().inode() != first.inode() || part.own_range().offset() != end)
+            return;
+        end += part.size();
+        is_whole = is_whole || part.own_range().file_bytes() == put->object().size();
+        was_resized = was_resized || part.own_range().file_bytes() != first.file_bytes();
+    }
+    if (is_whole) return put->set_kept_inode(first.inode());
+    if (was_resized)
+        fail(kObjectChanged, "The file is being written, and this copy would cut it short. Use CopyObject.");
+}
+
+void add_type_by_name(std::string_view key, pb::ObjectVersion* object) {
+    if (!object->has_file() || !object->checksum().empty()) return;
+    const std::string_view type = content_type_by_name(key);
+    if (!type.empty() && std::ranges::count(object->headers(), "content-type", &pb::NamedValue::name) == 0)
+        *object->add_headers() = named_value("content-type", std::string(type));
+}
+
+bool is_current_at(const pb::ObjectVersion& object, uint64_t date_us) {
+    if (!object.has_file()) return true;
+    const pb::ObjectFile& file = object.file();
+    if (date_us == whole_seconds(object.modified_us())) return file.is_as_uploaded();
+    return file.path_change_time_us() != 0 && date_us > file.path_change_time_us();
 }
 
 }  // namespace sandstore::s3

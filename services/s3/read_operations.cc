@@ -24,8 +24,9 @@ std::optional<ByteRange> range_of(Call& call) {
     const pb::ObjectVersion& object = call.object;
     if (!request.query.contains("partNumber")) {
         const std::string_view known = request.header("if-range");
-        const bool is_same = !request.headers.contains("if-range") || unquoted(known) == etag_of(object) ||
-                             known == http_date(object.modified_us());
+        const bool is_same =
+            !request.headers.contains("if-range") || unquoted(known) == etag_of(object) ||
+            (known == http_date(object.modified_us()) && is_current_at(object, whole_seconds(object.modified_us())));
         return is_same ? byte_range_in(request.header("range"), object.size()) : std::nullopt;
     }
     if (request.headers.contains("range"))
@@ -42,6 +43,7 @@ std::optional<ByteRange> range_of(Call& call) {
 }
 
 void add_metadata(Call& call) {
+    add_type_by_name(call.request.key, &call.object);
     Fields headers = {{"content-type", "binary/octet-stream"}};
     for (const pb::NamedValue& header : call.object.headers()) headers[header.name()] = header.value();
     for (const auto& [parameter, value] : call.request.query) {

@@ -2,6 +2,7 @@
 #include "runtime/text/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/copy_content.h"
+#include "services/s3/directory_buckets.h"
 #include "services/s3/long_operation.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/part_checks.h"
@@ -83,6 +84,13 @@ Task<> copy_part(Call& call, const pb::ObjectVersion& upload, pb::ChangeObject* 
         }
         offset = *first;
         length = *last - *first + 1;
+    }
+    const bool is_in_place = co_await is_copy_in_place(call, source);
+    if (is_in_place) {
+        pb::ObjectPart::OwnRange& own = *step->mutable_put_part()->mutable_part()->mutable_own_range();
+        own.set_inode(source.object.file().inode());
+        own.set_offset(offset);
+        own.set_file_bytes(source.object.size());
     }
     const CopyRange copied{offset, length};
     co_await answer_when_done(call, make_part_copy(call, upload, source, copied, step));
@@ -169,6 +177,7 @@ Task<std::string> finish_upload(Call& call, const std::vector<NamedPart>& named,
     if (step->has_put()) {
         co_await name_new_version(call, step);
         changed = co_await commit_long_operation(call, step);
+        if (changed.has_leased()) object = changed.leased();
     }
     if (changed.refusal() == pb::REFUSAL_NO_SUCH_UPLOAD) {  // Who has lost the answer gets it again.
         const pb::ObjectsRead found = co_await call.store.get(*call.bucket, call.request.key, kCurrentVersion, false);
@@ -183,7 +192,8 @@ Task<std::string> finish_upload(Call& call, const std::vector<NamedPart>& named,
     demand(changed.refusal());
     add_headers_of_new(call, &object, changed);
     XmlWriter xml = about_upload("CompleteMultipartUploadResult", call);
-    add_checksum(object, &xml.add("Location", location_of(call)).add("ETag", in_quotes(etag_of(object))));
+    xml.add("Location", location_of(call)).add("ETag", in_quotes(etag_of(object)));
+    if (!object.checksum().empty()) add_checksum(object, &xml);
     co_return xml.finish();
 }
 
@@ -283,6 +293,7 @@ Task<> complete_upload(Call& call) {
         pb::ObjectVersion object = assemble(std::move(*found.mutable_object()), named);
         check_whole(claims, object);
         step = put_step(call, std::move(object));
+        keep_file_of_own_parts(step.mutable_put());
     }
     co_await answer_when_done(call, finish_upload(call, named, &step), &step);
 }

@@ -141,11 +141,20 @@ Task<std::string> make_copy(Call& call, const CopySource& source, pb::ChecksumKi
     pb::ObjectVersion& object = *step->mutable_put()->mutable_object();
     object.set_size(source.object.size());  // An early x-amz-expiration header depends on it.
     const CopyRange whole{0, source.object.size()};
-    const pb::ObjectChanged changed = co_await copy_content(call, source, whole, kind, step);
+    const bool is_in_place = co_await is_copy_in_place(call, source);
+    const bool needs_content = !is_in_place || kind != source.object.checksum_kind();
+    if (is_in_place) step->mutable_put()->set_kept_inode(source.object.file().inode());
+    if (is_in_place && needs_content)
+        step->mutable_put()->set_kept_change_time_us(source.object.file().change_time_us());
+    const Task<pb::ObjectChanged> copying =
+        needs_content ? copy_content(call, source, whole, kind, step) : commit_long_operation(call, step);
+    const pb::ObjectChanged changed = co_await copying;
+    demand(changed.refusal());
+    if (changed.has_leased()) object = changed.leased();
     add_headers_of_new(call, &object, changed);
     XmlWriter xml("CopyObjectResult");
-    add_checksum(object, &xml.add("LastModified", xml_time(whole_seconds(changed.modified_us())))
-                              .add("ETag", in_quotes(etag_of(object))));
+    xml.add("LastModified", xml_time(whole_seconds(changed.modified_us()))).add("ETag", in_quotes(etag_of(object)));
+    if (!object.checksum().empty()) add_checksum(object, &xml);
     co_return xml.finish();
 }
 
