@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "actors/fs/limits.h"
+#include "actors/fs/move_names.h"
 #include "actors/fs/moved_files.h"
 #include "actors/fs/path.h"
 #include "actors/state/state_format.h"
@@ -300,6 +301,9 @@ Outcome Namespace::remove_file(const pb::RemoveFile& request, const Occasion& wh
         return {pb::STATUS_ESTALE, "the name now refers to a different file; nothing was removed"};
     }
     if (request.moved()) {
+        if (const uint64_t copied_us = expected_change_time_us(request);
+            copied_us != 0 && copied_us != inodes_.at(place.inode).change_time_us)
+            return {pb::STATUS_EBUSY, "changed during the operation, so it was not deleted"};
         MovedFiles(this).remove(place.parent, place.name, place.inode, when);
     } else {
         const Outcome removed = remove_or_trash(place.parent, place.name, place.inode, request.keep_us(), when);

@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "actors/fs/limits.h"
+#include "actors/fs/move_names.h"
 #include "actors/fs/path.h"
 #include "actors/fs/permissions.h"
 #include "actors/fs/shared_upload.h"
@@ -49,7 +50,7 @@ Outcome Permissions::check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kMakeNode:
             return may_make_node(mutation.make_node());
         case pb::Mutation::kRemoveFile:
-            return may_remove(mutation.remove_file().at(), mutation.remove_file().keep_us());
+            return may_remove(mutation.remove_file().at(), time_in_trash_us(mutation.remove_file()));
         case pb::Mutation::kRemoveDirectory:
             return may_remove(mutation.remove_directory().at(), 0);
         case pb::Mutation::kRename:

@@ -1,9 +1,11 @@
 #include "actors/mount/mount_attributes.h"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "actors/fs/acting_user.h"
 #include "actors/fs/limits.h"
+#include "actors/fs/move_names.h"
 #include "actors/mount/mount.h"
 #include "runtime/message_of.h"
 
@@ -93,7 +95,6 @@ std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
 
 void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& context) {
     mount_.kernel.end_walk(call.thread);
-    mark_move(call, &mutation);
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
     // A file that lost its content after a successful close must not replace another file.
     if (mount_.settings.async_close() && mutation.has_rename() &&
@@ -126,19 +127,21 @@ void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& c
     mount_.writes.after_stored(inode, call, stored, context);
 }
 
-bool MountAttributes::expect_move(const Call& call, uint64_t inode) {
+bool MountAttributes::expect_move(const Call& call, const pb::GetExtendedAttribute& query) {
     if (mount_.watch.feature_level() < feature::kMovedFiles) return false;
     if (expected_moves_.size() >= kRememberedMax) expected_moves_.erase(expected_moves_.begin());
-    expected_moves_.emplace(inode, call.uid, call.thread);
+    expected_moves_[{query.at().inode(), call.uid, call.thread}] =
+        std::strtoull(query.name().c_str() + kMoveAttribute.size(), nullptr, 10);
     return true;
 }
 
 void MountAttributes::mark_move(const Call& call, pb::Mutation* mutation) {
     if (expected_moves_.empty() || (!mutation->has_remove_file() && !mutation->has_remove_directory())) return;
     const uint64_t inode = mount_.kernel.inode_at(entries_changed_by(*mutation).front());
-    if (expected_moves_.erase({inode, call.uid, call.thread}) == 0) return;
+    const auto expected = expected_moves_.extract({inode, call.uid, call.thread});
+    if (!expected) return;
     if (mutation->has_remove_directory()) return mutation->mutable_remove_directory()->set_moved(true);
-    mutation->mutable_remove_file()->set_moved(true);
+    set_moved(expected.mapped(), mutation->mutable_remove_file());
 }
 
 // After EOPNOTSUPP the kernel copies the bytes itself, by the rules and with the errors of reads and writes.
@@ -179,6 +182,7 @@ void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then 
     mutation.set_umask(call.umask);
     if (mutation.has_remove_file()) mutation.mutable_remove_file()->set_keep_us(mount_.settings.trash_us());
     if (mutation.has_remove_directory()) mutation.mutable_remove_directory()->set_keep_us(mount_.settings.trash_us());
+    mark_move(call, &mutation);
     if (changes_content(mutation)) {
         const uint64_t inode = inode_changed_by(mutation);
         if (mount_.locks.is_fenced_off(inode, call.handle)) {

@@ -1,7 +1,7 @@
 // The mount's changes of names and attributes, and its cache of attributes.
 #pragma once
 
-#include <set>
+#include <map>
 #include <tuple>
 #include <unordered_map>
 
@@ -14,7 +14,8 @@ class MountAttributes : public MountPart {
     using MountPart::MountPart;
 
     void change(const Call& call, pb::Mutation mutation, Context& context);
-    bool expect_move(const Call& call, uint64_t inode);  // See kMoveAttribute. False: the cluster does not support it.
+    // See kMoveAttribute. Returns false if the cluster does not support it.
+    bool expect_move(const Call& call, const pb::GetExtendedAttribute& query);
     void clone(const Call& call, uint64_t source_handle, const pb::Mutation& mutation, Context& context);
     void send_change(const Call& call, pb::Mutation mutation, Then then, Context& context);
     // Notes a change by this mount, and caches the attributes unless another change has overtaken them.
@@ -45,7 +46,7 @@ class MountAttributes : public MountPart {
     std::unordered_map<uint64_t, CachedAttributes> attributes_;  // From opens and own changes. Never iterated.
     bool takes_attributes_ = false;                              // The cluster takes them together with bytes.
     bool may_set_owner_ = false;  // The cluster has let this client give a file to another user.
-    std::set<std::tuple<uint64_t, uint32_t, uint32_t>> expected_moves_;  // Inode, user and thread.
+    std::map<std::tuple<uint64_t, uint32_t, uint32_t>, uint64_t> expected_moves_;  // By inode, user and thread.
 };
 
 }  // namespace sandstore

@@ -44,8 +44,8 @@ bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, 
         if (cached != nullptr) answer_attributes(call, *cached, nullptr, context);
         return cached != nullptr;
     }
-    if (query.get_extended_attribute().name() == kMoveAttribute) {
-        const bool is_noted = mount_.attributes.expect_move(call, query.get_extended_attribute().at().inode());
+    if (query.get_extended_attribute().name().starts_with(kMoveAttribute)) {
+        const bool is_noted = mount_.attributes.expect_move(call, query.get_extended_attribute());
         mount_.calls.answer(call, make_status(is_noted ? pb::STATUS_OK : pb::STATUS_ENODATA), context);
         return true;
     }

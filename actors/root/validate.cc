@@ -6,6 +6,7 @@
 #include "actors/directory_bucket/object_changes.h"
 #include "actors/fs/file_coding.h"
 #include "actors/fs/limits.h"
+#include "actors/fs/move_names.h"
 #include "actors/fs/path.h"
 #include "actors/fs/protection.h"
 #include "actors/keyspace/keyspace_table.h"
@@ -304,7 +305,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kCreateFile:
             return first_failure(check_at(mutation.create_file().at()), check_mode(mutation.create_file().mode()));
         case pb::Mutation::kRemoveFile:
-            return check_removal(mutation.remove_file().at(), mutation.remove_file().keep_us());
+            return check_removal(mutation.remove_file().at(), time_in_trash_us(mutation.remove_file()));
         case pb::Mutation::kRemoveDirectory:
             return check_removal(mutation.remove_directory().at(), mutation.remove_directory().keep_us());
         case pb::Mutation::kRename:

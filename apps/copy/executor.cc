@@ -333,8 +333,10 @@ class CopyExecutor {
             throw PathError(file.from.path, "the copy differs from its source, so the source was not deleted");
         check_has_no_writer(file);
         // Many services ignore If-Match on a DELETE, so remove() only closes the gap that this check leaves.
-        if (has_changed(file.source, file.from.find()))
+        const TreeEntry now = file.from.find();
+        if (has_changed(file.source, now))
             throw PathError(file.from.path, "changed during the operation, so it was not deleted");
+        file.source.changed_ns = now.changed_ns;
         const bool may_return = file.from.tree->remove_moved(file.from.path, file.source);
         if (!may_return || !file.source.is_file()) return report_.add(CopyReport::kMoved, step.name);
         const std::lock_guard adding(mutex_);

@@ -1,6 +1,7 @@
 #include "apps/fs/cluster_tree.h"
 
 #include "actors/fs/limits.h"
+#include "actors/fs/move_names.h"
 #include "actors/objects/object_keys.h"
 #include "actors/state/level_0.h"
 #include "apps/common/remove_tree.h"
@@ -157,7 +158,7 @@ bool ClusterTree::remove_moved(const std::string& path, const TreeEntry& seen) {
     } else {
         mutation.mutable_remove_file()->mutable_at()->set_path(path);
         mutation.mutable_remove_file()->set_inode(seen.inode);
-        mutation.mutable_remove_file()->set_moved(true);
+        set_moved(seen.is_file() ? seen.changed_ns / 1000 : 0, mutation.mutable_remove_file());
     }
     auto turn = lock();
     const ClientStatus status(status_of_reply(call_cluster(client(), message_of(std::move(mutation)))));

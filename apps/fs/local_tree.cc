@@ -137,7 +137,8 @@ class LocalTree final : public FileTree {
     }
 
     bool remove_moved(const std::string& path, const TreeEntry& seen) override {
-        if (::lgetxattr(path.c_str(), kMoveAttribute, nullptr, 0) != 0) return FileTree::remove_moved(path, seen);
+        const std::string attribute = str_cat(kMoveAttribute, seen.is_file() ? seen.changed_ns / 1000 : 0);
+        if (::lgetxattr(path.c_str(), attribute.c_str(), nullptr, 0) != 0) return FileTree::remove_moved(path, seen);
         remove(path, seen);
         return true;
     }
