@@ -10,27 +10,12 @@
 #include "client/settings.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "tests/sim/mounts/requirements.h"
 #include "tests/sim/runs/time_units.h"
 
 namespace sandstore {
 
 namespace {
-
-constexpr unsigned kCreateToWrite = SimKernel::kWrite | SimKernel::kCreate;
-
-void require(bool holds, const std::string& violation) {
-    if (!holds) throw MountViolation(violation);
-}
-
-void require_ok(pb::StatusCode code, const std::string& what) {
-    require(code == pb::STATUS_OK, str_cat(what, " failed with ", pb::StatusCode_Name(code)));
-}
-
-SimKernel::File must_open(SimKernel& kernel, const std::string& path, unsigned flags) {
-    const SimKernel::File file = kernel.open(path, flags);
-    require_ok(file.error, "open");
-    return file;
-}
 
 SimOptions mount_options(uint64_t seed) {
     SimOptions options;
@@ -81,6 +66,9 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::paused_lock_holder,
                                               &MountRun::paused_log_writer,
                                               &MountRun::undisturbed_pause,
+                                              &MountRun::resized_under_readers,
+                                              &MountRun::moved_under_writer,
+                                              &MountRun::evicted_holder,
                                               &MountRun::fragmented_file};
     try {
         for (int i = 0; i < scenarios; ++i) {
@@ -480,7 +468,8 @@ void MountRun::shared_log() {
     }
     require(stored(path) == log, "appended bytes are not at the end of the file");
     require_ok(two_->lock(files[1], pb::LOCK_TYPE_READ, true), "lock");
-    require(two_->read(files[1]).bytes == log, "appended bytes are cached at the wrong offset");
+    require(log.starts_with(two_->read_first_page(files[1])) && two_->read(files[1]).bytes == log,
+            "appended bytes are cached at the wrong offset");
     for (size_t who = 0; who < 2; ++who) kernels.at(who)->close(files.at(who));
 }
 

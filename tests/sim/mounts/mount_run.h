@@ -44,6 +44,9 @@ class MountRun {
     void paused_lock_holder();
     void paused_log_writer();
     void undisturbed_pause();
+    void resized_under_readers();  // This and the next two are in mount_run_others.cc.
+    void moved_under_writer();
+    void evicted_holder();
 
  private:
     using File = SimKernel::File;
@@ -58,6 +61,7 @@ class MountRun {
     static void put(SimKernel& kernel, const std::string& path, const std::string& content);
     void expect_at_open(SimKernel& kernel, const std::string& path);
     std::string stored(const std::string& path);
+    void mutate(pb::Mutation mutation, const std::string& what);  // Without a mount.
     void set_quota(const std::string& directory, uint64_t bytes);
 
     const bool async_close_;

@@ -13,7 +13,7 @@ namespace sandstore {
 namespace {
 
 constexpr int kScenariosPerSeed = 20;
-constexpr uint64_t kSeedsPerBug = 5;
+constexpr uint64_t kSeedsPerBug = 20;
 
 uint64_t number_from_environment(const char* name, uint64_t otherwise) {
     const char* value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): there is one thread.
@@ -24,6 +24,13 @@ TEST(SimMounts, keep_their_guarantees_under_faults) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20); ++seed) {
         EXPECT_EQ(MountRun(seed, seed % 5 == 0).run(kScenariosPerSeed), "") << "seed " << seed;
+    }
+}
+
+TEST(SimMounts, overlapping_readers_see_no_padding) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed, &MountRun::resized_under_readers), "") << "seed " << seed;
     }
 }
 
@@ -68,6 +75,10 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"mapped-page-appended", &MountRun::mapped_page, "a mapped page was not stored"},
     {"fragmented-read-unanswered", &MountRun::fragmented_file, "never answered"},
     {"misplaced-append-cached", &MountRun::shared_log, "cached at the wrong offset"},
+    {"short-read-not-held", &MountRun::resized_under_readers, "zeros that nobody wrote"},
+    {"size-grows-over-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
+    {"size-grows-over-new-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
+    {"moved-file-loses-writes", &MountRun::moved_under_writer, "ENOENT"},
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
     {"open-without-catching-up", &MountRun::close_to_open, "close-to-open: the size"},
     {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},

@@ -34,17 +34,21 @@ SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool as
     start.set_write_bytes_max(1 << 20);
     start.set_ahead_bytes(1 << 20);
     start.set_async_close(async_close);
+    start.mutable_description()->set_host(id_);
     cluster_.add_mount(id_, start, this);
 }
 
 // --- Requests --------------------------------------------------------------------------------------------------------
 
-SimKernel::Pending SimKernel::begin(pb::KernelCall call, Payload bytes) {
+SimKernel::Pending SimKernel::begin(pb::KernelCall call, Payload bytes, Done done) {
     Pending pending = std::make_shared<PendingCall>();
     pending->number = next_call_++;
     call.set_call(pending->number);
     call.set_thread(thread_);
-    const auto answered = [pending](Message reply) {
+    const auto answered = [this, pending, done = std::move(done)](Message reply) {
+        if (reply->kernel_reply().forget_attributes())
+            invalidate_attributes(reply->kernel_reply().attributes().inode());
+        if (done) later([pending, done] { done(*pending->reply); });
         if (reply.payload.pieces().size() <= kIovMax) pending->reply = std::move(reply);
     };
     cluster_.runtime().node(id_)->ask(pb::ACTOR_MOUNT, message_of(std::move(call), std::move(bytes)), 2 * kAnswerUs,
@@ -88,12 +92,11 @@ void SimKernel::drop_entry(const Name& name) {
     if (dropped && dropped.mapped().inode != 0) unreference(dropped.mapped().inode);
 }
 
-void SimKernel::take_entry(const Name& name, const pb::KernelReply& reply) {
+void SimKernel::take_entry(const Name& name, const pb::KernelReply& reply, uint64_t version) {
     const uint64_t number = reply.attributes().inode();
     Inode& inode = inodes_[number];
     ++inode.lookups;
-    inode.attributes = reply.attributes();
-    inode.attributes_until_us = until(reply);
+    adopt(reply, version, nullptr);
     set_entry(name, {number, until(reply)});
     if (reply.attributes().type() != pb::FILE_TYPE_DIRECTORY) return;
     const auto is_alias = [&](const auto& entry) { return entry.second.inode == number && entry.first != name; };
@@ -118,20 +121,16 @@ void SimKernel::invalidate_attributes(uint64_t inode) {
     const auto found = inodes_.find(inode);
     if (found == inodes_.end()) return;
     found->second.attributes_until_us = 0;
-    ++found->second.version;
+    found->second.version = ++version_;
 }
 
-pb::StatusCode SimKernel::refresh_attributes(uint64_t inode) {
-    Inode& cached = inodes_.at(inode);
-    if (cached.attributes_until_us > cluster_.runtime().now_us()) return pb::STATUS_OK;
-    const uint64_t version = cached.version;
-    pb::KernelCall request;
-    fill_at({inode, ""}, request.mutable_question()->mutable_stat()->mutable_at());
-    const Message reply = call(std::move(request));
-    if (code_of_kernel_reply(reply) != pb::STATUS_OK) return code_of_kernel_reply(reply);
-    cached.attributes = reply->kernel_reply().attributes();
-    if (cached.version == version) cached.attributes_until_us = until(reply->kernel_reply());
-    return pb::STATUS_OK;
+pb::StatusCode SimKernel::refresh_attributes(uint64_t inode, uint64_t* size) {
+    pb::KernelReply reply;
+    *reply.mutable_attributes() = inodes_.at(inode).attributes;
+    if (inodes_.at(inode).attributes_until_us <= cluster_.runtime().now_us())
+        reply = wait_for([&](Done done) { begin_getattr(inode, false, std::move(done)); });
+    if (size != nullptr) *size = reply.attributes().size();
+    return reply.status().code();
 }
 
 // --- Path walks ------------------------------------------------------------------------------------------------------
@@ -143,6 +142,7 @@ pb::StatusCode SimKernel::look_up(const Name& name, bool revalidate, uint64_t* i
         *inode = cached->second.inode;
         return pb::STATUS_OK;
     }
+    const uint64_t version = version_;
     const bool was_positive = cached != entries_.end() && cached->second.inode != 0;
     pb::KernelCall request;
     fill_at(name, request.mutable_question()->mutable_stat()->mutable_at());
@@ -150,7 +150,7 @@ pb::StatusCode SimKernel::look_up(const Name& name, bool revalidate, uint64_t* i
     const pb::StatusCode code = code_of_kernel_reply(reply);
     *inode = reply->kernel_reply().attributes().inode();
     if (code == pb::STATUS_OK) {
-        take_entry(name, reply->kernel_reply());
+        take_entry(name, reply->kernel_reply(), version);
         return code;
     }
     drop_entry(name);
@@ -233,7 +233,7 @@ SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uin
             Inode& inode = inodes_.at(file.inode);
             ++inode.references;
             if ((flags & kTruncate) != 0) inode.attributes.set_size(0);
-            if (opened.forget_attributes() || (flags & kTruncate) != 0) invalidate_attributes(file.inode);
+            if ((flags & kTruncate) != 0) invalidate_attributes(file.inode);
             if (!opened.keep_pages() || (flags & kTruncate) != 0) {
                 write_back(file.inode);
                 inode.pages.clear();
@@ -335,7 +335,8 @@ pb::StatusCode SimKernel::sync(const File& file) {
 }
 
 uint64_t SimKernel::size(const File& file) {
-    return refresh_attributes(file.inode) == pb::STATUS_OK ? inodes_.at(file.inode).attributes.size() : UINT64_MAX;
+    uint64_t bytes = 0;
+    return refresh_attributes(file.inode, &bytes) == pb::STATUS_OK ? bytes : UINT64_MAX;
 }
 
 SimKernel::Bytes SimKernel::read_direct(const File& file, uint64_t offset, uint64_t length) {
@@ -351,23 +352,22 @@ SimKernel::Bytes SimKernel::read_direct(const File& file, uint64_t offset, uint6
 pb::StatusCode SimKernel::fill_page(const File& file, uint64_t page) {
     Inode& inode = inodes_.at(file.inode);
     if (inode.pages.contains(page)) return pb::STATUS_OK;
-    inode.is_reading = true;
-    Bytes read = read_direct(file, page * kPageBytes, kPageBytes);
-    inode.is_reading = false;
-    read.bytes.resize(kPageBytes);
-    if (read.error == pb::STATUS_OK) inode.pages[page] = std::move(read.bytes);
-    return read.error;
+    return wait_for([&](Done done) { begin_fill(file, page, std::move(done)); }).status().code();
 }
 
 SimKernel::Bytes SimKernel::read(const File& file) {
     Bytes all{refresh_attributes(file.inode), ""};
-    const uint64_t size = inodes_.at(file.inode).attributes.size();
-    for (uint64_t page = 0; all.error == pb::STATUS_OK && page * kPageBytes < size; ++page) {
+    const Inode& inode = inodes_.at(file.inode);
+    for (uint64_t page = 0; all.error == pb::STATUS_OK && page * kPageBytes < inode.attributes.size(); ++page) {
         all.error = fill_page(file, page);
-        if (all.error == pb::STATUS_OK) all.bytes += inodes_.at(file.inode).pages.at(page);
+        if (all.error == pb::STATUS_OK) all.bytes += inode.pages.at(page);
     }
-    all.bytes.resize(size);
+    all.bytes.resize(inode.attributes.size());
     return all;
+}
+
+std::string SimKernel::read_first_page(const File& file) {
+    return fill_page(file, 0) == pb::STATUS_OK ? inodes_.at(file.inode).pages.at(0) : "";
 }
 
 // Write-through: the pages are updated first. An append goes to the cached size, which is not refreshed.
@@ -446,6 +446,7 @@ void SimKernel::prepare_unmount() {
 // --- Invalidation ----------------------------------------------------------------------------------------------------
 
 void SimKernel::handle(Message message) {
+    if (message->forget_cached().has_step()) return run_step(message);
     invalidations_.push_back(std::move(message));
     if (invalidations_.size() > 1) return;
     const uint64_t delay_us = random_.below(2) == 0 ? random_.below(200) : random_.below(200'000);
@@ -459,12 +460,14 @@ void SimKernel::invalidate_next() {
             1000, [this] { invalidate_next(); }, id_);
     };
     if (laundering_ && !laundering_->reply) return wait();
+    const bool is_first_try = !std::exchange(is_invalidating_, true);
     const pb::ForgetCached& request = invalidations_.front()->forget_cached();
     for (const pb::Changes::Change& change : request.changes()) {
         const auto found = inodes_.find(change.inode());
         if (!change.name().empty() || found == inodes_.end()) continue;
+        if (is_first_try) invalidate_attributes(change.inode());  // Before it waits for the pages.
         if (!found->second.dirty.empty()) laundering_ = begin_writeback(change.inode(), *found->second.dirty.begin());
-        if (found->second.is_reading || (laundering_ && !laundering_->reply)) return wait();
+        if (!found->second.reading.empty() || (laundering_ && !laundering_->reply)) return wait();
     }
     for (const pb::Changes::Change& change : request.expired()) {
         if (const auto entry = entries_.find({change.inode(), change.name()}); entry != entries_.end()) {
@@ -481,6 +484,7 @@ void SimKernel::invalidate_next() {
     }
     cluster_.runtime().node(id_)->reply(reply_to(invalidations_.front()), {pb::PORT_KERNEL, 0},
                                         message_of(pb::StatusReply()));
+    is_invalidating_ = false;
     invalidations_.pop_front();
     if (!invalidations_.empty()) wait();
 }

@@ -3,7 +3,9 @@
 // ESTALE, and carries out invalidations after a random delay.
 //
 // System calls block and run the simulation until they are answered. They do not overlap, except where a hook runs
-// others in the middle of one. Symbolic links, ACLs and the kernel's read-ahead are not modelled.
+// others in the middle of one, and for the threads of start_readers(). As on Linux, a short read is padded with zeros,
+// it and attributes change the size only if the inode is unchanged since their request, and a new size shows before
+// the pages are dropped. Symbolic links, ACLs and the kernel's read-ahead are not modelled.
 #pragma once
 
 #include <cstdint>
@@ -61,13 +63,19 @@ class SimKernel final : public Port {
     pb::StatusCode close_duplicate(const File& file);  // As a child process does.
     pb::StatusCode sync(const File& file);
     uint64_t size(const File& file);
-    Bytes read(const File& file);                                           // All of it, through the page cache.
+    Bytes read(const File& file);                   // All of it, through the page cache.
+    std::string read_first_page(const File& file);  // A read within the cached size does not refresh it.
     Bytes read_direct(const File& file, uint64_t offset, uint64_t length);  // O_DIRECT.
     pb::StatusCode write(const File& file, uint64_t offset, const std::string& bytes);
     void write_mapped(const File& file, uint64_t offset, char byte);  // Only dirties the page.
     pb::StatusCode make_directory(const std::string& path, uint32_t mode = 0755);
     pb::StatusCode remove(const std::string& path);
     pb::StatusCode rename(const std::string& from, const std::string& to);
+
+    // Starts threads that read random pages of a file without zeros, and call fstat(2), until stop_readers().
+    void start_readers(const File& file, int count);
+    // Throws MountViolation if a call has failed, or if a reader could have seen a zero at any moment.
+    void stop_readers();
 
     // flock(2), or an open file description lock on the whole range.
     Pending begin_lock(const File& file, pb::LockType type, bool is_flock, bool wait);
@@ -89,13 +97,13 @@ class SimKernel final : public Port {
     struct Inode {
         pb::Attributes attributes;
         uint64_t attributes_until_us = 0;
-        uint64_t version = 0;  // Rises when the attributes are invalidated.
+        uint64_t version = 0;  // Of the latest change or invalidation of the attributes.
         uint64_t lookups = 0;
         uint64_t references = 0;  // Entries, open files and path walks.
         std::map<uint64_t, std::string> pages;
         std::set<uint64_t> dirty;
-        File writer;  // Used for writeback.
-        bool is_reading = false;
+        File writer;                 // Used for writeback.
+        std::set<uint64_t> reading;  // Locked pages.
     };
     struct Walked {
         pb::StatusCode error = pb::STATUS_OK;
@@ -103,15 +111,28 @@ class SimKernel final : public Port {
         uint64_t inode = 0;  // 0: the last part is missing.
     };
 
-    Pending begin(pb::KernelCall call, Payload bytes = {});
+    using Done = std::function<void(const Message& reply)>;
+
+    // --- sim_kernel_pages.cc
+    void later(std::function<void()> next);  // When a thread that is ready gets to run.
+    pb::KernelReply wait_for(const std::function<void(Done)>& start);
+    void adopt(const pb::KernelReply& reply, uint64_t version, std::function<void()> done);
+    void drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done);
+    void begin_getattr(uint64_t inode, bool is_own, Done done);
+    void begin_fill(const File& file, uint64_t page, Done done);
+    void run_step(const Message& request);
+    void run_reader(const File& file, bool stats);
+    void check_pages(uint64_t inode);
+
+    Pending begin(pb::KernelCall call, Payload bytes = {}, Done done = nullptr);
     Message call(pb::KernelCall request, Payload bytes = {});
     uint64_t until(const pb::KernelReply& reply);
     void set_entry(const Name& name, const Entry& entry);
     void drop_entry(const Name& name);
-    void take_entry(const Name& name, const pb::KernelReply& reply);
+    void take_entry(const Name& name, const pb::KernelReply& reply, uint64_t version = UINT64_MAX);
     void unreference(uint64_t inode);
     void invalidate_attributes(uint64_t inode);
-    pb::StatusCode refresh_attributes(uint64_t inode);
+    pb::StatusCode refresh_attributes(uint64_t inode, uint64_t* size = nullptr);
     pb::StatusCode look_up(const Name& name, bool revalidate, uint64_t* inode);
     Walked walk(const std::string& path, bool revalidate);
     pb::StatusCode with_retry(const std::function<pb::StatusCode(bool revalidate)>& attempt);
@@ -131,6 +152,11 @@ class SimKernel final : public Port {
     std::map<uint64_t, Inode> inodes_;
     std::deque<Message> invalidations_;
     Pending laundering_;
+    bool is_invalidating_ = false;
+    uint64_t version_ = 0;
+    uint64_t read_inode_ = 0;  // Of the readers. 0: they are to stop.
+    int readers_ = 0;
+    std::string readers_fault_;
 };
 
 }  // namespace sandstore

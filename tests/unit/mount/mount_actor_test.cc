@@ -589,6 +589,7 @@ class MountReadTest : public MountTest {
         request.mutable_read()->set_handle(handle);
         request.mutable_read()->set_offset(offset);
         request.mutable_read()->set_length(4);
+        request.mutable_read()->set_fills_cache(true);
         return call(request);
     }
     void give(const Message& asked, std::string bytes) {
@@ -602,6 +603,9 @@ TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel
     const uint64_t opened = call(request);
     answer_stat(attributes(5, 100));
     const uint64_t reader = reply(opened).handle();
+    pb::KernelCall fstat;
+    fstat.mutable_question()->mutable_stat()->mutable_at()->set_inode(5);
+    EXPECT_EQ(reply(call(fstat)).attributes().size(), 100U);
     request.mutable_open()->set_truncate(true);
     const uint64_t truncated = call(request);
     answer_stat(attributes(5, 100));
@@ -612,8 +616,9 @@ TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel
     *result.mutable_attributes() = attributes(5);
     kit_.answer(kit_.take(Body::kMutation), message_of(std::move(result)));
     EXPECT_EQ(code(truncated), pb::STATUS_OK);
+    kit_.advance(1'000'000);
     EXPECT_FALSE(kit_.has(Body::kKernelReply));
-    kit_.advance(MountReads::kTruncationSettlesUs);
+    kit_.answer(kit_.take(Body::kForgetCached), message_of(pb::KernelReply()));  // The probe finds the size 0.
     EXPECT_EQ(code(cut), pb::STATUS_OK);
 }
 

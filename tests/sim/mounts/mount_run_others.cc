@@ -1,0 +1,105 @@
+// Scenarios in which a client without a mount resizes or moves an open file, or evicts its mount.
+#include "runtime/message_of.h"
+#include "tests/sim/mounts/mount_run.h"
+#include "tests/sim/mounts/requirements.h"
+#include "tests/sim/runs/time_units.h"
+
+namespace sandstore {
+
+void MountRun::mutate(pb::Mutation mutation, const std::string& what) {
+    require_ok(cluster_.call("client-3", message_of(std::move(mutation)))->mutation_result().status().code(), what);
+}
+
+void MountRun::resized_under_readers() {
+    const std::string path = new_name();
+    std::string content = random_text() + random_text();
+    put(*one_, path, content);
+    const File reader = must_open(*two_, path, 0);
+    two_->start_readers(reader, static_cast<int>(1 + random_.below(8)));
+    for (int round = 0; round < 10; ++round) {
+        const uint64_t kind = random_.below(4);
+        if (kind == 0) {
+            content.resize(random_.below(content.size() + 1));
+            pb::Mutation mutation;
+            mutation.mutable_set_attributes()->mutable_at()->set_path(path);
+            mutation.mutable_set_attributes()->set_size(content.size());
+            mutate(std::move(mutation), "truncate");
+        } else if (kind == 1) {
+            put(*one_, path, content = random_text() + random_text());
+        } else {
+            pb::ClientWrite write;
+            write.mutable_at()->set_path(path);
+            write.set_append(kind == 2);
+            write.set_truncate(kind == 3);
+            const std::string text = random_text();
+            content = write.append() ? content + text : text;
+            require_ok(
+                cluster_.call("client-3", message_of(write, Payload(text)))->client_write_reply().status().code(),
+                "write");
+        }
+        cluster_.runtime().run_for(random_.below(random_.below(2) == 0 ? 1000 : 30'000));
+    }
+    two_->stop_readers();
+    files_[path] = content;
+    expect_at_open(*two_, path);
+    two_->close(reader);
+}
+
+// The source of a move is removed twice while a program has it open, and then for good.
+void MountRun::moved_under_writer() {
+    const std::string path = new_name();
+    std::string content;
+    const File writer = must_open(*one_, path, kCreateToWrite | SimKernel::kAppend);
+    pb::Mutation removal;
+    removal.mutable_remove_file()->mutable_at()->set_path(path);
+    removal.mutable_remove_file()->set_moved(true);
+    for (int round = 0; round < 2; ++round) {
+        cluster_.runtime().pause_node(one_->id());
+        mutate(removal, "removing a moved file");
+        pass_some_time();
+        cluster_.runtime().resume_node(one_->id());
+        pass_some_time();
+        content += "line";
+        require_ok(one_->write(writer, 0, "line"), "write");
+        require_ok(one_->sync(writer), "fsync");
+        require(stored(path) == content, "a moved file lost a write");
+    }
+    removal.mutable_remove_file()->clear_moved();
+    mutate(removal, "unlink");
+    cluster_.runtime().run_for(2 * kSecond);
+    require(one_->read_direct(writer, 0, 100).bytes == content, "a removed file that is open cannot be read");
+    one_->close(writer);
+    expect_at_open(*two_, path);
+}
+
+void MountRun::evicted_holder() {
+    const std::string path = new_name();
+    put(*one_, path, "start");
+    const File first = must_open(*one_, path, SimKernel::kWrite);
+    const File second = must_open(*two_, path, SimKernel::kWrite);
+    require_ok(one_->lock(first, pb::LOCK_TYPE_WRITE, true), "lock");
+    cluster_.runtime().run_for(2 * kSecond);
+    require_ok(one_->write(first, 0, "stale"), "write");
+    cluster_.runtime().pause_node(one_->id());
+    pb::Query query;
+    query.mutable_list_mounts();
+    pb::Mutation eviction;
+    while (!eviction.has_evict_mount()) {
+        const Message listed = cluster_.call("client-3", message_of(query));
+        require(!listed->query_result().mounts().empty(), "the holder of a lock is not listed");
+        for (const pb::MountStatus& mount : listed->query_result().mounts()) {
+            query.mutable_list_mounts()->set_after(mount.id());
+            if (mount.description().host() == one_->id()) eviction.mutable_evict_mount()->set_id(mount.id());
+        }
+    }
+    mutate(eviction, "evict");
+    require_ok(two_->lock(second, pb::LOCK_TYPE_WRITE, true), "taking the lock of an evicted mount");
+    require_ok(two_->write(second, 0, "fresh"), "write");
+    require_ok(two_->close(second), "close");
+    cluster_.runtime().resume_node(one_->id());
+    require(one_->sync(first) == pb::STATUS_EIO && stored(path) == "fresh", "an evicted mount was not fenced");
+    one_->close(first);
+    cluster_.runtime().run_for(2 * kSecond);
+}
+
+}  // namespace sandstore
