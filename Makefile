@@ -140,7 +140,9 @@ test-etcd-clients: build ## test the etcd API with etcdctl, clientv3 and Kuberne
 	@tests/etcd/clients/build etcd storage apiserver
 	@python3 -B tests/etcd/clients_test.py
 
-test-clients: build test-search-clients test-etcd-clients ## test with real clients; needs npm, maven, go, micromamba
+test-clients: build test-search-clients test-etcd-clients ## test real clients; needs root, npm, maven, go, micromamba
+	@$(SETUP) --exports
+	@unshare --net --mount python3 -B tests/cluster/mount_exports_test.py
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
 	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas ./workers
 	@# s3fs pins an older botocore. Beside the newest one, pip would choose a release of s3fs from 2020.
