@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 import make_grants
+import make_mounts
 import make_packed_backup
 import make_paged_state
 import make_search_backup
@@ -242,6 +243,12 @@ class StoredData(CompatTest):
                 self.assertIn(b"4 objects in 1 bucket, no problems", Cli(SANDSTORE, cluster)("fsck"))
                 for path, content in make_grants.OBJECTS.items():
                     self.assertEqual(s3_of(cluster).get(path).body, content)
+
+    def test_state_with_a_described_mount_opens(self):
+        for variant in make_grants.VARIANTS:
+            with self.subTest(variant):
+                cli = Cli(SANDSTORE, start(self.cluster_from(make_mounts.NAME, variant, 1)))
+                self.assertIn(make_mounts.HOST.encode(), cli("cluster", "mounts"))
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:

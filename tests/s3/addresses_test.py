@@ -6,12 +6,14 @@ import json
 import os
 import pathlib
 import re
+import signal
+import socket
 import unittest
 
 from tools_kit import ToolsTest
 
 # isort: split
-from harness import SANDSTORE, free_port, main, run
+from harness import SANDSTORE, free_port, main, run, wait_until
 from mount_test import can_mount, unmount
 
 FILES = {"a b+ü": b"text", "empty": b"", "deep/er/long": os.urandom(70_000), "deep/x.tmp": b"1", "keep/it": b"2"}
@@ -220,10 +222,7 @@ class Addresses(ToolsTest):
     @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
     def test_mv_keeps_a_file_that_is_locked_on_another_mount(self):
         ada = self.lake_user({"Action": "s3:*"})
-        for mount in ("here", "there"):
-            os.mkdir(mount)
-            self.do("mount", mount, "--subdir=/lake")
-            self.addCleanup(unmount, os.path.abspath(mount))
+        self.mount_lake()
         with open("there/keep/it", "rb") as file:  # Not for writing, which /proc would show.
             for lock in (fcntl.flock, fcntl.lockf):
                 lock(file, fcntl.LOCK_SH)
@@ -232,6 +231,61 @@ class Addresses(ToolsTest):
                 lock(file, fcntl.LOCK_UN)
             self.ok(ada, "mv", "-r", ":/lake/keep", "s3://bucket")
         self.assertEqual(self.read("s3://bucket/it"), b"2")
+
+    def mount_lake(self):
+        for mount in ("here", "there"):
+            os.mkdir(mount)
+            self.do("mount", mount, "--subdir=/lake", "--timeout=60s")
+            self.addCleanup(unmount, os.path.abspath(mount))
+
+    @contextlib.contextmanager
+    def unseen_writer(self, path):
+        """Appends to the file afterwards. Until then its descriptor is in a socket, where /proc does not show it."""
+        sender, receiver = socket.socketpair()
+        with sender, receiver:
+            with open(path, "ab") as file:
+                socket.send_fds(sender, [b"-"], [file.fileno()])
+            yield
+            with open(socket.recv_fds(receiver, 1, 1)[1][0], "ab") as file:
+                file.write(b"+")
+
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_mv_keeps_a_file_with_an_idle_writer_on_another_mount(self):
+        ada = self.lake_user({"Action": "s3:*"})
+        self.mount_lake()
+        for count, source in enumerate((":/lake/keep", "s3://lake/keep", "here/keep"), 1):
+            with self.unseen_writer("there/keep/it"):
+                self.refused("open for writing on a mount", ada, "mv", "-r", source, "s3://bucket")
+            self.assertEqual(self.read(":/lake/keep/it"), b"2" + b"+" * count)
+        # A silent mount reports its writer when the directory is gone.
+        operator = self.user("operator", "--role=operator")
+        self.refused("cluster:ListMounts", ada, "cluster", "mounts")
+        there, = (each for each in json.loads(self.ok(operator, "cluster", "mounts", "--json"))
+                  if each["mount_point"].endswith("there"))
+        self.refused("cluster:EvictMount", ada, "cluster", "evict", str(there["id"]))
+        recovered = pathlib.Path(f"here/it.recovered-{os.stat('there/keep/it').st_ino}")
+        with self.unseen_writer("there/keep/it"):
+            os.kill(there["pid"], signal.SIGSTOP)
+            try:
+                self.ok(ada, "mv", ":/lake/keep", "./out")
+            finally:
+                os.kill(there["pid"], signal.SIGCONT)
+            wait_until("the file is back", recovered.exists)
+        self.assertEqual((recovered.read_bytes(), recovered.stat().st_mode & 0o77), (b"2++++", 0))
+        self.do("fsck", "--settle=0s")
+
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_a_directory_that_is_moved_out_leaves_its_trash(self):
+        ada = self.lake_user({"Action": "s3:*"})
+        self.mount_lake()
+        for top, name, file in (":/lake", "deep", "er/long"), ("here", "keep", "it"):
+            self.ok(ada, "rm", "--trash=1h", f":/lake/{name}/{file}")
+            self.ok(ada, "cp", "source/empty", f":/lake/{name}/")
+            self.ok(ada, "mv", f"{top}/{name}", "s3://bucket/")
+            self.assertNotIn(name, os.listdir("there"))
+            for path in itertools.accumulate([name, *file.split("/")], os.path.join):
+                self.ok(ada, "fs", "restore", f"/lake/{path}")
+            self.assertEqual(self.read(f":/lake/{name}/{file}"), FILES[f"{name}/{file}"])
 
     def test_a_link_does_not_replace_what_it_leads_to(self):
         self.do("cp", "-r", "source", ":/real")

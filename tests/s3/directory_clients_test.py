@@ -22,6 +22,7 @@ options, bucket = {"endpoint_url": env["AWS_ENDPOINT_URL"], "use_listings_cache"
 table = pandas.read_csv(f"{bucket}/rows/0.csv", storage_options=options)
 table.to_parquet(f"{bucket}/out/table.parquet", storage_options=options)
 assert len(table) == 3000 and pandas.read_parquet(f"{env['M']}/out/table.parquet").equals(table)
+os.makedirs(f"{env['M']}/out/empty/too")
 assert pandas.read_parquet(f"{bucket}/out", storage_options=options).equals(table)
 """
 QUERY = """
@@ -67,7 +68,7 @@ class BesideAMount(InDirectory, InShell):
             rclone copy :s3:$B/up again; diff -r in again
             cp -r in $M/down; rclone check in :s3:$B/down; rclone copy :s3:$B/down out; diff -r in out
             for _ in 1 2 3 4 5; do test $(rclone cat :s3:$B/latest.csv | uniq | wc -l) = 2; done
-            rclone purge :s3:$B/up; test -z "$(ls $M | grep -x up)" """)
+            rclone purge :s3:$B/up; rclone purge :s3:$B/down; test -z "$(ls $M | grep -xE 'up|down')" """)
 
     def test_duckdb(self):
         self.beside_changes(None, 'python3 -c "$PROGRAM"', PROGRAM=DUCKDB + QUERY)

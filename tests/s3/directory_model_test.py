@@ -30,6 +30,9 @@ class Model:
     def is_empty(self, directory):
         return not any(directory in parents(key) for key in [*self.files, *self.directories])
 
+    def has_files(self, directory):
+        return any(key.startswith(directory) for key in self.files)
+
     def objects(self):
         return self.files | {key: b"" for key, kind in self.directories.items() if kind == "put" or self.is_empty(key)}
 
@@ -50,9 +53,11 @@ class Model:
         if self.files.pop(key, None) is None:
             self.directories[key] = "implicit"
         for above in reversed(parents(f"{key}x")):
-            if self.directories[above] != "implicit" or not self.is_empty(above):
+            tree = [other for other in self.directories if other.startswith(above)]
+            if self.has_files(above) or any(self.directories[other] == "put" for other in tree):
                 return
-            del self.directories[above]
+            for other in tree:
+                del self.directories[other]
 
     def rename(self, source, target):
         for known in self.files, self.directories:
@@ -63,7 +68,9 @@ class Model:
         def rolled_up(key):
             end = key.find(delimiter, len(prefix)) if delimiter else -1
             return key if end < 0 else key[:end + len(delimiter)]
-        return sorted({rolled_up(key) for key in self.objects() if key.startswith(prefix)})
+        shows_empty = delimiter or not self.has_files(prefix[:prefix.rfind("/") + 1])
+        return sorted({rolled_up(key) for key in self.objects() if key.startswith(prefix)
+                       and (shows_empty or key == prefix or self.directories.get(key, "put") == "put")})
 
 
 @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
@@ -158,8 +165,9 @@ class TwoViews(InDirectory, OnOneCluster):
 
     def compare(self):
         objects, page = self.model.objects(), self.other.get(self.bucket)
-        self.assertEqual(page.all("Contents/Key"), sorted(objects))
-        for key, etag in zip(sorted(objects), page.all("Contents/ETag"), strict=True):
+        keys = self.model.listing("", "")
+        self.assertEqual(page.all("Contents/Key"), keys)
+        for key, etag in zip(keys, page.all("Contents/ETag"), strict=True):
             if (key, etag) not in self.seen:
                 found = self.other.get(f"{self.bucket}/{key}")
                 self.assertEqual(found.headers["etag"], etag)
@@ -170,7 +178,7 @@ class TwoViews(InDirectory, OnOneCluster):
         self.assertEqual(sorted(mounted), sorted([*self.model.files, *self.model.directories]))
         key = self.new_key() + self.random.choice(("", "/"))
         self.expect("200" if key in objects else "404", self.other.ask("HEAD", f"{self.bucket}/{key}"))
-        self.assertEqual(self.other.keys(self.bucket, start_after=key), sorted(one for one in objects if one > key))
+        self.assertEqual(self.other.keys(self.bucket, start_after=key), [one for one in keys if one > key])
         prefix, delimiter = key[:self.random.randrange(5)], self.random.choice(("", "/", "/", "-", "/a"))
         listed = self.other.keys(self.bucket, prefix=prefix, delimiter=delimiter, max_keys=self.random.choice((1, 4)))
         self.assertEqual(listed, self.model.listing(prefix, delimiter), (prefix, delimiter))

@@ -95,10 +95,12 @@ class Files(InDirectory, OnOneCluster):
             self.assertIn("directory bucket", self.expect("501 NotImplemented", answer).one("Message"))
 
     def test_a_delete_prunes_only_parents_that_exist_for_their_keys(self):
-        self.fs("mkdir", f"{self.top}/made")
+        self.fs("mkdir", "-p", *(f"{self.top}/{name}" for name in ("made/empty/too", "bound", "owned", "secret")))
+        self.fs("chown", "7:7", f"{self.top}/owned")
+        self.fs("chmod", "750", f"{self.top}/secret")
         self.s3.put(f"{self.bucket}/put/")
-        kept = ["bound", "limited", "made", "private", "put"]
-        keys = [f"{self.bucket}/{name}/a/b" for name in [*kept, "pruned"]]
+        kept = ["bound", "limited", "owned", "private", "put", "secret"]
+        keys = [f"{self.bucket}/{name}/a/b" for name in [*kept, "made", "pruned"]]
         for key in keys:
             self.s3.put(key)
         self.expect("200", self.s3.serve("nested", f"{self.top}/bound"))
@@ -107,6 +109,64 @@ class Files(InDirectory, OnOneCluster):
         for key in keys:
             self.s3.ok("DELETE", key)
         self.assertEqual(self.paths(), kept)
+
+    def test_a_recursive_listing_has_empty_directories_only_where_it_has_no_files(self):
+        self.fs("mkdir", "-p", f"{self.top}/table/a=1", f"{self.top}/table/a=2", f"{self.top}/hollow/b/c")
+        self.nodes.put(f"{self.top}/table/a=1/part", b"rows")
+        self.assertEqual(self.s3.keys(self.bucket, prefix="table/", delimiter="/"), ["table/a=1/", "table/a=2/"])
+        for prefix, key in ("table/", "table/a=1/part"), ("hollow/", "hollow/b/c/"):
+            self.assertEqual(self.s3.keys(self.bucket, prefix=prefix), [key])
+            self.s3.ok("DELETE", f"{self.bucket}/{key}")
+        self.assertEqual(self.paths(), [])
+
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_a_change_of_metadata_keeps_the_file(self):
+        path = f"{MountTest.mount(self, self.nodes)}/{self.key}"
+
+        def copy(**headers):
+            return self.s3.put(self.key, x_amz_copy_source=self.key, x_amz_metadata_directive="REPLACE", **headers)
+
+        def copy_with_checksum(**headers):
+            answer = copy(x_amz_checksum_algorithm="SHA256", **headers)
+            self.assertEqual(len(answer.one("ChecksumSHA256")), 44)
+            return answer
+
+        def copy_in_parts(**headers):
+            upload, _ = self.s3.begin_upload(self.key, **headers)
+            ranges = (f"bytes=0-{5 * MIB - 1}", f"bytes={5 * MIB}-{os.path.getsize(path) - 1}")
+            return self.s3.complete(self.key, upload, [{"PartNumber": number, "ETag": self.s3.ok(
+                "PUT", self.key, {"uploadId": upload, "partNumber": number}, x_amz_copy_source=self.key,
+                x_amz_copy_source_range=part).one("ETag")} for number, part in enumerate(ranges, 1)])
+
+        with open(path, "ab", 0) as log:
+            log.write(content := LONG[:6 * MIB])
+            os.link(path, f"{path}-link")
+            os.setxattr(path, "user.own", b"kept")
+            for change in copy, copy_with_checksum, copy_in_parts:
+                etag = change(content_type=f"text/{change.__name__}").one("ETag")
+                headers = self.s3.ok("HEAD", self.key).headers
+                self.assertEqual((headers["content-type"], headers["etag"]), (f"text/{change.__name__}", etag))
+                log.write(b"more")
+                os.fsync(log.fileno())
+                self.assertTrue(self.s3.get(self.key).body == (content := content + b"more"), change.__name__)
+        self.assertEqual((os.stat(path).st_nlink, os.getxattr(path, "user.own")), (2, b"kept"))
+        self.assertEqual(self.s3.get(self.bucket, "uploads").all("Upload"), [])
+
+    def test_the_headers_follow_a_rewrite(self):
+        for name, wanted in ("a.HTML", "text/html"), ("a.unknown", "binary/octet-stream"):
+            self.nodes.put(f"{self.top}/{name}", b"text")
+            self.assertEqual(self.s3.get(f"{self.bucket}/{name}").headers["content-type"], wanted)
+        self.s3.put(self.key, "packed", content_encoding="gzip", content_type="text/css")
+        date = self.s3.get(self.key).headers["last-modified"]
+        self.expect("304", self.s3.ask("GET", self.key, if_modified_since=date))
+        for change in (lambda: self.nodes.put(f"/{self.key}", b"plain"), lambda: self.s3.put(self.key, "again"),
+                       lambda: self.fs("mv", f"{self.top}/a.HTML", f"/{self.key}")):
+            change()
+            headers = self.expect("200", self.s3.ask("GET", self.key, if_modified_since=date)).headers
+            self.assertNotIn("content-encoding", headers)
+            self.expect("200", self.s3.ask("GET", self.key, if_range=date, range="bytes=1-"))
+            self.expect("304", self.s3.ask("GET", self.key, if_none_match=headers["etag"]))
+            date = headers["last-modified"]
 
     def test_headers_are_extended_attributes_and_a_write_drops_the_digests(self):
         self.s3.put(self.key, "first", content_type="text/csv", x_amz_meta_md5="of the first", x_amz_tagging="a=b")

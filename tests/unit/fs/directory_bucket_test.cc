@@ -90,6 +90,7 @@ TEST_F(DirectoryBucketTest, reads_the_attributes_of_level_13_and_ignores_invalid
 
 TEST_F(DirectoryBucketTest, a_listing_passes_names_that_are_no_keys_in_bounded_steps) {
     mkdir("/lake/a");
+    create("/lake/a/b");
     for (int i = 0; i < 10'000; ++i) {
         pb::CreateFile request;
         *request.mutable_at() = at(str_cat("/lake/a-", i, "\xff"));
@@ -105,7 +106,7 @@ TEST_F(DirectoryBucketTest, a_listing_passes_names_that_are_no_keys_in_bounded_s
         question.set_key(page.next());
     } while (++pages < 10 && !question.key().empty());
     EXPECT_EQ(pages, 3);
-    EXPECT_EQ(keys, (std::vector<std::string>{"a/", "file"}));
+    EXPECT_EQ(keys, (std::vector<std::string>{"a/b", "file"}));
 }
 
 }  // namespace
