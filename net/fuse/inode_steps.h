@@ -25,7 +25,7 @@ class InodeSteps {
  public:
     using Done = std::function<void(pb::KernelReply reply)>;
 
-    // The session must be mounted on `directory`, and outlive this object. Throws std::runtime_error if it cannot start.
+    // The session must be mounted on `directory` and outlive this object. Throws std::runtime_error on failure.
     InodeSteps(event_base* base, fuse_session* session, std::string directory);
     ~InodeSteps();  // Waits for the steps in progress, so the file system must be unmounted or idle.
     InodeSteps(const InodeSteps&) = delete;
