@@ -6,6 +6,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
 #include "runtime/lanes.h"
+#include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/planted.h"
@@ -308,8 +309,14 @@ void Dispatcher::deliver(Message message) {
     if (message->reply_to() != 0 && !close_request(message)) return;
     if (to.actor == pb::ACTOR_EXTERNAL) {
         if (message->has_peer_view()) return adopt_view(std::move(*message->mutable_peer_view()));
-        outside_inbox_.push_back(std::move(message));
-        return;
+        LoopScheduler* scheduler = LoopScheduler::current();
+        const auto request = outside_done_.find(message->reply_to());
+        if (scheduler == nullptr || request == outside_done_.end()) return outside_inbox_.push_back(std::move(message));
+        request->second.reply = std::move(message);
+        return scheduler->post(request->second.work_class, [this, id = request->first] {
+            const auto ended = outside_done_.extract(id);
+            ended.mapped().done(std::move(*ended.mapped().reply));
+        });
     }
     const bool is_peer_news =
         message->has_peer_up() || message->has_peer_down() || (message->has_peer_view() && to.actor == pb::ACTOR_RAFT);
@@ -426,50 +433,56 @@ void Dispatcher::count_drop(std::string_view reason, const Message& message) {
 
 // --- Turns
 
+// Each round gives one slice to a busy actor, and the rest of the budget to the others. Virtual time stands still during
+// a round, so no simulated actor is ever busy.
 bool Dispatcher::run(size_t messages_max, uint64_t budget_us) {
+    if (!outside_inbox_.empty()) run_outside_inbox();
     const uint64_t started_us = clock_.monotonic_us();
     turn_now_us_ = started_us;
     turn_own_wall_us_ = clock_.wall_us();
     turn_wall_us_ = peers_.confirmed_wall_us(turn_own_wall_us_, started_us);
-    run_outside_inbox();
-    size_t done = 0;
-    while (!ready_.empty() && done < messages_max && !stop_reason_) {
-        Cell& cell = *ready_.take_front();
-        size_t taken = 0;
-        pb::Envelope::BodyCase last = pb::Envelope::BODY_NOT_SET;
-        const size_t batch = std::min(kMessagesPerActorAndTurn, messages_max - done);
-        while (taken < batch && !stop_reason_) {
-            RingQueue<Message>& lane = cell.control.empty() ? cell.data : cell.control;
-            if (lane.empty()) break;
-            Message message = lane.take_front();
-            last = message->body_case();
-            dispatch(cell, std::move(message));
-            taken++;
-        }
-        done += taken;
-        cell.is_ready = !cell.control.empty() || !cell.data.empty();
-        if (cell.is_ready) {
-            ready_.push_back(&cell);
-        } else if (cell.spec.address.instance != 0) {  // There may be thousands, most of them without work.
-            cell.control.shrink();
-            cell.data.shrink();
-        }
-        const uint64_t now_us = clock_.monotonic_us();
-        if (now_us - turn_now_us_ > kSlowTurnUs) {
-            slow_turns_.add();
-            const auto* field = pb::Envelope::descriptor()->FindFieldByNumber(last);
-            const LogLevel level = now_us - turn_now_us_ > kSlowTurnWarningUs ? LogLevel::kWarning : LogLevel::kDebug;
-            logger_.write(level, clock_.wall_us(), actor_name(cell.spec.address.actor),
-                          "slow turn blocked the event loop",
-                          {{"took_us", now_us - turn_now_us_},
-                           {"messages", taken},
-                           {"last", field == nullptr ? std::string("empty") : field->name()}});
-        }
-        turn_now_us_ = now_us;
-        if (now_us - started_us >= budget_us || hurried_) break;
+    const bool had_busy_actor = !busy_.empty();
+    for (size_t done = 0; !ready_.empty() && done < messages_max && !stop_reason_;) {
+        done += run_slice(*ready_.take_front(), messages_max - done);
+        if (turn_now_us_ - started_us >= budget_us || hurried_) break;
     }
+    if (had_busy_actor) run_slice(*busy_.take_front(), messages_max);
     hurried_ = false;
     return has_work() && !stop_reason_;
+}
+
+size_t Dispatcher::run_slice(Cell& cell, size_t messages_max) {
+    const uint64_t started_us = turn_now_us_;
+    uint64_t took_us = 0;
+    size_t taken = 0;
+    pb::Envelope::BodyCase last = pb::Envelope::BODY_NOT_SET;
+    const size_t batch = std::min(kMessagesPerActorAndTurn, messages_max);
+    for (; taken < batch && took_us < LoopScheduler::kSliceUs && !stop_reason_; ++taken) {
+        RingQueue<Message>& lane = cell.control.empty() ? cell.data : cell.control;
+        if (lane.empty()) break;
+        Message message = lane.take_front();
+        last = message->body_case();
+        dispatch(cell, std::move(message));
+        took_us = clock_.monotonic_us() - started_us;
+    }
+    cell.is_ready = !cell.control.empty() || !cell.data.empty();
+    if (cell.is_ready) {
+        (took_us < LoopScheduler::kSliceUs ? ready_ : busy_).push_back(&cell);
+    } else if (cell.spec.address.instance != 0) {  // There may be thousands, most of them without work.
+        cell.control.shrink();
+        cell.data.shrink();
+    }
+    if (took_us > kSlowTurnUs) {
+        slow_turns_.add();
+        const auto* field = pb::Envelope::descriptor()->FindFieldByNumber(last);
+        const LogLevel level = took_us > kSlowTurnWarningUs ? LogLevel::kWarning : LogLevel::kDebug;
+        logger_.write(level, clock_.wall_us(), actor_name(cell.spec.address.actor), "slow turn blocked the event loop",
+                      {{"took_us", took_us},
+                       {"messages", taken},
+                       {"last", field == nullptr ? std::string("empty") : field->name()}});
+    }
+    turn_now_us_ = started_us + took_us;
+    return taken;
 }
 
 // Only the PeerMonitor sees the machine's own clock, which it compares with those of the peers.

@@ -7,12 +7,17 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "runtime/loop_scheduler.h"
+
 namespace sandstore {
 
 namespace {
 
 constexpr size_t kMessagesPerRound = 256;
-constexpr uint64_t kRoundBudgetUs = 1'000;
+
+bool has_queued_steps() {
+    return LoopScheduler::current() != nullptr && LoopScheduler::current()->has_work();
+}
 
 uint64_t read_clock(clockid_t clock) {
     timespec time{};
@@ -88,7 +93,14 @@ void EventRuntime::arm_timer(uint64_t at_us) {
 
 bool EventRuntime::deliver() {
     dispatcher_.fire_due();
-    return dispatcher_.run(kMessagesPerRound, kRoundBudgetUs);
+    LoopScheduler* scheduler = LoopScheduler::current();
+    if (scheduler == nullptr) return dispatcher_.run(kMessagesPerRound, LoopScheduler::kActorsBudgetUs);
+    // A request passes through many actors, with polls in between (PortHost::hurry), and must not wait for a slice at each.
+    if (!dispatcher_.has_light_work() || !scheduler->have_actors_time_left()) scheduler->run_slice();
+    const uint64_t started_us = clock_.monotonic_us();
+    const bool messages_left = dispatcher_.run(kMessagesPerRound, LoopScheduler::kActorsBudgetUs);
+    scheduler->charge_actors(clock_.monotonic_us() - started_us);
+    return messages_left || scheduler->has_work();
 }
 
 // One turn of the loop: without waiting when messages are left, else until something happens or is due.
@@ -101,7 +113,7 @@ void EventRuntime::poll(bool messages_left) {
     const bool spins = spin_.expects_work();
     spin_.wait([this] {
         event_base_loop(base_.get(), EVLOOP_ONCE | EVLOOP_NONBLOCK);
-        return dispatcher_.has_work() || stopping_ || due_us() <= clock_.monotonic_us();
+        return dispatcher_.has_work() || has_queued_steps() || stopping_ || due_us() <= clock_.monotonic_us();
     });
     // A callback may have done what run_until() waits for: nobody sleeps right after having spun.
     if (!spins) sleep();

@@ -4,14 +4,14 @@
 #include <thread>
 #include <utility>
 
+#include "runtime/loop_scheduler.h"
+
 namespace sandstore {
 namespace {
 
 constexpr uint64_t kShareMebibyte = uint64_t{1} << 20;
 constexpr uint64_t kGuaranteedShareDivisor = 8;
 constexpr uint64_t kFirstReservationBytesMax = 4 * kShareMebibyte;  // Granted to an idle use, however small its share.
-// Requests that wait are large. Starting many at once would keep the loop from the other services.
-constexpr size_t kGrantsPerLoopTurn = 2;
 constexpr uint64_t kCacheFloorDivisor = 16;
 constexpr uint64_t kCacheStepBytesMax = 32 * kShareMebibyte;  // Evicting more at once would hold up the loop.
 constexpr uint64_t kUnchargedBytesMin = 16 * kShareMebibyte;  // The program itself.
@@ -216,22 +216,16 @@ void NodeMemory::resume_waiters() {
     const auto now = std::chrono::steady_clock::now();
     for (Account& own : accounts_) {
         // A resumed coroutine may queue again, and must not keep the loop here.
-        for (size_t turns = own.waiters.size(), granted = 0; turns > 0 && !own.waiters.empty(); --turns) {
-            if (granted == kGrantsPerLoopTurn) {
-                wake();
-                break;
-            }
+        for (size_t turns = own.waiters.size(); turns > 0 && !own.waiters.empty(); --turns) {
             MemoryWait& first = *own.waiters.front();
-            if (first.try_grant()) {
-                ++granted;
-            } else if (now >= first.deadline_) {
+            if (!first.try_grant()) {
+                if (now < first.deadline_) break;
                 ++own.refusals;
-            } else {
-                break;
             }
             const std::coroutine_handle<> waiter = first.waiter_;
             first.leave_queue();
-            waiter.resume();
+            first.resumption_ = std::make_shared<LoopStep>();
+            first.resumption_->post(first.work_class_, [waiter] { waiter.resume(); });
         }
     }
 }

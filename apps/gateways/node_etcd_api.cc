@@ -46,6 +46,7 @@ bool etcd_api_needs_tls() {
 
 HttpDoor::Options etcd_api_door_options(const DescriptorPlan& descriptors) {
     HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.service = LoopService::kEtcd;
     options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 2, options.connections_max);
     return options;
 }

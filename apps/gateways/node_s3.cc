@@ -134,6 +134,7 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
 
 HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
     HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.service = LoopService::kS3;
     options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 1, options.connections_max);
     return options;
 }

@@ -48,6 +48,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/fault_points.h"
 #include "runtime/library_log.h"
+#include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
 #include "runtime/process_metrics.h"
 #include "runtime/text.h"
@@ -95,6 +96,7 @@ using EventPtr = std::unique_ptr<event, EventFree>;
 struct Node::Parts {
     Parts(const NodeOptions& options, Logger& logger, MetricsRegistry& metrics)
         : library_log(logger),
+          scheduler(system_clock, metrics),
           runtime({.node_id = options.node_id,
                    .clock = options.debug_faults ? &clock : nullptr,
                    .spin_us = options.spin_us},
@@ -113,6 +115,7 @@ struct Node::Parts {
     ShiftedClock clock{faults, system_clock};
 
     std::unique_ptr<Recording> recording;
+    LoopScheduler scheduler;
     EventRuntime runtime;
     Transport* transport = nullptr;  // Owned by the runtime.
     std::unique_ptr<HttpServer> http;

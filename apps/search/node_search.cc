@@ -82,6 +82,7 @@ search::GatewayOptions search_gateway_options(const NodeDoors& node) {
 
 HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
     HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+    options.service = LoopService::kSearch;
     options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 2, options.connections_max);
     return options;
 }

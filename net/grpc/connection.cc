@@ -34,10 +34,12 @@ Connection::Connection(Server& server, HttpExchange& exchange, int socket, Chann
       exchange_(exchange),
       channel_(channel),
       on_end_(std::move(on_end)),
-      next_turn_(exchange.loop(), [this] { turn(false); }),
+      next_turn_(exchange.loop(), [this] { queue_turn(false); }),
       sweep_timer_(exchange.loop(), [this] { sweep(); }),
       stall_timer_(exchange.loop(), [this] { end_stalled_calls(); }) {
-    const auto on_event = [](int, short events, void* self) { connection_at(self).turn((events & EV_READ) != 0); };
+    const auto on_event = [](int, short events, void* self) {
+        connection_at(self).queue_turn((events & EV_READ) != 0);
+    };
     readable_.reset(event_new(exchange.loop(), socket, EV_READ | EV_PERSIST, on_event, this));
     writable_.reset(event_new(exchange.loop(), socket, EV_WRITE, on_event, this));
     open_session();
@@ -146,6 +148,11 @@ void Connection::schedule_turn() {
     if (!is_in_turn_ && output_.empty()) event_active(writable_.get(), EV_WRITE, 0);
 }
 
+void Connection::queue_turn(bool is_readable) {
+    if (is_readable && std::exchange(is_readable_, true)) event_del(readable_.get());  // Until the turn.
+    if (!queued_turn_.is_queued()) queued_turn_.post(work_class_, [this] { turn(std::exchange(is_readable_, false)); });
+}
+
 void Connection::turn(bool is_readable) {
     const auto remove_if_closed = [this](int32_t id) {
         const Stream* stream = find(id);
@@ -154,6 +161,7 @@ void Connection::turn(bool is_readable) {
     is_in_turn_ = true;
     if (output_.empty() && (is_readable || channel_.has_unread())) read();
     for (const int32_t id : std::exchange(ready_, {})) {
+        const WorkClassScope scope(work_class_);
         if (!remove_if_closed(id) && !is_broken_) find(id)->advance();
     }
     if (server_.is_draining_) {

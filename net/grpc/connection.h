@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "net/grpc/server.h"
+#include "runtime/loop_scheduler.h"
 
 namespace sandstore::grpc {
 
@@ -31,6 +32,7 @@ class Connection {
     Stream* find(int32_t id);
     void on_frame(const nghttp2_frame& frame);
     void schedule_turn();
+    void queue_turn(bool is_readable);
     void turn(bool is_readable);
     void read();
     void flush();
@@ -45,6 +47,9 @@ class Connection {
     std::unique_ptr<nghttp2_session, void (*)(nghttp2_session*)> session_{nullptr, nghttp2_session_del};
     EventPointer readable_;
     EventPointer writable_;
+    const WorkClass work_class_ = current_work_class;
+    LoopStep queued_turn_;
+    bool is_readable_ = false;  // For the queued turn.
     LoopTimer next_turn_;
     LoopTimer sweep_timer_;
     LoopTimer stall_timer_;           // Runs while a call waits for the client.

@@ -14,6 +14,7 @@
 
 #include "net/address.h"
 #include "net/http/http_words.h"
+#include "runtime/loop_scheduler.h"
 #include "runtime/node_addresses.h"
 #include "runtime/text.h"
 
@@ -136,6 +137,7 @@ HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
     };
     readable_.reset(event_new(door.net_.base, socket, EV_READ | EV_PERSIST, on_event, this));
     writable_.reset(event_new(door.net_.base, socket, EV_WRITE, on_event, this));
+    const WorkClassScope scope({door.options_.service});
     task_.emplace(serve());
 }
 
@@ -164,8 +166,10 @@ Task<> HttpExchange::serve() {
             idle_since_us_ = door_.net_.host.now_us();
             patience_us_ = door_.options_.unwelcome_patience_us;
             is_serving_ = true;
+            co_await await_loop_turn();
             if (door_.on_request) door_.on_request(*this);
             co_await door_.handler_(*this);
+            current_work_class = {door_.options_.service};
             is_serving_ = is_open_ended_ = false;
             end_request();
             patience_us_ = door_.options_.patience_us;
@@ -368,6 +372,7 @@ void HttpExchange::demand_client() const {
 
 Task<bool> HttpExchange::receive() {
     const bool pauses = bytes_in_turn_ >= kTurnBytes || !parser_->has_head();
+    if (parser_->has_head() && (pauses || head().content_length > kBulkBytes)) current_work_class.is_bulk = true;
     if (pauses && !channel_->has_unread()) co_await wait(EV_READ);
     while (true) {
         // Who has not said yet who they are gets little memory.
@@ -378,6 +383,7 @@ Task<bool> HttpExchange::receive() {
         if (n > 0) {
             input_.append(door_.buffer_, 0, static_cast<size_t>(n));
             note_moved(static_cast<size_t>(n));
+            if (parser_->has_head()) co_await yield_if_slice_is_over();
             co_return true;
         }
         if (errno == EAGAIN) co_await wait(EV_READ);
@@ -385,6 +391,7 @@ Task<bool> HttpExchange::receive() {
 }
 
 Task<> HttpExchange::write(Payload bytes) {
+    co_await await_turn_for_bytes(bytes.size());
     std::vector<iovec> pieces;
     while (!bytes.empty()) {
         if (bytes_in_turn_ >= kTurnBytes) co_await wait(0);
@@ -434,10 +441,10 @@ Task<> HttpExchange::wait(short events) {
         if (events != 0) event_add((events == EV_READ ? readable_ : writable_).get(), nullptr);
         timer_.start_us(events == 0 ? 0 : timeout_us);
         const bool in_time = co_await woken;
-        if (events == 0) co_return;
+        if (events == 0) break;
         if (!in_time && timeout_us == patience_us_) throw ConnectionLost("timeout: the client is too slow");
         patience_us_ -= std::min(patience_us_, door_.net_.host.now_us() - since_us);
-        if (in_time) co_return;
+        if (in_time) break;
         const size_t now_queued = unacknowledged_bytes();
         const bool has_moved = std::exchange(queued_bytes, now_queued) != now_queued;
         if (!slow_memory_.may_wait(use, events == EV_WRITE ? held_bytes : 0, has_moved)) {
@@ -445,6 +452,8 @@ Task<> HttpExchange::wait(short events) {
             throw ConnectionLost("the client has stalled, and other requests need its memory");
         }
     }
+    // A small request is read before it is queued, or each poll would report its socket again.
+    if (events != EV_READ || current_work_class.is_bulk) co_await await_loop_turn();
 }
 
 void HttpExchange::wake(bool in_time) {

@@ -3,6 +3,7 @@
 
 #include "actors/fs/permissions.h"
 #include "net/http/browsers.h"
+#include "runtime/loop_scheduler.h"
 #include "services/access/audit_subject.h"
 #include "services/console/call.h"
 #include "services/http/csrf.h"
@@ -179,7 +180,7 @@ Task<Message> Call::ask(Message request, pb::StatusCode tolerated, const pb::Gro
         audit_change(operation, subject, status);
     }
     if (status.code() != tolerated) demand_ok(status);
-    co_await api.rendering.await_turn(router, reply->ByteSizeLong());
+    co_await await_turn_for_bytes(reply->ByteSizeLong());
     co_return reply;
 }
 

@@ -11,7 +11,7 @@
 #include <memory>
 #include <string>
 
-#include "runtime/async/loop_share.h"
+#include "runtime/async/waiting.h"
 #include "services/access/web_sessions.h"
 #include "services/s3/gateway.h"
 
@@ -48,7 +48,6 @@ class ConsoleApi {
     const Options options;
     std::map<std::string, size_t> in_flight;  // Requests by user, or by address without one.
     uint64_t requests = 0;
-    LoopShare rendering;
     Errands errands;  // Cleanup that outlives its request.
 
  private:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/loop_scheduler.h"
 #include "runtime/text.h"
 #include "services/etcd/call_memory.h"
 
@@ -69,7 +70,7 @@ Task<pb::KeyspaceResult> Call::read(pb::ReadKeyspace request, bool allow_stale) 
 }
 
 Task<> Call::await_turn_for(const pb::KeyspaceResult& result) {
-    return shared.rendering.await_turn(shared.clock, result.ByteSizeLong());
+    return await_turn_for_bytes(result.ByteSizeLong());
 }
 
 Task<> Call::reply(Payload response, int status) {

@@ -90,7 +90,7 @@ class Call {
     // Waits for the memory that the result of a read may take. Throws if there is none in time. What is built from the
     // result is then counted, but not refused. `has_priority`: the read is small, or its call holds earlier pages.
     Task<MemoryReservation> reserve_for_read(size_t bytes, bool has_priority = false);
-    // Call before rendering a result (runtime/async/loop_share.h).
+    // Call before rendering a result (runtime/loop_scheduler.h).
     Task<> await_turn_for(const pb::KeyspaceResult& result);
 
     Shared& shared;

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "net/grpc/stream.h"
-#include "runtime/async/loop_share.h"
+#include "runtime/async/waiting.h"
 #include "services/access/gatekeeper.h"
 #include "services/cluster/service_errors.h"
 #include "services/etcd/keyspace_client.h"
@@ -49,7 +49,6 @@ struct Shared {
     size_t health_watches = 0;
     uint64_t calls = 0;
     const AsyncClock& clock;
-    LoopShare rendering;
     WatchBudget watch_budget;
     // Requests that filled the share would all wait for the memory of their results.
     Semaphore request_bytes{node_memory().share(MemoryUse::kEtcdRequests) / 8 * 3};

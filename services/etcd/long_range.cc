@@ -5,6 +5,7 @@
 
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/keyspace/range_read.h"
+#include "runtime/loop_scheduler.h"
 
 namespace sandstore::etcd {
 namespace {
@@ -122,8 +123,7 @@ Task<bool> write_sorted(Call& call, const Etcd::RangeRequest& request, int64_t r
         call.grow_or_fail(&memory, bytes);
     }
     while (!sorted.empty()) {
-        for (const size_t end = writer->bytes() + LoopShare::kSmallStepBytes;
-             !sorted.empty() && writer->bytes() < end;) {
+        for (const size_t end = writer->bytes() + kBulkBytes / 2; !sorted.empty() && writer->bytes() < end;) {
             auto first = sorted.extract(sorted.begin());
             if (request.keys_only()) first.value().clear_value();
             writer->add(first.value());

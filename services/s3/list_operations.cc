@@ -1,6 +1,7 @@
 // Listings. Markers and tokens are places in the order of keys, and name no row and no range: they stay good whatever
 // is deleted, split or merged meanwhile.
 #include "runtime/crc32c.h"
+#include "runtime/loop_scheduler.h"
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
@@ -15,6 +16,7 @@ using List = ObjectStore::List;
 
 constexpr uint64_t kListedEntryBytes = 3 << 10;  // With a long key: its row, its entry and its XML.
 constexpr uint32_t kListedMax = 1000;
+constexpr int kRenderedPerStep = 100;
 constexpr size_t kTokenCheckBytes = 4;
 
 std::string token_of(std::string_view key) {
@@ -84,7 +86,12 @@ class Page {
     }
 
     Task<> answer(bool with_owner) {
+        int rendered = 0;
         for (const pb::ObjectEntry& entry : found_.entries()) {
+            if (++rendered % kRenderedPerStep == 0) {
+                current_work_class.is_bulk = true;
+                co_await yield_if_slice_is_over();
+            }
             if (!entry.is_prefix()) add_entry(entry, with_owner);
         }
         for (const pb::ObjectEntry& entry : found_.entries()) {
@@ -93,7 +100,7 @@ class Page {
             add_key("Prefix", entry.key());
             xml.close();
         }
-        return call_.answer_document(xml.finish());
+        co_await call_.answer_document(xml.finish());
     }
 
     XmlWriter xml;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "runtime/check.h"
+#include "runtime/loop_scheduler.h"
 #include "search/base/json_memory.h"
 
 namespace sandstore::search {
@@ -101,6 +102,7 @@ Task<> WorkerPool::run_for_task(const std::function<void()>& work) {
     Awaited<bool> finished;
     post(Lane::kRequests, call, [callback = finished.callback()] { callback(true); });
     co_await finished;
+    co_await await_loop_turn();
     if (lender.borrowed->failure) std::rethrow_exception(std::exchange(lender.borrowed->failure, nullptr));
 }
 
