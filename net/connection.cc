@@ -178,6 +178,12 @@ void Connection::set_frame_limits(const FrameLimits& limits) {
     wire_->set_limits(limits);
 }
 
+bool Connection::is_retransmitting() const {
+    tcp_info info{};
+    socklen_t length = sizeof(info);
+    return getsockopt(socket_, IPPROTO_TCP, TCP_INFO, &info, &length) == 0 && info.tcpi_retransmits > 0;
+}
+
 void Connection::count_unread(MemoryBudget* memory) {
     unread_ = memory;
     if (unread_ != nullptr) unread_->add_unread(queued_bytes_);

@@ -84,6 +84,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     size_t queued_messages() const { return queue_.size(); }
     size_t queued_bytes() const { return queued_bytes_; }
     bool mid_frame() const { return wire_->mid_frame(); }
+    bool is_retransmitting() const;  // TCP has timed out, and waits to send the same bytes again.
     uint64_t last_progress_us() const { return std::max(last_read_us_, last_write_us_); }
 
  private:

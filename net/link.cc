@@ -17,12 +17,12 @@ bool names_tls_mismatch(std::string_view error) {
            error.find("does not use TLS") != std::string_view::npos;
 }
 
-std::string_view kind_name(pb::Hello::Kind kind) {
-    switch (kind) {
+std::string_view kind_name(const LinkConfig& config) {
+    switch (config.kind) {
         case pb::Hello::PEER_CONTROL:
             return "control";
         case pb::Hello::PEER_BULK:
-            return "bulk";
+            return config.for_requests ? "requests" : "bulk";
         default:
             return "client";
     }
@@ -82,7 +82,9 @@ void Link::dial() {
     dial.expected_node_id = config_.expected_node_id;
     dial.credentials = options_.credentials;
     dial.wants_proof = options_.gate && options_.gate->is_required();
-    dialer_ = std::make_unique<Dialer>(net_, resolver_, dial, address_, make_hello(config_.kind, names_),
+    pb::Hello hello = make_hello(config_.kind, names_);
+    hello.set_for_requests(config_.for_requests);
+    dialer_ = std::make_unique<Dialer>(net_, resolver_, dial, address_, std::move(hello),
                                        [this](Dialer::Result result) { on_dialed(std::move(result)); });
 }
 
@@ -91,6 +93,7 @@ void Link::on_dialed(Dialer::Result result) {
     const bool was_slow = net_.host.now_us() - dialed_us_ >= options_.connect_timeout_us / 2;
     has_timed_out_ = config_.keep_up && !result.connection && was_slow;
     takes_probes_ = result.reply.takes_probes();
+    takes_request_link_ = result.reply.takes_request_link();
     // A client whose key is refused need not try again.
     if (result.reply.status().code() == pb::STATUS_EPERM && !config_.keep_up) {
         for (Message& message : std::exchange(pending_, {})) {
@@ -115,12 +118,12 @@ void Link::on_dialed(Dialer::Result result) {
     problem_.clear();
     net_.log(config_.keep_up ? LogLevel::kInfo : LogLevel::kDebug, "connected",
              {{"peer", config_.node},
-              {"link", kind_name(config_.kind)},
+              {"link", kind_name(config_)},
               {"address", connection_->remote()},
               {"version", result.reply.software_version()}});
     if (!result.tls_problem.empty()) {
         net_.log(config_.keep_up ? LogLevel::kWarning : LogLevel::kDebug, "connected without TLS",
-                 {{"peer", config_.node}, {"link", kind_name(config_.kind)}, {"error", result.tls_problem}});
+                 {{"peer", config_.node}, {"link", kind_name(config_)}, {"error", result.tls_problem}});
     }
     send_pending();
     owner_.on_link_up(*this);
@@ -131,7 +134,7 @@ void Link::dial_failed(const std::string& why, bool peer_absent) {
     if (why != problem_ || (warns && !warned_)) {
         const LogLevel quiet = config_.keep_up ? LogLevel::kInfo : LogLevel::kDebug;
         net_.log(warns ? LogLevel::kWarning : quiet, config_.keep_up && !warns ? "waiting for peer" : "cannot connect",
-                 {{"peer", config_.node}, {"link", kind_name(config_.kind)}, {"error", why}});
+                 {{"peer", config_.node}, {"link", kind_name(config_)}, {"error", why}});
         problem_ = why;
         warned_ = warns;
     }
@@ -168,7 +171,7 @@ void Link::on_closed(Connection& connection, const std::string& why) {
     grace_end_us_ = net_.host.now_us() + options_.peer_restart_grace_us;
     connection_.reset();
     net_.log(config_.keep_up ? level : LogLevel::kDebug, "connection lost",
-             {{"peer", config_.node}, {"link", kind_name(config_.kind)}, {"error", why}});
+             {{"peer", config_.node}, {"link", kind_name(config_)}, {"error", why}});
     wait_and_retry();
     owner_.on_link_down(*this, why);
 }

@@ -31,6 +31,7 @@ class LinkOwner {
 struct LinkConfig {
     std::string node;  // "node-2", or "@host:port".
     pb::Hello::Kind kind = pb::Hello::CLIENT;
+    bool for_requests = false;        // As in Hello.
     bool keep_up = true;              // Dials by itself, again and again.
     bool wait_for_connection = true;  // Messages wait while it dials; otherwise they come back.
     std::string expected_node_id;     // Who must answer; empty: anybody.
@@ -51,8 +52,10 @@ class Link : private ConnectionOwner {
     void retry_now();                              // There is reason to believe that it works now.
     void connect() { dial(); }                     // An idle link, before it has anything to send.
     void send(Message message);
-    std::vector<Message> take_pending(pb::ActorKind to);  // Those that wait for the connection.
-    bool takes_probes() const { return takes_probes_; }   // From the latest handshake.
+    std::vector<Message> take_pending(pb::ActorKind to);             // Those that wait for the connection.
+    bool takes_probes() const { return takes_probes_; }              // From the latest handshake.
+    bool takes_request_link() const { return takes_request_link_; }  // Likewise.
+    bool is_retransmitting() const { return connection_ && connection_->is_retransmitting(); }
 
     const std::string& node() const { return config_.node; }
     pb::Hello::Kind kind() const { return config_.kind; }
@@ -87,6 +90,7 @@ class Link : private ConnectionOwner {
     State state_ = State::kIdle;
     std::string server_id_;  // From the latest handshake.
     bool takes_probes_ = false;
+    bool takes_request_link_ = false;
     uint64_t dialed_us_ = 0;
     bool has_timed_out_ = false;  // The last attempt to connect, so messages do not wait for the next one.
     std::string address_;

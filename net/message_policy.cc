@@ -274,6 +274,15 @@ bool is_control_message(const pb::Envelope& envelope) {
     }
 }
 
+// Requests and replies are independent of each other, so their size decides. Messages that form a sequence must stay on
+// one connection.
+bool is_bulk_message(const pb::Envelope& envelope, size_t payload_bytes) {
+    constexpr size_t kSmallMessageBytesMax = 32 << 10;
+    if (envelope.chunk_put().has_part() || envelope.has_install_snapshot() || envelope.has_peer_probe()) return true;
+    if (envelope.request_id() == 0 && envelope.reply_to() == 0) return false;
+    return payload_bytes + envelope.ByteSizeLong() > kSmallMessageBytesMax;
+}
+
 std::string refuse_from_client(const pb::Envelope& envelope) {
     if (envelope.has_relay()) return "a client may not send relayed messages";
     if (envelope.reply_to() == 0 && (!envelope.has_shard_call() || is_open_to_clients(envelope.shard_call()))) {

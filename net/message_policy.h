@@ -9,6 +9,8 @@ namespace sandstore {
 
 // Raft's own traffic travels on a connection of its own, so that bulk never delays a heartbeat.
 bool is_control_message(const pb::Envelope& envelope);
+// Of the other messages between nodes, these share the connection for chunks. The rest overtake them on a third one.
+bool is_bulk_message(const pb::Envelope& envelope, size_t payload_bytes);
 
 // Whether a message that came in over a connection may be delivered. Empty: yes; else a sentence saying why not.
 std::string refuse_from_client(const pb::Envelope& envelope);

@@ -198,6 +198,7 @@ void Transport::drain(uint64_t timeout_us, std::function<void()> done) {
 bool Transport::flushed() const {
     for (const auto& [id, peer] : peers_) {
         if (!peer.control->flushed() || !peer.bulk->flushed()) return false;
+        if (peer.requests && !peer.requests->flushed()) return false;
     }
     for (const auto& [name, server] : servers_) {
         if (!server->flushed()) return false;
@@ -332,8 +333,12 @@ void Transport::send_to_peer(Message message) {
         return undeliverable(message, "unknown_node", pb::STATUS_UNAVAILABLE, why);
     }
     Peer& peer = found->second;
-    Link& link = is_control_message(message.envelope()) ? *peer.control : *peer.bulk;
     strip_for_wire(&message.envelope());
+    if (is_control_message(message.envelope())) return peer.control->send(std::move(message));
+    if (!peer.requests || !peer.requests->up()) return peer.bulk->send(std::move(message));
+    // This probe ends a detour. It vouches for both connections, which TCP recovers at different times.
+    if (message->has_peer_probe() && peer.requests->is_retransmitting()) return;
+    Link& link = is_bulk_message(message.envelope(), message.payload.size()) ? *peer.bulk : *peer.requests;
     link.send(std::move(message));
 }
 
@@ -363,6 +368,7 @@ void Transport::add_peer(const std::string& id, const std::string& address) {
     }
     peer.control->set_address(address);
     peer.bulk->set_address(address);
+    if (peer.requests) peer.requests->set_address(address);
 }
 
 std::unique_ptr<Link> Transport::make_link(LinkConfig config) {
@@ -370,16 +376,17 @@ std::unique_ptr<Link> Transport::make_link(LinkConfig config) {
     return std::make_unique<Link>(net_, resolver_, options_, names_, std::move(config), owner);
 }
 
-std::unique_ptr<Link> Transport::make_peer_link(const std::string& id, pb::Hello::Kind kind) {
+std::unique_ptr<Link> Transport::make_peer_link(const std::string& id, pb::Hello::Kind kind, bool for_requests) {
     const bool control = kind == pb::Hello::PEER_CONTROL;
     LinkConfig config;
     config.node = id;
     config.kind = kind;
+    config.for_requests = for_requests;
     config.keep_up = true;
     config.wait_for_connection = !control;  // Raft sends again by itself, and rather something newer.
     config.expected_node_id = id;
     config.retry_max_us = control ? options_.control_retry_max_us : options_.bulk_retry_max_us;
-    config.queue_bytes_max = control ? options_.control_queue_bytes_max : options_.bulk_queue_bytes_max;
+    config.queue_bytes_max = control || for_requests ? options_.control_queue_bytes_max : options_.bulk_queue_bytes_max;
     return make_link(std::move(config));
 }
 
@@ -439,7 +446,12 @@ void Transport::on_link_up(Link& link) {
     if (!first_server_.empty()) end_race(link);
     if (link.kind() != pb::Hello::PEER_CONTROL) return;
     tell_actors_up(link.node());
-    peers_.at(link.node()).bulk->retry_now();
+    Peer& peer = peers_.at(link.node());
+    peer.bulk->retry_now();
+    if (!link.takes_request_link()) return peer.requests.reset();
+    if (!peer.requests) peer.requests = make_peer_link(link.node(), pb::Hello::PEER_BULK, true);
+    peer.requests->set_address(peer.address);
+    peer.requests->retry_now();
 }
 
 void Transport::on_link_down(Link& link, const std::string& why) {

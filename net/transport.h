@@ -16,7 +16,8 @@
 //                     PortHost::node_unreachable when a connection breaks under requests that are under way
 //   what comes in over connections, with from_node set to who is really there: a node id, "~N" or "@host:port"
 //
-// To each peer there are two connections of ours: control for Raft, bulk for all else; replies take the same ways. It
+// To each peer there are three connections of ours: control for Raft, bulk for chunks and other large messages, and one
+// for small requests (message_policy.h); replies take the same ways. Releases before 0.5 have only the first two. It
 // relies on PortHost::deliver() and its like to queue, never to run an actor from inside.
 #pragma once
 
@@ -66,7 +67,9 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
         std::string address;
         std::unique_ptr<Link> control;
         std::unique_ptr<Link> bulk;
-        uint64_t inbound_bulk = 0;  // Number of the connection that the peer's own bulk comes over; 0: none.
+        std::unique_ptr<Link> requests;  // Null unless the peer knows it. While it is down, `bulk` stands in.
+        uint64_t inbound_bulk = 0;       // Number of the connection that the peer's own bulk comes over; 0: none.
+        uint64_t inbound_requests = 0;   // Likewise.
     };
 
     // Messages to the port itself.
@@ -90,7 +93,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     // Peers.
     void add_peer(const std::string& id, const std::string& address);
     std::unique_ptr<Link> make_link(LinkConfig config);
-    std::unique_ptr<Link> make_peer_link(const std::string& id, pb::Hello::Kind kind);
+    std::unique_ptr<Link> make_peer_link(const std::string& id, pb::Hello::Kind kind, bool for_requests = false);
     void learn_address(const std::string& id, const std::string& address);
     void retire_later(const std::string& id);
     void retire_due();

@@ -114,6 +114,7 @@ void Transport::on_inbound_hello(Inbound& inbound) {
     const pb::Hello& hello = inbound.hello();
     pb::HelloReply reply = answer_hello(hello, names_);
     reply.set_takes_probes(options_.has_peer_monitor);
+    reply.set_takes_request_link(options_.takes_request_link);
     if (reply.status().code() == pb::STATUS_OK) *reply.mutable_status() = check_certificate(inbound);
     if (!options_.gate || hello.kind() == pb::Hello::PROBE) return conclude_hello(inbound, std::move(reply));
     if (reply.status().code() == pb::STATUS_OK) {
@@ -185,10 +186,13 @@ void Transport::note_peer_hello(const Inbound& inbound, const pb::Hello& hello) 
         retire_later(known->first);
         found = peers_.find(hello.node_id());
     }
-    if (hello.kind() == pb::Hello::PEER_BULK) found->second.inbound_bulk = inbound.number();
+    Peer& peer = found->second;
+    if (hello.kind() == pb::Hello::PEER_BULK)
+        (hello.for_requests() ? peer.inbound_requests : peer.inbound_bulk) = inbound.number();
     // Who calls is there: no need to wait for the next attempt.
-    found->second.control->retry_now();
-    found->second.bulk->retry_now();
+    peer.control->retry_now();
+    peer.bulk->retry_now();
+    if (peer.requests) peer.requests->retry_now();
 }
 
 void Transport::note_refusal(const Inbound& inbound, const pb::Hello& hello, const pb::Status& status) {
@@ -250,8 +254,8 @@ void Transport::on_inbound_closed(Inbound& inbound, const std::string& why) {
     if (inbound.is_peer()) {
         const std::string node = inbound.node();
         const auto found = peers_.find(node);
-        if (found != peers_.end() && found->second.inbound_bulk == inbound.number()) {
-            found->second.inbound_bulk = 0;
+        if (found != peers_.end() &&
+            (found->second.inbound_bulk == inbound.number() || found->second.inbound_requests == inbound.number())) {
             net_.host.node_unreachable(node, str_cat("lost the connection that carries the node's responses: ", why));
         }
     }

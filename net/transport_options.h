@@ -30,6 +30,7 @@ struct TransportOptions {
 
     // A node's PeerMonitor gets the news about connections, and decides what the other actors hear.
     bool has_peer_monitor = false;
+    bool takes_request_link = false;  // Peers are invited to open a third connection, for small messages.
     // Of a client that any of these servers can send to the leader. If its first connection is slow to come up, the
     // next server is dialed too (RFC 8305), and the waiting requests are redirected to whichever responds first.
     std::vector<std::string> equal_servers = {};

@@ -336,6 +336,8 @@ TransportOptions transport_options_for(const DescriptorPlan& descriptors) {
     const size_t kept = std::min(options.inbound_max / 4, kConnectionsKept);
     options.operators_max = options.inbound_max - kept / 2;
     options.clients_max = options.inbound_max - kept;
+    // Each peer's third connection must not take the place of a client's.
+    options.inbound_max = std::min(options.inbound_max + options.peers_max, descriptors.connections);
     options.accepted_below = descriptors.accepted_below;
     // A silent peer fills its queues. They do not grow on a large node, where longer ones would only add delay.
     const uint64_t queue_bytes = node_memory().limit() / kPeerQueueShareOfMemory;
@@ -455,6 +457,7 @@ std::string Node::listen() {
     transport_options.software_version = version_number();
     transport_options.memory_budget_bytes = options_.memory_budget_bytes;
     transport_options.has_peer_monitor = true;
+    transport_options.takes_request_link = descriptors.connections >= kConnectionsKept;
     transport_options.gate = gates.frames;
     parts_->transport = &runtime.own_port(
         {pb::PORT_TRANSPORT}, std::make_unique<Transport>(runtime.base(), dispatcher, std::move(transport_options)));
