@@ -4,6 +4,7 @@
 #include <cstring>
 #include <new>
 
+#include "runtime/block_crcs.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/trace/envelope_encoder.h"
@@ -56,7 +57,7 @@ struct ChargedFree {
 }  // namespace
 
 void end_charge(const std::shared_ptr<const void>& owner) {
-    if (auto* deleter = std::get_deleter<ChargedFree>(owner)) deleter->charge.give_back();
+    if (auto* deleter = std::get_deleter<ChargedFree>(original_owner(owner))) deleter->charge.give_back();
 }
 
 bool encode_frame(Message& message, uint64_t now_us, EncodedFrame* frame) {
@@ -127,8 +128,7 @@ std::span<const iovec> FrameDecoder::space(size_t bytes_max) {
 void FrameDecoder::received(size_t bytes) {
     if (state_ == State::kPayload) {
         const size_t part = std::min(bytes, payload_missing());
-        payload_crc_ = crc32c({payload_.get() + payload_size_, part}, payload_crc_);
-        payload_size_ += part;
+        add_to_payload(part);
         bytes -= part;
     }
     SANDSTORE_CHECK(bytes <= staging_capacity_ - end_, "bytes=", bytes, " room=", staging_capacity_ - end_);
@@ -222,13 +222,19 @@ FrameDecoder::Next FrameDecoder::read_body() {
     return Next::kMessage;
 }
 
+void FrameDecoder::add_to_payload(size_t bytes) {
+    payload_size_ += bytes;
+    const std::string_view arrived(payload_.get(), payload_size_);
+    extend_block_crcs(arrived, &block_crcs_);
+    if (payload_missing() == 0) payload_crc_ = combine_block_crcs(arrived, block_crcs_);
+}
+
 void FrameDecoder::take_payload_from_staging() {
     while (staged() > 0 && payload_missing() > 0) {
         make_payload_room();
         const size_t part = std::min(staged(), payload_capacity_ - payload_size_);
         std::memcpy(payload_.get() + payload_size_, staging_.get() + begin_, part);
-        payload_crc_ = crc32c({payload_.get() + payload_size_, part}, payload_crc_);
-        payload_size_ += part;
+        add_to_payload(part);
         begin_ += part;
     }
 }
@@ -242,7 +248,8 @@ void FrameDecoder::finish(uint64_t now_us, Message* message) {
         if (limits_.memory != nullptr && !charge_) charge_ = limits_.memory->take(payload_length_, false);
         charge_.arrived();
         const std::string_view bytes(payload_.get(), payload_length_);
-        payload = Payload::view_of(std::shared_ptr<char>(payload_.release(), ChargedFree{std::move(charge_)}), bytes);
+        payload = with_block_crcs({std::shared_ptr<char>(payload_.release(), ChargedFree{std::move(charge_)}), bytes},
+                                  std::exchange(block_crcs_, {}));
     }
     charge_.give_back();
     *message = Message(std::move(envelope_), std::move(payload));

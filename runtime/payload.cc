@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "runtime/check.h"
-#include "runtime/crc32c.h"
 
 namespace sandstore {
 
@@ -105,11 +104,6 @@ bool Payload::operator==(const Payload& other) const {
         if (common == b.size()) theirs++, their_offset = 0;
     }
     return true;
-}
-
-uint32_t crc32c(const Payload& bytes, uint32_t crc) {
-    for (const Payload::Piece& piece : bytes.pieces()) crc = crc32c(piece.bytes, crc);
-    return crc;
 }
 
 }  // namespace sandstore

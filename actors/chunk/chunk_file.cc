@@ -110,7 +110,7 @@ std::vector<uint32_t> block_checksums(const Payload& data) {
         std::string_view rest = piece.bytes;
         while (!rest.empty()) {
             const std::string_view part = rest.substr(0, kChunkBlockBytes - in_block);
-            crc = crc32c(part, crc);
+            crc = crc32c(Payload::view_of(piece.owner, part), crc);  // The owner may know it (block_crcs.h).
             in_block += part.size();
             rest.remove_prefix(part.size());
             if (in_block < kChunkBlockBytes) continue;

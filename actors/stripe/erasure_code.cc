@@ -2,6 +2,9 @@
 
 #include <isa-l/erasure_code.h>
 
+#include <algorithm>
+
+#include "runtime/block_crcs.h"
 #include "runtime/check.h"
 
 namespace sandstore {
@@ -54,11 +57,31 @@ std::vector<Payload> fragments_of(const Payload& bytes, uint32_t data, uint32_t 
     if (length * data > bytes.size()) padded.append(Payload(std::string(length * data - bytes.size(), '\0')));
     std::vector<Payload> fragments;
     fragments.reserve(data + parity);
-    std::vector<std::string_view> views;
-    for (uint32_t i = 0; i < data; ++i) {
-        views.push_back(fragments.emplace_back(padded.slice(i * length, length).flat()).flat_view());
+    for (uint32_t i = 0; i < data; ++i) fragments.push_back(padded.slice(i * length, length));
+    Matrix all = generator(data, data + parity);
+    Matrix tables(size_t{32} * data * parity);
+    ec_init_tables(static_cast<int>(data), static_cast<int>(parity), all.data() + size_t{data} * data, tables.data());
+    std::vector<ChecksummedBuffer> made;
+    for (uint32_t i = 0; i < parity; ++i) made.emplace_back(length);
+    // Each step takes a run that is contiguous in all fragments, so that none of them is copied.
+    std::vector<std::string_view> unread(data);
+    std::vector<size_t> next_piece(data);
+    std::vector<unsigned char*> from(data);
+    std::vector<unsigned char*> to(parity);
+    for (size_t done = 0, run = 0; done < length; done += run) {
+        run = kCrcBlockBytes;
+        for (uint32_t i = 0; i < data; ++i) {
+            if (unread[i].empty()) unread[i] = fragments[i].pieces()[next_piece[i]++].bytes;
+            from[i] = reinterpret_cast<unsigned char*>(const_cast<char*>(unread[i].data()));
+            run = std::min(run, unread[i].size());
+        }
+        for (uint32_t i = 0; i < parity; ++i) to[i] = reinterpret_cast<unsigned char*>(made[i].space().data());
+        ec_encode_data(static_cast<int>(run), static_cast<int>(data), static_cast<int>(parity), tables.data(),
+                       from.data(), to.data());
+        for (std::string_view& rest : unread) rest.remove_prefix(run);
+        for (ChecksummedBuffer& fragment : made) fragment.note_filled(run);
     }
-    for (std::string& fragment : parity_of(views, parity)) fragments.emplace_back(std::move(fragment));
+    for (ChecksummedBuffer& fragment : made) fragments.push_back(fragment.take());
     return fragments;
 }
 

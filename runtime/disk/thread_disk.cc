@@ -18,6 +18,7 @@
 #include <system_error>
 #include <utility>
 
+#include "runtime/block_crcs.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/node_memory.h"
@@ -129,6 +130,7 @@ bool ThreadDisk::answer_from_memory(const Message& request) {
     pb::DiskReply reply;
     Payload read;
     if (!files_->execute_from_memory(request->disk_request(), &reply, &read)) return false;
+    if (read.size() >= kCrcBlockBytes) read = with_block_crcs(read);
     from_memory_.push_back({reply_to(request), message_of(std::move(reply), std::move(read))});
     if (from_memory_.size() > 1) return true;
     event_active(hand_over_event_, EV_TIMEOUT, 0);
@@ -181,6 +183,7 @@ Message ThreadDisk::execute(const Message& request) {
     pb::DiskReply reply;
     try {
         reply = files_->execute(request->disk_request(), request.payload, &read);
+        if (self_.actor == pb::PORT_CHUNK_DISK) read = with_block_crcs(read);
     } catch (const std::bad_alloc&) {
         reply.set_error(ENOMEM);
     }
