@@ -81,6 +81,7 @@ class ReadOperation final : public Operation {
     pb::ClientRead read_;
     std::optional<ExtentCache::Window> window_;  // What is known of it will do, and is asked for as a whole.
     uint64_t asked_us_ = 0;
+    std::optional<pb::QueryResult> hint_;  // For the reply.
     pb::Attributes attributes_;
     bool have_attributes_ = false;
     bool has_changed_ = false;  // Between two pages of extents.
@@ -140,6 +141,7 @@ void ReadOperation::ask_extents(uint64_t offset, Work& work, uint64_t delay_us) 
     }
     extents.set_offset(offset);
     extents.set_length(read_.length() - (offset - read_.offset()));
+    if (!have_attributes_) extents.set_length(std::max(read_.length(), read_.hint_length()));
     if (window_ && !have_attributes_) {
         asked_us_ = work.context.now_us();
         extents.set_offset(window_->offset());
@@ -178,6 +180,7 @@ void ReadOperation::on_extents(CallEnd end, Work& work) {
     }
     const pb::QueryResult& result = end.reply->query_result();
     if (window_ && !have_attributes_ && !result.more()) work.extents.put(*window_, asked_us_, result);
+    if (read_.hint_length() != 0 && !window_ && !have_attributes_ && !result.more()) hint_ = result;
     if (!take_extents(result, work)) return;
     const bool progress = result.extents_size() > 0;
     if (result.more() && progress && planned_ < end_) return ask_extents(planned_, work, 0);
@@ -369,6 +372,7 @@ void ReadOperation::on_no_replica(const Piece& piece, Work& work) {
 void ReadOperation::begin_anew(Work& work, uint64_t delay_us) {
     if (window_) work.extents.forget(*window_);
     ++round_;
+    hint_.reset();
     pieces_.clear();
     last_piece_.clear();
     next_ = under_way_ = done_ = 0;
@@ -398,6 +402,7 @@ void ReadOperation::finish(Work& work) {
     reply.set_content(content_);
     reply.set_bad_copies(bad_copies_);
     reply.set_changed(has_changed_);
+    if (hint_) *reply.mutable_hint() = std::move(*hint_);
     answer(message_of(std::move(reply), std::move(bytes)), work);
 }
 

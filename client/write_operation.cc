@@ -182,7 +182,10 @@ void WriteOperation::start(Work& work) {
 void WriteOperation::store_in_chunks(Work& work) {
     in_log_ = false;
     split(work.chunk_bytes_max);
-    allocate(0, work);
+    if (pieces_.size() != 1 || !place_is_usable(write_.placed().place())) return allocate(0, work);
+    pieces_.front().place = write_.placed().place();
+    pieces_.front().part_bytes = write_.placed().part_bytes();
+    store(0, work);
 }
 
 void WriteOperation::store_uncommitted(Work& work) {

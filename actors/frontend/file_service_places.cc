@@ -90,6 +90,7 @@ void FileService::give_places(const Origin& origin, const pb::AllocateChunks& re
         place->set_allocated_at_us(allocation_time_us(context));
     }
     reply.set_chunk_bytes_max(settings_.chunk_bytes_max());
+    reply.set_checked_coding(request.has_coded_like() && usable_level() >= feature::kCodedWrites);
     if (in_parts) reply.set_part_bytes(settings_.part_bytes());
     answer(origin, pb::STATUS_OK, message_of(std::move(reply)), context);
 }

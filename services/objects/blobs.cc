@@ -8,6 +8,9 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kRenewalsPerDelay = 4;
+constexpr uint64_t kChunksPlacedAheadMax = 4;
+constexpr uint64_t kPlacesKeptUs = 5'000'000;  // Older ones may ignore a node that has failed or filled up.
+constexpr uint64_t kHintedBytesMax = 64 << 20;
 
 }  // namespace
 
@@ -115,6 +118,7 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     Payload content = std::exchange(bytes, {});
     const Semaphore::Permit turn = co_await store_.write_memory().turn_to_store(held);
     if (is_whole_chunk) {
+        co_await allocate_places(offset, content.size());
         const bool is_written = co_await write_stripe(offset, content);
         if (is_written) co_return;
         if (bucket_->is_directory() && !coding_) co_await learn_coding_of_file();
@@ -126,6 +130,11 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     write.set_acknowledge(acknowledge_);
     if (is_whole_chunk && bucket_->is_directory() && coding_ && coding_->data() != 0)
         *write.mutable_coded_like() = served_file();
+    if (is_whole_chunk && !places_.places().empty() && content.size() <= places_.chunk_bytes_max()) {
+        write.mutable_placed()->set_part_bytes(places_.part_bytes());
+        *write.mutable_placed()->mutable_place() = places_.places(0);
+        places_.mutable_places()->DeleteSubrange(0, 1);
+    }
     if (!std::exchange(has_file_, true)) {
         write.set_create(true);
         write.set_mode(kBlobMode);
@@ -133,6 +142,27 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     request.payload = std::move(content);
     const Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
     if (status_of(reply).code() != pb::STATUS_OK) co_await fail_without_file();
+}
+
+// One request to the root group places several chunks, or reveals that the bucket is erasure-coded.
+Task<> BlobWriter::allocate_places(uint64_t offset, uint64_t chunk_bytes) {
+    Router& router = store_.router();
+    if (router.now_us() > placed_us_ + kPlacesKeptUs) places_.clear_places();
+    if (bucket_->is_directory() || router.world().is_outside || chunk_bytes < kCodedDataMin * kCodedPartBytesMin)
+        co_return;
+    if (!places_.places().empty() || (coding_ && coding_->data() != 0)) co_return;
+    const uint64_t chunks = (std::max(expected_bytes_, offset + 1) - offset + chunk_bytes - 1) / chunk_bytes;
+    Message request;
+    pb::AllocateChunks& wanted = *request->mutable_allocate_chunks();
+    wanted.set_count(static_cast<uint32_t>(std::min(chunks, kChunksPlacedAheadMax)));
+    wanted.set_chunk_bytes(chunk_bytes);
+    wanted.set_path(reservation_.path());
+    wanted.set_acknowledge(acknowledge_);
+    if (!coding_) wanted.mutable_coded_like()->set_path(reservation_.path());
+    const Message reply = co_await router.ask_root(std::move(request), pb::STATUS_ENOSPC);
+    places_ = reply->allocate_chunks_reply();
+    placed_us_ = router.now_us();
+    if (places_.has_coding() || places_.checked_coding()) coding_ = places_.coding();
 }
 
 pb::At BlobWriter::served_file() const {
@@ -318,8 +348,10 @@ Task<BlobReader::Piece> BlobReader::next() {
 }
 
 const pb::ObjectPart& BlobReader::seek_part() {
-    while (part_ < object_.parts_size() && offset_ >= object_.parts(part_).size())
+    while (part_ < object_.parts_size() && offset_ >= object_.parts(part_).size()) {
         offset_ -= object_.parts(part_++).size();
+        hint_end_ = 0;
+    }
     if (part_ == object_.parts_size()) fail(kInternalError, "The object's size exceeds the total size of its parts");
     return object_.parts(part_);
 }
@@ -359,6 +391,11 @@ Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_
         // Outside a node, a chunk is read with a ticket, which only comes with its extent.
         if (object_.has_unregistered() && !store_.router().world().is_outside)
             *wanted.mutable_hint() = hint_for(store_.router().world(), object_.unregistered());
+        // A blob never changes. If its chunks have moved, the read asks for the extents again.
+        const bool keeps_extents = !is_file && level_ != pb::CONSISTENCY_ALL && !store_.router().world().is_outside;
+        const uint64_t hint_length = keeps_extents && left_ != 0 ? std::min(length + left_, kHintedBytesMax) : 0;
+        if (offset + length <= hint_end_) *wanted.mutable_hint() = hint_;
+        wanted.set_hint_length(hint_length);
         wanted.set_offset(offset);
         wanted.set_length(length);
         wanted.set_stale(level_ == pb::CONSISTENCY_ONE);
@@ -368,7 +405,12 @@ Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_
         if (found.bad_copies() != 0) store_.repair_soon();
         bool is_read = reply.payload.size() == length;
         if (is_read && is_file) is_read = co_await file_.has_given(found.attributes(), found.changed());
+        if (found.has_hint()) {
+            hint_ = found.hint();
+            hint_end_ = offset + hint_length;
+        }
         if (is_read) co_return std::move(reply.payload);
+        hint_end_ = 0;
         if (level_ != pb::CONSISTENCY_ONE) break;
         level_ = pb::CONSISTENCY_QUORUM;  // The row was newer than what that replica knows of files.
     }

@@ -60,6 +60,7 @@ class BlobWriter {
     Task<> store_chunk();
     Task<> store_piece(bool is_whole_chunk);
     Task<> write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant, bool is_whole_chunk);
+    Task<> allocate_places(uint64_t offset, uint64_t chunk_bytes);
     Task<bool> write_stripe(uint64_t offset, Payload bytes);
     pb::At served_file() const;
     Task<> learn_coding_of_file();
@@ -79,6 +80,8 @@ class BlobWriter {
     uint64_t chunk_begin_ = 0;  // The bytes from here to `stored_` are in temporary chunks.
     bool has_file_ = false;
     std::optional<pb::Coding> coding_;  // Once it is needed. Empty: chunks are replicated.
+    pb::AllocateChunksReply places_;    // For the next replicated chunks.
+    uint64_t placed_us_ = 0;
     std::optional<Task<>> storing_;
 };
 
@@ -114,6 +117,8 @@ class BlobReader {
     uint64_t offset_;  // From the beginning of that part.
     uint64_t left_;
     pb::Consistency level_;
+    pb::QueryResult hint_;  // The extents of the current part, from the last read up to `hint_end_`.
+    uint64_t hint_end_ = 0;
     std::optional<Task<Piece>> ahead_;
 };
 
