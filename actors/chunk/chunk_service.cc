@@ -67,6 +67,7 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     node_id_ = start.node_id();
     chunk_bytes_max_ = start.chunk_bytes_max();
     if (start.memory_bytes() != 0) memory_bytes_ = start.memory_bytes();
+    disks_.set_chunk_count_max(start.chunk_count_max());
     tables_ = TableCache(memory_bytes_ / kTableCacheShare);
     stats_interval_us_ = start.stats_interval_ms() * 1000;
     if (start.disks_size() > static_cast<int>(DiskSet::kDisksMax)) {

@@ -50,6 +50,11 @@ void ChunkService::tell_stats(Context& context) {
 }
 
 pb::Status ChunkService::no_room() const {
+    if (disks_.is_index_full()) {
+        return status_of(pb::STATUS_ENOSPC,
+                         str_cat("the chunk index of node ", node_id_, " is full (", disks_.intact(),
+                                 " chunks); delete files, add nodes, or raise --chunk-index-memory"));
+    }
     return status_of(
         pb::STATUS_ENOSPC,
         str_cat("the disk of node ", node_id_,

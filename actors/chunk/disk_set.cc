@@ -197,6 +197,7 @@ uint64_t DiskSet::holdings_version() const {
 std::optional<uint32_t> DiskSet::choose(uint64_t record_bytes, uint32_t tried, Context& context) {
     constexpr uint64_t kShareBytes = 1 << 20;
     constexpr uint64_t kSharesMax = uint64_t{1} << 40;  // Also where the room is not known yet.
+    if (is_index_full()) return std::nullopt;
     std::vector<std::pair<uint32_t, uint64_t>> possible;
     uint64_t shares = 0;
     for (const bool also_those_with_problems : {false, true}) {
@@ -220,6 +221,7 @@ std::optional<uint32_t> DiskSet::choose(uint64_t record_bytes, uint32_t tried, C
 }
 
 bool DiskSet::has_room(uint64_t record_bytes, Context& context) {
+    if (is_index_full()) return false;
     return std::ranges::any_of(
         disks_, [&](const auto& disk) { return takes_chunks(*disk) && disk->space.has_room(record_bytes, context); });
 }
@@ -442,7 +444,9 @@ void DiskSet::describe(pb::ChunkStats* stats) const {
     if (any_takes_writes) stats->clear_problem();
     stats->set_disk_total_bytes(total);
     stats->set_disk_free_bytes(free);
-    stats->set_disk_reserve_bytes(reserve);
+    // With a full index none of the free space is for chunks, so placement and rebalancing avoid the node.
+    stats->set_disk_reserve_bytes(is_index_full() ? std::max(reserve, free) : reserve);
+    stats->set_chunk_count_max(chunk_count_max_);
 }
 
 void DiskSet::show(MetricsRegistry& metrics) const {

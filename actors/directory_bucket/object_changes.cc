@@ -144,7 +144,7 @@ class FileObjectChange {
     // --- Putting
 
     Outcome put(const pb::ObjectVersion& object) {
-        if (Outcome outcome = tree_.may_put(place_, object.size()); !outcome.ok()) return outcome;
+        if (Outcome outcome = tree_.may_put(place_, object.size(), when_.level); !outcome.ok()) return outcome;
         // An upload ends in a later entry of another group, so its completion can arrive twice.
         if (object.upload() != 0 && object.upload() == current_.upload() && object.etag() == current_.etag()) {
             files_.fill_attributes(place_.inode, result_->mutable_attributes());

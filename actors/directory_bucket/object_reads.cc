@@ -41,7 +41,7 @@ Outcome read_file_objects(const Namespace& files, const pb::ReadFileObjects& que
     if (read.has_list()) return list_keys(tree, read, result);
     ServedTree::Place place;
     if (Outcome outcome = tree.find(read.key(), &place); !outcome.ok()) return outcome;
-    if (query.has_put_bytes()) return tree.may_put(place, query.put_bytes());
+    if (query.has_put_bytes()) return tree.may_put(place, query.put_bytes(), feature::kLatest);
     const uint64_t version = read.get().version();
     if (!tree.is_object(place.inode) || version > kNullVersion) {
         result->set_refusal(version == kCurrentVersion ? pb::REFUSAL_NO_SUCH_KEY : pb::REFUSAL_NO_SUCH_VERSION);

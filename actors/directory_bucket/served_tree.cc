@@ -106,7 +106,7 @@ Outcome ServedTree::may_remove(uint64_t directory, uint64_t inode) {
     return permissions_.may_take_away({permissions_.reach_directory(directory), reach(directory, inode)});
 }
 
-Outcome ServedTree::may_put(const Place& place, uint64_t bytes) {
+Outcome ServedTree::may_put(const Place& place, uint64_t bytes, uint32_t level) {
     if (place.wants_directory && bytes != 0)
         return {pb::STATUS_EINVAL, "a key that ends with a slash names a directory, which cannot have content"};
     if (place.is_blocked) {
@@ -122,7 +122,7 @@ Outcome ServedTree::may_put(const Place& place, uint64_t bytes) {
         if (const Inode& replaced = files_.inodes().at(place.inode); replaced.links == 1) freed.bytes = replaced.size;
     }
     const uint64_t missing = place.names.size() - place.found;
-    if (files_.inode_count() + missing >= kInodesMax) return pb::STATUS_ENOSPC;
+    if (files_.inode_count() + missing >= inodes_max(level)) return pb::STATUS_ENOSPC;
     return files_.check_room(place.directory, {bytes, missing}, freed, {.level = kDirectoryBucketsLevel});
 }
 

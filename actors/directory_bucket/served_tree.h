@@ -50,7 +50,7 @@ class ServedTree {
     Outcome may_write(uint64_t directory, uint64_t inode);
     Outcome may_remove(uint64_t directory, uint64_t inode);
     // Checks the kinds of files, the permissions and the quotas for a put of `bytes`.
-    Outcome may_put(const Place& place, uint64_t bytes);
+    Outcome may_put(const Place& place, uint64_t bytes, uint32_t level);
     // Sets the owner of what is created in `directory`. A caller with all permissions and no uid acts for its owner.
     void choose_owner(uint64_t directory, Occasion* when);
 

@@ -143,6 +143,11 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
         result->set_usable_total_bytes(capacity.total_bytes(settings_.copies()));
         result->set_usable_free_bytes(capacity.free_bytes(settings_.copies()));
         result->set_copies(nodes_.copies_of(settings_.copies()));
+        if (feature_level_ >= feature::kUnlimitedInodes) {
+            constexpr uint64_t kDiskBytesPerInode = 1024;  // An estimate for `df -i`, which limits nothing.
+            const uint64_t estimate = result->inode_count() + result->usable_free_bytes() / kDiskBytesPerInode;
+            result->set_inodes_max(std::max(result->inodes_max(), estimate));
+        }
         if (const FileCoding coding = coding_of(pending.query.stat_file_system().coding()); is_coded(coding)) {
             result->set_coding_obstacle(
                 placement_.stripe_obstacle(coding.data, coding.parity, Placement::Among::kWritable));

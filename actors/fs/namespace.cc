@@ -200,7 +200,7 @@ Outcome Namespace::make_missing_directories(const pb::MakeDirectory& request, co
         current = next;
     }
     if (!inodes_.at(current).is_directory()) return pb::STATUS_EEXIST;
-    if (inodes_.size() + (path.parts.size() - known) > kInodesMax) return pb::STATUS_ENOSPC;
+    if (inodes_.size() + (path.parts.size() - known) > inodes_max(when.level)) return pb::STATUS_ENOSPC;
     const uint64_t missing = path.parts.size() - known;
     if (missing > 0 && is_removed(current)) return pb::STATUS_ENOENT;
     if (Outcome outcome = check_takes_names(missing == 0 ? 0 : current, when); !outcome.ok()) return outcome;
@@ -224,7 +224,7 @@ Outcome Namespace::make_directory(const pb::MakeDirectory& request, const Occasi
         if (Outcome outcome = locate(request.at(), &place); !outcome.ok()) return outcome;
         if (place.inode != 0) return pb::STATUS_EEXIST;
         if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
-        if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
+        if (inodes_.size() >= inodes_max(when.level)) return pb::STATUS_ENOSPC;
         if (Outcome outcome = check_room(place.parent, {0, 1}, {}, when); !outcome.ok()) return outcome;
         made = add_child(place.parent, place.name, InodeKind::kDirectory, request.mode(), when);
         tell_directory(place.parent, when, result);
@@ -244,7 +244,7 @@ Outcome Namespace::create_file(const pb::CreateFile& request, const Occasion& wh
         if (Outcome outcome = check_is_file(inodes_.at(id)); !outcome.ok()) return outcome;
     } else {
         if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
-        if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
+        if (inodes_.size() >= inodes_max(when.level)) return pb::STATUS_ENOSPC;
         if (Outcome outcome = check_room(place.parent, {0, 1}, {}, when); !outcome.ok()) return outcome;
         id = add_child(place.parent, place.name, InodeKind::kFile, request.mode(), when);
         tell_directory(place.parent, when, result);

@@ -322,13 +322,14 @@ Outcome Namespace::locate_to_write(const pb::CommitExtents& request, Located* pl
     if (Outcome outcome = locate(request.at(), place, AtEnd::kFollow); !outcome.ok()) return outcome;
     if (place->wants_directory) return pb::STATUS_EISDIR;
     if (Outcome outcome = check_changeable(place->parent); !outcome.ok()) return outcome;
-    if (place->inode == 0) return inodes_.size() < kInodesMax ? Outcome() : Outcome(pb::STATUS_ENOSPC);
+    if (place->inode == 0) return {};
     return check_is_file(inodes_.at(place->inode));
 }
 
 Outcome Namespace::commit_extents(const pb::CommitExtents& request, const Occasion& when, pb::MutationResult* result) {
     Located place;
     if (Outcome outcome = locate_to_write(request, &place); !outcome.ok()) return outcome;
+    if (place.inode == 0 && inodes_.size() >= inodes_max(when.level)) return pb::STATUS_ENOSPC;
     // Older logs let `create` write into a snapshot, to a file that was named by its inode.
     if (Outcome outcome = check_changeable(place.inode); !outcome.ok() && when.level >= kIdentitiesLevel)
         return outcome;

@@ -65,7 +65,7 @@ Outcome Namespace::lease_file(const pb::LeaseFile& request, const Occasion& when
 
 // Where it is to be published says how many copies there shall be, until it has its name.
 Outcome Namespace::make_upload(const pb::At& target, const Occasion& when, uint64_t* id) {
-    if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
+    if (inodes_.size() >= inodes_max(when.level)) return pb::STATUS_ENOSPC;
     Inode inode;
     inode.links = 0;
     inode.mode = kFileModeDefault;

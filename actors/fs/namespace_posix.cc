@@ -40,7 +40,7 @@ Outcome Namespace::make_node(const pb::MakeNode& request, const Occasion& when, 
     if (place.inode != 0) return pb::STATUS_EEXIST;
     if (place.wants_directory) return pb::STATUS_ENOENT;
     if (Outcome outcome = check_takes_names(place.parent, when); !outcome.ok()) return outcome;
-    if (inodes_.size() >= kInodesMax) return pb::STATUS_ENOSPC;
+    if (inodes_.size() >= inodes_max(when.level)) return pb::STATUS_ENOSPC;
     if (attributes_.bytes() + request.target().size() > attribute_bytes_max(when.level)) {
         return {pb::STATUS_ENOSPC, kAttributesFull};
     }

@@ -19,6 +19,7 @@ Outcome Namespace::publish_in_place(const pb::PublishFile& request, uint64_t upl
     as_write.set_create(true);
     Located place;
     if (Outcome outcome = locate_to_write(as_write, &place); !outcome.ok()) return outcome;
+    if (place.inode == 0 && inodes_.size() >= inodes_max(when.level)) return pb::STATUS_ENOSPC;
     if (place.parent == 0) return {pb::STATUS_EINVAL, "publishing a file requires a parent directory and a name"};
     if (Outcome outcome = check_changeable(place.inode); !outcome.ok()) return outcome;
     if (Outcome outcome = check_takes_names(place.inode == 0 ? place.parent : 0, when); !outcome.ok()) return outcome;

@@ -50,7 +50,7 @@ Outcome Namespace::remove_or_trash(uint64_t parent, std::string_view name, uint6
     }
     uint64_t trash = trash_of(parent);
     const bool is_name_taken = trash == 0 && inodes_.find_entry(parent, kTrash) != 0;
-    if (is_name_taken || inodes_.size() >= kInodesMax) {
+    if (is_name_taken || inodes_.size() >= inodes_max(when.level)) {
         if (when.level < kReservedNamesLevel) {  // Earlier logs delete it permanently.
             remove_for_good(parent, name, child, when);
             return {};

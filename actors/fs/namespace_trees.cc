@@ -133,7 +133,7 @@ Outcome Namespace::check_room_to_copy(uint64_t from, uint64_t to_parent, const O
     if (below.names > kCopiedNamesMax) {
         return {pb::STATUS_EFBIG, "the tree has more than 1000000 files; process its subdirectories one at a time"};
     }
-    if (inodes_.size() + below.names + 2 > kInodesMax) return pb::STATUS_ENOSPC;
+    if (inodes_.size() + below.names + 2 > inodes_max(when.level)) return pb::STATUS_ENOSPC;
     if (attributes_.bytes() >= attribute_bytes_max(when.level)) {
         return {pb::STATUS_ENOSPC, "no space left for extended attributes"};
     }

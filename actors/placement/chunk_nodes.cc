@@ -87,6 +87,7 @@ void ChunkNodes::set_stats(const pb::ChunkStats& stats) {
     if (node == nullptr) return;
     node->has_stats = true;
     node->takes_writes = stats.problem().empty();
+    node->has_full_index = stats.chunk_count_max() != 0 && stats.chunk_count() >= stats.chunk_count_max();
     node->takes_parts = stats.takes_parts();
     node->chunk_bytes = stats.chunk_bytes();
     node->disk_total_bytes = stats.disk_total_bytes();

@@ -86,6 +86,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         ++up;
         up_with_room += !node.full();
         if (node.full()) str_append(&full, full.empty() ? "" : ", ", home.id);
+        if (node.full() && node.has_full_index) full += " (its chunk index: raise --chunk-index-memory)";
     }
     const size_t wanted = std::min<size_t>(wish.copies, homes.size());
     const uint32_t needed = acknowledgements(wish.acknowledge, wanted);

@@ -96,7 +96,7 @@ Outcome BlobRegistry::write(const pb::StoredBlob& stored) {
     if (directory_ == 0) return pb::STATUS_ENOENT;
     const uint64_t id = files_.inodes().find_entry(directory_, to_hex(stored.blob()));
     if (id == 0 ? stored.offset() != 0 : !files_.inodes().at(id).is_file()) return pb::STATUS_ENOENT;
-    if (id == 0 && files_.inode_count() >= kInodesMax) return pb::STATUS_ENOSPC;
+    if (id == 0 && files_.inode_count() >= inodes_max(when_.level)) return pb::STATUS_ENOSPC;
     if (id != 0 && files_.inodes().at(id).extents + 2 * kCodedDataMax > kFileExtentsMax) return pb::STATUS_EFBIG;
     if (has_seen(stored)) return pb::STATUS_ESTALE;
     Extents extents = extents_of(stored);
@@ -142,7 +142,7 @@ void BlobRegistry::open_blocks(const pb::ChangeBlobs& request) {
     at.set_inode(directory_);
     if (grants_.find(GrantTable::kRecall, directory_) != nullptr ||
         grants_.find(GrantTable::kRecall, files_.inodes().at(directory_).parent) != nullptr ||
-        files_.copies_at(at) == 1 || files_.inode_count() + kPendingBlobsMax > kInodesMax ||
+        files_.copies_at(at) == 1 || files_.inode_count() + kPendingBlobsMax > inodes_max(when_.level) ||
         !files_.check_room(directory_, {kBeyondAnyQuota, kBeyondAnyQuota}, {}, when_).ok()) {
         return;
     }

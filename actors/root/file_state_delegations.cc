@@ -126,7 +126,7 @@ bool FileState::may_delegate(uint64_t directory, uint64_t holder, const Occasion
            (namespace_.inodes().at(directory).mode & kOwnerAccess) == kOwnerAccess &&
            namespace_.attributes().find(directory, AttributeTable::kDefaultAcl) == nullptr &&
            namespace_.attributes().find(directory, AttributeTable::kImplicitDirectory) == nullptr &&
-           namespace_.inode_count() + kQuotaMargin.names < kInodesMax &&
+           namespace_.inode_count() + kQuotaMargin.names < inodes_max(when.level) &&
            namespace_.check_room(directory, kQuotaMargin, {}, when).ok() &&
            !GrantConflicts(namespace_, grants_, holder).is_recalled(directory);
 }

@@ -240,6 +240,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
     chunks.set_repair_bytes_per_s(options.repair_bytes_per_s);
     chunks.set_memory_bytes(node_memory().share(MemoryUse::kChunks));
+    chunks.set_chunk_count_max(options.chunk_index_bytes / sizeof(ChunkIndex::Entry));
     send(chunks);
     pb::StartRepairer repairer;
     repairer.set_interval_ms(options.repair_interval_us / 1000);

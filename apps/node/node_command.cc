@@ -85,6 +85,9 @@ DEFINE_string(repair_delay, "10m", "how long a node may be down before its chunk
 // Half of what a hard disk or a network of 1 Gbit/s does: the rest is left to clients.
 DEFINE_string(repair_rate, "64MiB",
               "rate limit for repair and rebalancing traffic into each node, in bytes per second; 0: no limit");
+DEFINE_string(chunk_index_memory, "auto",
+              "memory limit of the chunk index, which takes 40 bytes for each chunk on this node; auto: a third of "
+              "--memory-limit; 0: no limit");
 DEFINE_string(spin, "0",
               "how long to busy-poll for work before sleeping, at most 1ms; lowers latency only if CPUs are idle; 0: "
               "do not poll");
@@ -106,6 +109,7 @@ void open_memory_account(NodeOptions* options) {
     NodeMemory& memory = node_memory();
     memory.set_limit(machine_memory(options->memory_limit_bytes).process_bytes());
     options->memory_budget_bytes = share_from_flag(MemoryUse::kClients, "memory_budget");
+    options->chunk_index_bytes = parse_size(FLAGS_chunk_index_memory).value_or(memory.limit() / 3);
     configure_allocator(options->state_memory_bytes.value_or(0));
 }
 
@@ -144,6 +148,11 @@ const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
 const FlagRule kRepairDelayRule("repair_delay", duration_between(1'000'000, 86'400'000'000));
 const FlagRule kRepairRateRule("repair_rate", size_between(0, uint64_t{1} << 40));
+const FlagRule kChunkIndexMemoryRule("chunk_index_memory",
+                                     {"auto, 0, or a size of at least 1KiB", [](std::string_view text) {
+                                          const uint64_t bytes = parse_size(text).value_or(1);
+                                          return text == "auto" || bytes == 0 || bytes >= 1024;
+                                      }});
 const FlagRule kSpinRule("spin", duration_between(0, 1'000));
 const FlagRule kLogFileSizeRule("log_file_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kLogFilesRule("log_files", number_between(2, 1'000));
@@ -175,12 +184,13 @@ const CommandSpec& spec() {
                    group("Discovery", {&discovery_module()},
                          {"peers", "advertise", "rejoin_removed", "zone", "rack", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
-                   group("Storage", {&chunk_store_module()},
-                         {"snapshot_log_size", "disk_reserve",    "chunk_size",   "inline_size",        "volume_size",
-                          "vacuum_garbage",    "vacuum_rate",     "scrub_rate",   "code_after",         "range_size",
-                          "range_rows",        "repair_interval", "repair_delay", "repair_rate",        "memory_limit",
-                          "memory_budget",     "state_memory",    "state_cache",  "read_damaged_state", "spin",
-                          "keep_copy_on_write"}),
+                   group(
+                       "Storage", {&chunk_store_module()},
+                       {"snapshot_log_size",  "disk_reserve",      "chunk_size",   "inline_size",        "volume_size",
+                        "vacuum_garbage",     "vacuum_rate",       "scrub_rate",   "code_after",         "range_size",
+                        "range_rows",         "repair_interval",   "repair_delay", "repair_rate",        "memory_limit",
+                        "memory_budget",      "state_memory",      "state_cache",  "read_damaged_state", "spin",
+                        "keep_copy_on_write", "chunk_index_memory"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},

@@ -46,7 +46,16 @@ class NodeProblems {
         constexpr const char* kAdvice =
             "Delete data, add a disk or a node, or rebalance if other nodes have more free space.";
         const pb::ChunkStats& chunks = node_.chunks();
-        if (has_full_log(node_) || has_full_chunk_store(node_)) {
+        constexpr uint64_t kIndexWarningPercent = 80;
+        const uint64_t index_percent =
+            chunks.chunk_count_max() == 0 ? 0 : chunks.chunk_count() * 100 / chunks.chunk_count_max();
+        if (index_percent >= kIndexWarningPercent) {
+            add(index_percent < 100 ? "low_space" : "disk_full",
+                str_cat("the chunk index of ", id_, " is ", index_percent, "% full (", chunks.chunk_count(), " of ",
+                        chunks.chunk_count_max(), " chunks)"),
+                "Add a node, delete data, or give this node more memory (--chunk-index-memory).");
+        }
+        if (has_full_log(node_) || (has_full_chunk_store(node_) && index_percent < 100)) {
             add("disk_full",
                 str_cat(id_, " has no disk space for ", has_full_log(node_) ? "its Raft logs" : "new file data"),
                 kAdvice);
