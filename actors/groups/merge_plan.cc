@@ -30,6 +30,7 @@ bool MergePlan::are_small(uint32_t lower, uint32_t upper) const {
     return is_small(a->second.rows() + b->second.rows(), rows_max) &&
            is_small(a->second.bytes() + b->second.bytes(), bytes_max) &&
            is_small(a->second.changes() + b->second.changes(), RangeLoad::kBusyChanges) &&
+           is_small(a->second.reads() + b->second.reads(), RangeLoad::kBusyChanges * RangeLoad::kReadsPerChange) &&
            b->second.bytes() <= kMovedBytesMax;
 }
 

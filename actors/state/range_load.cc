@@ -5,8 +5,24 @@
 
 namespace sandstore {
 
+namespace {
+
+constexpr uint64_t kNoticedReadsMin = 1'000;  // Fewer in a period count as none.
+
+}  // namespace
+
 void RangeLoad::note(std::string_view key) {
     ++now_;
+    sample(key);
+}
+
+bool RangeLoad::note_read(std::string_view key) {
+    if (++reads_now_ < kNoticedReadsMin) return false;
+    if (reads_now_ % kReadsPerChange == 0) sample(key);
+    return true;
+}
+
+void RangeLoad::sample(std::string_view key) {
     if (noted_++ % kSampledOneIn != 0) return;
     const size_t place = noted_ / kSampledOneIn % kSampleMax;
     if (place >= sample_.size()) {
@@ -18,7 +34,9 @@ void RangeLoad::note(std::string_view key) {
 
 void RangeLoad::end_period() {
     changes_ = std::exchange(now_, 0);
-    busy_periods_ = changes_ > kBusyChanges ? busy_periods_ + 1 : 0;
+    reads_ = reads_now_ < kNoticedReadsMin ? 0 : reads_now_;
+    reads_now_ = 0;
+    busy_periods_ = changes_ + reads_ / kReadsPerChange > kBusyChanges ? busy_periods_ + 1 : 0;
     middle_ = busy_periods_ >= kBusyPeriods ? find_middle() : "";
 }
 

@@ -300,8 +300,8 @@ uint64_t StateMachine::answer(Message& request, const ReplyTo& asker, Context& c
             return ReplicatedState::kWorkOfCommand;
         }
         const uint64_t work = state_->answer(request->query(), &result);
-        if (request->query().has_read_keyspace() || !result.mounts().empty())
-            result.set_clock_age_us(context.now_us() - applied_at_us_);
+        if (result.status().code() == pb::STATUS_OK) note_read(request->query(), context);
+        if (request->query().has_read_keyspace()) result.set_clock_age_us(context.now_us() - applied_at_us_);
         if (request->query().has_watch_changes() || result.has_changes()) {
             const pb::Query& query = request->query();
             const pb::WatchChanges& watch = query.has_watch_changes() ? query.watch_changes() : query.with_changes();

@@ -13,10 +13,16 @@ void StateMachine::watch_load(Context& context) {
     context.arm_timer(RangeLoad::kPeriodUs, kLoadTimer);
 }
 
+// The key of an object sorts like its row, and the Balancer moves the cut to the border between two objects.
+void StateMachine::note_read(const pb::Query& query, Context& context) {
+    const std::string& key = query.has_read_rows() ? query.read_rows().range().from() : query.read_objects().key();
+    if (!key.empty() && load_.note_read(key)) watch_load(context);
+}
+
 void StateMachine::on_load_timer(Context& context) {
     watching_load_ = false;
     load_.end_period();
-    if (load_.changes() != 0) watch_load(context);
+    if (load_.changes() != 0 || load_.reads() != 0) watch_load(context);
     report(context);
     pb::GroupShape shape;
     PageWait unused;  // The sizes are set before anything that can miss.
@@ -27,6 +33,7 @@ void StateMachine::on_load_timer(Context& context) {
     own->set_rows(shape.rows());
     own->set_bytes(shape.bytes());
     own->set_changes(load_.changes());
+    own->set_reads(load_.reads());
     if (figures.SerializeAsString() == told_figures_.SerializeAsString()) return;
     told_figures_ = figures;
     context.send(pb::ACTOR_GROUPS, message_of(std::move(figures)));

@@ -34,6 +34,22 @@ TEST(RangeLoad, a_range_that_is_busy_for_long_is_halved) {
     EXPECT_EQ(load.middle(), "");
 }
 
+TEST(RangeLoad, a_range_that_is_busy_with_reads_is_halved) {
+    RangeLoad load;
+    EXPECT_FALSE(load.note_read("500"));
+    for (size_t period = 0; period < RangeLoad::kBusyPeriods; ++period) {
+        EXPECT_EQ(load.middle(), "");
+        for (uint64_t i = 0; i < kBusy * RangeLoad::kReadsPerChange; ++i) load.note_read(spread(i));
+        load.end_period();
+    }
+    EXPECT_GT(load.middle(), "350");
+    EXPECT_LT(load.middle(), "650");
+    load.note_read("500");
+    load.end_period();
+    EXPECT_EQ(load.reads(), 0);
+    EXPECT_EQ(load.middle(), "");
+}
+
 TEST(RangeLoad, the_work_is_halved_and_not_the_keys) {
     RangeLoad load;
     work(&load, RangeLoad::kBusyPeriods, kBusy, [](uint64_t i) { return i % 10 == 0 ? spread(i) : "9" + spread(i); });
