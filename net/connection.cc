@@ -192,6 +192,7 @@ void Connection::count_unread(MemoryBudget* memory) {
 void Connection::close() {
     if (closed_) return;
     closed_ = true;
+    job_.cancel();
     forget_memory();
     if (unread_ != nullptr) unread_->remove_unread(queued_bytes_);
     owner_ = nullptr;
@@ -227,8 +228,7 @@ void Connection::fail(const std::string& why) {
     if (owner != nullptr) owner->on_closed(*this, why);
 }
 
-void Connection::fail_with_errno() {
-    const int error = errno;
+void Connection::fail_with_error(int error) {
     closed_by_peer_ = error == ECONNRESET || error == EPIPE;
     fail(error == EPROTO ? str_cat("TLS: ", channel_->problem()) : std::strerror(error));
 }
@@ -257,6 +257,11 @@ void Connection::on_flush_event(int, short, void* self) {
 // --- Reading
 
 void Connection::read_some() {
+    if (job_.is_active()) {
+        is_read_deferred_ = true;
+        event_del(read_event_.get());
+        return;
+    }
     size_t bytes = 0;
     size_t messages = 0;
     bool drained = false;
@@ -265,6 +270,7 @@ void Connection::read_some() {
         return (bytes < kReadBytesPerTurn && messages < kReadMessagesPerTurn) || channel_->has_unread();
     };
     while (!drained && !waiting_for_memory_ && may_go_on()) {
+        if (uses_jobs_ && wire_->payload_wanted() >= kBulkBytes) return start_read_job();
         const ssize_t n =
             read_once(std::max(kReadBytesPerTurn - std::min(bytes, kReadBytesPerTurn), kReadBytesMin), &drained);
         if (n == 0) {
@@ -273,7 +279,7 @@ void Connection::read_some() {
         }
         if (n < 0 && errno == EINTR) continue;
         if (n < 0 && errno == EAGAIN) break;
-        if (n < 0) return fail_with_errno();
+        if (n < 0) return fail_with_error(errno);
         bytes += static_cast<size_t>(n);
         net_.received_bytes.add(static_cast<uint64_t>(n));
         last_read_us_ = net_.host.now_us();
@@ -327,7 +333,7 @@ void Connection::bad_frame() {
     net_.count_bad_frame(reason);
     net_.log(LogLevel::kWarning, "bad frame, connection closed", {{"from", remote_}, {"reason", reason}});
     // What tells the other side so is sent if it can be at once; nobody waits for it.
-    if (!queue_.empty() && !queue_.front().is_message) write_once();
+    if (!queue_.empty() && !queue_.front().is_message && !job_.is_active()) write_once();
     fail(str_cat("bad frame: ", reason));
 }
 
@@ -363,7 +369,7 @@ void Connection::forget_memory() {
 }
 
 void Connection::update_read_pause() {
-    if (closed_ || closing_when_flushed_) return;
+    if (closed_ || closing_when_flushed_ || job_.is_active()) return;
     const bool pause = must_pause();
     if (pause == reading_paused_) return;
     reading_paused_ = pause;
@@ -428,13 +434,19 @@ void Connection::queue(WireBytes bytes) {
 }
 
 void Connection::write_some() {
+    if (job_.is_active()) return;
+    if (uses_jobs_ && queued_bytes_ >= kBulkBytes) return start_write_job();
     for (int call = 0; call < kWriteCallsPerTurn && !queue_.empty(); call++) {
         const ssize_t n = write_once();
         if (n < 0 && errno == EINTR) continue;
         if (n < 0 && errno == EAGAIN) break;
-        if (n < 0) return fail_with_errno();
+        if (n < 0) return fail_with_error(errno);
         written(static_cast<size_t>(n));
     }
+    end_writing();
+}
+
+void Connection::end_writing() {
     update_read_pause();
     if (!queue_.empty()) return wait_writable();
     if (closing_when_flushed_) return fail("closed after the last message");
@@ -443,21 +455,25 @@ void Connection::write_some() {
 
 ssize_t Connection::write_once() {
     iovec vectors[kWriteVectors];
+    return channel_->write({vectors, gather(vectors, kWriteBytesPerCall)});
+}
+
+size_t Connection::gather(std::span<iovec> vectors, size_t bytes_max) const {
     size_t count = 0;
     size_t bytes = 0;
     size_t piece = front_piece_;
     size_t offset = front_offset_;
-    for (auto item = queue_.begin(); item != queue_.end() && count < kWriteVectors && bytes < kWriteBytesPerCall;
+    for (auto item = queue_.begin(); item != queue_.end() && count < vectors.size() && bytes < bytes_max;
          ++item, piece = 0) {
         const size_t pieces = pieces_of(*item);
-        for (; piece < pieces && count < kWriteVectors && bytes < kWriteBytesPerCall; piece++, offset = 0) {
+        for (; piece < pieces && count < vectors.size() && bytes < bytes_max; piece++, offset = 0) {
             std::string_view part = piece_of(*item, piece);
-            part = part.substr(offset, kWriteBytesPerCall - bytes);
+            part = part.substr(offset, bytes_max - bytes);
             vectors[count++] = {const_cast<char*>(part.data()), part.size()};
             bytes += part.size();
         }
     }
-    return channel_->write({vectors, count});
+    return count;
 }
 
 void Connection::written(size_t bytes) {

@@ -12,10 +12,12 @@
 #include <string>
 
 #include "net/address.h"
+#include "net/bulk_io.h"
 #include "net/channel.h"
 #include "net/event_handle.h"
 #include "net/net_context.h"
 #include "net/wire.h"
+#include "runtime/io_pool.h"
 
 namespace sandstore {
 
@@ -67,6 +69,8 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
 
     void set_owner(ConnectionOwner* owner) { owner_ = owner; }
     void set_frame_limits(const FrameLimits& limits);
+    // After the handshake: large payloads are read and written by I/O jobs, if this thread has a LoopScheduler.
+    void use_io_jobs() { uses_jobs_ = LoopScheduler::current() != nullptr; }
     void set_idle_timeout_us(uint64_t idle_timeout_us);
     // The bytes queued count there from now on, those that are queued already too: answers that somebody does not read.
     void count_unread(MemoryBudget* memory);
@@ -83,7 +87,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     bool failed_at_greeting() const { return greeting_ && !connecting_; }  // Closed: TLS had not been agreed upon.
     size_t queued_messages() const { return queue_.size(); }
     size_t queued_bytes() const { return queued_bytes_; }
-    bool mid_frame() const { return wire_->mid_frame(); }
+    bool mid_frame() const { return job_.is_active() || wire_->mid_frame(); }
     bool is_retransmitting() const;  // TCP has timed out, and waits to send the same bytes again.
     uint64_t last_progress_us() const { return std::max(last_read_us_, last_write_us_); }
 
@@ -106,7 +110,9 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     void queue(WireBytes bytes);
     void queue_bytes(std::string bytes);
     void write_some();
+    size_t gather(std::span<iovec> vectors, size_t bytes_max) const;  // Returns how many it has filled.
     ssize_t write_once();
+    void end_writing();
     void written(size_t bytes);
     void wait_writable();
     bool get_memory();  // False: it waits.
@@ -115,9 +121,18 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     void update_read_pause();
     bool must_pause();
     void fail(const std::string& why);
-    void fail_with_errno();
+    void fail_with_error(int error);
     void check_timeouts();
     void schedule_timeouts();
+
+    // I/O jobs (connection_jobs.cc). While one is active, only it uses the channel, and a read job the wire's input.
+    void start_read_job();
+    void read_payload(size_t bytes_max);
+    void end_read_job();
+    void start_write_job();
+    void end_write_job();
+    void start_job(std::function<void()> work, void (Connection::*end)());
+    void continue_after_job();
 
     NetContext& net_;
     ConnectionOptions options_;
@@ -152,6 +167,11 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     uint64_t last_write_us_ = 0;     // Of progress, or of the queue's becoming non-empty.
     uint64_t frame_began_us_ = 0;    // 0: between frames.
     uint64_t waiting_since_us_ = 0;  // For memory.
+
+    bool uses_jobs_ = false;
+    bool is_read_deferred_ = false;  // The socket became readable during the job, and is not polled until its end.
+    BulkResult job_result_;
+    IoJob job_;
 };
 
 // Puts a socket into the state that all of Sandstore's connections want: no delay, keepalive.

@@ -105,6 +105,7 @@ void Inbound::answer_hello(pb::HelloReply reply) {
         limits.payload_bytes_max = 0;
     }
     connection_->set_frame_limits(limits);
+    if (hello_.kind() != pb::Hello::PEER_CONTROL && !hello_.for_requests()) connection_->use_io_jobs();
     if (limits.memory_waits && net_.memory != nullptr) {
         reply_memory_ = std::make_unique<ReplyMemory>(
             net_.base, *net_.memory, *connection_,

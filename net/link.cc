@@ -111,6 +111,7 @@ void Link::on_dialed(Dialer::Result result) {
     if (!result.connection) return dial_failed(result.error, result.peer_absent);
     connection_ = std::move(result.connection);
     connection_->set_owner(this);
+    if (config_.kind == pb::Hello::PEER_BULK && !config_.for_requests) connection_->use_io_jobs();
     connection_->set_idle_timeout_us(config_.idle_timeout_us);
     state_ = State::kUp;
     server_id_ = result.reply.node_id();

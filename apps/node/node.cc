@@ -47,6 +47,7 @@
 #include "runtime/disk/thread_disk.h"
 #include "runtime/event_runtime.h"
 #include "runtime/fault_points.h"
+#include "runtime/io_pool.h"
 #include "runtime/library_log.h"
 #include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
@@ -117,6 +118,7 @@ struct Node::Parts {
     std::unique_ptr<Recording> recording;
     LoopScheduler scheduler;
     EventRuntime runtime;
+    std::optional<IoPool> io_pool;
     Transport* transport = nullptr;  // Owned by the runtime.
     std::unique_ptr<HttpServer> http;
     std::shared_ptr<void> s3;
@@ -421,6 +423,7 @@ std::string Node::start() {
     parts_->recording = begin_recording(dispatcher, options_, &error);
     if (!error.empty()) return error;
     try {
+        parts_->io_pool.emplace(runtime.base(), options_.io_threads, metrics_);
         if (const std::string problem = listen(); !problem.empty()) return problem;
         add_actors(dispatcher);
         parts_->memory_sampler = std::make_unique<MemorySampler>(runtime.base(), metrics_);

@@ -4,6 +4,7 @@
 #include <gflags/gflags.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
@@ -32,6 +33,7 @@
 #include "net/channel.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
+#include "runtime/io_pool.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
 
@@ -88,6 +90,9 @@ DEFINE_string(repair_rate, "64MiB",
 DEFINE_string(chunk_index_memory, "auto",
               "memory limit of the chunk index, which takes 40 bytes for each chunk on this node; auto: a third of "
               "--memory-limit; 0: no limit");
+DEFINE_string(io_threads, "auto",
+              "number of threads for hashes, TLS, checksums and large transfers; auto: none below 4 CPUs, otherwise "
+              "half of the CPUs, at most 16; 0: the event loop does this work");
 DEFINE_string(spin, "0",
               "how long to busy-poll for work before sleeping, at most 1ms; lowers latency only if CPUs are idle; 0: "
               "do not poll");
@@ -111,6 +116,14 @@ void open_memory_account(NodeOptions* options) {
     options->memory_budget_bytes = share_from_flag(MemoryUse::kClients, "memory_budget");
     options->chunk_index_bytes = parse_size(FLAGS_chunk_index_memory).value_or(memory.limit() / 3);
     configure_allocator(options->state_memory_bytes.value_or(0));
+}
+
+std::optional<size_t> io_threads_from(std::string_view text) {
+    if (text == "auto") return IoPool::default_threads(usable_cpus());
+    size_t threads = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), threads);
+    if (error != std::errc() || end != text.end() || threads > IoPool::kThreadsMax) return std::nullopt;
+    return threads;
 }
 
 const FlagRule kNodeIdRule("node_id", {"letters, digits, '-', '_', '.'; at most 63",
@@ -153,6 +166,8 @@ const FlagRule kChunkIndexMemoryRule("chunk_index_memory",
                                           const uint64_t bytes = parse_size(text).value_or(1);
                                           return text == "auto" || bytes == 0 || bytes >= 1024;
                                       }});
+const FlagRule kIoThreadsRule("io_threads", {"auto, or a number from 0 to 64",
+                                             [](std::string_view text) { return io_threads_from(text).has_value(); }});
 const FlagRule kSpinRule("spin", duration_between(0, 1'000));
 const FlagRule kLogFileSizeRule("log_file_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kLogFilesRule("log_files", number_between(2, 1'000));
@@ -184,13 +199,13 @@ const CommandSpec& spec() {
                    group("Discovery", {&discovery_module()},
                          {"peers", "advertise", "rejoin_removed", "zone", "rack", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
-                   group(
-                       "Storage", {&chunk_store_module()},
-                       {"snapshot_log_size",  "disk_reserve",      "chunk_size",   "inline_size",        "volume_size",
-                        "vacuum_garbage",     "vacuum_rate",       "scrub_rate",   "code_after",         "range_size",
-                        "range_rows",         "repair_interval",   "repair_delay", "repair_rate",        "memory_limit",
-                        "memory_budget",      "state_memory",      "state_cache",  "read_damaged_state", "spin",
-                        "keep_copy_on_write", "chunk_index_memory"}),
+                   group("Storage", {&chunk_store_module()},
+                         {"snapshot_log_size",  "disk_reserve",       "chunk_size",         "inline_size",
+                          "volume_size",        "vacuum_garbage",     "vacuum_rate",        "scrub_rate",
+                          "code_after",         "range_size",         "range_rows",         "repair_interval",
+                          "repair_delay",       "repair_rate",        "memory_limit",       "memory_budget",
+                          "state_memory",       "state_cache",        "read_damaged_state", "spin",
+                          "keep_copy_on_write", "chunk_index_memory", "io_threads"}),
                    group("Logging", {&communicator_module(), &trace_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
@@ -235,6 +250,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.pages_state = FLAGS_state_cache != "all";
     options.reads_damaged_state = FLAGS_read_damaged_state;
     if (FLAGS_state_memory != "auto") options.state_memory_bytes = parse_size(FLAGS_state_memory);
+    options.io_threads = io_threads_from(FLAGS_io_threads).value();
     options.spin_us = parse_duration_us(FLAGS_spin).value();
     options.code_after_us = parse_duration_us(FLAGS_code_after).value();
     options.repair_interval_us = parse_duration_us(FLAGS_repair_interval).value();

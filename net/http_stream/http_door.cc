@@ -14,6 +14,7 @@
 
 #include "net/address.h"
 #include "net/http/http_words.h"
+#include "runtime/io_pool.h"
 #include "runtime/loop_scheduler.h"
 #include "runtime/node_addresses.h"
 #include "runtime/text.h"
@@ -223,10 +224,14 @@ void HttpExchange::end_request() {
 }
 
 Task<> HttpExchange::greet() {
-    for (auto step = channel_->greet(); step != Channel::Greeting::kDone; step = channel_->greet()) {
-        if (step == Channel::Greeting::kFailed) throw ConnectionLost(channel_->problem());
+    if (!channel_->secure()) co_return;
+    Channel::Greeting step = Channel::Greeting::kReading;
+    const std::function<void()> handshake = [&] { step = channel_->greet(); };
+    while (step != Channel::Greeting::kDone) {
         const short events = step == Channel::Greeting::kReading ? EV_READ : EV_WRITE;
         co_await wait(events);
+        co_await run_io_job(handshake);
+        if (step == Channel::Greeting::kFailed) throw ConnectionLost(channel_->problem());
     }
 }
 
@@ -391,7 +396,7 @@ Task<bool> HttpExchange::receive() {
 }
 
 Task<> HttpExchange::write(Payload bytes) {
-    co_await await_turn_for_bytes(bytes.size());
+    if (bytes.size() + unsent_ >= kBulkBytes) co_return co_await write_bulk(std::exchange(bytes, {}));
     std::vector<iovec> pieces;
     while (!bytes.empty()) {
         if (bytes_in_turn_ >= kTurnBytes) co_await wait(0);

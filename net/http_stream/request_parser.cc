@@ -5,6 +5,8 @@
 #define BOOST_DISABLE_ASSERTS  // 1.74 has a wrong one, for a last chunk that comes in pieces.
 #include <boost/beast/http/basic_parser.hpp>
 
+#include "runtime/check.h"
+
 namespace sandstore {
 
 namespace http = boost::beast::http;
@@ -13,6 +15,7 @@ class RequestParser::Reader final : public http::basic_parser<true> {
  public:
     RequestHead head;
     std::string* body = nullptr;
+    uint64_t plain_bytes = 0;  // What is left of a body with a stated length, or of the current chunk.
 
  private:
     using Text = boost::beast::string_view;
@@ -40,19 +43,20 @@ class RequestParser::Reader final : public http::basic_parser<true> {
         head.chunked = coding != head.headers.end();
         if (head.chunked && strcasecmp(coding->second.c_str(), "chunked") != 0)
             error = http::error::bad_transfer_encoding;
-        if (const auto length = content_length()) head.content_length = *length;
+        if (const auto length = content_length()) head.content_length = plain_bytes = *length;
         head.keep_alive = head.keep_alive && keep_alive();
     }
 
     size_t on_body_impl(Text bytes, Error&) override {
-        body->append(bytes.data(), bytes.size());
+        plain_bytes -= bytes.size();
+        if (body != nullptr) body->append(bytes.data(), bytes.size());
         return bytes.size();
     }
     size_t on_chunk_body_impl(uint64_t, Text bytes, Error& error) override { return on_body_impl(bytes, error); }
 
     void on_response_impl(int, Text, int, Error&) override {}
     void on_body_init_impl(const boost::optional<uint64_t>&, Error&) override {}
-    void on_chunk_header_impl(uint64_t, Text, Error&) override {}
+    void on_chunk_header_impl(uint64_t size, Text, Error&) override { plain_bytes = size; }
     void on_finish_impl(Error&) override {}
 
     bool has_head_ = false;
@@ -86,6 +90,7 @@ RequestParser::Result RequestParser::feed(std::string_view* input, std::string* 
     }
     reader_->body = body;
     while (!input->empty() && !is_done() && has_head() == had_head) {
+        if (body == nullptr && plain_body_bytes() > 0) break;
         boost::beast::error_code error;
         input->remove_prefix(reader_->put(boost::asio::const_buffer(input->data(), input->size()), error));
         if (error == http::error::need_more && had_head)
@@ -93,6 +98,17 @@ RequestParser::Result RequestParser::feed(std::string_view* input, std::string* 
         if (error) return Result::kBad;
     }
     return head().headers.size() <= kHeadersMax ? Result::kGood : Result::kTooLarge;
+}
+
+uint64_t RequestParser::plain_body_bytes() const {
+    return reader_->plain_bytes;
+}
+
+void RequestParser::skip_body(std::string_view bytes) {
+    reader_->body = nullptr;
+    boost::beast::error_code error;
+    const size_t taken = reader_->put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
+    SANDSTORE_CHECK(!error && taken == bytes.size(), "taken=", taken, " bytes=", bytes.size());
 }
 
 bool RequestParser::has_head() const {

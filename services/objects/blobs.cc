@@ -1,5 +1,7 @@
 #include "services/objects/blobs.h"
 
+#include <bit>
+
 #include "actors/fs/limits.h"
 #include "runtime/text.h"
 #include "services/objects/chunk_writer.h"
@@ -8,6 +10,7 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kRenewalsPerDelay = 4;
+constexpr uint64_t kUploadBufferBytes = 1 << 20;
 constexpr uint64_t kChunksPlacedAheadMax = 4;
 constexpr uint64_t kPlacesKeptUs = 5'000'000;  // Older ones may ignore a node that has failed or filled up.
 constexpr uint64_t kHintedBytesMax = 64 << 20;
@@ -48,22 +51,39 @@ BlobWriter::BlobWriter(ObjectStore& store, BucketPointer bucket, std::string key
       reservation_(store, bucket_, key_) {}
 
 Task<> BlobWriter::write(std::string_view bytes) {
-    if (memory_.bytes() == 0 && std::max(expected_bytes_, size() + bytes.size()) > kSmallTransferBytes)
+    while (!bytes.empty()) {
+        const std::span<char> free = co_await space(bytes.size());
+        const size_t copied = bytes.copy(free.data(), free.size());
+        note_filled(copied);
+        bytes.remove_prefix(copied);
+    }
+}
+
+Task<std::span<char>> BlobWriter::space(uint64_t coming_bytes) {
+    const uint64_t known_end = std::max(expected_bytes_, size() + coming_bytes);
+    if (memory_.bytes() == 0 && known_end > kSmallTransferBytes)
         co_await reserve_or_slow_down(&memory_, WriteMemory::kUploadBytes);
     if (reservation_.is_reserved()) co_await reservation_.keep();
-    while (!bytes.empty()) {
-        const size_t in_piece = std::max(grant_.bytes(), WriteMemory::kFreeBytes) - piece_.size();
-        const size_t in_chunk = chunk_begin_ + store_.write_memory().chunk_bytes() - size();
+    while (buffer_.space().empty()) {
+        const uint64_t in_piece = std::max(grant_.bytes(), WriteMemory::kFreeBytes) - buffered().size();
+        const uint64_t in_chunk = chunk_begin_ + store_.write_memory().chunk_bytes() - size();
         if (in_chunk == 0) {
             co_await store_chunk();
         } else if (in_piece == 0) {
             co_await make_room();
         } else {
-            const std::string_view taken = bytes.substr(0, std::min(in_piece, in_chunk));
-            piece_ += taken;
-            bytes.remove_prefix(taken.size());
+            // Content of unknown length gets doubling buffers, which end at the borders of checksum blocks.
+            const uint64_t end = known_end == expected_bytes_ || size() == 0 ? known_end : std::bit_ceil(known_end);
+            buffer_ = ChecksummedBuffer(
+                std::min({in_piece, in_chunk, end - size(), kUploadBufferBytes - size() % kUploadBufferBytes}));
         }
     }
+    co_return buffer_.space();
+}
+
+Payload& BlobWriter::buffered() {
+    piece_.append(buffer_.take());
+    return piece_;
 }
 
 // The piece is full, but its chunk is not.
@@ -72,10 +92,7 @@ Task<> BlobWriter::make_room() {
         uint64_t wanted = store_.write_memory().chunk_bytes();
         if (expected_bytes_ > size()) wanted = std::min(wanted, expected_bytes_ - chunk_begin_);
         const bool has_grown = co_await store_.write_memory().grow_to_fill(&grant_, wanted, size());
-        if (has_grown) {
-            piece_.reserve(grant_.bytes());
-            co_return;
-        }
+        if (has_grown) co_return;
     }
     co_await store_piece(false);
 }
@@ -97,8 +114,8 @@ Task<> BlobWriter::store_chunk() {
     wanted.set_length(stored_ - chunk_begin_);
     Message reply = co_await store_.router().ask_root(std::move(request), pb::STATUS_ENOENT);
     if (reply.payload.size() != stored_ - chunk_begin_) co_await fail_without_file();
-    stored_ += piece_.size();
-    reply.payload.append(Payload(std::exchange(piece_, {})));
+    stored_ += buffered().size();
+    reply.payload.append(std::exchange(buffered(), {}));
     co_await write_at(chunk_begin_, std::move(reply.payload), WriteMemory::Grant(), true);
     chunk_begin_ = stored_;
 }
@@ -108,7 +125,7 @@ Task<> BlobWriter::store_piece(bool is_whole_chunk) {
     co_await await_stored();
     co_await reservation_.keep();
     const uint64_t offset = std::exchange(stored_, size());
-    storing_.emplace(write_at(offset, Payload(std::exchange(piece_, {})), std::move(grant_), is_whole_chunk));
+    storing_.emplace(write_at(offset, std::exchange(buffered(), {}), std::move(grant_), is_whole_chunk));
 }
 
 Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant grant, bool is_whole_chunk) {
@@ -242,7 +259,7 @@ Task<> BlobWriter::fail_without_file() {
 bool BlobWriter::takes_inline(pb::ObjectVersion* object) {
     object->set_size(size());
     if (stored_ != 0 || !object->key_check().empty() || size() > store_.inline_bytes_max(bucket_, key_)) return false;
-    object->set_data(piece_);
+    object->set_data(buffered().to_string());
     return true;
 }
 
@@ -272,10 +289,10 @@ Task<> BlobWriter::move_to_blob(pb::ChangeObject* step) {
 Task<pb::ObjectChanged> BlobWriter::put_as_file(pb::ChangeObject step) {
     const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
     const Semaphore::Permit turn = co_await store_.write_memory().turn_to_store(grant_);
-    stored_ = piece_.size();
+    stored_ = buffered().size();
     step.set_key(key_);
     step.mutable_put()->mutable_object()->set_size(stored_);
-    Payload content(std::exchange(piece_, {}));
+    Payload content = std::exchange(buffered(), {});
     const pb::ObjectChanged changed =
         co_await store_.directories().put(bucket_, std::move(step), std::move(content), acknowledge_);
     grant_ = {};
@@ -306,13 +323,13 @@ Task<pb::ObjectChanged> BlobWriter::commit(pb::ChangeObject step) {
 Task<std::optional<pb::ObjectChanged>> BlobWriter::put_in_block(const pb::ChangeObject& step) {
     const WriteMemory::Grant storing = store_.write_memory().note_storing(grant_);
     const Semaphore::Permit turn = co_await store_.write_memory().turn_to_store(grant_);
-    const Payload content(std::exchange(piece_, {}));
+    const Payload content = std::exchange(buffered(), {});
     std::optional<pb::ObjectChanged> changed = co_await store_.blocks().put(bucket_, key_, step, content, acknowledge_);
     if (changed) {
         stored_ = content.size();
         grant_ = {};
     } else {
-        piece_ = content.to_string();
+        piece_ = content;
     }
     co_return changed;
 }

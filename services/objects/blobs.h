@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/objects/stored_blob.h"
+#include "runtime/block_crcs.h"
 #include "services/objects/file_version.h"
 #include "services/objects/object_store.h"
 
@@ -41,8 +42,12 @@ class BlobWriter {
     const std::string& id() const { return reservation_.id(); }
     // A hint at the final size, so that a short blob takes less memory than a whole chunk.
     void expect_size(uint64_t bytes) { expected_bytes_ = bytes; }
-    uint64_t size() const { return stored_ + piece_.size(); }
+    uint64_t size() const { return stored_ + piece_.size() + buffer_.size(); }
     Task<> write(std::string_view bytes);
+    // Writes without a copy. space() returns memory for at least one of the `coming_bytes`, and note_filled() appends
+    // the first `bytes` of it. An I/O job may call the latter, and id() and size().
+    Task<std::span<char>> space(uint64_t coming_bytes);
+    void note_filled(size_t bytes) { buffer_.note_filled(bytes); }
     // A put or a put_part, which gets the content and its size here, once all of it is durable. Throws refusals too.
     Task<pb::ObjectChanged> commit(pb::ChangeObject step);
     // The same in two halves, for who sends the step along with others in between.
@@ -56,6 +61,7 @@ class BlobWriter {
     Task<pb::ObjectChanged> put_as_file(pb::ChangeObject step);
     bool takes_inline(pb::ObjectVersion* object);
     Task<std::optional<pb::ObjectChanged>> put_in_block(const pb::ChangeObject& step);
+    Payload& buffered();  // The bytes from `stored_` on.
     Task<> make_room();
     Task<> store_chunk();
     Task<> store_piece(bool is_whole_chunk);
@@ -74,8 +80,9 @@ class BlobWriter {
     BlobReservation reservation_;
     uint64_t expected_bytes_ = 0;
     MemoryReservation memory_{MemoryUse::kTransfers};  // For the pieces that have no grant.
-    std::string piece_;                                // The bytes from `stored_` on.
-    WriteMemory::Grant grant_;                         // For `piece_`.
+    Payload piece_;                                    // The bytes from `stored_` on,
+    ChecksummedBuffer buffer_;                         // and those that follow them.
+    WriteMemory::Grant grant_;                         // For both.
     uint64_t stored_ = 0;
     uint64_t chunk_begin_ = 0;  // The bytes from here to `stored_` are in temporary chunks.
     bool has_file_ = false;

@@ -7,6 +7,7 @@
 #include "actors/objects/object_keys.h"
 #include "actors/objects/stored_blob.h"
 #include "actors/stripe/erasure_code.h"
+#include "runtime/io_pool.h"
 #include "runtime/message_of.h"
 #include "services/objects/object_store.h"
 
@@ -95,8 +96,11 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
     const Message placed = co_await router_.ask_root(message_of(std::move(request)), pb::STATUS_ENOSPC);
     const auto& places = placed->allocate_chunks_reply().places();
     if (places.empty() || bytes.size() > placed->allocate_chunks_reply().chunk_bytes_max()) co_return std::nullopt;
+    std::vector<Payload> fragments;
+    const std::function<void()> encode = [&] { fragments = fragments_of(bytes, coding.data(), coding.parity()); };
+    co_await run_byte_work(bytes.size(), encode);
     std::vector<Task<Message>> puts;
-    for (Payload& fragment : fragments_of(bytes, coding.data(), coding.parity())) {
+    for (Payload& fragment : fragments) {
         Place place;
         *place.mutable_place() = places[static_cast<int>(puts.size())];
         place.set_fixed(true);

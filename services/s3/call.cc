@@ -50,6 +50,20 @@ Task<std::string> Call::read() {
     }
 }
 
+Task<bool> Call::read_into(std::span<char> buffer, const HttpExchange::Processor& process) {
+    size_t content_bytes = 0;
+    const HttpExchange::Processor decode = [&](std::span<char> bytes) {
+        content_bytes = decoder_->decode_in_place(bytes);
+        process(bytes.first(content_bytes));
+    };
+    const size_t bytes = co_await exchange.read_into(buffer, decode);
+    received_bytes_ += bytes;
+    co_await confirm_rights();
+    if (content_bytes > body_bytes_left_) fail(beyond_, "The request body exceeds the maximum allowed size.");
+    body_bytes_left_ -= content_bytes;
+    co_return bytes != 0;
+}
+
 Task<std::string> Call::read_document(uint64_t bytes_max) {
     expect_body(authorize_document(bytes_max), {400, "MaxMessageLengthExceeded"});
     co_await reserve_for_document(&memory, decoder_->length().value_or(body_bytes_left_));

@@ -87,6 +87,9 @@ class Call {
     void expect_body(uint64_t bytes_max, ErrorCode beyond);
     uint64_t announced_body_bytes() const { return decoder_->length().value_or(0); }
     Task<std::string> read();  // The next bytes; none when it is complete and proven.
+    // For a body over BodyDecoder::kDecodedOnLoopBytesMax: reads into `buffer`, and passes the content at its front to
+    // `process` (HttpExchange::read_into). Returns false at the end. read() still has to prove the body.
+    Task<bool> read_into(std::span<char> buffer, const HttpExchange::Processor& process);
     const Fields& trailers() const { return decoder_->trailers(); }
     Task<std::string> read_document(uint64_t bytes_max = kDocumentBytesMax);  // All of it, checksums compared.
 

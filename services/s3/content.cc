@@ -1,6 +1,7 @@
 #include "services/s3/content.h"
 
 #include "net/http/http_words.h"
+#include "runtime/io_pool.h"
 #include "runtime/text/base64.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/directory_buckets.h"
@@ -11,7 +12,6 @@
 namespace sandstore::s3 {
 namespace {
 
-constexpr size_t kCopiedPerTurn = 512 << 10;
 // A longer body is compared with the bucket's quota before it is stored, and not only at the commit.
 constexpr uint64_t kUncheckedBodyBytesMax = 4 << 20;
 
@@ -143,10 +143,20 @@ Intake::Intake(Call& call, const Fields& claims, pb::ChecksumKind kept)
       check_(claims, kept),
       writer_(call.store, call.bucket, call.request.key, call.acknowledge()) {}
 
+void Intake::absorb(std::span<char> bytes) {
+    check_.add({bytes.data(), bytes.size()});
+    key_.apply(writer_.id(), writer_.size(), bytes);
+    writer_.note_filled(bytes.size());
+}
+
 Task<> Intake::add(std::string bytes) {
-    check_.add(bytes);
-    key_.apply(writer_.id(), writer_.size(), &bytes);
-    co_await writer_.write(bytes);
+    for (size_t at = 0; at < bytes.size();) {
+        std::span<char> space = co_await writer_.space(bytes.size() - at);
+        space = space.first(bytes.copy(space.data(), std::min(space.size(), IoJob::bytes_max()), at));
+        at += space.size();
+        const std::function<void()> work = [this, &space] { absorb(space); };
+        co_await run_byte_work(space.size(), work);
+    }
 }
 
 Task<> Intake::expect_size(uint64_t bytes) {
@@ -160,7 +170,13 @@ Task<> Intake::add_body() {
     if (!head.content_length && !head.chunked)
         fail(kMissingContentLength, "You must provide the Content-Length HTTP header.");
     call_.expect_body(put_bytes_max(call_), kEntityTooLarge);
-    co_await expect_size(call_.announced_body_bytes());
+    const uint64_t length = call_.announced_body_bytes();
+    co_await expect_size(length);
+    const HttpExchange::Processor process = [this](std::span<char> bytes) { absorb(bytes); };
+    for (bool has_more = length > BodyDecoder::kDecodedOnLoopBytesMax; has_more && size() < length;) {
+        const std::span<char> space = co_await writer_.space(length - size());
+        has_more = co_await call_.read_into(space, process);
+    }
     while (true) {
         std::string bytes = co_await call_.read();
         if (bytes.empty()) break;
@@ -177,12 +193,17 @@ Task<> Intake::add_copy(const CopySource& source, uint64_t offset, uint64_t leng
         const BlobReader::Piece piece = co_await reader.next();
         call_.exchange.demand_client();  // It may have tried again, and gone on to write something newer.
         if (piece.bytes.empty()) break;
-        for (size_t at = 0; at < piece.bytes.size(); at += kCopiedPerTurn) {
-            if (at != 0) co_await call_.store.router().world().sleep(0);
-            std::string bytes = piece.bytes.slice(at, kCopiedPerTurn).to_string();
-            co_await call_.exchange.pace(bytes.size());
-            key.apply(piece.blob, piece.offset + at, &bytes);
-            co_await add(std::move(bytes));
+        for (size_t at = 0; at < piece.bytes.size();) {
+            std::span<char> space = co_await writer_.space(piece.bytes.size() - at);
+            space = space.first(std::min({space.size(), piece.bytes.size() - at, IoJob::bytes_max()}));
+            co_await call_.exchange.pace(space.size());
+            const std::function<void()> copy = [&] {
+                piece.bytes.copy_to(at, space);
+                key.apply(piece.blob, piece.offset + at, space);
+                absorb(space);
+            };
+            co_await run_byte_work(space.size(), copy);
+            at += space.size();
         }
     }
 }

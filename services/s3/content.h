@@ -52,6 +52,7 @@ class Intake {
 
  private:
     Task<> expect_size(uint64_t bytes);
+    void absorb(std::span<char> bytes);  // They are at the front of the writer's space. For any thread.
 
     Call& call_;
     const CustomerKey key_;

@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "runtime/io_pool.h"
 #include "services/objects/blob_registration.h"
 #include "services/objects/shared_blob.h"
 #include "services/s3/long_operation.h"
@@ -15,7 +16,6 @@ constexpr uint64_t kSharedRangeBytesMin = 1 << 20;
 // and its ETag instead, because computing the MD5 takes seconds per GiB.
 constexpr uint64_t kRehashedBytesMax = 64 << 20;
 constexpr size_t kPartsSharedInFlightMax = 64;
-constexpr size_t kHashedBytesPerTurn = 512 << 10;
 
 class SharedCopy {
  public:
@@ -145,10 +145,12 @@ class SharedCopy {
             const BlobReader::Piece piece = co_await reader.next();
             call_.exchange.demand_client();
             co_await reservation.keep();
-            for (size_t at = 0; at < piece.bytes.size(); at += kHashedBytesPerTurn) {
-                if (at != 0) co_await call_.store.router().world().sleep(0);
-                const Payload slice = piece.bytes.slice(at, kHashedBytesPerTurn);
-                for (const Payload::Piece& bytes : slice.pieces()) check.add(bytes.bytes);
+            for (size_t at = 0; at < piece.bytes.size(); at += IoJob::bytes_max()) {
+                const Payload slice = piece.bytes.slice(at, IoJob::bytes_max());
+                const std::function<void()> hash = [&] {
+                    for (const Payload::Piece& bytes : slice.pieces()) check.add(bytes.bytes);
+                };
+                co_await run_byte_work(slice.size(), hash);
             }
         }
         check.finish(none);

@@ -1,5 +1,6 @@
 // GetObject, HeadObject, GetObjectAttributes. The gateway has read the version; all that is sent is of that one.
 #include "net/http/http_words.h"
+#include "runtime/io_pool.h"
 #include "runtime/text/base64.h"
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
@@ -75,11 +76,14 @@ void add_attributes(Call& call) {
     add_expiry_header(call, object);
 }
 
-Payload readable(BlobReader::Piece piece, const CustomerKey& key) {
-    if (!key) return std::move(piece.bytes);
-    std::string bytes = piece.bytes.to_string();
-    key.apply(piece.blob, piece.offset, &bytes);
-    return Payload(std::move(bytes));
+Task<> decrypt_piece(BlobReader::Piece* piece, const CustomerKey& key) {
+    std::string bytes;
+    const std::function<void()> decrypt = [&] {
+        bytes = piece->bytes.to_string();
+        key.apply(piece->blob, piece->offset, bytes);
+    };
+    co_await run_byte_work(piece->bytes.size(), decrypt);
+    piece->bytes = Payload(std::move(bytes));
 }
 
 void add_parts(const Call& call, XmlWriter* xml) {
@@ -147,13 +151,15 @@ Task<> send_object(Call& call) {
     BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length,
                       call.reading.level);
     BlobReader::Piece piece = co_await reader.next();
+    if (key) co_await decrypt_piece(&piece, key);
     if (!reader.is_done() && !call.file_lease && can_lease(call)) co_await lease_same_file(call);
     call.exchange.set_memory(MemoryUse::kTransfers, reader.reserved_bytes());
-    co_await call.answer(code, range.length, readable(std::move(piece), key));
+    co_await call.answer(code, range.length, std::exchange(piece.bytes, {}));
     while (!reader.is_done()) {
         piece = co_await reader.next();
+        if (key) co_await decrypt_piece(&piece, key);
         call.exchange.set_memory(MemoryUse::kTransfers, reader.reserved_bytes());
-        co_await call.exchange.send(readable(std::move(piece), key));
+        co_await call.exchange.send(std::exchange(piece.bytes, {}));
     }
 }
 

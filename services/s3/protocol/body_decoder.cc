@@ -1,5 +1,7 @@
 #include "services/s3/protocol/body_decoder.h"
 
+#include <cstring>
+
 #include "runtime/text.h"
 #include "services/objects/errors.h"
 #include "services/policy/request_context.h"
@@ -47,22 +49,30 @@ BodyDecoder::BodyDecoder(const Fields& headers, const Claim* claim, std::shared_
     if (!is_signed_) return;
     hash_ = Hash(pb::CHECKSUM_SHA256);
     previous_ = claim->signature;
+    // Other requests use the cached key on the loop, while an I/O thread may decode this body.
+    if (*length_ > kDecodedOnLoopBytesMax) key_ = std::make_shared<SigningKey>(key_->secret, key_->scope);
 }
 
 std::string BodyDecoder::decode(std::string bytes) {
+    bytes.resize(decode_in_place(bytes));
+    return bytes;
+}
+
+size_t BodyDecoder::decode_in_place(std::span<char> bytes) {
+    std::string_view rest(bytes.data(), bytes.size());
     if (state_ == State::kPlain) {
-        hash_.add(bytes);
-        return bytes;
+        hash_.add(rest);
+        return rest.size();
     }
-    std::string content;
-    content.reserve(bytes.size());
-    for (std::string_view rest = bytes; !rest.empty();) {
+    size_t content_bytes = 0;
+    while (!rest.empty()) {
         const bool is_data = state_ == State::kData;
         const std::string_view taken = rest.substr(0, is_data ? left_ : std::min(rest.find('\n'), rest.size()) + 1);
         rest.remove_prefix(taken.size());
         if (is_data) {
-            content += taken;
             hash_.add(taken);
+            std::memmove(bytes.data() + content_bytes, taken.data(), taken.size());
+            content_bytes += taken.size();
             if ((left_ -= taken.size()) == 0) state_ = State::kDataEnd;
             continue;
         }
@@ -70,7 +80,7 @@ std::string BodyDecoder::decode(std::string bytes) {
             fail(kIncompleteBody, "A chunk header or trailer line is too long.");
         if ((line_ += taken).ends_with('\n')) end_line(trimmed(std::exchange(line_, {}), "\r\n"));
     }
-    return content;
+    return content_bytes;
 }
 
 void BodyDecoder::end_line(std::string_view line) {

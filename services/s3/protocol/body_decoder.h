@@ -10,11 +10,16 @@ namespace sandstore::s3 {
 
 class BodyDecoder {
  public:
+    static constexpr uint64_t kDecodedOnLoopBytesMax = 128 << 10;
+
     // `claim`, proven by `key`, must outlive this; both are null for an anonymous request.
     BodyDecoder(const Fields& headers, const Claim* claim, std::shared_ptr<SigningKey> key);
 
     std::optional<uint64_t> length() const { return length_; }  // Of the content, as announced.
     std::string decode(std::string bytes);                      // In any pieces.
+    // Moves the content to the front of `bytes`, and returns its length. It may run on an I/O thread if length()
+    // exceeds kDecodedOnLoopBytesMax.
+    size_t decode_in_place(std::span<char> bytes);
     void finish();
     const Fields& trailers() const { return trailers_; }
 
@@ -26,7 +31,7 @@ class BodyDecoder {
     void check_signature(std::string_view kind, std::string_view hashes);
 
     const Claim* claim_;
-    const std::shared_ptr<SigningKey> key_;
+    std::shared_ptr<SigningKey> key_;
     State state_ = State::kPlain;
     bool is_signed_ = false;
     bool has_trailers_ = false;

@@ -53,17 +53,17 @@ void CustomerKey::demand_fits(const pb::ObjectVersion& object) const {
         fail(kAccessDenied, "The SSE-C key does not match the key that the object was encrypted with.");
 }
 
-void CustomerKey::apply(std::string_view blob, uint64_t offset, std::string* bytes) const {
+void CustomerKey::apply(std::string_view blob, uint64_t offset, std::span<char> bytes) const {
     if (!*this) return;
     const std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)> cipher(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free);
     const std::string key = derive("blob", blob);
     const std::string counter = big_endian(offset / kBlockBytes, kBlockBytes);
     std::string before(offset % kBlockBytes, '\0');
     bool is_good = EVP_EncryptInit_ex(cipher.get(), EVP_aes_256_ctr(), nullptr, bytes_of(key), bytes_of(counter)) == 1;
-    for (std::string* part : {&before, bytes}) {
+    for (const std::span<char> part : {std::span<char>(before), bytes}) {
+        auto* data = reinterpret_cast<unsigned char*>(part.data());
         int done = 0;
-        is_good = is_good && EVP_EncryptUpdate(cipher.get(), bytes_of(*part), &done, bytes_of(*part),
-                                               static_cast<int>(part->size())) == 1;
+        is_good = is_good && EVP_EncryptUpdate(cipher.get(), data, &done, data, static_cast<int>(part.size())) == 1;
     }
     SANDSTORE_CHECK(is_good, "AES failed");
 }

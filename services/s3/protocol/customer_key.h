@@ -3,6 +3,8 @@
 // Damage is found by the checksums of chunks; this does not protect against somebody who changes those too.
 #pragma once
 
+#include <span>
+
 #include "messages/objects.pb.h"
 #include "net/http_stream/request_parser.h"
 
@@ -19,7 +21,7 @@ class CustomerKey {
     explicit operator bool() const { return !key_.empty(); }
     std::string make_check() const;                           // For ObjectVersion.key_check.
     void demand_fits(const pb::ObjectVersion& object) const;  // Also: that neither has one without the other.
-    void apply(std::string_view blob, uint64_t offset, std::string* bytes) const;  // Either way.
+    void apply(std::string_view blob, uint64_t offset, std::span<char> bytes) const;  // Either way.
     std::string etag(const std::string& md5) const;  // Listings show it to who has no key.
     std::string headers() const;                     // For the answer.
 
