@@ -193,14 +193,16 @@ asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitiz
 	@cmake --build --preset asan --parallel $(JOBS)
 	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests asan -E '^cluster_readme$$' $(ARGS)
 
-# Disk threads, the page store, search's workers, the audit log, the mount and parallel transfers.
+# Disk and I/O threads, the page store, search's workers, the audit log, the mount and parallel transfers.
 THREADED_UNITS := runtime_test net_test search_store_test
-THREADED_SUITES := $(THREADED_UNITS) cluster_(access|paged|transfer) s3_commands search_(documents|queries|operations)
+THREADED_SUITES := $(THREADED_UNITS) cluster_(access|paged|transfer) s3_(commands|transfers) \
+                   search_(documents|queries|operations)
 tsan: setup ## test the multithreaded code under ThreadSanitizer
 	@$(SETUP) --fuzz
 	@$(call configure,tsan,-DSANDSTORE_BUILD=$(OPTIMIZED))
 	@cmake --build --preset tsan --parallel $(JOBS) --target sandstore smoke cluster_load scale_load $(THREADED_UNITS)
-	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests tsan -R "^($$(echo '$(THREADED_SUITES)' | tr ' ' '|'))$$"
+	@SANDSTORE_TEST_PATIENCE_S=120 SANDSTORE_TEST_IO_THREADS=2 \
+	    scripts/run-tests tsan -R "^($$(echo '$(THREADED_SUITES)' | tr ' ' '|'))$$"
 
 fuzz: setup ## fuzz the parsers with libFuzzer; ARGS="--target=frame --seconds=600"
 	@$(SETUP) --fuzz

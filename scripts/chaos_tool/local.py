@@ -13,6 +13,8 @@ NODE_FLAGS = {"debug-faults": "true", "snapshot-log-size": "16MiB"}
 
 
 class LocalNode(harness.Node):
+    io_threads = harness.Node.io_threads or "2"
+
     def __init__(self, cluster, node_id, flags):
         super().__init__(cluster, node_id, **{**NODE_FLAGS, **flags})
         self.proxy_port = harness.free_port()

@@ -199,6 +199,8 @@ class Etcd(Process):
 
 
 class Node(Process):
+    io_threads = os.environ.get("SANDSTORE_TEST_IO_THREADS")
+
     def __init__(self, cluster, node_id, **flags):
         self.node_id = node_id
         self.port, self.http_port = free_port(), free_port()
@@ -212,6 +214,8 @@ class Node(Process):
     def start(self):
         flags = {"node-id": self.node_id, "listen": self.address, "http-listen": f"127.0.0.1:{self.http_port}",
                  "data-dir": self.data_dir, **self.cluster.discovery(), **self.flags}
+        if self.io_threads and self.binary == SANDSTORE:
+            flags.setdefault("io-threads", self.io_threads)
         self.command = [self.binary, "node", *(f"--{name}={value}" for name, value in flags.items())]
         return super().start()
 

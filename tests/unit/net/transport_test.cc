@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "runtime/event_runtime.h"
+#include "runtime/io_pool.h"
 #include "runtime/message_of.h"
 #include "tests/unit/net/net_kit.h"
 
@@ -72,6 +74,43 @@ TEST(Transport, carries_messages_and_payloads_both_ways) {
     EXPECT_EQ(chunk->request_id(), 41u);
     EXPECT_EQ(chunk->from_actor(), pb::ACTOR_FILES);
     EXPECT_EQ(chunk.payload, Payload(std::string(8 << 20, 'c')));
+}
+
+// Chunks move only in I/O jobs, which the test holds back at first. Only node-b offers a connection for requests.
+TEST(Transport, a_small_request_overtakes_chunks_which_keep_their_order) {
+    for (const size_t threads : {0, 2}) {
+        TestLoop loop;
+        const SystemClock clock;
+        MetricsRegistry metrics;
+        LoopScheduler scheduler(clock, metrics);
+        const IoPool pool(loop.base(), threads, metrics);
+        TransportOptions options = TestNode::short_options();
+        options.stall_timeout_us = options.hello_timeout_us = 60'000'000;
+        TestNode a(loop, options);
+        options.takes_request_link = true;
+        TestNode b(loop, options);
+        for (TestNode* node : {&a, &b}) ASSERT_EQ(node->listen(), "");
+        for (TestNode* node : {&a, &b}) node->view({{"node-a", a.address()}, {"node-b", b.address()}});
+        a.start("node-a");
+        b.start("node-b");
+        const auto content = [](uint64_t id) { return std::string(id * 300'001, static_cast<char>(id)); };
+        constexpr uint64_t kChunks = 5;
+        for (uint64_t id = 1; id <= kChunks; ++id) a.send("node-b", pb::ACTOR_CHUNKS, put(content(id)), id);
+        ASSERT_TRUE(loop.until([&] {
+            a.send("node-b", pb::ACTOR_FILES, message_of(pb::Query()), 77);
+            return b.host.find(Body::kQuery) != nullptr;
+        }));
+        EXPECT_EQ(b.host.count(Body::kChunkPut), 0u);
+        ASSERT_TRUE(loop.until([&] {
+            scheduler.run_slice();
+            return b.host.count(Body::kChunkPut) == kChunks;
+        }));
+        uint64_t id = 0;
+        for (const Message& message : b.host.delivered) {
+            if (!message->has_chunk_put()) continue;
+            EXPECT_TRUE(message.payload == Payload(content(++id))) << id;
+        }
+    }
 }
 
 TEST(Transport, keeps_the_order_of_messages_on_a_link) {

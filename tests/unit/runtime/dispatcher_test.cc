@@ -281,6 +281,23 @@ TEST_F(DispatcherTest, who_hurries_has_the_loop_turn_before_the_messages_that_ar
     EXPECT_EQ(order, "ls");
 }
 
+TEST_F(DispatcherTest, a_chain_of_light_turns_waits_for_one_slice_of_a_busy_actor) {
+    std::string order;
+    add(pb::ACTOR_STATE_MACHINE, [&](Message, Context&) {
+        order += 's';
+        clock.now += 500;
+    });
+    add(pb::ACTOR_RAFT, [&](Message, Context& context) {
+        order += 'r';
+        context.send(pb::ACTOR_LOG, message_of(pb::Flush()));
+    });
+    add(pb::ACTOR_LOG, [&](Message, Context&) { order += 'l'; });
+    for (int i = 0; i < 4; ++i) dispatcher.send(pb::ACTOR_STATE_MACHINE, message_of(pb::Flush()));
+    dispatcher.send(pb::ACTOR_RAFT, message_of(pb::Flush()));
+    run();
+    EXPECT_EQ(order, "srlsss");
+}
+
 TEST_F(DispatcherTest, bulk_messages_are_data_and_votes_are_control) {
     EXPECT_EQ(lane_of(pb::Envelope::kRequestVote), Lane::kControl);
     EXPECT_EQ(lane_of(pb::Envelope::kDiskReply), Lane::kControl);

@@ -37,6 +37,21 @@ TEST_P(ErasureCodeTest, each_part_comes_back_from_any_others_that_are_enough) {
     }
 }
 
+TEST_P(ErasureCodeTest, fragments_do_not_depend_on_the_pieces_of_the_payload) {
+    const auto [data, parity] = GetParam();
+    RandomStream random(data, parity);
+    Payload bytes;
+    for (const size_t length : {1, 200'000, 31, 65'536, 100'003}) {
+        std::string piece(length, '\0');
+        for (char& byte : piece) byte = static_cast<char>(random.next());
+        bytes.append(Payload(std::move(piece)));
+    }
+    std::vector<std::string> parts;
+    for (const Payload& fragment : fragments_of(bytes, data, parity)) parts.push_back(fragment.to_string());
+    EXPECT_TRUE(parity_of({parts.begin(), parts.begin() + data}, parity) ==
+                std::vector(parts.begin() + data, parts.end()));
+}
+
 TEST(ErasureCode, a_range_of_a_part_needs_the_same_range_of_the_others_only) {
     const std::vector<std::string> parts = {"abcdefgh", "ijklmnop"};
     const std::string parity = parity_of({parts.begin(), parts.end()}, 1).front();
