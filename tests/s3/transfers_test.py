@@ -40,7 +40,8 @@ class WithThreads(OnOneCluster):
         cls.nodes = harness.Cluster(**{"io-threads": cls.THREADS, "s3-cache": 0, "election-timeout": "2s"})
         cls.addClassCleanup(cls.nodes.close)
         folder = f"{cls.nodes.folder}/certificates"
-        cls.nodes.sandstore("cert", "cluster", f"--dir={folder}", "--nodes=node-1,node-2,node-3", check=True)
+        cls.nodes.sandstore("cert", "cluster", f"--dir={folder}", "--nodes=node-1,node-2,node-3", "--client=root",
+                            check=True)
         for node in cls.nodes.nodes:
             node.flags.update({"tls": "optional", "tls-ca": f"{folder}/ca.crt",
                                "tls-cert": f"{folder}/{node.node_id}.crt", "tls-key": f"{folder}/{node.node_id}.key"})
