@@ -18,6 +18,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kMessagesPerActorAndTurn = 16;
+constexpr uint64_t kActorSliceUs = 1'000;  // A shorter one would break up the batches of Raft and its log.
 constexpr size_t kStaleDuesKept = 4096;
 // Shorter slow turns are only counted: they are normal at start-up and on a busy machine, and cause no election.
 constexpr uint64_t kSlowTurnWarningUs = 100'000;
@@ -457,7 +458,7 @@ size_t Dispatcher::run_slice(Cell& cell, size_t messages_max) {
     size_t taken = 0;
     pb::Envelope::BodyCase last = pb::Envelope::BODY_NOT_SET;
     const size_t batch = std::min(kMessagesPerActorAndTurn, messages_max);
-    for (; taken < batch && took_us < LoopScheduler::kSliceUs && !stop_reason_; ++taken) {
+    for (; taken < batch && took_us < kActorSliceUs && !stop_reason_; ++taken) {
         RingQueue<Message>& lane = cell.control.empty() ? cell.data : cell.control;
         if (lane.empty()) break;
         Message message = lane.take_front();
@@ -467,7 +468,7 @@ size_t Dispatcher::run_slice(Cell& cell, size_t messages_max) {
     }
     cell.is_ready = !cell.control.empty() || !cell.data.empty();
     if (cell.is_ready) {
-        (took_us < LoopScheduler::kSliceUs ? ready_ : busy_).push_back(&cell);
+        (took_us < kActorSliceUs ? ready_ : busy_).push_back(&cell);
     } else if (cell.spec.address.instance != 0) {  // There may be thousands, most of them without work.
         cell.control.shrink();
         cell.data.shrink();

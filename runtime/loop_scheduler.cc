@@ -11,7 +11,7 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kClassActiveUs = 1'000'000;
+constexpr uint64_t kClassActiveUs = 20'000;  // After a step, while its request probably waits for a disk or a peer.
 // A longer slice was probably preempted, which its class should not pay for.
 constexpr uint64_t kSliceChargeMaxUs = 2'000;
 constexpr std::array<const char*, WorkClass::kCount / 2> kLoopServiceNames = {"background", "native", "http",
@@ -80,14 +80,15 @@ uint64_t LoopScheduler::slice_us(const Queue& queue, uint64_t now_us) const {
 }
 
 void LoopScheduler::run_slice() {
-    actors_us_ = 0;
     if (queued_ == 0) return;
     Queue& queue = *std::ranges::min_element(
         queues_, {}, [](const Queue& one) { return one.entries.empty() ? UINT64_MAX : one.virtual_us; });
     virtual_us_ = queue.virtual_us;
     const uint64_t started_us = clock_.monotonic_us();
     uint64_t now_us = started_us;
-    slice_end_us_ = started_us + slice_us(queue, started_us);
+    const uint64_t length_us = slice_us(queue, started_us);
+    slice_end_us_ = started_us + length_us;
+    actors_us_ = length_us == kSoleSliceUs ? kActorsBudgetUs : 0;  // A sole class feeds the actors in every round.
     for (size_t left = queue.entries.size(); left > 0 && now_us < slice_end_us_; --left) {
         const Entry entry = std::move(queue.entries.front());
         queue.entries.pop_front();

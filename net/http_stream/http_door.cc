@@ -357,9 +357,17 @@ Task<> HttpExchange::write_paced(Payload head, Payload body, Slice first) {
 
 // A socket that is closed while more comes resets the connection, and the client loses the answer with it.
 Task<> HttpExchange::linger() {
+    const std::function<void()> end_sending = [this] {
+        channel_->say_goodbye();
+        ::shutdown(socket_, SHUT_WR);
+        channel_ = std::make_unique<Channel>(socket_);  // What still arrives is dropped, and needs no TLS.
+    };
+    if (channel_->secure()) {
+        co_await run_io_job(end_sending);
+    } else {
+        end_sending();
+    }
     is_lingering_ = true;
-    channel_->say_goodbye();
-    ::shutdown(socket_, SHUT_WR);
     idle_since_us_ = door_.net_.host.now_us();
     for (bool has_more = true; has_more && door_.net_.host.now_us() < idle_since_us_ + kLingerUs;) {
         input_.clear();

@@ -1,5 +1,6 @@
 #include "services/cluster/local_reads.h"
 
+#include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -23,6 +24,7 @@ Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
     replica.waiting.push_back(confirmed.callback());
     if (!replica.is_asking) replica.questions.emplace(keep_asking(group, replica));
     const std::optional<uint64_t> index = co_await confirmed;
+    co_await yield_if_slice_is_over();  // One read index resumes many readers.
     if (index || planted("local-read-unconfirmed")) {
         query->mutable_query()->set_minimum_index(index.value_or(0));
         const Awaited<Message> answer;

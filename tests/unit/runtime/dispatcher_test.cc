@@ -285,7 +285,7 @@ TEST_F(DispatcherTest, a_chain_of_light_turns_waits_for_one_slice_of_a_busy_acto
     std::string order;
     add(pb::ACTOR_STATE_MACHINE, [&](Message, Context&) {
         order += 's';
-        clock.now += 500;
+        clock.now += 1'500;
     });
     add(pb::ACTOR_RAFT, [&](Message, Context& context) {
         order += 'r';
