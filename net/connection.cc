@@ -435,7 +435,9 @@ void Connection::queue(WireBytes bytes) {
 
 void Connection::write_some() {
     if (job_.is_active()) return;
-    if (uses_jobs_ && queued_bytes_ >= kBulkBytes) return start_write_job();
+    const bool is_bulk =
+        queued_bytes_ >= kWriteBytesPerCall / 2 || (!queue_.empty() && queue_.front().size() >= kBulkBytes);
+    if (uses_jobs_ && is_bulk) return start_write_job();
     for (int call = 0; call < kWriteCallsPerTurn && !queue_.empty(); call++) {
         const ssize_t n = write_once();
         if (n < 0 && errno == EINTR) continue;

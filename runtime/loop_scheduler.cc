@@ -75,7 +75,9 @@ LoopScheduler::Entry& LoopScheduler::enqueue(WorkClass work_class, std::function
 }
 
 uint64_t LoopScheduler::slice_us(const Queue& queue, uint64_t now_us) const {
-    const auto competes = [&](const Queue& other) { return &other != &queue && other.active_until_us > now_us; };
+    const auto competes = [&](const Queue& other) {
+        return &other != &queue && (!other.entries.empty() || other.active_until_us > now_us);
+    };
     return queue.work_class.is_bulk || std::ranges::any_of(queues_, competes) ? kSliceUs : kSoleSliceUs;
 }
 
