@@ -488,9 +488,7 @@ void WriteOperation::store_again(size_t index, bool elsewhere, const std::string
 }
 
 void WriteOperation::on_new_place(size_t index, CallEnd end, Work& work) {
-    if (end.status.code() != pb::STATUS_OK) {
-        return fail(before_commit(end.status), work);
-    }
+    if (end.status.code() != pb::STATUS_OK) return fail(before_commit(end.status), work);
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
     if (places.size() != 1 || !place_is_usable(places[0])) {
         return fail(make_status(pb::STATUS_INTERNAL, "the server returned invalid chunk placements"), work);
