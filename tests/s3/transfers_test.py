@@ -8,6 +8,7 @@ import struct
 
 from s3_kit import MIB, S3, OnOneCluster, S3Test, etag_of, sha256, start_with_s3, wait_until
 
+# isort: split
 import harness
 
 CLIENTS = 6
