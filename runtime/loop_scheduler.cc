@@ -19,6 +19,11 @@ constexpr std::array<const char*, WorkClass::kCount / 2> kLoopServiceNames = {"b
 
 constinit thread_local LoopScheduler* thread_scheduler = nullptr;
 
+// A step such as rendering a large value overruns its slice, and a small request needs several rounds. So the bulk
+// queues then sit out some rounds, which cost microseconds if nothing else is due.
+constexpr int kRoundsAfterLongStep = 16;
+constinit thread_local int rounds_without_bulk = 0;
+
 Gauge& busy_seconds_of(MetricsRegistry& metrics, const std::string& queue) {
     return metrics.measured_counter("sandstore_loop_busy_seconds_total",
                                     "Time that the event loop has spent on one queue, or on the actors.",
@@ -35,6 +40,7 @@ LoopScheduler::LoopScheduler(const Clock& clock, MetricsRegistry& metrics)
     : clock_(clock), metrics_(metrics), actor_seconds_(busy_seconds_of(metrics, "actors")) {
     SANDSTORE_CHECK(thread_scheduler == nullptr, "this thread already has a scheduler");
     thread_scheduler = this;
+    rounds_without_bulk = 0;
     Gauge& cpu = metrics.measured_counter("sandstore_loop_cpu_seconds_total", "CPU time of the event loop's thread.");
     metrics.before_render([&cpu] {
         timespec time{};
@@ -83,8 +89,13 @@ uint64_t LoopScheduler::slice_us(const Queue& queue, uint64_t now_us) const {
 
 void LoopScheduler::run_slice() {
     if (queued_ == 0) return;
-    Queue& queue = *std::ranges::min_element(
-        queues_, {}, [](const Queue& one) { return one.entries.empty() ? UINT64_MAX : one.virtual_us; });
+    const bool skips_bulk = rounds_without_bulk > 0;
+    if (skips_bulk) --rounds_without_bulk;
+    const auto rank = [skips_bulk](const Queue& one) {
+        return one.entries.empty() || (skips_bulk && one.work_class.is_bulk) ? UINT64_MAX : one.virtual_us;
+    };
+    Queue& queue = *std::ranges::min_element(queues_, {}, rank);
+    if (rank(queue) == UINT64_MAX) return;
     virtual_us_ = queue.virtual_us;
     const uint64_t started_us = clock_.monotonic_us();
     uint64_t now_us = started_us;
@@ -103,6 +114,7 @@ void LoopScheduler::run_slice() {
         now_us = clock_.monotonic_us();
     }
     slice_end_us_ = 0;
+    if (queue.work_class.is_bulk && now_us - started_us > kSliceChargeMaxUs) rounds_without_bulk = kRoundsAfterLongStep;
     queue.virtual_us += std::clamp<uint64_t>(now_us - started_us, 1, kSliceChargeMaxUs);
     add_microseconds(*queue.busy_seconds, now_us - started_us);
 }
