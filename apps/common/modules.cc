@@ -50,6 +50,8 @@ constexpr Belonging kFlags[] = {
     {"root_secret_key_file", "TLS", "on"},
     {"open_metrics", "TLS", "on"},
     {"http_data_api", "TLS", "on"},
+    {"proxy_protocol_from", "TLS", "on"},
+    {"forwarded_for_from", "TLS", "on"},
     {"audit_file", "TLS", "on"},
     {"audit_file_size", "TLS", "on"},
     {"audit_files", "TLS", "on"},

@@ -10,6 +10,7 @@
 #include "apps/gateways/node_console.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
+#include "apps/gateways/node_proxies.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
 #include "net/http/browsers.h"
@@ -170,6 +171,7 @@ struct Doors {
         if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store, &search);
         console =
             open_console(node, gateway, api->sessions, std::move(search), std::bind_front(&Doors::start_sweeper, this));
+        trust_proxies(http);
     }
     Doors(const Doors&) = delete;
     ~Doors() { http.close_connections(); }

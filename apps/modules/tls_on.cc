@@ -58,7 +58,7 @@ std::string secure(const std::string& directory, std::span<const std::string> no
 std::vector<std::string_view> node_flags() {
     std::vector<std::string_view> names = tls_flags();
     for (const std::string_view name : gate_flags()) names.push_back(name);
-    names.emplace_back("http_data_api");
+    names.insert(names.end(), {"http_data_api", "proxy_protocol_from", "forwarded_for_from"});
     for (const std::string_view name : encryption_flags()) names.push_back(name);
     return names;
 }

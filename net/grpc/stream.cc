@@ -135,7 +135,10 @@ bool Stream::add_header(std::string_view name, std::string_view value) {
     if (name == ":method") head_.method = value;
     if (name == ":path") head_.target = value;
     if (name == ":authority") head_.headers.emplace("host", value);
-    if (!name.starts_with(':')) head_.headers.emplace(name, value);
+    if (name.starts_with(':')) return true;
+    // A proxy may add its own X-Forwarded-For after the client's, which must not hide it.
+    const auto [field, is_new] = head_.headers.emplace(name, value);
+    if (!is_new && name == "x-forwarded-for") field->second.append(",").append(value);
     return true;
 }
 

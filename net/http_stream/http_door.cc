@@ -157,6 +157,7 @@ Task<> HttpExchange::serve() {
     try {
         idle_since_us_ = accepted_us_;
         patience_us_ = door_.options_.unwelcome_patience_us;
+        if (door_.proxies) co_await read_proxy_header();
         co_await greet();
         const bool is_http2 = co_await read_http2_preface();
         is_serving_ = is_http2;
