@@ -39,6 +39,7 @@ DEFINE_bool(memory_shares, false, "also show the memory limit of each node and t
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
 DEFINE_string(http, ":9400", "HTTP address of the node");
 DEFINE_bool(maintenance, false, "check instead whether the node can be stopped safely now");
+DEFINE_bool(fault_tolerant, false, "check instead that the cluster is healthy and survives the loss of any one node");
 DEFINE_string(health_delay, "0", "time to wait before the first check");
 DEFINE_string(health_wait, "0", "repeat a failing check for up to this long; 0: check once");
 
@@ -72,15 +73,16 @@ const CommandSpec& health_spec() {
         .name = "health",
         .summary = "Check whether one node is ready: in contact with the leader, and able to write to its disk.",
         .usage = "sandstore health [flags]",
-        .groups = {with_security(
-            {"Node", {"config", "http", "servers", "maintenance", "delay=health_delay", "wait=health_wait"}})},
+        .groups = {with_security({"Node",
+                                  {"config", "http", "servers", "maintenance", "fault_tolerant", "delay=health_delay",
+                                   "wait=health_wait"}})},
         .notes =
             "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
             "Inside a node's container no flags are needed. With --servers, every listed node must be ready.\n"
             "SANDSTORE_SERVERS counts only if no node responds on this machine.",
-        .command_line_only = {"delay", "wait"},
+        .command_line_only = {"fault_tolerant", "delay", "wait"},
         .read_config = read_config_file,
-        .not_in_config = {"http", "servers", "maintenance", "delay", "wait"},
+        .not_in_config = {"http", "servers", "maintenance", "fault_tolerant", "delay", "wait"},
     };
     return kSpec;
 }
@@ -239,6 +241,7 @@ void print_status(const pb::ClusterStatus& status) {
     const std::string problems = problems_text(problems_of(status), verdicts);
     std::printf("%s%s%s", verdicts.c_str(), verdicts.empty() && !problems.empty() ? "\n" : "", problems.c_str());
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
+    if (cluster_serves(status).yes) std::printf("\n%s\n", survives_node_loss(status).why.c_str());
 }
 
 // A listen address without a host, or for all of them, is asked on this machine.
@@ -251,9 +254,10 @@ std::string local_http_address(std::string address) {
 
 HttpAnswer ask_for_health(const std::string& address) {
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
+    if (FLAGS_fault_tolerant) question = "/health?fault-tolerant";
     const char* scheme = program_security() ? "https://" : "http://";
     return http_call(str_cat(scheme, address, question), "",
-                     FLAGS_maintenance ? kMaintenanceTimeoutMs : kHealthTimeoutMs);
+                     FLAGS_maintenance || FLAGS_fault_tolerant ? kMaintenanceTimeoutMs : kHealthTimeoutMs);
 }
 
 // Every node must be ready: otherwise a healthy one would hide the failure of the one that the caller means.
@@ -271,6 +275,7 @@ HttpAnswer check_servers(bool are_guesses) {
             if (!node->http_address().empty()) one = ask_for_health(address);
             one.error = str_cat(address, ": ", one.error);
         }
+        if (FLAGS_fault_tolerant && one.code != 0) return one;  // Any node answers for the whole cluster.
         if (servers.size() > 1) str_append(&all.body, server, ":\n");
         all.body += one.code == 0 ? str_cat("sandstore health: ", one.error, "\n") : one.body;
         all.code = one.code == 200 && all.code != 503 ? 200 : 503;
@@ -344,6 +349,8 @@ int health_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_with_optional_variables(
         argc, argv, health_spec(), {"SANDSTORE_SERVERS", "SANDSTORE_ADDR"}, needs_servers);
     if (parsed.exit_code) return finish(parsed);
+    if (FLAGS_maintenance && FLAGS_fault_tolerant)
+        return usage_error(health_spec(), "give either --maintenance or --fault-tolerant");
     if (flag_source("servers") == "command line") {
         if (flag_source("http") == "command line") return usage_error(health_spec(), "give either --http or --servers");
         if (FLAGS_maintenance && servers_from_flags().size() != 1)

@@ -90,8 +90,11 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
 HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
     if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
     const Verdict verdict = cluster_health(status);
-    return text_answer(verdict.yes ? 200 : kServiceUnavailable,
-                       verdict.why + "\n" + problems_text(problems_of(status), verdict.why));
+    const Verdict survives = survives_node_loss(status);
+    const bool passes = verdict.yes && (survives.yes || !query.contains("fault-tolerant"));
+    return text_answer(passes ? 200 : kServiceUnavailable,
+                       str_cat(verdict.why, "\n", problems_text(problems_of(status), verdict.why),
+                               survives.why == verdict.why ? "" : survives.why + "\n"));
 }
 
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {

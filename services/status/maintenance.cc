@@ -149,6 +149,16 @@ Verdict cluster_health(const pb::ClusterStatus& status) {
     return intact.yes ? serves : intact;
 }
 
+Verdict survives_node_loss(const pb::ClusterStatus& status) {
+    if (Verdict serves = cluster_serves(status); !serves.yes) return serves;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        const Verdict stop = may_be_stopped(status, node.id());
+        if (!stop.yes) return {false, str_cat("the cluster is not fault tolerant: ", stop.why)};
+    }
+    return {true,
+            str_cat("the cluster survives the loss of any one ", members_down(status).empty() ? "" : "more ", "node")};
+}
+
 Verdict is_drained(const pb::ClusterStatus& status, const std::string& node_id) {
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader"};

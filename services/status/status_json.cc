@@ -380,6 +380,7 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     json["configuration"] = informed == nullptr ? Json::Value() : configuration_json(informed->raft());
     json["nodes"] = Json::Value(Json::arrayValue);
     json["serves"] = verdict_json(cluster_serves(status));
+    json["fault_tolerant"] = verdict_json(survives_node_loss(status));
     json["intact"] = verdict_json(copies_are_intact(status));
     json["warnings"] = Json::Value(Json::arrayValue);
     for (const std::string& warning : warnings(status)) json["warnings"].append(warning);
