@@ -174,6 +174,7 @@ class Parser {
         if (!done()) check_path_flag("config");
         if (!done()) apply_config_file();
         for (const auto& [name, flag] : flags_) check_path_flag(name);
+        if (!done()) fill_defaults();
         if (!done()) apply_protection();
         if (!done()) check_complete();
         if (!done()) check_path_arguments();
@@ -230,7 +231,7 @@ class Parser {
         const std::string name = underscored(text.substr(0, equals));
         std::optional<std::string> value;
         if (equals != std::string_view::npos) value = std::string(text.substr(equals + 1));
-        if (name == "help" || name == "version") return answer(name, value.has_value());
+        if (name == "help" || name == "help_all" || name == "version") return answer(name, value.has_value());
         if (const auto flag = flags_.find(name); flag != flags_.end()) {
             if (value || flag->second.is_boolean()) return set(flag->second, value.value_or("true"));
             return set_from_next(flag->second, arguments, i);
@@ -284,13 +285,14 @@ class Parser {
     }
 
     void answer(const std::string& name, bool has_value) {
-        if (has_value) return fail(str_cat("--", name, " takes no value"));
+        if (has_value) return fail(str_cat("--", hyphened(name), " takes no value"));
         result_.exit_code = 0;
-        result_.output = name == "help" ? help_text(spec_) : str_cat(spec_.program, " ", version_text(), "\n");
+        const auto help = name == "help" && flag_hooks().short_help != nullptr ? flag_hooks().short_help : help_text;
+        result_.output = name == "version" ? str_cat(spec_.program, " ", version_text(), "\n") : help(spec_);
     }
 
     std::string see_help() const {
-        return str_cat(" (", spec_.program, spec_.name.empty() ? "" : " ", spec_.name, " --help lists them)");
+        return str_cat(" (", spec_.program, spec_.name.empty() ? "" : " ", spec_.name, " --help-all lists them)");
     }
 
     void unknown(std::string_view name) {
@@ -390,6 +392,12 @@ class Parser {
         const std::string_view match = nearest(hyphened(key), names);
         return str_cat("unknown key \"", key, "\"", match.empty() ? "" : ": did you mean ", match,
                        match.empty() ? "" : "?", " (the keys are the flags of `sandstore node`)");
+    }
+
+    void fill_defaults() {
+        if (flag_hooks().fill_defaults == nullptr) return;
+        const std::string problem = flag_hooks().fill_defaults(spec_, environment_, &result_);
+        if (!problem.empty()) fail(problem);
     }
 
     void apply_protection() {
@@ -551,9 +559,20 @@ std::string help_text(const CommandSpec& spec) {
         str_append(&text, "\n", group.title, "\n");
         for (const std::string_view name : group.names) append_flag_help(&text, spec, flag_info(name));
     }
-    str_append(&text, "\nHelp\n  --help, -h\n      Shows this text.\n  --version\n      Shows the version.\n");
+    str_append(&text,
+               "\nHelp\n  --help, -h\n      Shows an example and the common flags. --help-all shows this text.\n  "
+               "--version\n      Shows the version.\n");
     if (!spec.notes.empty()) str_append(&text, "\n", spec.notes, "\n");
     return text;
+}
+
+FlagHooks& flag_hooks() {
+    static FlagHooks hooks;
+    return hooks;
+}
+
+std::string flag_expectation(std::string_view flag) {
+    return expected_value(current_flags().at(underscored(flag)));
 }
 
 bool command_takes_flag(std::string_view flag) {

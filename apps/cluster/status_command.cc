@@ -14,6 +14,7 @@
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/optional_variables.h"
+#include "apps/common/saved_settings.h"
 #include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
@@ -296,7 +297,8 @@ bool means_local_node() {
 // Sets `address` to the one that it asked last.
 HttpAnswer check_health(std::string* address) {
     const std::string servers = flag_source("servers");
-    if (servers == "command line") return check_servers(false);
+    const bool is_profile = is_saved_flag("servers") && !means_local_node();
+    if (servers == "command line" || is_profile) return check_servers(false);
     if (const std::string alias = health_address_alias(); !alias.empty()) {
         const std::string announced = announced_http_address(alias);
         *address = announced.empty() ? alias : local_http_address(announced);

@@ -10,7 +10,8 @@
 #include "runtime/one_line.h"
 
 DEFINE_string(servers, "",
-              "addresses of any cluster nodes, comma separated; empty: ports 8080 to 8083 on this machine");
+              "addresses of any cluster nodes, comma separated; empty: the profile's or local node's, or else local "
+              "ports 8080 to 8083");
 DEFINE_string(timeout, "15s", "timeout for each operation");
 DEFINE_bool(read_any_node, false,
             "spread metadata reads over all nodes instead of only the leader; reads remain linearizable");
@@ -38,6 +39,7 @@ FlagGroup cluster_flags() {
 FlagGroup with_security(FlagGroup group) {
     const std::vector<std::string_view> brought = security_flags();
     group.names.insert(group.names.end(), brought.begin(), brought.end());
+    group.names.insert(group.names.end(), {"profile", "settings_file"});
     return group;
 }
 

@@ -45,7 +45,7 @@ int unknown(const CommandFamily& family, std::span<const Command> commands, std:
 
 int run_subcommand(const CommandFamily& family, std::span<const Command> commands, int argc, char** argv) {
     const std::string_view name = argc > 1 ? argv[1] : "";
-    const bool asks_for_help = name == "--help" || name == "-h" || name == "help";
+    const bool asks_for_help = name == "--help" || name == "--help-all" || name == "-h" || name == "help";
     if (asks_for_help || name.empty()) {
         std::fputs(overview(family, commands).c_str(), asks_for_help ? stdout : stderr);
         return asks_for_help ? 0 : 2;

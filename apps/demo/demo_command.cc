@@ -20,6 +20,7 @@
 #include "apps/common/demo_socket.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
+#include "apps/common/saved_settings.h"
 #include "apps/demo/child_process.h"
 #include "apps/demo/demo_ports.h"
 #include "apps/demo/demo_search.h"
@@ -496,6 +497,10 @@ void Demo::print_block() const {
         if (node.id == leader_ && nodes_.size() > 2) {
             str_append(&text, "  kill -9 ", node.process.pid(), "      # the leader; the others elect another\n");
         }
+    }
+    if (const std::string saved = implicit_settings_path(); !saved.empty()) {
+        str_append(&text, "\nWARNING: commands without --servers use the cluster in ", saved,
+                   ".\nFor this demo, first run: export SANDSTORE_PROFILE=none\n");
     }
     str_append(&text, about_s3(), search_.about(FLAGS_secure), about_etcd_api(), about_users(),
                "\nPress Ctrl-C to stop. Node logs:\n\n");

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "apps/common/common_flags.h"
+#include "apps/common/settings_file.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/one_line.h"
@@ -121,15 +122,7 @@ std::string apply_credentials_file(const std::string& path) {
     std::string text(kCredentialsBytesMax, '\0');
     file.read(text.data(), static_cast<std::streamsize>(text.size()));
     text.resize(static_cast<size_t>(file.gcount()));
-    Environment variables;
-    for (std::string_view rest = text; !rest.empty();) {
-        const size_t end = std::min(rest.find('\n'), rest.size());
-        std::string_view line = trim_blanks(rest.substr(0, end));
-        rest.remove_prefix(std::min(end + 1, rest.size()));
-        if (line.starts_with("export ")) line = trim_blanks(line.substr(std::strlen("export ")));
-        const size_t equals = line.find('=');
-        if (equals != std::string_view::npos) variables[std::string(line.substr(0, equals))] = line.substr(equals + 1);
-    }
+    const Environment variables = parse_settings(text);
     const std::string id = plain_variable(variables, "SANDSTORE_ACCESS_KEY");
     const std::string secret = plain_variable(variables, "SANDSTORE_SECRET_KEY");
     if (id.empty() || secret.empty()) {

@@ -19,6 +19,7 @@
 #include "apps/common/files.h"
 #include "apps/common/memory_flags.h"
 #include "apps/common/modules.h"
+#include "apps/common/saved_settings.h"
 #include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
@@ -189,8 +190,8 @@ const CommandSpec& spec() {
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node",
-                    {"config", "node_id", "cluster_id", "data_dir", "listen", "http_listen", "status_timeout",
-                     "shutdown_delay"}},
+                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "listen", "http_listen",
+                     "status_timeout", "shutdown_delay"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
                    {"S3", tls_module().s3_flags},
@@ -348,7 +349,7 @@ int run_with_parsed_flags() {
 }  // namespace
 
 int node_command(int argc, char** argv) {
-    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
+    const ParsedCommandLine parsed = parse_with_settings_file(argc, argv, spec());
     if (parsed.exit_code) return finish(parsed);
     apply_variable_aliases(spec());
     return run_with_parsed_flags();

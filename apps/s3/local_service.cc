@@ -3,6 +3,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/demo_socket.h"
 #include "apps/common/key_flags.h"
+#include "apps/common/saved_settings.h"
 #include "apps/operator/node_calls.h"
 #include "apps/operator/node_endpoints.h"
 #include "net/address.h"
@@ -81,9 +82,10 @@ Endpoint::Options service_of_cluster(const Environment& environment, Credential 
 }  // namespace
 
 Endpoint::Options local_service(const Credential& own) {
-    const Environment environment = process_environment();
+    const Environment environment = environment_with_saved_root_key();
     std::optional<Endpoint::Options> found;
-    if (flag_source("servers") != "command line") found = service_of_node(environment, own);
+    if (flag_source("servers") != "command line" && flag_source("profile") != "command line")
+        found = service_of_node(environment, own);
     if (!found) found = service_of_demo();
     return found ? *found : service_of_cluster(environment, own);
 }

@@ -9,6 +9,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/optional_variables.h"
+#include "apps/common/saved_settings.h"
 #include "apps/common/subcommands.h"
 #include "apps/s3/aws_profile.h"
 #include "apps/s3/local_service.h"
@@ -274,7 +275,8 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
     Endpoint::Options options = configured_endpoint();
     const std::string region = options.who.region;
     const bool prefers_flag = flag_source("access_key") == "command line" && (!has_cluster_path || options.url.empty());
-    if (!FLAGS_no_sign_request && (options.who.access_key.empty() || prefers_flag)) {
+    // A saved key is for the cluster's own service, where local_service() applies it.
+    if (!FLAGS_no_sign_request && !is_saved_flag("access_key") && (options.who.access_key.empty() || prefers_flag)) {
         const AccessKey key =
             access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
         options = {options.url, {key.id, key.secret, region}, "", options.ca_file};

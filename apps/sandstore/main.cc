@@ -6,6 +6,9 @@
 
 #include "apps/common/commands.h"
 #include "apps/common/modules.h"
+#include "apps/common/saved_settings.h"
+#include "apps/common/short_help.h"
+#include "apps/config/config_file.h"
 #include "apps/fs/address_commands.h"
 #include "apps/smoke/smoke_command.h"
 #include "apps/terminal/standard_streams.h"
@@ -51,23 +54,6 @@ const Command* find_command(std::string_view name) {
         if (command.name == name) return &command;
     }
     return nullptr;
-}
-
-std::string general_help() {
-    std::string text =
-        "Sandstore is a distributed store that serves files, S3 and key-value tables.\n\n"
-        "Usage: sandstore COMMAND [flags]\n\n";
-    for (const Command& command : commands()) {
-        text += str_format("  %-8s  %.*s\n", std::string(command.name).c_str(),
-                           static_cast<int>(command.summary.size()), command.summary.data());
-    }
-    text +=
-        "\n"
-        "`sandstore COMMAND --help` lists a command's flags. Flags can also be set in the environment: --data-dir as\n"
-        "SANDSTORE_DATA_DIR. The command line takes precedence over the environment.\n"
-        "A node also reads flags from the YAML file that --config names.\n\n"
-        "To start a local cluster, run `sandstore demo`.\n";
-    return text;
 }
 
 int unknown_command(std::string_view name) {
@@ -129,11 +115,14 @@ int run(int argc, char** argv) {
         const Command* command = find_command(argv[first + 1]);
         if (command == nullptr) return unknown_command(argv[first + 1]);
         std::string help_flag = "--help";
-        char* help_arguments[] = {argv[first + 1], help_flag.data(), nullptr};
-        return command->run(2, help_arguments);
+        std::vector<char*> arguments(argv + first + 1, argv + argc);
+        // Nothing may run, so the flag follows the subcommand at the latest.
+        arguments.resize(arguments.size() > 1 && arguments[1][0] != '-' ? 2 : 1);
+        arguments.insert(arguments.end(), {help_flag.data(), nullptr});
+        return command->run(static_cast<int>(arguments.size()) - 1, arguments.data());
     }
-    if (name.empty() || name == "--help" || name == "-h" || name == "help") {
-        std::fputs(general_help().c_str(), stdout);
+    if (name.empty() || name == "--help" || name == "--help-all" || name == "-h" || name == "help") {
+        std::fputs(program_help(commands(), name == "--help-all").c_str(), stdout);
         return 0;
     }
     if (name == "--version") {
@@ -150,6 +139,8 @@ int run(int argc, char** argv) {
 
 int main(int argc, char** argv) {
     sandstore::open_standard_streams();
+    sandstore::enable_saved_settings(sandstore::read_config_file);
+    sandstore::enable_short_help();
     int status = 1;
     try {
         status = sandstore::run(argc, argv);

@@ -8,6 +8,7 @@
 
 #include "apps/common/client_flags.h"
 #include "apps/common/key_flags.h"
+#include "apps/common/saved_settings.h"
 #include "apps/operator/http_request.h"
 #include "apps/operator/node_calls.h"
 #include "apps/operator/node_endpoints.h"
@@ -73,7 +74,8 @@ SearchEndpoint::SearchEndpoint() {
     if (urls_.empty()) find_in_status();
     // Without authentication, a node that has an S3 root key requires that key for searches on its HTTP port.
     if (!authorization_.empty() || !FLAGS_search_url.empty()) return;
-    if (const std::optional<AccessKey> root = root_key_in(process_environment())) authorization_ = bearer_of(*root);
+    if (const std::optional<AccessKey> root = root_key_in(environment_with_saved_root_key()))
+        authorization_ = bearer_of(*root);
 }
 
 // Unlike the cluster's status, this needs no permission.

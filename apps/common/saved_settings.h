@@ -1,0 +1,31 @@
+// Lets a command find its cluster without flags: from a profile of `sandstore login`, or from the settings of this
+// machine's node. Flags, variables and --config take precedence.
+//
+// Saved keys and CAs belong to the saved addresses. A command that names another address gets none of them, unless it
+// also has --profile or --settings-file. A command with any credentials of its own gets no saved ones.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "runtime/flags.h"
+
+namespace sandstore {
+
+// Makes parse_flags() do this for all commands that take --profile. `read_config` is for a node whose settings name a
+// YAML file, and may be null.
+void enable_saved_settings(ConfigReader read_config);
+
+// After parse_flags(): whether the flag's value is a saved one.
+bool is_saved_flag(std::string_view flag);
+
+// Returns the process's variables, with the --root-access-key of the node whose settings the command uses.
+Environment environment_with_saved_root_key();
+
+// Returns the file from which commands without flags take their addresses. Empty: they use this machine's default ports.
+std::string implicit_settings_path();
+
+// Parses the flags of `sandstore node`, after it has added the variables of --settings-file to the environment.
+ParsedCommandLine parse_with_settings_file(int argc, char** argv, const CommandSpec& spec);
+
+}  // namespace sandstore
