@@ -9,6 +9,7 @@
 
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
+#include "actors/cluster/peer_hints.h"
 #include "actors/cluster/view_cache.h"
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
@@ -40,6 +41,13 @@ std::vector<std::string> ids_of(const pb::ClusterView& view) {
 
 std::vector<std::string> strings(const google::protobuf::RepeatedPtrField<std::string>& list) {
     return {list.begin(), list.end()};
+}
+
+void send_static_view(const pb::ClusterView& view, Context& context) {
+    for (const pb::ActorKind to : {pb::PORT_TRANSPORT, pb::ACTOR_FILES, pb::ACTOR_STATUS, pb::ACTOR_CHUNKS,
+                                   pb::ACTOR_REPAIRER, pb::ACTOR_MOVER, pb::ACTOR_GROUPS, pb::ACTOR_BALANCER}) {
+        context.send(to, message_of(view));
+    }
 }
 
 }  // namespace
@@ -75,6 +83,10 @@ void Bootstrap::receive(Message message, Context& context) {
             return on_duplicate_node(std::move(message), context);
         case pb::Envelope::kConfigurationChanged:
             self_join_.learn_members(message->configuration_changed().configuration());
+            if (const auto view = view_with_corrected_hints(node_, message->configuration_changed().configuration());
+                view && view_ && !same_view(*view, *view_)) {
+                send_static_view(view_.emplace(*view), context);
+            }
             return on_configuration_changed(message->configuration_changed(), context);
         case pb::Envelope::kStorageChanged:
             return on_storage_changed(message, context);
@@ -206,10 +218,7 @@ void Bootstrap::use_static_view(Context& context) {
     }
     std::sort(view.mutable_members()->begin(), view.mutable_members()->end(),
               [](const pb::Member& a, const pb::Member& b) { return a.id() < b.id(); });
-    for (const pb::ActorKind to : {pb::PORT_TRANSPORT, pb::ACTOR_FILES, pb::ACTOR_STATUS, pb::ACTOR_CHUNKS,
-                                   pb::ACTOR_REPAIRER, pb::ACTOR_MOVER, pb::ACTOR_GROUPS, pb::ACTOR_BALANCER}) {
-        context.send(to, message_of(view));
-    }
+    send_static_view(view, context);
     view_ = std::move(view);
     consider_view(context);
 }
