@@ -64,8 +64,12 @@ COMPILE = GLIBC_TUNABLES=glibc.malloc.hugetlb=1 cmake --build build/$(PRESET) --
 # $(call needs,FILE,COMMAND): runs the command, or says in a line what is missing.
 needs = [ -e $(1) ] || { echo "make $@: $(1) is not here" >&2; exit 1; }; $(2)
 
-help: ## show this list
-	@sed -n 's/^\([a-z0-9-]*\):.*## /  make \1	/p' $(MAKEFILE_LIST) | expand -t 24
+help: ## show the targets in groups
+	@awk -f scripts/make-help.awk $(MAKEFILE_LIST)
+
+.PHONY: help-all
+help-all: ## describe every target and the build options
+	@awk -v all=1 -f scripts/make-help.awk $(MAKEFILE_LIST)
 	@echo
 	@echo "  PROFILE=... and single options ($(filter-out PROFILE,$(OPTIONS))) apply to every target."
 	@echo "  BUILD=dev compiles without optimization, in build/dev; BUILD=full also optimizes cold code."
@@ -181,10 +185,11 @@ test-containers: programs ## test the image, docker-compose.yaml and the README'
 	@$(SETUP) --package
 	@SANDSTORE_TEST_LINK_IMAGE=1 tests/containers/run $(ARGS)
 
-test-packages: programs ## install, upgrade and remove the packages in clean containers; needs Docker
+test-packages: programs ## test the packages and the production walk-through in clean containers; needs Docker
 	@$(SETUP) --package
 	@scripts/package build/$(PRESET)
 	@tests/containers/package build/$(PRESET)
+	@SANDSTORE_BINARY_DIR=$(CURDIR)/build/$(PRESET) python3 -B tests/containers/walkthrough_test.py
 
 # The README's commands build and run the release program, whatever the preset: they are left to `make test`.
 asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitizer; ARGS="-L unit" selects suites

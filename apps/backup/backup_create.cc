@@ -521,8 +521,9 @@ bool versions_agree(const pb::ClusterStatus& cluster) {
 int backup_create(int argc, char** argv) {
     CommandSpec spec;
     spec.name = "backup create";
-    spec.summary = "Back up a running cluster: a point-in-time copy of the files, and the tables and search indices.";
-    spec.usage = "sandstore backup create DIR|-";
+    spec.summary =
+        "Back up a running cluster: a point-in-time copy of the files, and the buckets, tables and search indices.";
+    spec.usage = "sandstore backup create DIR|s3://BUCKET/PREFIX|-";
     spec.groups = {{"Backup", {"strict=backup_strict", "identities=backup_identities", "reread=backup_reread"}},
                    cluster_flags(),
                    {"Output", {"json"}}};

@@ -9,7 +9,7 @@ namespace {
 constexpr CommandExample kCommandExamples[] = {
     {"audit verify", "--cluster-key-file=cluster.key /var/log/sandstore/audit", "cluster-key-file reaches"},
     {"backup create", "/backups/production"},
-    {"backup delete", "/backups/production 3"},
+    {"backup delete", "/backups/production 20260131T020000.000000Z"},
     {"backup list", "/backups/production"},
     {"backup prune", "/backups/production --keep-daily=7 --keep-monthly=12"},
     {"backup restore", "/backups/production --path=/projects --into=/restored",

@@ -1,4 +1,4 @@
-// The help that fits on a screen. A command or flag that no table here names still appears, so the tables only refine it.
+// The help that fits on a screen. A command or flag that no table here names still appears.
 #pragma once
 
 #include <span>

@@ -37,7 +37,7 @@ _sandstore() {
     if [[ $previous == -* && ${values[$previous]+set} ]]; then
         candidates=${values[$previous]}
     elif [[ $current == -* ]]; then
-        candidates="$flags --help"
+        candidates="$flags --help --help-all"
     elif ((index == COMP_CWORD)); then
         candidates=$commands
     fi

@@ -1,4 +1,4 @@
-"""Runs the program with --help and parses the output.
+"""Runs the program with --help-all and parses the output.
 
 The two layouts come from help_text() in runtime/flags.cc (a command with flags) and from overview() in
 apps/common/subcommands.cc (a list of commands, like the program's own help). Anything else raises HelpError, so that
@@ -51,7 +51,7 @@ def _read(program: Path, words: tuple[str, ...], brief: str) -> Command:
         if stray := re.search(r"^  (?:--|[a-z][a-z0-9-]* {2,}\S).*", notes, re.MULTILINE):
             raise HelpError(f"a command or flag follows the list of commands: {stray[0]!r}")
     except HelpError as error:
-        raise HelpError(f"cannot read `{' '.join(words)} --help`: {error}") from None
+        raise HelpError(f"cannot read `{' '.join(words)} --help-all`: {error}") from None
     subcommands = tuple(_read(program, (*words, name), line) for name, line in listed)
     return Command(words, brief or summary, summary, usage, notes.strip("\n"), subcommands=subcommands)
 
@@ -60,7 +60,7 @@ def _run(program: Path, words: tuple[str, ...]) -> str:
     # The caller's settings must not reach the program: the result is the same on every machine.
     environment = {name: os.environ[name] for name in ("PATH", "LD_LIBRARY_PATH") if name in os.environ}
     try:
-        done = subprocess.run([*words, "--help"], executable=program, env=environment, stdin=subprocess.DEVNULL,
+        done = subprocess.run([*words, "--help-all"], executable=program, env=environment, stdin=subprocess.DEVNULL,
                               capture_output=True, encoding="utf-8", timeout=HELP_TIMEOUT_S, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise HelpError(str(error)) from error

@@ -19,9 +19,11 @@ SHARED_HEADINGS = {
     "etcd-endpoints": ["etcd discovery flags"],
     "exclude": ["S3 transfer flags"],
     "json": ["JSON output flag"],
+    "profile": ["Profile flag"],
     "read-any-node": ["Follower read flag"],
     "role": ["Permission flags"],
     "servers": ["Cluster address flag"],
+    "settings-file": ["Settings file flag"],
     "table": ["Table flag"],
     "timeout": ["Operation timeout flag", "Command timeout flag"],
     "tls": ["TLS and cluster key flags"],
@@ -30,13 +32,13 @@ SHARED_HEADINGS = {
 INTRODUCTION = """\
 # Commands, flags and environment variables
 
-This page is generated from the `--help` output of the default build. To change it, edit the help text in the source,
+This page is generated from the `--help-all` output of the default build. To change it, edit the help in the source,
 build, and run `scripts/reference`. [Other builds](builds.md) have fewer commands and flags.
 
 - Write a flag as `--name=value` or `--name value`. Turn a boolean flag off with `--no-name`.
 - The command line takes precedence over the environment. Of a flag's variables, the first that is not empty is used.
 - Flags that all subcommands of a command take are named once, in that command's section.
-- Every command accepts `--help`, and every command without subcommands accepts `--version`."""
+- Every command accepts `--help` and `--help-all`, and every command without subcommands accepts `--version`."""
 
 
 def page(program: Command, helpers: Sequence[Command], other_builds: Sequence[FlagGroup]) -> str:

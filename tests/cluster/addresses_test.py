@@ -44,7 +44,7 @@ class Addresses(ClusterTest):
 
     def helps(self, command=()):
         """The help text of every command, by its name."""
-        text = self.sandstore(*command, "--help").stdout.decode()
+        text = self.sandstore(*command, "--help-all").stdout.decode()
         if command and " COMMAND " not in text.split("Usage:")[1].splitlines()[0]:
             return {" ".join(command): text}
         names = set(re.findall(r"^  ([a-z][a-z0-9-]*) ", text, re.M)) - {"help", "sandstore"}

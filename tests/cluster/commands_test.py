@@ -135,7 +135,7 @@ class LocalTargets(ClusterTest):
         return waiting[0] == 0
 
     def test_help_names_the_three_interfaces(self):
-        self.assertIn(b"serves files, S3 and key-value tables", run([SANDSTORE, "--help"]).stdout)
+        self.assertIn(b"serves files, S3, key-value tables", run([SANDSTORE, "--help"]).stdout)
 
     def test_output_that_cannot_be_written_is_an_error(self):
         env = clean_environment(SANDSTORE_SERVERS=self.nodes.servers())

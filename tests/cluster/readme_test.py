@@ -232,7 +232,7 @@ class Docs(ClusterTest):
     """Programs, subcommands, flags and make targets that the pages name are there."""
 
     def help_of(self, words):
-        done = run([SANDSTORE, *words, "--help"])
+        done = run([SANDSTORE, *words, "--help-all"])
         return done.stdout.decode() if done.returncode == 0 else None
 
     def problems_with_sandstore(self, arguments):

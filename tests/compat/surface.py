@@ -40,7 +40,8 @@ def new_surface():
 
 
 def add_commands(surface, program, words=()):
-    text = run([program, *words, "--help"], text=True).stdout
+    # Up to release 0.4, --help lists everything.
+    text = run([program, *words, "--help-all"], text=True).stdout or run([program, *words, "--help"], text=True).stdout
     name = " ".join(("sandstore", *words))
     # fd27732 lists variables for the flags of this group, but does not read them.
     ignored = "".join(re.findall(r"\(only the command line counts\)\n(?:  .*\n)*", text))

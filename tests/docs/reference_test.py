@@ -73,7 +73,7 @@ class GeneratedTest(unittest.TestCase):
         helps = [(command, [BINARY_DIR / "sandstore", *command.split()[1:]]) for command in commands]
         for command, words in [*helps, ("sandstore smoke", [BINARY_DIR / "smoke"])]:
             with self.subTest(words):
-                shown = re.findall(r"^  --(?:\[no-\])?([\w-]+)", run(*words, "--help").stdout, re.MULTILINE)
+                shown = re.findall(r"^  --(?:\[no-\])?([\w-]+)", run(*words, "--help-all").stdout, re.MULTILINE)
                 self.assertEqual(documented_flags(command), set(shown) - {"help", "version"})
 
     def test_page_has_every_flag_of_the_sources(self):
@@ -186,7 +186,7 @@ class UnknownHelpTest(unittest.TestCase):
                                 ({"listing": "  run  Run it\n\nMore\n  walk  Walk\n"}, "walk"),
                                 ({"flags": "  --size bytes\n      the size\n" + self.FLAG}, "--size"),
                                 ({"flags": self.FLAG + "  -x\n      more\n"}, "-x"),
-                                ({"status": 3}, "`sandstore run --help`: exit status 3")]:
+                                ({"status": 3}, "`sandstore run --help-all`: exit status 3")]:
             with self.subTest(change):
                 done, page = self.generate(**change)
                 self.assertEqual((done.returncode, page), (1, None))

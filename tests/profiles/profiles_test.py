@@ -50,7 +50,7 @@ def modules(profile):
 
 
 def node_flags(profile):
-    return set(re.findall(r"^  --(?:\[no-\])?([a-z0-9-]+)", output(binary(profile), "node", "--help"), re.M))
+    return set(re.findall(r"^  --(?:\[no-\])?([a-z0-9-]+)", output(binary(profile), "node", "--help-all"), re.M))
 
 
 class Contents(unittest.TestCase):
@@ -114,8 +114,8 @@ class Flags(unittest.TestCase):
                          "sandstore: trace needs TRACE=on; this build has off\n")
         self.assertEqual(output(binary("static"), "cluster", "init", expected=2),
                          "sandstore: cluster init needs DISCOVERY=etcd; this build has static\n")
-        self.assertNotIn("trace", output(binary("minimal"), "--help"))
-        self.assertNotIn("--etcd-endpoints", output(binary("static"), "node", "--help"))
+        self.assertNotIn("trace", output(binary("minimal"), "--help-all"))
+        self.assertNotIn("--etcd-endpoints", output(binary("static"), "node", "--help-all"))
 
     def test_without_etcd_a_missing_member_list_says_nothing_of_it(self):
         said = output(binary("static"), "node", "--node-id=n", expected=2)
