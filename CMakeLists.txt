@@ -148,6 +148,7 @@ sandstore_library(apps/access COLD USES apps/common services/access NEEDS openss
 sandstore_library(apps/s3 COLD USES apps/backup apps/fs net/curl services/s3/protocol NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd NEEDS openssl)
 sandstore_library(apps/minio COLD USES apps/access apps/gateways apps/node apps/s3 NEEDS openssl)
+sandstore_library(apps/setup COLD USES apps/minio NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/lifecycle
                   services/search/snapshots net/curl NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)

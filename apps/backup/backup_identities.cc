@@ -64,8 +64,10 @@ void save_identities(const FileState& state, const SecretOpener& open_secret, pb
     query.mutable_read_identities();
     pb::QueryResult result;
     state.answer(query, &result);
-    pb::Identities& all = *result.mutable_identities();
-    for (pb::IdentityRecord& record : *all.mutable_records()) {
+    const pb::Identities& all = result.identities();
+    for (const pb::IdentityRecord& stored : all.records()) {
+        if (kind_of_identity(stored) == "tokens/") continue;  // A restore must not revive a revoked join token.
+        pb::IdentityRecord& record = *header->add_identities() = stored;
         Json::Value fields = fields_of_identity(record);
         Json::Value sealed;
         if (!fields.removeMember("sealed", &sealed)) continue;
@@ -73,7 +75,6 @@ void save_identities(const FileState& state, const SecretOpener& open_secret, pb
         fields["secret"] = open_secret(id, fields["user"].asString(), sealed.asString());
         record.set_json(json_line(fields));
     }
-    header->mutable_identities()->Swap(all.mutable_records());
 }
 
 std::string check_identities(const ClientOptions& cluster, const pb::BackupHeader& header) {

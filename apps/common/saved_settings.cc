@@ -84,6 +84,7 @@ void add_addresses_of_node(SavedCluster* saved) {
     std::string ignored;
     std::string members(trim_blanks(read_settings_text(saved->get("members_file"), &ignored).value_or("")));
     if (members.empty()) members = saved->get("peers");
+    saved->variables["SANDSTORE_PEERS"] = members;  // For `doctor`.
     std::string servers = own;
     for (const pb::Member& member : parse_peers(members, &ignored).value_or(std::vector<pb::Member>())) {
         saved->addresses.push_back(member.address());

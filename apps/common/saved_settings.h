@@ -22,7 +22,7 @@ bool is_saved_flag(std::string_view flag);
 // Returns the process's variables, with the --root-access-key of the node whose settings the command uses.
 Environment environment_with_saved_root_key();
 
-// Returns the file from which commands without flags take their addresses. Empty: they use this machine's default ports.
+// Returns the file from which commands without flags take their addresses. Empty: they use the default ports.
 std::string implicit_settings_path();
 
 // Parses the flags of `sandstore node`, after it has added the variables of --settings-file to the environment.

@@ -46,7 +46,9 @@ ServerDirectory::ServerDirectory(const std::string& directory)
     : path(directory),
       own_path(directory + "/.sandstore"),
       node_path(own_path + "/node"),
-      cluster_key_path(own_path + "/cluster.key") {
+      cluster_key_path(own_path + "/cluster.key"),
+      credentials_mark_path(own_path + "/own-credentials"),
+      adoption_mark_path(own_path + "/adopted") {
     if (const std::string refusal = refusal_of_minio_data(path); !refusal.empty()) throw std::runtime_error(refusal);
     if (exists(str_cat(path, "/", kIdentityFile))) {
         throw std::runtime_error(str_cat(path, " is the data directory of a node; start it with `sandstore node`"));
@@ -80,8 +82,13 @@ ServerDirectory::ServerDirectory(const std::string& directory)
 }
 
 void ServerDirectory::prepare(bool has_default_credentials) const {
+    if (exists(adoption_mark_path)) {
+        throw std::runtime_error(str_cat(path,
+                                         " belongs to a cluster since `sandstore init --adopt`; start it with "
+                                         "`systemctl start sandstore` or `sandstore node --settings-file=FILE`"));
+    }
     // A variable that was forgotten must not open the data to everyone.
-    const std::string mark = own_path + "/own-credentials";
+    const std::string& mark = credentials_mark_path;
     if (has_default_credentials && exists(mark)) {
         throw std::runtime_error(str_cat(path, " was last served with its own credentials, but none are set now; set ",
                                          "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"));

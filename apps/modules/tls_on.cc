@@ -13,6 +13,9 @@
 #include "apps/gateways/node_s3.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/s3/s3_commands.h"
+#include "apps/setup/join_service.h"
+#include "apps/setup/node_upkeep.h"
+#include "apps/setup/setup_commands.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
@@ -26,10 +29,12 @@ void read_node_flags(NodeOptions* options) {
     read_gate_flags(options);
     read_s3_flags(options);
     read_etcd_api_flags(options);
+    add_recorded_members(options);
 }
 
 std::string check_node(const NodeOptions& options) {
     std::string error = problem_with_gate_flags();
+    if (error.empty()) error = problem_with_upkeep_flags(options);
     if (error.empty()) error = problem_with_s3_flags();
     if (error.empty()) error = problem_with_etcd_api_flags();
     if (!error.empty() || !security_from_flags(&error)) return error;
@@ -57,14 +62,26 @@ std::string secure(const std::string& directory, std::span<const std::string> no
 
 std::vector<std::string_view> node_flags() {
     std::vector<std::string_view> names = tls_flags();
+    names.insert(names.end(), {"tls_ca_key_file", "tls_cert_lifetime", "members_file"});
     for (const std::string_view name : gate_flags()) names.push_back(name);
     names.insert(names.end(), {"http_data_api", "proxy_protocol_from", "forwarded_for_from"});
     for (const std::string_view name : encryption_flags()) names.push_back(name);
     return names;
 }
 
+std::shared_ptr<void> open_services(const NodeDoors& node) {
+    add_join_routes(node);
+    return std::make_shared<std::vector<std::shared_ptr<void>>>(std::vector{start_upkeep(node), open_doors(node)});
+}
+
 std::vector<Command> commands() {
     std::vector<Command> all = record_commands();
+    all.insert(all.begin(), {{"init", init_command, "create a cluster with TLS and authentication on this machine"},
+                             {"join", join_command, "add this machine to a cluster, with a token"},
+                             {"token", token_command, "create, list and revoke join tokens"},
+                             {"login", login_command, "save a cluster's addresses and your key as a profile"},
+                             {"logout", logout_command, "delete a profile"},
+                             {"env", env_command, "print the variables for aws, etcdctl and curl"}});
     all.push_back({"audit", audit_command, "verify the integrity of an audit log"});
     all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
     all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
@@ -83,7 +100,7 @@ const Module& tls_module() {
         .read_flags = read_node_flags,
         .check = check_node,
         .gates = make_gates,
-        .open_doors = open_doors,
+        .open_doors = open_services,
         .s3_flags = s3_flags(),
         .etcd_api_flags = etcd_api_flags(),
         .add_bucket_view = add_bucket_view,

@@ -48,6 +48,7 @@ class ServiceExchange {
 
     ServiceResponse run(CURLM* multi) {
         set_transport();
+        narrow_trust();
         set_request();
         if (response_.failure != Failure::kNone) return std::move(response_);
         curl_multi_add_handle(multi, easy_);
@@ -82,6 +83,17 @@ class ServiceExchange {
         curl_easy_setopt(easy_, CURLOPT_WRITEDATA, this);
         curl_easy_setopt(easy_, CURLOPT_HEADERFUNCTION, &take_header);
         curl_easy_setopt(easy_, CURLOPT_HEADERDATA, this);
+    }
+
+    void narrow_trust() {
+        if (request_.skips_verification) {
+            curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYPEER, 0L);
+            curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYHOST, 0L);
+        }
+        if (request_.only_ca.empty()) return;
+        for (const CURLoption option : {CURLOPT_CAINFO, CURLOPT_CAPATH}) curl_easy_setopt(easy_, option, nullptr);
+        curl_blob blob{const_cast<char*>(request_.only_ca.data()), request_.only_ca.size(), CURL_BLOB_COPY};
+        curl_easy_setopt(easy_, CURLOPT_CAINFO_BLOB, &blob);
     }
 
     void set_request() {

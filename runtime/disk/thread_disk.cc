@@ -257,6 +257,10 @@ std::optional<std::string> lock_disk_directory(const std::string& directory, int
     return str_cat("cannot lock ", path, ": ", std::generic_category().message(*error));
 }
 
+void unlock_directory(const std::string& directory) {
+    if (const auto locked = locked_files().extract(directory)) close(locked.mapped());
+}
+
 bool is_locked_directory(const std::string& directory) {
     const auto locked = locked_files().find(directory);
     if (locked == locked_files().end()) return false;

@@ -104,5 +104,7 @@ std::optional<std::string> lock_disk_directory(const std::string& directory, int
 // Whether the name still leads to the directory that this process has locked: it may have been removed, or another file
 // system be mounted there. What is written to one that is gone, nobody will find.
 bool is_locked_directory(const std::string& directory);
+// Releases the lock early, for a command that then starts a node in the directory.
+void unlock_directory(const std::string& directory);
 
 }  // namespace sandstore

@@ -9,6 +9,11 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} 
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/libsandstore-dev
         RENAME copyright COMPONENT development)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT runtime)
+set(monitoring ${PROJECT_SOURCE_DIR}/scripts/deploy/monitoring)
+install(FILES ${monitoring}/alert_rules.yml ${monitoring}/recording_rules.yml
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/sandstore/monitoring COMPONENT runtime)
+install(DIRECTORY ${monitoring}/grafana/dashboards
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/sandstore/monitoring COMPONENT runtime)
 install(FILES ${PROJECT_SOURCE_DIR}/scripts/packaging/sysusers.conf
         DESTINATION lib/sysusers.d RENAME sandstore.conf COMPONENT runtime)
 

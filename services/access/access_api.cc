@@ -6,6 +6,7 @@
 #include "runtime/flags.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "services/access/join_tokens.h"
 #include "services/access/logouts.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
@@ -355,6 +356,7 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
     const char* verb = reads ? "Get" : call.method() == "DELETE" ? "Delete" : "Put";
     if (is_own_keys(call) && caller != nullptr)
         return {{}, !reads, false, "iam", {{str_cat("iam:", verb, "AccessKey"), caller->principal}}};
+    if (is_join_token_call(call)) return {{{"cluster:Internal", "*"}}, !reads};
     if (call.path() == kImport) return {{{"iam:PutUser", "*"}}, true};
     if (target.kind == nullptr) return {};
     std::string resource = target.name.empty() ? "*" : arn_of(target.kind->noun, target.name);
@@ -370,8 +372,9 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
 
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
                             const ClusterKey& key, uint64_t wall_us) {
-    AccessPlan made = is_own_keys(call)                                   ? plan_own_keys(call, caller, directory, key)
-                      : call.path() == kImport                            ? plan_import(call, caller, directory, key)
+    AccessPlan made = is_own_keys(call)          ? plan_own_keys(call, caller, directory, key)
+                      : is_join_token_call(call) ? plan_join_token_call(call, caller, directory, key, wall_us)
+                      : call.path() == kImport   ? plan_import(call, caller, directory, key)
                       : call.path() == "whoami" && call.method() == "GET" ? who_is(caller)
                                                                           : plan(call, directory, key, wall_us);
     made.change.set_version(directory.version());

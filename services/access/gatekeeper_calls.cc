@@ -6,6 +6,7 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/access/gatekeeper.h"
+#include "services/access/member_endpoints.h"
 
 namespace sandstore {
 namespace {
@@ -40,6 +41,15 @@ pb::AccessReply endpoints_in(const Message& local_status) {
     pb::AccessReply reply;
     reply.set_code(kFound);
     reply.set_json(json_line(json) + "\n");
+    return reply;
+}
+
+pb::AccessReply members_in(const Message& status) {
+    if (status->cluster_status().nodes().empty())
+        return access_error(kUnavailable, "the cluster's status is unavailable");
+    pb::AccessReply reply;
+    reply.set_code(200);
+    reply.set_json(json_line(member_endpoints(status->cluster_status())) + "\n");
     return reply;
 }
 
@@ -92,6 +102,10 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
         request.set_local(true);
         return dispatcher_.ask({"", pb::ACTOR_STATUS}, message_of(std::move(request)), kAttemptUs,
                                [this, call](const Message& reply) { end_call(*call, {}, endpoints_in(reply)); });
+    }
+    if (call->call.path() == "members" && call->call.method() == "GET") {
+        return dispatcher_.ask({"", pb::ACTOR_STATUS}, message_of(pb::ClusterStatusRequest()), kCallUs,
+                               [this, call](const Message& reply) { end_call(*call, {}, members_in(reply)); });
     }
     const Directory& directory = cache_.directory();
     const auto succeed = [this, call] {

@@ -150,11 +150,14 @@ struct Plan {
     Period period;
     std::vector<std::string> hosts = {};  // Of a node.
     std::vector<Extension> extensions = {};
+    std::string_view key = {};  // PEM. Empty: a new one.
 };
 
 std::optional<Certificate> make(const Plan& plan, const Issuer& issuer, std::string* error) {
     const X509Pointer certificate(X509_new());
-    const KeyPointer key(EVP_EC_gen("P-256"));
+    const KeyPointer key(plan.key.empty()
+                             ? EVP_EC_gen("P-256")
+                             : PEM_read_bio_PrivateKey(reader_of(plan.key).get(), nullptr, no_passphrase, nullptr));
     const auto fill_in = [&] {
         X509* made = certificate.get();
         X509_NAME* subject = made == nullptr ? nullptr : X509_get_subject_name(made);
@@ -212,11 +215,10 @@ bool is_host(const std::string& host) {
     return !host.empty() && host.size() <= kHostBytesMax && std::all_of(host.begin(), host.end(), fits);
 }
 
-std::optional<Certificate> make_signed(const Certificate& authority, Plan plan, const Validity& validity,
-                                       std::string* error) {
+std::optional<Certificate> make_signed(const Certificate& authority, Plan plan, std::string* error) {
     const std::optional<Issuer> issuer = read_issuer(authority, error);
-    plan.period = period_of(validity);
-    if (!issuer || !fit_into(issuer->certificate.get(), validity.now_s, &plan.period, error)) return std::nullopt;
+    const int64_t start_s = plan.period.from_s + kClockDifferenceS;
+    if (!issuer || !fit_into(issuer->certificate.get(), start_s, &plan.period, error)) return std::nullopt;
     plan.extensions.insert(plan.extensions.end(), {{NID_basic_constraints, "critical,CA:FALSE"},
                                                    {NID_key_usage, "critical,digitalSignature"},
                                                    {NID_subject_key_identifier, "hash"}});
@@ -249,6 +251,13 @@ std::optional<Certificate> make_authority(std::string_view name, const Validity&
 std::optional<Certificate> make_node_certificate(const Certificate& authority, std::string_view node_id,
                                                  const std::vector<std::string>& hosts, const Validity& validity,
                                                  std::string* error) {
+    const Period period = period_of(validity);
+    return sign_node_key(authority, node_id, hosts, "", period.from_s, period.until_s, error);
+}
+
+std::optional<Certificate> sign_node_key(const Certificate& authority, std::string_view node_id,
+                                         const std::vector<std::string>& hosts, std::string_view key, int64_t from_s,
+                                         int64_t until_s, std::string* error) {
     if (node_id == kThisMachine[0]) {
         *error = "a node cannot be named localhost: every node certificate includes that name";
         return std::nullopt;
@@ -268,10 +277,11 @@ std::optional<Certificate> make_node_certificate(const Certificate& authority, s
     return make_signed(authority,
                        {.organization = kNodeOrganization,
                         .name = node_id,
-                        .period = {},
+                        .period = {from_s, until_s},
                         .hosts = std::move(names),
-                        .extensions = {{NID_ext_key_usage, "serverAuth,clientAuth"}}},
-                       validity, error);
+                        .extensions = {{NID_ext_key_usage, "serverAuth,clientAuth"}},
+                        .key = key},
+                       error);
 }
 
 std::optional<Certificate> make_client_certificate(const Certificate& authority, std::string_view name,
@@ -279,9 +289,9 @@ std::optional<Certificate> make_client_certificate(const Certificate& authority,
     return make_signed(authority,
                        {.organization = kClientOrganization,
                         .name = name,
-                        .period = {},
+                        .period = period_of(validity),
                         .extensions = {{NID_ext_key_usage, "clientAuth"}}},
-                       validity, error);
+                       error);
 }
 
 std::optional<std::string> signing_certificate(const Certificate& authority, int64_t now_s, std::string* error) {

@@ -158,6 +158,8 @@ Task<HttpAnswerText> HttpServer::answer(HttpExchange& exchange) {
         co_return error_answer(kTooLarge, str_cat("the request body is too large (limit ", kBodyBytesMax, " bytes)"));
     const RequestHead& head = exchange.head();
     const std::string_view path = head.path();
+    if (const auto open = open_routes_.find(path); open != open_routes_.end())
+        co_return co_await open->second(exchange, *body);
     const PackedPage* file = find_page_file(path, api_ != nullptr);
     const bool is_open =
         file != nullptr || lists_word(kProbePaths, path) || (path == "/metrics" && options_.open_metrics);

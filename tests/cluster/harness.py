@@ -42,6 +42,8 @@ def clean_environment(**extra):
              "RAFT_PEERS", "BOOTSTRAP", "MASTER_ADDR", "STORAGE_TIER", "MAX_SHARDS", "NUM_THREADS", "MAX_MEMORY"}
     kept = {name: value for name, value in os.environ.items()
             if name not in short and not name.startswith("SANDSTORE_")}
+    # A developer's profile must not lead a test to a real cluster.
+    kept["XDG_CONFIG_HOME"] = f"{tempfile.gettempdir()}/.sandstore-config-{os.getuid()}"
     return {**kept, **extra}
 
 

@@ -97,6 +97,11 @@ class Api(WithApi):
         policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}
         self.call("POST /access/users/ada", 201, {"role": "reader"})
         self.call("GET /access/whoami")
+        self.assertEqual(len(self.call("GET /access/members")), 4)
+        self.call("POST /access/tokens", 400, {"ttl_seconds": 0})
+        token = self.call("POST /access/tokens", 201, {"ttl_seconds": 600})
+        self.assertEqual(self.call("GET /access/tokens"), [{"id": token["id"], "expires": token["expires"]}])
+        self.call(f"DELETE /access/tokens/{token['id']}")
         self.assertEqual(self.call("GET /access/endpoints"),
                          {"http_address": f"127.0.0.1:{self.node.http_port}",
                           "s3_url": f"http://127.0.0.1:{self.node.s3_port}", "s3_region": "us-east-1"})

@@ -1,0 +1,144 @@
+// sandstore join: fetches the cluster's keys with a token, and sets this machine up as a further node.
+#include <gflags/gflags.h>
+#include <poll.h>
+
+#include <cstdio>
+
+#include "apps/common/settings_file.h"
+#include "apps/setup/cluster_calls.h"
+#include "apps/setup/join_token.h"
+#include "apps/setup/node_installer.h"
+#include "apps/setup/setup_commands.h"
+#include "net/listener.h"
+#include "runtime/text.h"
+#include "runtime/text/base64.h"
+#include "services/crypto/node_certificate.h"
+
+DEFINE_string(token_file, "", "file with the token, which keeps it out of the process list; -: standard input");
+
+namespace sandstore {
+namespace {
+
+constexpr int kConnectBackAttempts = 3;
+constexpr int kConnectBackWaitMs = 3'000;
+
+JoinToken token_of_command(const std::vector<std::string>& arguments) {
+    if (arguments.empty() == FLAGS_token_file.empty())
+        throw std::invalid_argument(
+            "give either a token or --token-file; `sandstore token create` on a node prints one");
+    std::string error;
+    const std::optional<std::string> text =
+        arguments.empty() ? read_settings_text(FLAGS_token_file, &error) : arguments[0];
+    if (!text) throw std::runtime_error(error);
+    return JoinToken::parse(*text);
+}
+
+// Returns the response of POST /join (join_service.h).
+Json::Value request_grant(const JoinToken& token, const std::string& address, const NodeSettings& settings) {
+    const std::string ca = fetch_unverified_ca(address);
+    if (ca_fingerprint(ca) != token.fingerprint)
+        throw std::runtime_error(
+            str_cat(address, " does not have the CA that the token names, so the token was not sent"));
+    Json::Value request;
+    request["node_id"] = settings.get("node_id");
+    request["address"] = settings.get("advertise");
+    const auto call = [&](bool is_probe) {
+        request["probe"] = is_probe;
+        return call_pinned_node(address, ca, "/join", str_cat(token.id, ":", token.secret), request);
+    };
+    // A member that the others cannot reach would count for write quorums, and so stop a cluster of one.
+    std::string error;
+    const FileDescriptor listener(open_listening_socket(settings.get("listen"), &error));
+    if (!listener.open()) throw NodeRefusal(error);
+    for (int attempt = 0; attempt < kConnectBackAttempts; ++attempt) {
+        call(true);
+        pollfd incoming{listener.number(), POLLIN, 0};
+        if (::poll(&incoming, 1, kConnectBackWaitMs) > 0) return call(false);
+    }
+    throw NodeRefusal(str_cat("the cluster cannot connect to this machine at ", settings.get("advertise"),
+                              "; open that port in the firewall, or set --advertise. Nothing was changed"));
+}
+
+Json::Value grant_from_any_node(const JoinToken& token, const NodeSettings& settings) {
+    std::string problems;
+    for (const std::string& address : token.addresses) {
+        try {
+            return request_grant(token, address, settings);
+        } catch (const NodeRefusal&) {
+            throw;
+        } catch (const std::runtime_error& why) {
+            str_append(&problems, problems.empty() ? "" : "; ", why.what());
+        }
+    }
+    throw std::runtime_error(problems);
+}
+
+std::string own_host_for(const JoinToken& token) {
+    for (const std::string& address : token.addresses) {
+        std::string ignored;
+        std::string host = own_address_towards(parse_address(address, &ignored).value_or(HostPort()));
+        if (!host.empty()) return host;
+    }
+    throw std::runtime_error(
+        str_cat("cannot resolve or find a route to ", token.addresses.front(), ", which the token names after its @"));
+}
+
+void apply_shared_settings(const Json::Value& shared, NodeSettings* settings) {
+    settings->add_http_hosts(shared["http_hosts"].asString());
+    for (const char* flag : {"cluster_id", "peers"}) settings->set(flag, shared[flag].asString());
+    for (const std::string& flag : shared.getMemberNames()) settings->set_default(flag, shared[flag].asString());
+    const std::string keys = settings->get("encryption_key") + settings->get("encryption_key_file") +
+                             settings->get("encryption_key_command");
+    if (settings->get("encryption") != "on" || !keys.empty()) return;
+    throw std::runtime_error(str_cat("the cluster encrypts its disks; set SANDSTORE_ENCRYPTION_KEY_FILE in ",
+                                     settings->path(), " and join again"));
+}
+
+void set_up_further_node(const JoinToken& token, NodeInstaller* installer) {
+    installer->refuse_existing_data();
+    installer->choose_names(own_host_for(token));
+    installer->check_machine();
+    const Json::Value grant = grant_from_any_node(token, installer->settings());
+    apply_shared_settings(grant["settings"], &installer->settings());
+    ClusterSecrets secrets;
+    secrets.authority = {grant["ca_certificate"].asString(), grant["ca_key"].asString()};
+    secrets.cluster_key = base64_decode(grant["cluster_key"].asString()).value();
+    if (grant.isMember("root_access_key"))
+        secrets.root = {grant["root_access_key"].asString(), grant["root_secret_key"].asString()};
+    installer->install(secrets);
+}
+
+void join_cluster(const std::vector<std::string>& arguments) {
+    const JoinToken token = token_of_command(arguments);
+    NodeInstaller installer;
+    const NodeSettings& settings = installer.settings();
+    if (!settings.is_complete()) {
+        set_up_further_node(token, &installer);
+    } else if (ca_fingerprint(pem_in(settings.get("tls_ca"))) != token.fingerprint) {
+        throw std::runtime_error(
+            str_cat("this machine is a node of another cluster, ", settings.get("cluster_id"),
+                    ", and nothing was changed. To give that up, stop the node and move away the contents of ",
+                    installer.path_of(""), " and ", settings.get("data_dir")));
+    }
+    installer.start();
+    std::printf("\nVotes and replicas follow automatically. Once there are three nodes, this waits for them:\n    %s\n",
+                installer.command("health --fault-tolerant --wait=10m").c_str());
+}
+
+}  // namespace
+
+int join_command(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "join",
+        .summary = "Add this machine to a cluster that `sandstore init` has created.",
+        .usage = "sandstore join [TOKEN] [flags]",
+        .groups = {{"Setup", {"token_file", "settings_file", "start=start_service"}}, {"Node", NodeSettings::flags()}},
+        .positionals_max = 1,
+        .positionals_name = "TOKEN",
+        .notes = "`sandstore token create` on a node prints a token. Running this command again changes nothing.",
+        .command_line_only = {"start"},
+    };
+    return run_setup_command(spec, argc, argv, join_cluster);
+}
+
+}  // namespace sandstore

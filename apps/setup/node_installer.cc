@@ -1,0 +1,300 @@
+#include "apps/setup/node_installer.h"
+
+#include <fcntl.h>
+#include <gflags/gflags.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstring>
+#include <ctime>
+#include <filesystem>
+
+#include "actors/cluster/member_record.h"
+#include "apps/common/files.h"
+#include "apps/common/settings_file.h"
+#include "apps/setup/node_upkeep.h"
+#include "apps/setup/setup_commands.h"
+#include "apps/terminal/units.h"
+#include "client/client.h"
+#include "net/listener.h"
+#include "runtime/flag_environment.h"
+#include "runtime/input_text.h"
+#include "runtime/private_files.h"
+#include "runtime/text.h"
+#include "services/crypto/node_certificate.h"
+
+DECLARE_string(data_dir);
+DECLARE_string(settings_file);
+DECLARE_string(tls_cert_lifetime);
+DEFINE_bool(start_service, true, "enable and start sandstore.service, if the machine has it");
+
+namespace sandstore {
+namespace {
+
+constexpr const char* kListenFlags[] = {"listen", "http_listen", "s3_listen", "etcd_api_listen", "search_listen"};
+constexpr const char* kServiceName = "sandstore.service";
+
+std::filesystem::path chosen_settings_path() {
+    return std::filesystem::absolute(FLAGS_settings_file.empty() ? default_settings_path() : FLAGS_settings_file)
+        .lexically_normal();
+}
+
+FileDescriptor lock_settings_directory() {
+    ::umask(022);  // The service's user must be able to pass through new directories.
+    const std::string directory = chosen_settings_path().parent_path();
+    std::error_code error;
+    std::filesystem::create_directories(directory, error);
+    if (error || ::access(directory.c_str(), W_OK) != 0) {
+        throw std::runtime_error(str_cat("cannot write to ", directory, ": ",
+                                         error ? error.message() : std::strerror(errno),
+                                         "; use sudo, or choose other places with --settings-file and --data-dir"));
+    }
+    FileDescriptor lock(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (::flock(lock.number(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        throw std::runtime_error(str_cat("another `sandstore init` or `join` is working in ", directory));
+    return lock;
+}
+
+bool systemd_has_service() {
+    std::string state;
+    return exists("/run/systemd/system") &&
+           run_program({"systemctl", "show", "--property=LoadState", "--value", kServiceName}, &state) &&
+           state == "loaded\n";
+}
+
+// A new file system has lost+found, and a node that failed to start leaves its lock.
+bool holds_data(const std::string& directory) {
+    if (!exists(directory)) return false;
+    for (const auto& entry : std::filesystem::directory_iterator(directory)) {
+        if (entry.path().filename() != "lost+found" && entry.path().filename() != "LOCK") return true;
+    }
+    return false;
+}
+
+}  // namespace
+
+NodeInstaller::NodeInstaller()
+    : lock_(lock_settings_directory()),
+      settings_(chosen_settings_path()),
+      is_default_(settings_.path() == default_settings_path()),
+      service_(is_default_ && geteuid() == 0 ? find_system_user("sandstore") : std::nullopt),
+      has_systemd_(is_default_ && geteuid() == 0 && systemd_has_service()) {
+    if (replicator_module().value == "noop") throw std::runtime_error("needs REPLICATOR=raft; this build has noop");
+    if (has_systemd_ && !service_)
+        throw std::runtime_error("the user sandstore does not exist; run `systemd-sysusers` first");
+    if (!settings_.is_complete()) settings_.refuse_manual_setup();
+    settings_.set_default("data_dir", FLAGS_data_dir);
+}
+
+std::string NodeInstaller::path_of(std::string_view name) const {
+    return std::filesystem::path(settings_.path()).replace_filename(name);
+}
+
+std::string NodeInstaller::cluster_key_path() const {
+    return settings_.get("cluster_key_file").empty() ? path_of("cluster.key") : settings_.get("cluster_key_file");
+}
+
+std::vector<std::string> NodeInstaller::data_directories() const {
+    std::vector<std::string> directories = split_servers(settings_.get("chunk_dirs"));
+    directories.push_back(settings_.get("data_dir"));
+    return directories;
+}
+
+void NodeInstaller::choose_names(const std::string& own_host) {
+    const std::string name = machine_name();
+    settings_.set_default("node_id", name.substr(0, name.find('.')));
+    if (const std::string id = settings_.get("node_id"); !is_node_name(id) || id == "localhost")
+        throw std::runtime_error(str_cat("\"", id, "\" cannot be the ID of a node; choose one with --node-id"));
+    if (const std::string roles = settings_.get("roles");
+        !roles.empty() && roles.find("coordination") == std::string::npos)
+        settings_.set("search_listen", "");  // The node would refuse to start with it.
+    for (const char* flag : kListenFlags) {
+        if (command_takes_flag(flag)) settings_.set_default(flag, flag_value(flag));
+    }
+    std::string error;
+    std::optional<HostPort> address = parse_listen_address(settings_.get("listen"), &error);
+    if (!address) throw std::runtime_error(error);
+    if (address->host.empty() || address->host == "0.0.0.0" || address->host == "::") address->host = own_host;
+    settings_.set_default("advertise", to_string(*address));
+    address = parse_address(settings_.get("advertise"), &error);
+    if (!address) throw std::runtime_error("cannot tell how other nodes reach this machine; set --advertise=HOST:PORT");
+    for (const std::string& host : {address->host, name}) {
+        if (host.find('.') != std::string::npos && !numeric_address({host, 0})) settings_.add_http_hosts(host);
+    }
+}
+
+void NodeInstaller::refuse_existing_data() const {
+    for (const std::string& directory : data_directories()) {
+        if (!holds_data(directory)) continue;
+        throw std::runtime_error(
+            str_cat(directory,
+                    " is not empty, and nothing was changed. Choose another --data-dir; if it holds a single node's "
+                    "data, `sandstore init --adopt` makes that node the first of a cluster"));
+    }
+}
+
+void NodeInstaller::check_machine() const {
+    std::vector<FileDescriptor> sockets;
+    for (std::string flag : kListenFlags) {
+        std::string error;
+        if (settings_.get(flag).empty() ||
+            sockets.emplace_back(open_listening_socket(settings_.get(flag), &error)).open())
+            continue;
+        std::ranges::replace(flag, '_', '-');
+        throw std::runtime_error(str_cat(error, "; choose another address with --", flag));
+    }
+    for (const std::string& directory : data_directories()) {
+        struct stat facts {};
+        if (service_ && holds_data(directory) && ::stat(directory.c_str(), &facts) == 0 &&
+            facts.st_uid != service_->uid) {
+            const std::string top =
+                directory.ends_with("/.sandstore/node") ? directory.substr(0, directory.rfind('/')) : directory;
+            throw std::runtime_error(
+                str_cat("the node will run as the user sandstore; first run `chown -R sandstore: ", top, "`"));
+        }
+        for (const char* hidden : {"home", "root", "tmp", "var/tmp"}) {
+            if (!has_systemd_ || !(directory + "/").starts_with(str_cat("/", hidden, "/"))) continue;
+            throw std::runtime_error(
+                str_cat(kServiceName, " cannot see /", hidden, "; keep the data elsewhere, such as in /srv"));
+        }
+    }
+}
+
+void NodeInstaller::give_to_service(const std::string& path) const {
+    if (service_ && ::lchown(path.c_str(), service_->uid, service_->gid) != 0)
+        throw std::runtime_error(str_cat("cannot give ", path, " to the user sandstore: ", std::strerror(errno)));
+}
+
+void NodeInstaller::make_directory(const std::string& path) const {
+    if (const std::error_code error = create_private_directory(path))
+        throw std::runtime_error(str_cat("cannot create ", path, ": ", error.message()));
+    if (!holds_data(path)) give_to_service(path + "/");
+}
+
+void NodeInstaller::install(const ClusterSecrets& secrets) {
+    struct KeyFile {
+        std::string_view flag;
+        std::string path;
+        std::string content;
+    };
+    std::vector<KeyFile> files = {{"tls_ca_key_file", path_of("ca.key"), secrets.authority.key},
+                                  {"tls_ca", path_of("ca.crt"), secrets.authority.certificate},
+                                  {"cluster_key_file", cluster_key_path(), secrets.cluster_key}};
+    if (secrets.root && settings_.get("root_access_key").empty()) {
+        settings_.set("root_access_key", secrets.root->id);
+        files.push_back({"root_secret_key_file", path_of("root.secret"), secrets.root->secret + "\n"});
+    }
+    for (const KeyFile& file : files) {
+        std::string ignored;
+        const std::string present =
+            read_input_bytes(file.path, file.content.size() + kKeyInputBytesMax, &ignored).value_or("");
+        if (!exists(file.path) || parse_key_text(present).key == parse_key_text(file.content).key) continue;
+        throw std::runtime_error(
+            str_cat(file.path, " belongs to another cluster, and nothing was changed; move it away first"));
+    }
+    for (const std::string& directory : data_directories()) make_directory(directory);
+    const std::string logs = is_default_ && geteuid() == 0 ? "/var/log/sandstore" : path_of("log");
+    make_directory(logs);
+    settings_.set_default("audit_file", logs + "/audit");
+    for (const KeyFile& file : files) {
+        if (!exists(file.path))
+            throw_if_problem(file.flag == "tls_ca" ? replace_file(file.path, file.content, 0644)
+                                                   : write_secret_file(file.path, file.content));
+        give_to_service(file.path);
+        settings_.set(file.flag, file.path);
+    }
+    make_directory(path_of("node"));
+    write_certificate_of_node(secrets.authority);
+    settings_.set("members_file", path_of("node/members"));
+    if (has_systemd_) allow_data_directories();
+    write_settings();
+}
+
+void NodeInstaller::write_certificate_of_node(const Certificate& authority) {
+    const std::string prefix = path_of("node/" + settings_.get("node_id"));
+    const std::string lifetime = settings_.get("tls_cert_lifetime");
+    const uint64_t lifetime_us = parse_duration_us(lifetime.empty() ? FLAGS_tls_cert_lifetime : lifetime).value_or(0);
+    std::vector<std::string> hosts = split_servers(settings_.get("http_hosts"));
+    for (const std::string& address : machine_addresses()) hosts.push_back(address);
+    hosts.push_back(machine_name());
+    const NodeCertificateWanted wanted{settings_.get("node_id"), certificate_hosts(settings_.get("advertise"), hosts),
+                                       static_cast<int64_t>(lifetime_us / 1'000'000)};
+    std::string error;
+    const std::optional<Certificate> present = read_certificate(prefix, &error);
+    const std::optional<Certificate> issued =
+        renewed_node_certificate(authority, present.value_or(Certificate()), wanted, std::time(nullptr), &error);
+    if (!issued) throw std::runtime_error(str_cat(prefix, ".crt: ", error));
+    if (!present) throw_if_problem(write_certificate(prefix, *issued));
+    settings_.set("tls_cert", prefix + ".crt");
+    settings_.set("tls_key", prefix + ".key");
+    for (const char* flag : {"tls_cert", "tls_key"}) give_to_service(settings_.get(flag));
+}
+
+void NodeInstaller::allow_data_directories() const {
+    std::string paths;
+    for (const std::string& directory : data_directories()) {
+        if (directory != "/var/lib/sandstore") str_append(&paths, "ReadWritePaths=\"-", directory, "\"\n");
+    }
+    if (paths.empty()) return;
+    const std::string drop_ins = str_cat("/etc/systemd/system/", kServiceName, ".d");
+    std::filesystem::create_directories(drop_ins);
+    throw_if_problem(replace_file(
+        drop_ins + "/sandstore-data.conf",
+        str_cat("[Unit]\nRequiresMountsFor=\"", settings_.get("data_dir"), "\"\n\n[Service]\n", paths), 0644));
+}
+
+// The service's group may read the file, so that the backup service finds the cluster too.
+void NodeInstaller::write_settings() const {
+    const std::string& path = settings_.path();
+    if (!settings_.original_text().empty()) {
+        std::string backup = path + ".old";
+        for (int number = 2; exists(backup); ++number) backup = str_cat(path, ".old", number);
+        throw_if_problem(write_secret_file(backup, settings_.original_text()));
+    }
+    throw_if_problem(replace_file(path, settings_.text(), service_ ? 0640 : 0600));
+    if (service_ && ::chown(path.c_str(), 0, service_->gid) != 0)
+        throw std::runtime_error(str_cat("cannot give ", path, " to the group sandstore: ", std::strerror(errno)));
+    std::printf("Set up %s at %s for the cluster %s. Its settings are in %s.\n", settings_.get("node_id").c_str(),
+                settings_.get("advertise").c_str(), settings_.get("cluster_id").c_str(), path.c_str());
+}
+
+bool NodeInstaller::start() const {
+    if (settings_.is_complete()) {
+        std::printf("%s is already set up for the cluster %s. Nothing was changed.\n", settings_.get("node_id").c_str(),
+                    settings_.get("cluster_id").c_str());
+    }
+    if (!has_systemd_ || !FLAGS_start_service) {
+        const std::string how = has_systemd_ ? "systemctl enable --now sandstore"
+                                             : str_cat(service_ ? "runuser -u sandstore -- " : "",
+                                                       "sandstore node --settings-file=", settings_.path());
+        std::printf("\nStart the node%s:\n    %s\n", settings_.is_complete() ? ", unless it is running" : "",
+                    how.c_str());
+        return false;
+    }
+    std::fflush(stdout);
+    std::string ignored;
+    if (!run_program({"systemctl", "daemon-reload"}, &ignored) ||
+        !run_program({"systemctl", "--quiet", "enable", "--now", kServiceName}, &ignored) ||
+        !run_on_node({"health", "--wait=1m"})) {
+        throw std::runtime_error(
+            "the node is set up, but not ready; see `journalctl -u sandstore`, and run this command again to keep "
+            "waiting");
+    }
+    std::puts("The service is running, and the node is ready.");
+    return true;
+}
+
+std::string NodeInstaller::command(std::string_view words) const {
+    return str_cat("sandstore ", words, is_default_ ? "" : " --settings-file=" + settings_.path());
+}
+
+std::optional<std::string> NodeInstaller::run_on_node(std::vector<std::string> words) const {
+    words.insert(words.begin(), "/proc/self/exe");
+    words.push_back("--settings-file=" + settings_.path());
+    std::string output;
+    return run_program(std::move(words), &output) ? std::optional(output) : std::nullopt;
+}
+
+}  // namespace sandstore

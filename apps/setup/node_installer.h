@@ -1,0 +1,60 @@
+// What `init` and `join` share: the checks, the key files, the settings file and the service.
+//
+// No key file is ever replaced, and the settings file is written last, so an interrupted command can be run again.
+// Functions throw std::runtime_error.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "apps/setup/node_settings.h"
+#include "apps/setup/this_machine.h"
+#include "net/tls/access_key.h"
+#include "runtime/disk/disk_files.h"
+#include "services/crypto/certificates.h"
+
+namespace sandstore {
+
+struct ClusterSecrets {
+    Certificate authority;
+    std::string cluster_key;  // The bytes of its file.
+    std::optional<AccessKey> root;
+};
+
+class NodeInstaller {
+ public:
+    // After parse_flags(). Creates the directory of the settings file, and locks it against a second such command.
+    NodeInstaller();
+
+    NodeSettings& settings() { return settings_; }
+    std::string path_of(std::string_view name) const;  // In that directory.
+    std::string cluster_key_path() const;
+
+    // Fills in the node's ID and addresses. `own_host` is the default for the host of --advertise.
+    void choose_names(const std::string& own_host);
+    void refuse_existing_data() const;
+    void check_machine() const;  // The ports are free, and the service could use the directories.
+    void install(const ClusterSecrets& secrets);
+
+    // Starts the service and waits until the node is ready, or else prints how to start it. Returns whether it runs.
+    bool start() const;
+    std::string command(std::string_view words) const;  // For the user to type on this machine.
+    // Runs this program with the node's settings, and returns its output.
+    std::optional<std::string> run_on_node(std::vector<std::string> words) const;
+
+ private:
+    std::vector<std::string> data_directories() const;
+    void give_to_service(const std::string& path) const;
+    void make_directory(const std::string& path) const;
+    void write_certificate_of_node(const Certificate& authority);
+    void write_settings() const;
+    void allow_data_directories() const;
+
+    const FileDescriptor lock_;
+    NodeSettings settings_;
+    const bool is_default_;                    // sandstore.service and the commands read this settings file.
+    const std::optional<SystemUser> service_;  // The user that will run the node, unless that is the caller.
+    const bool has_systemd_;
+};
+
+}  // namespace sandstore

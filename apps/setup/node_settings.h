@@ -1,0 +1,41 @@
+// The settings file that `init` and `join` complete. A flag comes first, then what the file has, then the
+// command's default. Names are those of flags: "data_dir". Functions throw std::runtime_error.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "runtime/flags.h"
+
+namespace sandstore {
+
+class NodeSettings {
+ public:
+    // The flags of `sandstore node` that both commands take.
+    static std::vector<std::string_view> flags();
+
+    // Reads the file if it exists, and applies the parsed flags. Values that the package has shipped count as unset.
+    explicit NodeSettings(std::string path);
+
+    const std::string& path() const { return path_; }
+    bool is_complete() const { return is_complete_; }  // `init` or `join` wrote it.
+    const std::string& original_text() const { return text_; }
+
+    std::string get(std::string_view flag) const;  // Empty: not set.
+    void set(std::string_view flag, const std::string& value);
+    void set_default(std::string_view flag, const std::string& value);
+    void add_http_hosts(const std::string& hosts);
+
+    // Throws if the file describes a node that somebody has configured by hand, with peers or certificates.
+    void refuse_manual_setup() const;
+    std::string text() const;
+
+ private:
+    std::string path_;
+    std::string text_;
+    Environment variables_;
+    bool is_complete_ = false;
+};
+
+}  // namespace sandstore
