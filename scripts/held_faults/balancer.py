@@ -18,6 +18,7 @@ def configuration(system: System) -> str:
         r"(?s)\A.*```text\n(global\n.*?)```.*": r"\1",
         r"    user \w+\n    group \w+\n": "    nbthread 1\n    maxconn 400\n    log stdout format iso daemon notice\n",
         r"\ndefaults\n": "\ndefaults\n    log global\n",
+        r"    default-server send-proxy.*\n": "",
         r" check-ssl ca-file \S+": "",
         r"check port \d+": f"check port {system.ready_port}",
         r"(    server .*\n)+": "".join(f"    server {node.name} {node.host.address}\n" for node in system.nodes),
