@@ -1,6 +1,6 @@
 // Payloads that carry the CRC32C of each 64 KiB block, so that a node passes over bulk bytes once: where they enter it,
-// which is usually off the event loop. crc32c(Payload) combines these for any slice, and returns the same result.
-// They are always computed from the bytes in this process, and never taken from a peer or a disk.
+// which is usually off the event loop. crc32c(Payload) combines these for any slice, with the same result as without
+// them. They are always computed from the bytes in this process, and never taken from a peer or a disk.
 #pragma once
 
 #include <cstdint>

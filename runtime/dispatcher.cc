@@ -434,8 +434,8 @@ void Dispatcher::count_drop(std::string_view reason, const Message& message) {
 
 // --- Turns
 
-// A round gives one slice to a busy actor, and the rest of the budget to the others. Virtual time stands still during
-// a round, so no simulated actor is ever busy.
+// Each round gives one slice to a busy actor, and the rest of the budget to the others. Virtual time stands still
+// during a round, so no simulated actor is ever busy.
 bool Dispatcher::run(size_t messages_max, uint64_t budget_us) {
     if (!outside_inbox_.empty()) run_outside_inbox();
     const uint64_t started_us = clock_.monotonic_us();

@@ -95,7 +95,8 @@ bool EventRuntime::deliver() {
     dispatcher_.fire_due();
     LoopScheduler* scheduler = LoopScheduler::current();
     if (scheduler == nullptr) return dispatcher_.run(kMessagesPerRound, LoopScheduler::kActorsBudgetUs);
-    // A request passes through many actors, with polls (PortHost::hurry), and must not wait for a slice at each.
+    // A request passes through many actors, with polls in between (PortHost::hurry), and must not wait for a slice at
+    // each.
     if (!dispatcher_.has_light_work() || !scheduler->have_actors_time_left()) scheduler->run_slice();
     const uint64_t started_us = clock_.monotonic_us();
     const bool messages_left = dispatcher_.run(kMessagesPerRound, LoopScheduler::kActorsBudgetUs);

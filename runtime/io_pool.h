@@ -75,8 +75,8 @@ class IoJob {
     IoJob& operator=(const IoJob&) = delete;
     ~IoJob() { cancel(); }
 
-    // Runs `work` on any thread, and then `done` on the loop, with what `work` threw. `done` may destroy the job, or
-    // restart it.
+    // Runs `work` on any thread, and then `done` on the loop, with what `work` threw. `done` may destroy or restart the
+    // job.
     void start(WorkClass work_class, std::function<void()> work, Done done);
     // On return `work` is not running, and `done` will not be called.
     void cancel();

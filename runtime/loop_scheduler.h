@@ -102,7 +102,8 @@ Task<> yield_if_slice_is_over();
 
 // From this size on, a body or a result is bulk work.
 inline constexpr size_t kBulkBytes = 128 << 10;
-// Before `bytes` are parsed or rendered: if they are many, moves the request to its bulk class and waits there.
+// Before `bytes` are parsed or rendered: if they are many, moves the request to its service's bulk class and waits
+// there.
 Task<> await_turn_for_bytes(size_t bytes);
 
 }  // namespace sandstore

@@ -22,6 +22,10 @@ namespace sandstore {
     X(PagesInUse, pages_in_use)                      \
     X(CacheShare, cache_share)                       \
     X(StateDamaged, state_damaged)                   \
+    X(CollectPages, collect_pages)                   \
+    X(CheckPages, check_pages)                       \
+    X(DiskAccount, disk_account)                     \
+    X(ReleaseDiskSpace, release_disk_space)          \
     X(StartLog, start_log)                           \
     X(LogRecovered, log_recovered)                   \
     X(LogWrite, log_write)                           \

@@ -1,5 +1,5 @@
-// The account to which the event loop's time is charged (loop_scheduler.h). Each thread has a current class. A coroutine
-// starts in the class of its caller, and keeps its class while it waits.
+// The account to which the event loop's time is charged (loop_scheduler.h). Each thread has a current class. A
+// coroutine starts in the class of its caller, and keeps its class while it waits.
 #pragma once
 
 #include <cstddef>

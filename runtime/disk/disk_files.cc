@@ -20,6 +20,7 @@
 #include "runtime/disk/direct_read.h"
 #include "runtime/disk/disk_error.h"
 #include "runtime/disk/disk_io.h"
+#include "runtime/disk/disk_usage.h"
 #include "runtime/disk/payload_source.h"
 #include "runtime/disk/sealed_file.h"
 #include "runtime/fault_points.h"
@@ -177,6 +178,15 @@ DiskFiles::Result DiskFiles::carry_out(const pb::DiskOperation& operation, Paylo
         case pb::DiskOperation::kReplace:
             return replace(operation.replace(), source);
         case pb::DiskOperation::kRename:
+            if (operation.rename().keeps_source()) {
+                Place from;
+                Place to;
+                if (const int error = find_place(operation.rename().from(), &from)) return {error};
+                if (const int error = find_place(operation.rename().to(), &to)) return {error};
+                const int done =
+                    linkat(from.directory.number(), from.name.c_str(), to.directory.number(), to.name.c_str(), 0);
+                return {done == 0 ? 0 : errno};
+            }
             return rename(operation.rename().from(), operation.rename().to());
         case pb::DiskOperation::kRemove:
             return remove(operation.remove().file());
@@ -187,6 +197,11 @@ DiskFiles::Result DiskFiles::carry_out(const pb::DiskOperation& operation, Paylo
         case pb::DiskOperation::kList:
             return list(operation.list(), reply);
         case pb::DiskOperation::kSpace:
+            if (operation.space().with_usage()) {
+                DiskUsage usage;
+                usage.add_directory(directory_.number());
+                usage.fill(reply);
+            }
             return space(reply);
         case pb::DiskOperation::kPunch:
             return punch(operation.punch());

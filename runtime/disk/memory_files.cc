@@ -61,6 +61,7 @@ int MemoryFiles::carry_out(const pb::DiskOperation& operation, Source* source, p
             if (!source->take(operation.replace().length(), &bytes)) return EINVAL;
             return replace(operation.replace().file(), bytes);
         case pb::DiskOperation::kRename:
+            if (operation.rename().keeps_source()) return EOPNOTSUPP;
             return rename(operation.rename().from(), operation.rename().to());
         case pb::DiskOperation::kRemove:
             remove(operation.remove().file());

@@ -5,6 +5,7 @@
 #include <array>
 
 #include "messages/envelope.pb.h"
+#include "runtime/check.h"
 #include "runtime/crc32c.h"
 
 namespace sandstore {
@@ -49,6 +50,8 @@ PageRef append_page(uint64_t id, std::span<const PageRef> children, std::string_
     std::string list;
     append_varint(children.size(), &list);
     for (const PageRef& child : children) {
+        // Garbage collection relies on this order.
+        SANDSTORE_CHECK(child.id != 0 && child.id < id, "page ", id, " refers to page ", child.id);
         append_varint(child.id << 1 | (child.has_children ? 1 : 0), &list);
         append_varint(child.bytes, &list);
         append_fixed32(child.checksum, &list);
@@ -58,7 +61,7 @@ PageRef append_page(uint64_t id, std::span<const PageRef> children, std::string_
     return reference_to(id, children, body);
 }
 
-std::optional<PageView> parse_page(const PageRef& ref, std::string_view bytes) {
+std::optional<PageView> parse_unverified_page(std::string_view bytes) {
     CodedInputStream in(reinterpret_cast<const uint8_t*>(bytes.data()), static_cast<int>(bytes.size()));
     uint64_t count = 0;
     if (!in.ReadVarint64(&count) || count > bytes.size()) return std::nullopt;
@@ -71,7 +74,13 @@ std::optional<PageView> parse_page(const PageRef& ref, std::string_view bytes) {
         child.id >>= 1;
     }
     page.body = bytes.substr(static_cast<size_t>(in.CurrentPosition()));
-    const PageRef found = reference_to(ref.id, page.children, page.body);
+    return page;
+}
+
+std::optional<PageView> parse_page(const PageRef& ref, std::string_view bytes) {
+    std::optional<PageView> page = parse_unverified_page(bytes);
+    if (!page) return std::nullopt;
+    const PageRef found = reference_to(ref.id, page->children, page->body);
     if (found.checksum != ref.checksum || found.bytes != ref.bytes) return std::nullopt;
     return page;
 }

@@ -34,6 +34,7 @@ struct PageView {
 PageRef append_page(uint64_t id, std::span<const PageRef> children, std::string_view body, std::string* payload);
 // Returns nothing unless `bytes` is the page that `ref` names. The body points into `bytes`.
 std::optional<PageView> parse_page(const PageRef& ref, std::string_view bytes);
+std::optional<PageView> parse_unverified_page(std::string_view bytes);
 
 // A payload is a sequence of pages, each after its length. take_frame() returns nothing at the end.
 void append_frame(std::string_view page, std::string* payload);

@@ -4,6 +4,7 @@
 #include <thread>
 #include <utility>
 
+#include <algorithm>
 #include "runtime/disk/disk_error.h"
 #include "runtime/disk/page_format.h"
 
@@ -102,6 +103,8 @@ class GrowingFile final : public leveldb::WritableFile {
 }  // namespace
 
 Status DiskEnv::run(const DiskCall& call, Payload* out, pb::DiskReply* reply) {
+    const auto reads = [](const pb::DiskOperation& operation) { return operation.has_read() || operation.has_list(); };
+    if (is_read_only_ && !std::ranges::all_of(call.request.operations(), reads)) return Status::IOError("read-only");
     Payload unused;
     const pb::DiskReply done = disk_(call.request, call.payload, out == nullptr ? &unused : out);
     if (reply != nullptr) *reply = done;
@@ -117,7 +120,7 @@ Status DiskEnv::NewSequentialFile(const std::string& name, leveldb::SequentialFi
     Status status = is_manifest(name) ? GetFileSize(name, &length) : Status();
     DiskCall call;
     // A killed process may have left a header that is not durable, and LevelDB is about to delete files by it.
-    if (is_manifest(name)) call.sync(name);
+    if (is_manifest(name) && !is_read_only_) call.sync(name);
     call.read(name, is_manifest(name) ? kManifestHeaderBytes : 0, length);
     Payload bytes;
     pb::DiskReply reply;
@@ -134,6 +137,7 @@ Status DiskEnv::NewRandomAccessFile(const std::string& name, leveldb::RandomAcce
 }
 
 Status DiskEnv::NewWritableFile(const std::string& name, leveldb::WritableFile** file) {
+    if (is_read_only_ && !name.ends_with(".log")) return Status::IOError("read-only");
     note_file(name, true);
     *file = new GrowingFile(this, name, 0);
     return {};

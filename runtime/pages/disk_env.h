@@ -32,6 +32,11 @@ class DiskEnv final : public leveldb::Env {
 
     // A file that is missing or unreadable is Corruption; any other failure is IOError.
     Status run(const DiskCall& call, Payload* out = nullptr, pb::DiskReply* reply = nullptr);
+    // While it is set, nothing is written or synced, and background work fails.
+    void set_read_only(bool is_read_only) { is_read_only_ = is_read_only; }
+    bool is_read_only() const { return is_read_only_; }
+    // Lists a missing table from now on, so that the database opens and only that table's pages are unreadable.
+    void pretend_to_have(const std::string& name) { note_file(name, true); }
     void run_background_work();
     // Calls `wait`, which blocks until background work is done, and does that work meanwhile.
     void run_background_work_for(const std::function<void()>& wait);
@@ -62,6 +67,7 @@ class DiskEnv final : public leveldb::Env {
     void note_file(const std::string& name, bool exists);
 
     const ExecuteOnDisk& disk_;
+    std::atomic<bool> is_read_only_ = false;
     std::atomic<bool> was_out_of_space_ = false;
     std::atomic<bool> was_existence_guessed_ = false;  // By the last FileExists(). Then a missing file is no damage.
     std::mutex mutex_;

@@ -11,11 +11,16 @@ namespace sandstore {
 
 class PageCollector {
  public:
-    // Deletes pages before `end` that no root leads to, where they waste enough space to pay for a compaction.
-    PageCollector(std::vector<PageRef> roots, uint64_t end);
+    // While a replica is written at random keys, waiting for this much garbage halves the bytes that are rewritten.
+    static constexpr uint32_t kUsualGarbagePercent = 65;
 
-    // Returns false when it is done. After a PageFailure the collection cannot continue.
-    bool step(PageDatabase& database);
+    // Deletes pages before `end` that no root leads to, where they take at least `garbage_percent` of the space.
+    PageCollector(std::vector<PageRef> roots, uint64_t end, uint32_t garbage_percent);
+
+    // Returns false when it is done. A step rewrites only a part of `free_bytes`, but at least one table. After a
+    // PageFailure the collection cannot continue. It works around damage, and throws CORRUPTED for that at its end.
+    bool step(PageDatabase& database, uint64_t free_bytes);
+    uint64_t rewritten_bytes() const { return rewritten_bytes_; }
 
  private:
     struct Mark {
@@ -24,10 +29,14 @@ class PageCollector {
     };
 
     void mark_some(PageDatabase& database);
-    void sweep_some(PageDatabase& database);
+    void sweep_some(PageDatabase& database, uint64_t step_bytes);
+    void forget_before(uint64_t id);
 
     std::vector<PageRef> unvisited_;
     const uint64_t end_;
+    const uint32_t garbage_percent_;
+    std::optional<PageFailure> damage_;
+    uint64_t rewritten_bytes_ = 0;
     uint64_t largest_root_bytes_ = 0;
     std::unordered_set<uint64_t> visited_;  // The pages with children. Checkpoints share most of them.
     std::deque<Mark> live_;                 // During the sweep: sorted, and from swept_ on.

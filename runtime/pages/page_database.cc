@@ -3,6 +3,9 @@
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
+#include <algorithm>
+#include <deque>
+#include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/text.h"
 
@@ -20,7 +23,11 @@ namespace {
 constexpr int kOpenTablesMax = 256;  // Each holds its index in memory, about 12 KiB, and no file descriptor.
 constexpr size_t kBlockBytes = 2048;
 constexpr size_t kUnlimitedBytes = size_t{1} << 30;
-constexpr uint64_t kCommitsPerOpen = 16'384;  // LevelDB shortens a MANIFEST only when it opens the database.
+constexpr uint64_t kCommitsPerOpen = 16'384;            // LevelDB shortens a MANIFEST only when it opens the database.
+constexpr uint64_t kTableBytesMax = uint64_t{5} << 19;  // Unless one page is very large.
+constexpr uint64_t kIdsSkippedAfterDamage = 1 << 24;
+constexpr size_t kMirrorBytesMax = size_t{512} << 10;
+constexpr uint64_t kMirroredMapBytesMax = uint64_t{64} << 10;
 
 std::string page_key(uint64_t id) {
     std::string key(sizeof(id), '\0');
@@ -47,6 +54,7 @@ leveldb::ReadOptions verified_reads() {
 PageDatabase::PageDatabase(const ExecuteOnDisk& disk, std::string folder) : env_(disk), folder_(std::move(folder)) {}
 
 PageDatabase::~PageDatabase() {
+    env_.set_read_only(true);  // A reader may be closing it to make room for another one.
     close();
 }
 
@@ -62,35 +70,49 @@ void PageDatabase::check(const leveldb::Status& status) {
     throw PageFailure{env_.take_out_of_space() ? pb::STATUS_ENOSPC : pb::STATUS_UNAVAILABLE, why};
 }
 
-PageDatabase::Use PageDatabase::open(bool create) {
+PageDatabase::Use PageDatabase::open(Access access) {
+    const auto is_open = [&] { return db_ != nullptr && (access == Access::kRead || !env_.is_read_only()); };
     while (true) {
-        if (Use use(mutex_); db_ != nullptr) return use;
+        if (Use use(mutex_); is_open()) return use;
         const std::lock_guard lock(mutex_);
-        if (db_ != nullptr) continue;
-        if (create) {
-            DiskCall call;
-            call.make_directory(folder_);
-            check(env_.run(call));
-        }
-        leveldb::Options options;
-        options.env = &env_;
-        options.create_if_missing = create;
-        options.paranoid_checks = true;
-        options.compression = leveldb::kNoCompression;
-        options.max_open_files = kOpenTablesMax;
-        options.block_size = kBlockBytes;
-        options.write_buffer_size = kUnlimitedBytes;  // commit() flushes.
-        options.reuse_logs = true;                    // Then opening writes nothing, unless the MANIFEST is long.
-        leveldb::DB* opened = nullptr;
-        leveldb::Status status = leveldb::DB::Open(options, folder_, &opened);
-        if (status.IsIOError()) {  // Pages must stay readable on a full disk.
-            options.max_file_size = kUnlimitedBytes;
-            status = leveldb::DB::Open(options, folder_, &opened);
-        }
-        if (status.ok()) salvage_.reset();
-        check(status);
-        db_.reset(opened);
+        if (!is_open()) open_exclusively(access);
     }
+}
+
+void PageDatabase::open_exclusively(Access access) {
+    close();
+    env_.set_read_only(access == Access::kRead);
+    if (access == Access::kCreate) {
+        DiskCall call;
+        call.make_directory(folder_);
+        check(env_.run(call));
+    }
+    leveldb::Options options;
+    options.env = &env_;
+    options.create_if_missing = access == Access::kCreate;
+    options.paranoid_checks = true;
+    options.compression = leveldb::kNoCompression;  // The collector compares the sizes of pages with those of files.
+    options.max_open_files = kOpenTablesMax;
+    options.block_size = kBlockBytes;
+    options.write_buffer_size = kUnlimitedBytes;  // commit() flushes.
+    options.reuse_logs = true;  // Then opening writes nothing, unless the MANIFEST is longer than max_file_size.
+    if (access == Access::kRead) options.max_file_size = kUnlimitedBytes;
+    leveldb::DB* opened = nullptr;
+    leveldb::Status status = leveldb::DB::Open(options, folder_, &opened);
+    if (status.IsIOError()) {  // Garbage must be collected on a full disk too.
+        options.max_file_size = kUnlimitedBytes;
+        status = leveldb::DB::Open(options, folder_, &opened);
+    }
+    // LevelDB names one missing table at a time, at the end of its message.
+    for (std::string named;
+         status.ToString().find("missing files") != std::string::npos && status.ToString() != named;) {
+        named = status.ToString();
+        env_.pretend_to_have(named);
+        status = leveldb::DB::Open(options, folder_, &opened);
+    }
+    if (status.ok()) salvage_.reset();
+    check(status);
+    db_.reset(opened);
 }
 
 std::string PageDatabase::get(uint64_t id) {
@@ -114,13 +136,13 @@ std::optional<std::string> PageDatabase::salvage(uint64_t id) {
     return salvage_->get(page_key(id));
 }
 
-uint64_t PageDatabase::next_id() {
+uint64_t PageDatabase::next_id(uint64_t used_id) {
     const Use use = open();
     const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(verified_reads()));
     at->SeekToLast();
-    // The iterator skips a damaged block, whose ids may be used again.
     if (at->status().IsIOError()) check(at->status());
-    return at->Valid() ? page_id(at->key()) + 1 : 1;
+    // The iterator skips damaged blocks. LevelDB would try to merge a new table with a damaged one that it overlaps.
+    return std::max(used_id, at->Valid() ? page_id(at->key()) : 0) + (at->status().ok() ? 1 : kIdsSkippedAfterDamage);
 }
 
 std::vector<uint64_t> PageDatabase::list(uint64_t first, uint64_t end, uint64_t bytes_max) {
@@ -134,6 +156,15 @@ std::vector<uint64_t> PageDatabase::list(uint64_t first, uint64_t end, uint64_t 
     }
     check(at->status());
     return ids;
+}
+
+void PageDatabase::verify_around(uint64_t first, uint64_t end) {
+    (void)list(end, UINT64_MAX, kTableBytesMax);
+    const Use use = open();
+    const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(verified_reads()));
+    at->Seek(page_key(first));
+    for (uint64_t bytes = 0; at->Valid() && bytes < kTableBytesMax; at->Prev()) bytes += at->value().size();
+    check(at->status());
 }
 
 uint64_t PageDatabase::disk_bytes(uint64_t first, uint64_t end) {
@@ -150,24 +181,28 @@ void PageDatabase::put(uint64_t first_id, std::string_view payload) {
     leveldb::WriteBatch batch;
     for (uint64_t id = first_id; !payload.empty(); ++id) {
         const std::string_view page = take_frame(&payload);
+        SANDSTORE_CHECK(id != 0 && !page.empty(), "page ", id, " of ", folder_, " is empty");
         batch.Put(page_key(id), {page.data(), page.size()});
     }
-    commit(&batch, first_id == 1, nullptr);
+    commit(&batch, first_id == 1 ? Access::kCreate : Access::kWrite, nullptr);
 }
 
 void PageDatabase::erase(std::span<const uint64_t> ids, uint64_t first, uint64_t end) {
     leveldb::WriteBatch batch;
-    for (const uint64_t id : ids) batch.Delete(page_key(id));
+    for (const uint64_t id : ids) {
+        SANDSTORE_CHECK(id >= first && id < end, "page ", id, " is not between ", first, " and ", end);
+        batch.Delete(page_key(id));
+    }
     const std::string from = page_key(first);
     const std::string to = page_key(end - 1);
-    commit(&batch, false, [&] {
+    commit(&batch, Access::kWrite, [&] {
         const leveldb::Range range(from, to);
         db_->CompactRange(&range.start, &range.limit);
     });
 }
 
-void PageDatabase::commit(leveldb::WriteBatch* batch, bool create, const std::function<void()>& compact) {
-    Use use = open(create);
+void PageDatabase::commit(leveldb::WriteBatch* batch, Access access, const std::function<void()>& compact) {
+    Use use = open(access);
     env_.run_background_work();  // A write would wait for a compaction that is due.
     leveldb::Status status = db_->Write({}, batch);
     if (status.ok()) status = db_->Write({}, nullptr);  // Starts the flush, as CompactRange() does.
@@ -181,12 +216,104 @@ void PageDatabase::commit(leveldb::WriteBatch* batch, bool create, const std::fu
         const std::lock_guard lock(mutex_);
         close();
     }
-    check(status);
+    try {
+        check(status);
+    } catch (const PageFailure& failure) {
+        if (failure.code == pb::STATUS_ENOSPC) remove_leftovers();
+        throw;
+    }
+}
+
+// LevelDB deletes unfinished tables when it opens a database for writing.
+void PageDatabase::remove_leftovers() {
+    try {
+        (void)open(Access::kWrite);
+    } catch (const PageFailure&) {
+        return;  // The next change reports it.
+    }
+}
+
+// Only changes write or delete files, so the folder stays as it is listed.
+void PageDatabase::clone(const std::string& folder) {
+    SANDSTORE_CHECK(folder != folder_, "a clone of ", folder_, " would overwrite it");
+    const Use use = open(Access::kWrite);
+    DiskCall call;
+    call.make_directory(folder);
+    call.list(folder_);
+    pb::DiskReply listed;
+    check(env_.run(call, nullptr, &listed));
+    std::vector<pb::DiskFile> copied;
+    for (const pb::DiskFile& file : listed.files()) {
+        if (file.name().ends_with(".ldb")) {
+            DiskCall link;
+            link.rename(str_cat(folder_, "/", file.name()), str_cat(folder, "/", file.name()));
+            link.request.mutable_operations(0)->mutable_rename()->set_keeps_source(true);
+            if (env_.run(link).ok()) continue;
+        }
+        if (file.size() != 0) copied.push_back(file);
+    }
+    // Syncing a new file also makes the links in its folder durable.
+    for (const pb::DiskFile& file : copied)
+        copy_file(str_cat(folder_, "/", file.name()), str_cat(folder, "/", file.name()), file.size());
+}
+
+void PageDatabase::copy_file(const std::string& from, const std::string& to, uint64_t bytes) {
+    for (uint64_t offset = 0; offset < bytes; offset += kTableBytesMax) {
+        DiskCall read;
+        read.read(from, offset, kTableBytesMax);
+        Payload piece;
+        check(env_.run(read, &piece));
+        DiskCall write;
+        write.write(to, offset, std::move(piece));
+        write.sync(to);
+        check(env_.run(write));
+    }
+}
+
+// Breadth first: the inner pages, all of a small map, and the first leaf of a large one, which has the root directory.
+void PageDatabase::mirror(const PageRef& root) {
+    struct Step {
+        PageRef ref;
+        bool is_first;
+        bool is_small;
+    };
+    std::string file;
+    for (std::deque<Step> steps = {{root, true, false}}; !steps.empty() && file.size() < kMirrorBytesMax;) {
+        const Step step = steps.front();
+        steps.pop_front();
+        std::string bytes;
+        try {
+            bytes = get(step.ref.id);
+        } catch (const PageFailure& failure) {
+            if (failure.code != pb::STATUS_CORRUPTED) throw;
+            bytes = salvage(step.ref.id).value_or("");
+        }
+        const std::optional<PageView> page = parse_page(step.ref, bytes);
+        if (!page || bytes.size() > kMirroredMapBytesMax) continue;
+        PageSalvage::add_to_mirror(page_key(step.ref.id), bytes, &file);
+        for (const PageRef& child : page->children) {
+            const bool is_map = step.ref.id == root.id;
+            const Step next{child, is_map || (step.is_first && &child == page->children.data()),
+                            is_map ? child.bytes <= kMirroredMapBytesMax : step.is_small};
+            if (next.is_first) {
+                steps.push_front(next);
+            } else if (next.is_small || child.has_children) {
+                steps.push_back(next);
+            }
+        }
+    }
+    (void)open(Access::kWrite);
+    DiskCall call;
+    call.replace(str_cat(folder_, "/", PageSalvage::kMirrorFile), Payload(std::move(file)));
+    check(env_.run(call));
+    const std::lock_guard lock(mutex_);
+    salvage_.reset();
 }
 
 void PageDatabase::destroy() {
     const std::lock_guard lock(mutex_);
     close();
+    env_.set_read_only(false);
     DiskCall call;
     call.list(folder_);
     pb::DiskReply listed;

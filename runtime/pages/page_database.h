@@ -25,8 +25,8 @@ struct PageFailure {
     std::string why;
 };
 
-// All functions block, open the database if necessary, and throw PageFailure. Reads are thread-safe. Changes must come
-// from one thread at a time, and are durable when they return.
+// All functions block, open the database if necessary, and throw PageFailure. Reads are thread-safe, and neither write
+// nor sync. Changes must come from one thread at a time, and are durable when they return.
 class PageDatabase {
  public:
     PageDatabase(const ExecuteOnDisk& disk, std::string folder);  // `disk` must outlive it.
@@ -37,23 +37,36 @@ class PageDatabase {
     PageView get(const PageRef& ref, std::string* bytes);
     // After a read has failed with CORRUPTED: what is left of the page. The caller must verify its checksum.
     std::optional<std::string> salvage(uint64_t id);
-    uint64_t next_id();
+    uint64_t next_id(uint64_t used_id);  // Above `used_id` and all stored pages, also unreadable ones.
     // Intervals run from `first` to before `end`. Returns the first ids, up to pages of about `bytes_max` in all.
     std::vector<uint64_t> list(uint64_t first, uint64_t end, uint64_t bytes_max);
+    // Verifies the pages on both sides of the interval that erase() may rewrite. A compaction that meets damage would
+    // make the database refuse all later writes.
+    void verify_around(uint64_t first, uint64_t end);
     uint64_t disk_bytes(uint64_t first, uint64_t end);  // An estimate.
 
     // Stores the pages of a payload (page_format.h). Page 1 creates the database.
     void put(uint64_t first_id, std::string_view payload);
     // Deletes the pages, and returns the space of all deleted pages of the interval to the file system.
     void erase(std::span<const uint64_t> ids, uint64_t first, uint64_t end);
-    void destroy();  // Deletes the folder, also of a damaged database.
+    // Creates a database with the same pages in another folder. The two share their tables through hard links, if the
+    // file system has these.
+    void clone(const std::string& folder);
+    // Stores a second copy of the pages nearest to `root`, on which all others depend, for salvage().
+    void mirror(const PageRef& root);
+    void remove_leftovers();  // Of a change that failed or was interrupted. Never throws.
+    void destroy();           // Deletes the folder, also of a damaged database.
 
  private:
     using Use = std::shared_lock<std::shared_mutex>;
 
-    Use open(bool create = false);
+    enum class Access { kRead, kWrite, kCreate };
+
+    Use open(Access access = Access::kRead);
+    void open_exclusively(Access access);
+    void copy_file(const std::string& from, const std::string& to, uint64_t bytes);
     void close();  // With the mutex held exclusively.
-    void commit(leveldb::WriteBatch* batch, bool create, const std::function<void()>& compact);
+    void commit(leveldb::WriteBatch* batch, Access access, const std::function<void()>& compact);
     void check(const leveldb::Status& status);
 
     DiskEnv env_;

@@ -7,6 +7,9 @@
 #include <algorithm>
 #include <memory>
 #include <vector>
+#include "runtime/crc32c.h"
+#include "runtime/disk/page_format.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
@@ -65,7 +68,30 @@ const PageSalvage::KeyRange& PageSalvage::range_of(const std::string& path, uint
     return known->second;
 }
 
+void PageSalvage::add_to_mirror(const std::string& key, std::string_view page, std::string* file) {
+    std::string record;
+    append_fixed32(crc32c(page, crc32c(key)), &record);
+    append_frame(record.append(key).append(page), file);
+}
+
+void PageSalvage::read_mirror() {
+    constexpr size_t kPageOffset = sizeof(uint32_t) + sizeof(uint64_t);
+    DiskCall call;
+    call.read(str_cat(folder_, "/", kMirrorFile), 0, kPageBytesMax);
+    Payload read;
+    if (env_->run(call, &read).IsIOError()) return;
+    mirror_.emplace();
+    const std::string file = read.to_string();
+    for (std::string_view rest = file; !rest.empty();) {
+        const std::string_view record = take_frame(&rest);
+        if (record.size() > kPageOffset && fixed32_at(record, 0) == crc32c(record.substr(sizeof(uint32_t))))
+            mirror_->emplace(record.substr(sizeof(uint32_t), sizeof(uint64_t)), record.substr(kPageOffset));
+    }
+}
+
 std::optional<std::string> PageSalvage::get(const std::string& key) {
+    if (!mirror_) read_mirror();
+    if (mirror_ && mirror_->contains(key)) return mirror_->at(key);
     DiskCall call;
     call.list(folder_);
     pb::DiskReply listed;

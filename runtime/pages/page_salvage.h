@@ -1,4 +1,4 @@
-// Reads pages straight from the tables of a damaged database, also of one that LevelDB cannot open. It writes nothing.
+// Reads pages straight from the mirror and the tables of a damaged database, also of one that LevelDB cannot open.
 // A page may be damaged, or come from a table that was never committed; the reader detects that by the checksum in the
 // page's parent. Unverified reads must not go through leveldb::DB, whose comparator aborts on a damaged key.
 #pragma once
@@ -13,6 +13,10 @@ namespace sandstore {
 
 class PageSalvage {
  public:
+    static constexpr std::string_view kMirrorFile = "MIRROR";
+
+    static void add_to_mirror(const std::string& key, std::string_view page, std::string* file);
+
     // `env` must outlive it. Discard it when the database is opened, because LevelDB may then reuse file names.
     PageSalvage(DiskEnv* env, std::string folder) : env_(env), folder_(std::move(folder)) {}
 
@@ -26,10 +30,12 @@ class PageSalvage {
     };
 
     const KeyRange& range_of(const std::string& path, uint64_t bytes);
+    void read_mirror();
 
     DiskEnv* env_;
     std::string folder_;
-    std::map<std::string, KeyRange> ranges_;  // By the table's path.
+    std::map<std::string, KeyRange> ranges_;                    // By the table's path.
+    std::optional<std::map<std::string, std::string>> mirror_;  // By key.
 };
 
 }  // namespace sandstore

@@ -10,7 +10,8 @@ namespace sandstore {
 namespace {
 
 constexpr std::string_view kDatabasePrefix = "pages-";
-constexpr uint64_t kReserveShareOfDisk = 64;
+constexpr uint64_t kReserveShareOfDisk = 32;
+constexpr uint64_t kShareOfDiskReserve = 4;
 
 std::string folder_of_group(uint32_t group) {
     return group == 0 ? "snapshots" : str_cat("group-", group, "/snapshots");
@@ -20,7 +21,7 @@ std::string read_pages(PageDatabase& database, const pb::PageJob& job, pb::PageJ
     std::string payload;
     for (const uint64_t id : job.pages()) {
         try {
-            if (job.kind() == pb::PageJob::OPEN) done->set_next_page(database.next_id());
+            if (job.kind() == pb::PageJob::OPEN) done->set_next_page(database.next_id(id));
             append_frame(database.get(id), &payload);
         } catch (const PageFailure& failure) {
             if (failure.code != pb::STATUS_CORRUPTED) throw;
@@ -33,6 +34,10 @@ std::string read_pages(PageDatabase& database, const pb::PageJob& job, pb::PageJ
 
 }  // namespace
 
+std::string page_database_folder(uint32_t group, uint64_t database) {
+    return str_cat(folder_of_group(group), "/", kDatabasePrefix, database);
+}
+
 PageStore::PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes)
     : disk_([this, disk = std::move(disk)](const pb::DiskRequest& request, const Payload& in, Payload* out) {
           pb::DiskReply reply = disk(request, in, out);
@@ -40,7 +45,7 @@ PageStore::PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t res
           return reply;
       }),
       open_databases_max_(open_databases_max),
-      reserve_bytes_(reserve_bytes) {}
+      reserve_bytes_(reserve_bytes / kShareOfDiskReserve) {}
 
 Message PageStore::run(const Message& request) {
     Message reply;
@@ -71,7 +76,9 @@ std::string PageStore::run(const pb::PageJob& job, std::string_view payload, pb:
             break;
         }
         case pb::PageJob::WRITE:
-            check_space(payload.size());
+            if (job.first_page() != 1) pages()->remove_leftovers();
+            // The last pages of an emptied state must be written, or its garbage could never be collected.
+            check_space(payload.size(), job.has_state_bytes() ? job.state_bytes() : UINT64_MAX);
             pages()->put(job.first_page(), payload);
             break;
         case pb::PageJob::IMPORT:
@@ -86,6 +93,14 @@ std::string PageStore::run(const pb::PageJob& job, std::string_view payload, pb:
         case pb::PageJob::DROP:
             drop(job);
             break;
+        case pb::PageJob::CLONE:
+            database(job.from_group(), job.checkpoints(0).database())
+                ->clone(page_database_folder(job.group(), job.database()));
+            *done->mutable_checkpoint() = checkpoint_of(job.database(), root_of(job.checkpoints(0)));
+            break;
+        case pb::PageJob::MIRROR:
+            mirror(job);
+            break;
         default:
             throw PageFailure{pb::STATUS_INVALID_ARGUMENT, "unknown page job"};
     }
@@ -94,7 +109,7 @@ std::string PageStore::run(const pb::PageJob& job, std::string_view payload, pb:
 
 // A database is closed only when no job uses it, so that no folder is ever open twice.
 std::shared_ptr<PageDatabase> PageStore::database(uint32_t group, uint64_t number) {
-    const std::string folder = str_cat(folder_of_group(group), "/", kDatabasePrefix, number);
+    const std::string folder = page_database_folder(group, number);
     const std::lock_guard lock(mutex_);
     const auto found = std::ranges::find_if(open_, [&](const auto& open) { return open.first == folder; });
     if (found != open_.end()) {
@@ -112,7 +127,10 @@ void PageStore::import(const pb::PageJob& job, std::string_view payload, pb::Pag
         throw PageFailure{pb::STATUS_UNAVAILABLE, "the transfer of the pages was interrupted"};
     }
     const PageRef source = root_of(job.checkpoints(0));
-    check_space(source.bytes - job.offset());
+    // A new transfer must fit beside those in progress.
+    uint64_t promised_bytes = 0;
+    for (const auto& [number, other] : imports_) promised_bytes += job.offset() == 0 ? other.missing_bytes() : 0;
+    check_space(promised_bytes + source.bytes - job.offset(), source.bytes);
     if (const auto root = held.mapped().add(*database(job.group(), job.database()), source, payload)) {
         *done->mutable_checkpoint() = checkpoint_of(job.database(), *root);
     } else {
@@ -124,10 +142,29 @@ bool PageStore::collect(const pb::PageJob& job) {
     if (job.offset() == 0) collectors_.erase(job.database());
     std::vector<PageRef> roots;
     for (const pb::Checkpoint& checkpoint : job.checkpoints()) roots.push_back(root_of(checkpoint));
-    auto held = collectors_.extract(collectors_.try_emplace(job.database(), roots, job.first_page()).first);
-    if (!held.mapped().step(*database(job.group(), job.database()))) return false;
+    auto held = collectors_.extract(
+        collectors_.try_emplace(job.database(), roots, job.first_page(), job.garbage_percent()).first);
+    PageCollector& collector = held.mapped();
+    const Space before = space();
+    const uint64_t rewritten_before = collector.rewritten_bytes();
+    if (!collector.step(*database(job.group(), job.database()), before.free_bytes)) return false;
+    // Rewriting a table that the other half of a split still shares frees nothing. That half needs space to follow.
+    const uint64_t rewritten = collector.rewritten_bytes() - rewritten_before;
+    if (rewritten != 0 && before.free_bytes < 2 * before.reserve_bytes &&
+        space().free_bytes + rewritten / 2 < before.free_bytes)
+        throw PageFailure{pb::STATUS_ENOSPC, "No space left on device to rewrite files that two ranges share"};
     collectors_.insert(std::move(held));
     return true;
+}
+
+// The previous mirror stays if there is no space for a new one, because garbage collection must not wait for it.
+void PageStore::mirror(const pb::PageJob& job) {
+    try {
+        check_space(0);
+        database(job.group(), job.database())->mirror(root_of(job.checkpoints(0)));
+    } catch (const PageFailure& failure) {
+        if (failure.code != pb::STATUS_ENOSPC) throw;
+    }
 }
 
 std::vector<uint64_t> PageStore::list(uint32_t group) {
@@ -156,14 +193,20 @@ void PageStore::drop(const pb::PageJob& job) {
     }
 }
 
-void PageStore::check_space(uint64_t bytes) {
+PageStore::Space PageStore::space() {
     DiskCall call;
     call.request.add_operations()->mutable_space();
-    const pb::DiskReply space = execute(call);
-    const uint64_t needed = bytes + std::min(reserve_bytes_, space.total_bytes() / kReserveShareOfDisk);
-    if (space.total_bytes() == 0 || space.free_bytes() >= needed) return;
+    const pb::DiskReply reply = execute(call);
+    if (reply.total_bytes() == 0) return {};
+    return {reply.free_bytes(), std::min(reserve_bytes_, reply.total_bytes() / kReserveShareOfDisk)};
+}
+
+void PageStore::check_space(uint64_t bytes, uint64_t reserve_bytes_max) {
+    const Space now = space();
+    const uint64_t needed = bytes + std::min(now.reserve_bytes, reserve_bytes_max);
+    if (now.free_bytes >= needed) return;
     throw PageFailure{pb::STATUS_ENOSPC, str_cat("No space left on device for replicated state: ", needed,
-                                                 " bytes are needed, and ", space.free_bytes(), " are free")};
+                                                 " bytes are needed, and ", now.free_bytes, " are free")};
 }
 
 pb::DiskReply PageStore::execute(const DiskCall& call) {

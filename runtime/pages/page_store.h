@@ -13,12 +13,15 @@
 
 namespace sandstore {
 
+// The folder of a database, relative to the data directory.
+std::string page_database_folder(uint32_t group, uint64_t database);
+
 class PageStore {
  public:
     // An open database takes up to this much memory.
     static constexpr uint64_t kDatabaseBytes = uint64_t{3} << 20;
 
-    // New pages leave `reserve_bytes` of the disk free, or 1/64 of a small one, for the Raft log and for compactions.
+    // New pages leave a quarter of `reserve_bytes` free, or 1/32 of a small disk, for the Raft log and for compactions.
     PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes);
 
     // Blocks, and returns the PageJobDone. Thread-safe, but the jobs from WRITE on must come from one thread at a time.
@@ -31,7 +34,13 @@ class PageStore {
     bool collect(const pb::PageJob& job);
     std::vector<uint64_t> list(uint32_t group);
     void drop(const pb::PageJob& job);
-    void check_space(uint64_t bytes);
+    void mirror(const pb::PageJob& job);
+    struct Space {
+        uint64_t free_bytes = UINT64_MAX;
+        uint64_t reserve_bytes = 0;
+    };
+    Space space();
+    void check_space(uint64_t bytes, uint64_t reserve_bytes_max = UINT64_MAX);
     pb::DiskReply execute(const DiskCall& call);
 
     std::atomic<bool> has_sync_failed_ = false;

@@ -36,6 +36,7 @@ std::string export_pages(PageDatabase& database, const PageRef& root, uint64_t o
 
 std::optional<PageRef> PageImport::add(PageDatabase& database, const PageRef& source, std::string_view bytes) {
     offset_ += bytes.size();
+    end_ = source.bytes;
     std::string_view rest = rest_.append(bytes);
     const uint64_t first_id = next_id_;
     std::string payload;

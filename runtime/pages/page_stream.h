@@ -1,5 +1,5 @@
-// A checkpoint as a stream of bytes, for another replica or for the new group of a split. Each page follows its
-// children, and has no ids: the receiver numbers the pages in the order of arrival. The sizes in the references let the
+// A checkpoint as a stream of bytes, for another replica. Each page follows its children,
+// and has no ids: the receiver numbers the pages in the order of arrival. The sizes in the references let the
 // sender start at any offset, so it needs no state and no temporary file.
 #pragma once
 
@@ -14,12 +14,14 @@ std::string export_pages(PageDatabase& database, const PageRef& root, uint64_t o
 class PageImport {
  public:
     uint64_t offset() const { return offset_; }  // Of the next byte.
+    uint64_t missing_bytes() const { return end_ - offset_; }
     // Returns the new root once the stream of `source` is complete, verified and durable. After a PageFailure the
     // import cannot continue.
     std::optional<PageRef> add(PageDatabase& database, const PageRef& source, std::string_view bytes);
 
  private:
     uint64_t offset_ = 0;
+    uint64_t end_ = 0;
     uint64_t next_id_ = 1;
     std::string rest_;              // The beginning of a page.
     std::vector<PageRef> orphans_;  // Pages whose parent has not arrived.

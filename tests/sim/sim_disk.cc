@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include <set>
+#include "runtime/disk/disk_usage.h"
 #include "runtime/disk/implied_directories.h"
 #include "runtime/planted.h"
 #include "tests/sim/toy_blocks.h"
@@ -130,6 +132,11 @@ int SimDisk::carry_out(const pb::DiskOperation& operation, bool interrupted, con
             if (operation.replace().length() > in.size() - *taken) return EINVAL;
             return replace(file, next_bytes(operation.replace().length()), interrupted);
         case pb::DiskOperation::kRename:
+            if (operation.rename().keeps_source()) {
+                if (!exists(file) || exists(operation.rename().to())) return exists(file) ? EEXIST : ENOENT;
+                change_name({{}, operation.rename().to(), names_.at(file)});
+                return 0;
+            }
             return is_inside(operation.rename().to()) ? rename(file, operation.rename().to(), interrupted) : EINVAL;
         case pb::DiskOperation::kRemove:
             if (exists(file)) change_name({file, {}, {}});
@@ -149,6 +156,11 @@ int SimDisk::carry_out(const pb::DiskOperation& operation, bool interrupted, con
             reply->set_seals(has_key_);
             return 0;
         case pb::DiskOperation::kSpace:
+            if (operation.space().with_usage()) {
+                DiskUsage usage;
+                for (const auto& [name, each] : names_) usage.add_file(name, each->live.size());
+                usage.fill(reply);
+            }
             reply->set_total_bytes(capacity_bytes_);
             reply->set_free_bytes(capacity_bytes_ - std::min(capacity_bytes_, used_bytes()));
             return 0;
@@ -382,7 +394,10 @@ std::optional<uint64_t> SimDisk::delay_us(const pb::DiskRequest& request) {
 
 uint64_t SimDisk::used_bytes() const {
     uint64_t bytes = 0;
-    for (const auto& [name, file] : names_) bytes += file->live.size();
+    std::set<const File*> linked;  // A file with one name has at most two owners: names_, and the durable names.
+    for (const auto& [name, file] : names_) {
+        if (file.use_count() <= 2 || linked.insert(file.get()).second) bytes += file->live.size();
+    }
     return bytes;
 }
 

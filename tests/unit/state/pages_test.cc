@@ -185,7 +185,7 @@ TEST_F(Pages, acknowledged_pages_survive_a_power_cut_at_any_operation) {
     const auto content = [](uint64_t page) { return std::string(3000, static_cast<char>(page)); };
     uint64_t next = 1;
     for (uint64_t round = 0; round < 300; ++round) {
-        disk_.power_off_after(round % 30);
+        disk_.power_off_after(round % 45);
         for (std::string payload;; payload.clear(), ++next) {
             append_frame(content(next), &payload);
             if (write(next, payload) != pb::STATUS_OK) break;
@@ -298,6 +298,51 @@ TEST_F(Pages, a_stream_is_accepted_only_if_it_is_unchanged) {
     for (const uint64_t offset : {0, 3, 4, 7, 8, 100'000}) {
         EXPECT_EQ(copy(3 + offset, offset).status().code(), pb::STATUS_CORRUPTED) << offset;
     }
+}
+
+TEST_F(Pages, a_clone_is_independent_of_its_source) {
+    fill(3000);
+    pb::PageJob job = page_job(pb::PageJob::CLONE, 0, 2);
+    *job.add_checkpoints() = checkpoint();
+    const pb::Checkpoint clone = run(job)->page_job_done().checkpoint();
+    map_ = {};
+    collect({checkpoint()});
+    restart();
+    EXPECT_TRUE(open(clone) == model_);
+}
+
+TEST_F(Pages, reading_neither_writes_nor_syncs) {
+    fill(100);
+    const pb::Checkpoint saved = checkpoint();
+    const auto only_reads = [&](const pb::DiskRequest& request, const Payload& in, Payload* out) {
+        for (const pb::DiskOperation& operation : request.operations())
+            EXPECT_TRUE(operation.has_read() || operation.has_list()) << operation.ShortDebugString();
+        return disk_.execute(request, in, out);
+    };
+    store_ = std::make_unique<PageStore>(only_reads, 4, 0);
+    EXPECT_TRUE(open(saved) == model_);
+}
+
+TEST_F(Pages, the_mirror_replaces_a_lost_table_with_the_top_pages) {
+    fill(5000);
+    checkpoint();
+    const std::vector<std::string> older = disk_.files();
+    map_.insert(5000, model_[5000] = "new");
+    pb::PageJob job = page_job(pb::PageJob::MIRROR, 0, 1);
+    *job.add_checkpoints() = checkpoint();
+    ASSERT_EQ(status_of_job(run(job)).code(), pb::STATUS_OK);
+    DiskCall call;
+    for (const std::string& file : disk_.files()) {
+        if (file.ends_with(".ldb") && std::ranges::count(older, file) == 0) call.remove(file);
+    }
+    ASSERT_FALSE(call.request.operations().empty());
+    Payload unused;
+    disk_.execute(call.request, {}, &unused);
+    restart();
+    complete([] {}, 0);
+    complete([&] { EXPECT_EQ(*map_.find(uint64_t{17}), model_[17]); }, 0);
+    complete([&] { map_.erase(uint64_t{17}); }, 0);
+    checkpoint();
 }
 
 }  // namespace
