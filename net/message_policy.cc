@@ -23,7 +23,7 @@ constexpr struct {
     {Body::kRequestSnapshot, pb::ACTOR_STATUS},  {Body::kAllowDeletions, pb::ACTOR_STATUS},
     {Body::kRunRepair, pb::ACTOR_STATUS},        {Body::kChunkList, pb::ACTOR_CHUNKS},
     {Body::kChunkGet, pb::ACTOR_STRIPES},        {Body::kAccessCall, pb::ACTOR_STATUS},
-    {Body::kShardCall, pb::ACTOR_SHARDS},
+    {Body::kShardCall, pb::ACTOR_SHARDS},        {Body::kCheckPages, pb::ACTOR_SNAPSHOTS},
 };
 
 enum class Travels {

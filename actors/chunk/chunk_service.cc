@@ -30,6 +30,9 @@ void ChunkService::dispatch(Message message, Context& context) {
         case Body::kChunkDelete:
         case Body::kChunkFetch:
             return on_request(std::move(message), context);
+        case Body::kDiskAccount:
+            return disks_.keep_free(message->disk_account().delete_reserve_bytes() +
+                                    message->disk_account().reserved_bytes());
         case Body::kRepairTraffic:
             return on_repair_traffic(message, context);
         case Body::kDiskReply:

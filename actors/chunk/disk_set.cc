@@ -70,6 +70,10 @@ void DiskSet::begin(Options options) {
     }
 }
 
+void DiskSet::keep_free(uint64_t bytes) {
+    if (!disks_.empty()) disks_.front()->space.keep_free(bytes);
+}
+
 // With several, the data directory keeps what it has.
 bool DiskSet::takes_chunks(const Disk& disk) const {
     return disk.state == State::kServing && (!has_several() || &disk != disks_.front().get());

@@ -67,6 +67,7 @@ void DiskSpace::on_answer(bool probe, DiskOutcome& outcome, Context& context) {
 
 void DiskSpace::note(const pb::DiskReply& reply) {
     reserved_bytes_ = disk_reserve(reserve_wanted_, reply.total_bytes());
+    reserved_bytes_ = std::max(reserved_bytes_, kept_bytes_ + reserved_bytes_ / 4);
     total_bytes_ = reply.total_bytes();
     free_bytes_ = reply.free_bytes();
     room_bytes_ = free_bytes_ - std::min(free_bytes_, reserved_bytes_ + storing_bytes_);

@@ -27,6 +27,7 @@ class DiskSpace {
     void begin(uint64_t reserve_bytes, uint64_t chunk_bytes_max, std::string name, Told told);
     void ask(Context& context);    // `told` follows, when there is something to tell.
     void doubt(Context& context);  // Something could not be read or written: would other things be?
+    void keep_free(uint64_t bytes) { kept_bytes_ = bytes; }  // Raises the reserve, from the next measurement on.
     bool is_asked() const { return asked_; }
 
     bool has_room(uint64_t bytes, Context& context);  // False: the figures are asked for again.
@@ -59,6 +60,7 @@ class DiskSpace {
     uint64_t total_bytes_ = 0;
     uint64_t free_bytes_ = 0;
     uint64_t reserved_bytes_ = 0;
+    uint64_t kept_bytes_ = 0;
 };
 
 }  // namespace sandstore

@@ -4,6 +4,7 @@
 
 #include "actors/directory_bucket/object_attributes.h"
 #include "actors/directory_bucket/pruning.h"
+#include "actors/fs/prefetch.h"
 #include "actors/objects/object_keys.h"
 
 namespace sandstore {
@@ -61,9 +62,14 @@ class KeyWalk {
             std::string key = path + name;
             if (!step_to(key)) return false;
             if (!is_served_name(name) || key.size() > kObjectKeyBytesMax) continue;
-            const InodeKind kind = inodes_.at(at.value()).kind;
+            const auto read_ahead = [&] {
+                prefetch_entries(tree_.files(), directory, name, 1 + list_.limit() - result_->entries_size(), 0);
+            };
+            const InodeKind kind = with_read_ahead([&] { return inodes_.at(at.value()).kind; }, read_ahead);
             if (kind == InodeKind::kDirectory) deferred.push_back({name + '/', at.value()});
-            if (kind == InodeKind::kFile && !add(directory, at.value(), std::move(key))) return false;
+            if (kind == InodeKind::kFile &&
+                !with_read_ahead([&] { return add(directory, at.value(), std::move(key)); }, read_ahead))
+                return false;
         }
     }
 

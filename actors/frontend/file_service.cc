@@ -450,7 +450,13 @@ void FileService::on_propose_reply(Message message, Context& context) {
         reply->mutable_mutation_result()->set_inline_bytes_max(
             admission_.inline_bytes_max(settings_.inline_bytes_max()));
     logged_term_ = role_.term();  // Raft fails all proposals before it announces another term.
-    if (pending.origin.kind == Kind::kHousekeeping) return on_housekeeping_ended(pb::Status(), context);
+    if (pending.origin.kind == Kind::kHousekeeping) {
+        // Work that has met damage would meet it again at once.
+        constexpr uint64_t kPauseAfterDamageUs = 10'000'000;
+        if (reply->mutation_result().status().code() == pb::STATUS_EIO && !is_clock_unknown())
+            work_due_us_ = cluster_clock_us(context) + kPauseAfterDamageUs;
+        return on_housekeeping_ended(pb::Status(), context);
+    }
     const pb::StatusCode code = reply->mutation_result().status().code();
     const bool is_news = (pending.origin.earlier_chunks || reply->mutation_result().raises_copies()) &&
                          !planted("earlier-chunks-not-counted");

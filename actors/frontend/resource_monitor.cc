@@ -19,8 +19,6 @@ constexpr uint64_t kInlineMarginShare = 16;      // Covers what the groups and t
 constexpr uint64_t kReleaseIntervalUs = 10'000;
 constexpr uint64_t kLogOverdraftBytesMin = uint64_t{16} << 20;
 constexpr uint64_t kFreeSpaceTimeoutUs = 300'000'000;
-constexpr uint64_t kDiskChecksPerSegment = 16;  // While the state grows.
-constexpr uint64_t kSnapshotMarginShare = 8;    // Snapshot sizes are estimates.
 constexpr uint64_t kCacheBytesWithoutLimit = uint64_t{1} << 50;
 
 uint64_t saturating_difference(uint64_t from, uint64_t less) {
@@ -50,11 +48,13 @@ void ResourceMonitor::receive(Message message, Context& context) {
             has_shard_service_ = true;
             return context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
         case pb::Envelope::kDiskReply:
+        case pb::Envelope::kRequestFailed:  // The timer asks again.
+            if (message->reply_to() == usage_request_) {
+                usage_request_ = 0;
+                return disk_.on_usage(message->disk_reply(), context);
+            }
             disk_request_ = 0;
             return on_disk_reply(message->disk_reply(), context);
-        case pb::Envelope::kRequestFailed:  // The timer asks again.
-            disk_request_ = 0;
-            return;
         case pb::Envelope::kTimerFired:
             disk_timer_ = context.arm_timer(kDiskCheckIntervalUs, 0);
             return ask_free_space(context);
@@ -74,20 +74,12 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
     const Replica before = found->second;
     Replica now;
     if (!usage.ended()) {
-        now = {usage.state().memory_bytes() + kReplicaBytes,
-               usage.log_memory_bytes(),
-               usage.holds_objects() ? usage.state().row_bytes() : 0,
-               usage.state().snapshot_bytes(),
-               usage.saved_snapshot_bytes(),
-               usage.saving()};
+        now = {usage.state().memory_bytes() + kReplicaBytes, usage.log_memory_bytes(),
+               usage.holds_objects() ? usage.state().row_bytes() : 0};
         const pb::StateSize& state = usage.state();
         if (state.evictable())
             now.cache_bytes = saturating_difference(state.memory_bytes(), StateMachine::kCacheBytesMin);
         now.memory_bytes -= now.cache_bytes;
-        if (state.database() != 0) {  // A checkpoint adds what has changed, and replaces nothing.
-            now.snapshot_bytes = state.dirty_bytes();
-            now.saved_snapshot_bytes = 0;
-        }
         now.evicts = state.evictable();
     }
     const auto owner = owners_.find(usage.group());
@@ -99,7 +91,6 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
     services_[static_cast<size_t>(now.owner)].cache_bytes += now.cache_bytes - before.cache_bytes;
     total_.log_memory_bytes += now.log_memory_bytes - before.log_memory_bytes;
     total_.object_row_bytes += now.object_row_bytes - before.object_row_bytes;
-    total_.snapshot_bytes += now.snapshot_bytes - before.snapshot_bytes;
     found->second = now;
     if (usage.ended()) {
         replicas_.erase(found);
@@ -110,8 +101,7 @@ void ResourceMonitor::on_group_usage(const pb::GroupUsage& usage, Context& conte
     }
     judge_memory(context);
     release_log_memory(context);
-    const uint64_t growth = saturating_difference(total_.snapshot_bytes, snapshot_bytes_at_check_);
-    if (growth > limits_.segment_bytes() / kDiskChecksPerSegment) ask_free_space(context);
+    if (disk_.note_usage(usage, limits_)) ask_free_space(context);
 }
 
 // --- Memory
@@ -185,34 +175,17 @@ void ResourceMonitor::release_log_memory(Context& context) {
 
 void ResourceMonitor::ask_free_space(Context& context) {
     if (disk_request_ != 0 || limits_.disk_reserve_bytes() == 0) return;
-    snapshot_bytes_at_check_ = total_.snapshot_bytes;
-    pb::DiskRequest request;
-    request.add_operations()->mutable_space();
-    disk_request_ = context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(request)), kFreeSpaceTimeoutUs);
+    disk_request_ = context.ask(pb::PORT_CHUNK_DISK, message_of(disk_.space_request()), kFreeSpaceTimeoutUs);
 }
 
 void ResourceMonitor::on_disk_reply(const pb::DiskReply& reply, Context& context) {
     if (reply.error() != 0 || reply.total_bytes() == 0) return;
-    // A shared log segment is freed only when all its groups have a newer snapshot, so the growth of all groups must
-    // fit at once. Beyond that, the groups can replace their old snapshots one after another.
-    uint64_t growth = 0;
-    uint64_t replaced = 0;
-    uint64_t being_written = 0;
-    for (const auto& [group, replica] : replicas_) {
-        growth += saturating_difference(replica.snapshot_bytes, replica.saved_snapshot_bytes);
-        replaced = std::max(replaced, std::min(replica.snapshot_bytes, replica.saved_snapshot_bytes));
-        if (replica.saving) being_written += replica.snapshot_bytes;
-    }
-    const uint64_t needed = growth + replaced + (growth + replaced) / kSnapshotMarginShare;
-    // A log leaves half the reserve free when it creates a segment. More than that it may take at any moment.
-    const uint64_t reserve = disk_reserve(limits_.disk_reserve_bytes(), reply.total_bytes());
-    const uint64_t wanted = needed <= reserve / 2 ? 0 : needed + limits_.segment_bytes();
-    // A snapshot in progress already occupies the space that is kept for it.
-    const uint64_t free_bytes = reply.free_bytes() + (current_.no_snapshot_space() ? 0 : being_written);
-    shares_.note_disk(reply.free_bytes(), reserve);
-    current_.set_no_snapshot_space(free_bytes < wanted);
-    current_.set_disk_low(reply.free_bytes() < reserve + 2 * (limits_.segment_bytes() + needed));
+    shares_.note_disk(reply.free_bytes(), disk_reserve(limits_.disk_reserve_bytes(), reply.total_bytes()));
+    disk_.on_space(reply, limits_, &current_, context);
     broadcast_if_news(context);
+    if (usage_request_ != 0) return;
+    if (pb::DiskRequest usage = disk_.usage_request(context.now_us()); !usage.operations().empty())
+        usage_request_ = context.ask(pb::PORT_CHUNK_DISK, message_of(std::move(usage)), kFreeSpaceTimeoutUs);
 }
 
 // --- The groups
@@ -252,6 +225,8 @@ bool ResourceMonitor::is_news() const {
     const bool has_other_verdict =
         now.memory_full != known.memory_full || now.disk_low != known.disk_low || now.evicts != known.evicts ||
         current_.no_snapshot_space() != broadcast_.no_snapshot_space() ||
+        current_.rest_log_bytes() != broadcast_.rest_log_bytes() ||
+        current_.delete_bytes() != broadcast_.delete_bytes() ||
         now.inline_room_bytes.has_value() != known.inline_room_bytes.has_value() ||
         now.exceeds_ceiling(now.memory_used_bytes) != known.exceeds_ceiling(known.memory_used_bytes);
     const uint64_t limit = now.memory_limit_bytes;

@@ -13,7 +13,7 @@
 // and indexes are not part of the limit; they are released when together they exceed an eighth of it.
 // ServiceShares decides which services' groups are told that the node is full.
 //
-// Disk: deletes free space only through a snapshot, so writes stop while there is still room to take one of each group.
+// Disk: see disk_ledger.h, which also sends DiskAccount and ReleaseDiskSpace.
 //
 // Persists nothing.
 #pragma once
@@ -22,6 +22,7 @@
 #include <map>
 
 #include "actors/frontend/cache_shares.h"
+#include "actors/frontend/disk_ledger.h"
 #include "actors/frontend/service_shares.h"
 #include "messages/disk.pb.h"
 #include "messages/raft.pb.h"
@@ -46,9 +47,6 @@ class ResourceMonitor final : public Actor {
         uint64_t memory_bytes = 0;
         uint64_t log_memory_bytes = 0;
         uint64_t object_row_bytes = 0;
-        uint64_t snapshot_bytes = 0;
-        uint64_t saved_snapshot_bytes = 0;
-        bool saving = false;
         StateOwner owner = StateOwner::kFiles;
         uint64_t cache_bytes = 0;  // Not part of memory_bytes.
         bool evicts = false;
@@ -67,7 +65,7 @@ class ResourceMonitor final : public Actor {
 
     pb::ResourceLimits limits_;
     std::map<uint32_t, Replica> replicas_;  // By group.
-    Replica total_;                         // Of the first four fields, and cache_bytes.
+    Replica total_;                         // Of the first three fields, and cache_bytes.
     pb::NodeResources current_;
     pb::NodeResources broadcast_;  // As the replicators know it.
     uint64_t release_after_us_ = 0;
@@ -87,7 +85,8 @@ class ResourceMonitor final : public Actor {
 
     TimerId disk_timer_ = 0;
     RequestId disk_request_ = 0;
-    uint64_t snapshot_bytes_at_check_ = 0;
+    RequestId usage_request_ = 0;
+    DiskLedger disk_;
 
     Gauge* used_gauge_ = nullptr;
     Gauge* cache_gauge_ = nullptr;

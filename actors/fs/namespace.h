@@ -209,6 +209,7 @@ class Namespace {
  private:
     friend class FileStateWriter;  // Snapshots hold everything that is here.
     friend class FileStateRestorer;
+    friend class FileSalvage;
     friend class Permissions;   // It finds things exactly as the operations will.
     friend class StorageGuard;  // Likewise.
     friend class ServedTree;    // These two serve directories as buckets (actors/directory_bucket/).

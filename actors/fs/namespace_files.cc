@@ -299,6 +299,7 @@ Outcome Namespace::abandon_chunks(const pb::AbandonChunks& request, const Occasi
     for (const pb::AbandonChunks::Chunk& chunk : request.chunks()) {
         const ChunkKey key = key_of(chunk.id());
         if (when.term != 0 && key.term > when.term) return {pb::STATUS_EINVAL, "the chunk id was never allocated"};
+        chunks_.chunks().prefetch(key);
     }
     for (const pb::AbandonChunks::Chunk& chunk : request.chunks()) {
         const ChunkKey key = key_of(chunk.id());
@@ -469,6 +470,7 @@ Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occa
 
 void Namespace::move_chunks(const pb::MoveChunks& request, pb::MutationResult* result) {
     uint32_t moved = 0;
+    for (const pb::MoveChunks::Move& move : request.moves()) chunks_.chunks().prefetch(key_of(move.id()));
     for (const pb::MoveChunks::Move& move : request.moves()) {
         const ChunkKey key = key_of(move.id());
         const ChunkTable::Chunk* chunk = chunks_.find(key);

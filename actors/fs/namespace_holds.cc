@@ -19,6 +19,14 @@ Outcome Namespace::hold_chunks(const pb::HoldChunks& request, const Occasion& wh
     if (ends_us == nullptr) return {pb::STATUS_ENOENT, "the hold has expired or was released"};
     *ends_us = when.clock_us + request.lifetime_us();
     result->set_hold_id(id);
+    if (!request.has_needed_up_to()) return {};
+    // Only the oldest hold can free anything, and only what was released before the next one began.
+    const auto next = holds_.upper_bound(id);
+    const uint64_t end = holds_.begin().key() != id ? 0 : next.valid() ? next.key() : when.index;
+    const uint64_t first = std::max(request.from_index(), id + 1);
+    result->set_next_from_index(first >= end ? first
+                                             : chunks_.backdate_unused(first, end, key_of(request.needed_up_to()), id));
+    result->set_more_to_free(result->next_from_index() < end);
     return {};
 }
 

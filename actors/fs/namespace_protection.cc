@@ -5,6 +5,7 @@
 
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "actors/fs/prefetch.h"
 
 namespace sandstore {
 
@@ -136,6 +137,12 @@ void Namespace::protect_tree(uint64_t id, uint32_t default_copies) {
 }
 
 void Namespace::raise_some_chunks() {
+    for (const ProtectionWalk::Position& at :
+         std::span(raising_.stack).last(std::min<size_t>(2, raising_.stack.size()))) {
+        prefetch_entries(*this, at.inode, at.after, kRaisedPerStep / 2, kRaisedPerStep);
+        if (const Inode& inode = inodes_.at(at.inode); inode.is_file())
+            prefetch_content(*this, inode.content, at.offset, kRaisedPerStep);
+    }
     size_t work = 0;
     while (work < kRaisedPerStep && !raising_.stack.empty()) {
         ++work;
@@ -147,6 +154,9 @@ void Namespace::raise_some_chunks() {
             if (entry.valid() && entry.key().directory == at.inode && ++raising_.names <= kCopiedNamesMax) {
                 at.after = entry.key().name;
                 raising_.stack.push_back({.inode = entry.value()});
+                if (const Inode& child = inodes_.at(entry.value());
+                    (child.is_directory() ? child.entries : child.extents) > kRaisedPerStep / 16)
+                    break;  // The next step reads ahead in it.
                 continue;
             }
         } else if (inode.is_file() && inode.extents > 0) {

@@ -200,7 +200,7 @@ void Namespace::begin_copy(TreeCopy copy, uint64_t from, const Occasion& when, p
 }
 
 uint64_t Namespace::copied_directory() const {
-    return copying_ && !copying_->directories.empty() ? copying_->directories.front().from : 0;
+    return copying_ && !copying_->directories.empty() ? copying_->directories.begin().value().from : 0;
 }
 
 void Namespace::leave_out_of_copy(uint64_t inode) {
@@ -224,7 +224,7 @@ uint64_t Namespace::copy_inode(uint64_t from, uint64_t parent) {
         file_bytes_ += inode.stored_bytes;
     }
     const uint64_t id = inodes_.add(inode);
-    if (inode.is_directory()) copy.directories.push_back({from, id});
+    if (inode.is_directory()) copy.directories.insert(copy.directories.size(), {from, id});
     if (content != 0) {
         copy.content = {content, inode.content};
         copy.content_inode = id;
@@ -247,6 +247,7 @@ void Namespace::copy_some_extents() {
     std::vector<FileExtent> found;
     extents_.for_each_in(copy.content.from, copy.offset, UINT64_MAX, [&](const FileExtent& extent) {
         found.push_back(extent);
+        prefetch_chunk(*this, extent.chunk);
         return found.size() < kExtentsPerStep;
     });
     for (const FileExtent& extent : found) {
@@ -267,7 +268,7 @@ void Namespace::copy_entry(const std::string& name, uint64_t from) {
     TreeCopy& copy = *copying_;
     const Inode& inode = inodes_.at(from);
     if (inode.is_apart() || from == copy.left_out) return;
-    const uint64_t directory = copy.directories[copy.next].to;
+    const uint64_t directory = copy.directories.find(copy.next)->to;
     const bool has_names = !inode.is_directory() && inode.links > 1;
     copy.directories_in += inode.is_directory();
     ++copy.entries;
@@ -286,14 +287,16 @@ void Namespace::copy_entry(const std::string& name, uint64_t from) {
 // The directory's names from where the last step has ended, up to a file whose extents are many.
 void Namespace::copy_some_entries() {
     TreeCopy& copy = *copying_;
-    const TreeCopy::Pair directory = copy.directories[copy.next];
+    const TreeCopy::Pair directory = *copy.directories.find(copy.next);
     std::vector<std::pair<std::string, uint64_t>> found;
-    inodes_.prefetch_children(directory.from, copy.after, kNamesPerStep);
+    prefetch_entries(*this, directory.from, copy.after, kNamesPerStep, kExtentsPerStep);
     inodes_.for_each_entry(directory.from, copy.after, [&](const std::string& name, uint64_t child) {
         found.emplace_back(name, child);
         return found.size() < kNamesPerStep;
     });
+    const uint64_t moved_end = extents_moved_ + kNamesPerStep + kExtentsPerStep;
     for (auto& [name, child] : found) {
+        if (extents_moved_ >= moved_end) return;
         copy_entry(name, child);
         copy.after = std::move(name);
         ++extents_moved_;
@@ -322,7 +325,7 @@ void Namespace::go_on_copying() {
         copy_some_entries();
     } else if (copy.summed + 1 < directories) {
         for (size_t i = 0; i < kNamesPerStep && copy.summed + 1 < directories; ++i, ++copy.summed) {
-            const uint64_t id = copy.directories[directories - 1 - copy.summed].to;
+            const uint64_t id = copy.directories.find(directories - 1 - copy.summed)->to;
             usage_.add(inodes_.at(id).parent, usage_.below(id));
             ++extents_moved_;
         }

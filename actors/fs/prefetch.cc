@@ -6,7 +6,7 @@
 namespace sandstore {
 
 void prefetch_chunk(const Namespace& files, const ChunkKey& key) {
-    if (InlineTable::holds(key)) return files.inline_contents().contents().prefetch(key.number);
+    if (InlineTable::holds(key)) return void(files.inline_contents().contents().prefetch(key.number));
     files.chunks().chunks().prefetch(key);
     files.chunks().own_copies().prefetch(key);
     files.chunks().stripes().prefetch(key);
@@ -22,6 +22,38 @@ void prefetch_file(const Namespace& files, uint64_t id) {
             (void)files.extents().end(inode.content);
         }
         (void)files.attributes().has_any(id);
+    });
+}
+
+void prefetch_content(const Namespace& files, uint64_t content, uint64_t offset, size_t extents_max) {
+    if (extents_max == 0) return;
+    prefetch_by([&] {
+        files.extents().for_each_in(content, offset, UINT64_MAX, [&](const FileExtent& extent) {
+            prefetch_chunk(files, extent.chunk);
+            return --extents_max > 0;
+        });
+    });
+}
+
+void prefetch_entries(const Namespace& files, uint64_t directory, std::string_view after, size_t names_max,
+                      size_t extents_max) {
+    const InodeTable& inodes = files.inodes();
+    prefetch_by([&] {
+        inodes.for_each_entry(directory, after, [&](const std::string&, uint64_t child) {
+            inodes.wishes().prefetch(child);
+            const auto& attributes = files.attributes().values();
+            if (attributes.prefetch(EntryView{child, ""}))
+                prefetch_by([&] { files.attributes().for_each(child, [](auto&, auto&) { return true; }); });
+            if (!inodes.inodes().prefetch(child)) return --names_max > 0;
+            const Inode& inode = inodes.at(child);
+            if (inode.is_directory()) inodes.entries().prefetch(EntryView{child, ""});
+            if (inode.is_file() && inode.extents != 0 && extents_max != 0) {
+                if (files.extents().runs().prefetch(ExtentTable::Key{inode.content, 0}))
+                    prefetch_content(files, inode.content, 0, extents_max);
+                extents_max -= std::min<size_t>(extents_max, inode.extents);
+            }
+            return --names_max > 0;
+        });
     });
 }
 

@@ -10,20 +10,14 @@
 
 namespace sandstore {
 
-// Runs `read`, which must change nothing, up to its first miss. Returns false if there was one.
-template <typename Read>
-bool prefetch_by(const Read& read) {
-    try {
-        read();
-    } catch (const PageMiss&) {
-        return false;
-    }
-    return true;
-}
-
 void prefetch_chunk(const Namespace& files, const ChunkKey& key);  // Or inline content.
 void prefetch_file(const Namespace& files, uint64_t id);           // Its inode, attributes and outermost extents.
-// The same for about the first `names_max` entries below a directory, depth first.
+void prefetch_content(const Namespace& files, uint64_t content, uint64_t offset,
+                      size_t extents_max);  // With its chunks.
+// The inodes and attributes of a directory's entries after a name, and up to `extents_max` of their extents and chunks.
+void prefetch_entries(const Namespace& files, uint64_t directory, std::string_view after, size_t names_max,
+                      size_t extents_max);
+// prefetch_file() for about the first `names_max` entries below a directory, depth first.
 void prefetch_tree(const Namespace& files, const TreeUsage& usage, uint64_t top, size_t names_max);
 
 }  // namespace sandstore

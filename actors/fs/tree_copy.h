@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "actors/state/cow_map.h"
 
@@ -27,11 +26,11 @@ struct TreeCopy {
 
     // In the order in which they are made, which is that in which their entries are copied: so the first directory that
     // gets a name for a file is the one that was made first (tree_usage.h).
-    std::vector<Pair> directories;
-    size_t next = 0;              // Whose entries are being copied,
-    std::string after;            // from this name on.
-    uint64_t entries = 0;         // That it has so far,
-    uint64_t directories_in = 0;  // and how many of these are directories.
+    CowMap<size_t, Pair> directories;  // By position. The state is copied after each cache miss.
+    size_t next = 0;                   // Whose entries are being copied,
+    std::string after;                 // from this name on.
+    uint64_t entries = 0;              // That it has so far,
+    uint64_t directories_in = 0;       // and how many of these are directories.
     size_t summed = 0;  // Of the directories, from the last one on: what they take is counted in the one above.
 
     CowMap<uint64_t, uint64_t> linked;  // Files with several names: the copies of those that have come.

@@ -67,6 +67,7 @@ void Balancer::merge(const pb::Group& group, const pb::RaftStatus& status, Conte
     }
     const auto upper = groups_.find(merge_->id);
     if (upper == groups_.end()) return put_off("the adjacent group no longer exists", context);
+    if (!status.state_damage().empty()) return put_off("its state is damaged", context);
     if (group.id() == merge_->into) {
         if (status.disk_full()) return put_off("no disk space for the adjacent group's rows", context);
         if (!has_room_to_merge(status.limits(), MergePlan::kMovedBytesMax)) {

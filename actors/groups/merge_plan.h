@@ -23,7 +23,7 @@ class MergePlan {
  public:
     // Together they have less than this part of what makes a range be split: by rows, by bytes, and by changes.
     static constexpr uint64_t kSmallPart = 4;
-    static constexpr uint64_t kMovedBytesMax = uint64_t{16} << 20;  // They wait while their rows travel.
+    static constexpr uint64_t kMovedBytesMax = uint64_t{1} << 20;  // They wait while their rows travel.
     static constexpr uint64_t kSmallForUs = 30'000'000;
 
     // What stands there of group 0 is from what on a range is split; 0: it is not, by that measure.

@@ -8,6 +8,7 @@
 #include "actors/keyspace/transaction.h"
 #include "actors/state/state_hasher.h"
 #include "actors/table/restore_mark.h"
+#include "runtime/hex.h"
 
 namespace sandstore::keyspace {
 namespace {
@@ -281,6 +282,12 @@ uint64_t change(const pb::ChangeKeyspace& request, const Occasion& when, RowTabl
                 Result* result) {
     if (!is_open(*table)) result->set_refusal(open_table(table, when));
     if (result->refusal() != Result::NONE) return 0;
+    // The log from before a salvage must find its revisions. Without the lost keys it may end at one that is too low.
+    const PackedRow* salvaged = table->rows().find(row_key(RowKind::kSalvaged));
+    if (salvaged != nullptr && big_endian(when.time_us) >= salvaged->head().value) {
+        table->remove_unwatched(row_key(RowKind::kSalvaged), when.index);
+        skip_lost_revisions(table, when.index);
+    }
     Store store(table, when.index);
     if (!store.meta().is_indexed && when.level >= kIndexedLevel) {
         store.index_history();

@@ -14,6 +14,7 @@
 //   'd' KEY               a key whose last event is a delete    its REVISION
 //   'g' CLOCK REVISION    a client's compaction                 empty
 //   'i' SIZE KEY REVISION the version that REVISION replaced    Entry
+//   's'                   `sandstore salvage` has dropped rows  its wall time, until the next write
 //   't' CLOCK REVISION    the newest revision at that time      empty
 //   'w' REVISION EVENT    the rest of a long value              its bytes after kValueRowBytes
 //
@@ -38,6 +39,7 @@ enum class RowKind : char {
     kKey = 'k',
     kLease = 'l',
     kMeta = 'm',
+    kSalvaged = 's',
     kTime = 't',
     kValue = 'v',
     kValueTail = 'w',

@@ -161,6 +161,27 @@ void Store::remove_later(std::string from_row, uint64_t count) {
     postponed_ += backlog_.back().rows;
 }
 
+void Store::prefetch_removal(std::string_view from_row, size_t prefix_bytes, uint64_t count) const {
+    for (Cursor at = rows().lower_bound(from_row); at.valid() && count > 0; at.next(), --count) {
+        const std::string_view key = at.key().view().substr(std::min(prefix_bytes, at.key().view().size()));
+        rows().prefetch(index_row_key(key, INT64_MAX));
+        rows().prefetch(deleted_row(key));
+        if (!rows().prefetch(row_key(RowKind::kKey, key))) continue;
+        if (const int64_t attached = entry(key).lease; attached != 0) rows().prefetch(attachment_row(attached, key));
+    }
+}
+
+// Compacting an event erases rows at random places.
+void Store::prefetch_compaction(std::string_view from_row, uint64_t count) const {
+    for (Cursor at = rows().lower_bound(from_row); at.valid() && is_kind(at.key(), RowKind::kHistory) && count > 0;
+         at.next(), --count) {
+        const Event event = decode_event(at.value().unpack().value);
+        rows().prefetch(index_row_key(event.key, event.after.mod_revision));
+        if (!event.after.exists()) rows().prefetch(deleted_row(event.key));
+        if (event.before.value_bytes != 0) rows().prefetch(value_row(event.before));
+    }
+}
+
 void Store::continue_removal(Removal* removal) {
     const auto kind = static_cast<RowKind>(removal->from_row.front());
     const size_t prefix_bytes = kind == RowKind::kKey ? 1 : removal->from_row.size();
@@ -171,7 +192,9 @@ void Store::continue_removal(Removal* removal) {
         if (!first.valid() || !is_kind(first.key(), kind)) continue;
         const std::string name(first.key().view());
         if (kind != RowKind::kKey) erase_row(name);
-        remove(name.substr(std::min(prefix_bytes, name.size())));
+        with_read_ahead(
+            [&] { remove(name.substr(std::min(prefix_bytes, name.size()))); },
+            [&] { prefetch_removal(name, prefix_bytes, std::min(removal->rows, kRemovalsPerTurn - done)); });
     }
     removal->event = std::exchange(changes_, 0);
     ++meta_.revision;
@@ -219,7 +242,8 @@ uint32_t Store::revoke(int64_t id) {
         if (!first.valid() || !first.key().view().starts_with(prefix)) break;
         const std::string attachment(first.key().view());
         erase_row(attachment);
-        remove(attachment.substr(prefix.size()));
+        with_read_ahead([&] { remove(attachment.substr(prefix.size())); },
+                        [&] { prefetch_removal(attachment, prefix.size(), keys_of_lease(id).size()); });
     }
     end_revision();
     if (const std::optional<Lease> ended = lease(id)) erase_row(expiry_row(id, *ended));
@@ -316,10 +340,13 @@ void Store::trim_history(uint64_t events_max, bool newest_too) {
         const std::string key(oldest.key().view());
         const std::string bytes(oldest.value().unpack().value);
         const Event event = decode_event(bytes);
-        if (meta_.is_indexed) remove_from_index(event);
         reduce(&meta_.history_events, 1);
         reduce(&meta_.history_bytes, kEventOverheadBytes + event.key.size());
-        release_overwritten(event.before);
+        const auto erase_its_rows = [&] {
+            if (meta_.is_indexed) remove_from_index(event);
+            release_overwritten(event.before);
+        };
+        with_read_ahead(erase_its_rows, [&] { prefetch_compaction(key, events_max); });
         erase_row(key);
     }
     release_compacted_revision(events_max);
@@ -338,7 +365,7 @@ void Store::release_compacted_revision(uint64_t events_max) {
         if (!before.exists() || before.mod_revision == meta_.compacted) continue;  // An earlier event here shows it.
         event.before = {};
         set_row(key, encode(event));
-        release_overwritten(before);
+        with_read_ahead([&] { release_overwritten(before); }, [&] { prefetch_compaction(key, events_max); });
     }
 }
 

@@ -90,6 +90,8 @@ class Store : public StoreView {
     void remove_later(std::string from_row, uint64_t count);
     Backlog take_backlog() { return std::move(backlog_); }
     void continue_removal(Removal* removal);  // Removes up to kRemovalsPerTurn keys, as part of the newest revision.
+    // Requests the pages for removing the keys that `count` rows name after their prefix.
+    void prefetch_removal(std::string_view from_row, size_t prefix_bytes, uint64_t count) const;
     uint32_t changes() const { return changes_ - postponed_; }  // Without the backlog.
     int64_t pending_revision() const { return meta_.revision + (changes_ == 0 ? 0 : 1); }
     void end_revision();
@@ -113,6 +115,7 @@ class Store : public StoreView {
 
  private:
     void record(const Event& event);
+    void prefetch_compaction(std::string_view from_row, uint64_t count) const;
     void add_to_index(const Event& event);
     void remove_from_index(const Event& event);
     void release_overwritten(const Entry& before);

@@ -173,7 +173,10 @@ class Transaction {
         for (auto row = view_.rows().nth(found.begin); keys.size() < found.size(); row.next()) {
             keys.emplace_back(row.key().view().substr(1));
         }
-        for (const std::string& key : keys) writer_->remove(key);
+        for (size_t i = 0; i < keys.size(); ++i) {
+            with_read_ahead([&] { writer_->remove(keys[i]); },
+                            [&] { writer_->prefetch_removal(row_key(RowKind::kKey, keys[i]), 1, keys.size() - i); });
+        }
         return Result::NONE;
     }
 

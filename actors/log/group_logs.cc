@@ -178,6 +178,10 @@ void GroupLogs::on_log_persisted(const pb::LogPersisted& persisted, Context& con
 // --- The beginning of the log goes -----------------------------------------------------------------------------------
 
 void GroupLogs::on_log_compact(const Message& message, Context& context) {
+    if (message->from_actor() == pb::ACTOR_LOG) {
+        vacated_before_ = message->log_compact().first_index();
+        return move_oldest(context);
+    }
     const auto group = groups_.find(message->from_instance());
     if (group == groups_.end()) return;
     group->second.index.drop_before(message->log_compact().first_index());
@@ -185,7 +189,7 @@ void GroupLogs::on_log_compact(const Message& message, Context& context) {
     configurations.erase(configurations.begin(), configurations.lower_bound(group->second.index.first_index()));
     for (const uint64_t freed : group->second.index.take_freed()) release(freed);
     if (waiters_.empty()) drop_front(front(), context);
-    if (disk_low_) move_oldest(context);
+    if (disk_low_ || start_->segment_bytes_min() != 0) move_oldest(context);
 }
 
 // Nothing before `front` is needed, and whatever took its place is durable.
@@ -205,8 +209,10 @@ void GroupLogs::move_oldest(Context& context) {
     // On a nearly full disk, an idle group's vote must not pin segments. Blocks take more of a segment than their
     // entries do, so any garbage is reason enough, provided that what is moved fits into the log's reserve.
     const bool is_eager = disk_low_ && used_bytes_ <= segment_bytes / kEagerShareOfSegment;
-    const uint64_t room = is_eager ? 0 : 2 * segment_bytes;
-    if (written_bytes_ - use.offset <= room + kWasteTimes * used_bytes_) return;
+    const bool is_small = start_->segment_bytes_min() != 0 && used_bytes_ <= segment_bytes / 2;
+    const uint64_t room = is_eager ? 0 : is_small ? start_->segment_bytes_min() : 2 * segment_bytes;
+    const bool is_in_the_way = is_small && place < vacated_before_;
+    if (!is_in_the_way && written_bytes_ - use.offset <= room + kWasteTimes * used_bytes_) return;
     moved_place_ = place;
     pb::LogRead read;
     read.set_first_index(place);

@@ -140,6 +140,7 @@ class GroupLogs final : public Actor {
     RequestId back_request_ = 0;
     RequestId move_request_ = 0;
     uint64_t moved_place_ = 0;
+    uint64_t vacated_before_ = 0;  // Earlier entries keep a large segment that the log has left.
 };
 
 }  // namespace sandstore

@@ -56,6 +56,10 @@ void LogStore::on_start_log(const pb::StartLog& start, Context& context) {
                             kSegmentBytesMin, " and ", kSegmentBytesMax, " bytes"),
                     context);
     }
+    if (start.segment_bytes_min() != 0) {
+        start_.set_segment_bytes_min(std::clamp<uint64_t>(round_up(start.segment_bytes_min(), kSegmentHeaderBytes),
+                                                          kSegmentBytesMin, start_.segment_bytes()));
+    }
     if (start.cluster_id().size() > kIdBytesMax || start.node_id().size() > kIdBytesMax) {
         return stop(str_cat("The cluster id and the node id must be at most ", kIdBytesMax, " bytes long"), context);
     }
@@ -129,7 +133,8 @@ void LogStore::finish_recovery(Context& context) {
     recovery_call_ = {};
     context.send(owner(context), message_of(std::move(recovered)));
     if (index_.first_index() > 1) drop_dead_segments(context);  // The process before may have died over it.
-    if (spares_.size() < spares_wanted()) make_spare(start_.segment_bytes(), context);
+    if (spares_.size() < spares_wanted()) make_spare(sizing_.next_bytes(start_), context);
+    shrink_later(context);
 }
 
 Address LogStore::owner(Context& context) const {
@@ -219,6 +224,8 @@ void LogStore::on_timer_fired(const pb::TimerFired& fired, Context& context) {
     switch (fired.tag()) {
         case kRetryRecovery:
             return ask_recovery(context);
+        case kShrink:
+            return on_shrink_timer(context);
         case kRetrySpare:
             spare_space_timer_ = 0;
             return ask_spare(context);

@@ -10,6 +10,7 @@
 //      LogSpace to RAFT: there is no room on the disk for the next segment, or there is again. Two segments are made
 //      ahead, and the second one is a reserve: when it cannot be made, what room is left is for what frees space or
 //      governs, and the last half segment for terms and votes.
+//      LogCompact to GroupLogs: the entries before this index keep a large segment that is no longer written
 //      LogPersisted to the sender of LogWrites: the newest of its writes that is durable
 //      LogRecords, the reply to LogRead: durable entries only. ENOENT and no records when the first one is not durable
 //      yet, or about to be replaced: Raft still holds those.
@@ -33,6 +34,7 @@
 
 #include "actors/log/log_index.h"
 #include "actors/log/recovery.h"
+#include "actors/log/segment_sizing.h"
 #include "actors/log/spare_maker.h"
 #include "actors/log/write_group.h"
 #include "messages/runtime.pb.h"
@@ -60,7 +62,7 @@ class LogStore final : public Actor {
 
  private:
     enum class State { kNew, kRecovering, kRunning, kStopped };
-    enum TimerTag : uint32_t { kRetryRecovery = 1, kRetryWrite = 2, kRetrySpare = 3, kRetryDrop = 4 };
+    enum TimerTag : uint32_t { kRetryRecovery = 1, kRetryWrite = 2, kRetrySpare = 3, kRetryDrop = 4, kShrink = 5 };
     struct PendingRead;
     struct Metrics;
 
@@ -101,6 +103,9 @@ class LogStore final : public Actor {
     // Dropping what is not needed any more: log_store_compact.cc.
     void drop_dead_segments(Context& context);
     void drop_next(Context& context);
+    void shrink_later(Context& context);
+    void on_shrink_timer(Context& context);
+    uint64_t small_bytes() const { return SegmentSizing::smallest_bytes(start_); }
     void on_drop_reply(const pb::DiskReply& reply, Context& context);
 
     // Reading: log_store_read.cc.
@@ -147,6 +152,8 @@ class LogStore final : public Actor {
 
     std::deque<SpareSegment> spares_;
     uint64_t next_spare_number_ = 1;
+    SegmentSizing sizing_;
+    TimerId shrink_timer_ = 0;
     SpareMaker maker_;
     DiskCall spare_call_;
     RequestId spare_request_ = 0;

@@ -5,6 +5,7 @@
 #include "actors/log/log_store.h"
 #include "actors/log/log_store_parts.h"
 #include "runtime/check.h"
+#include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -41,7 +42,7 @@ void LogStore::drop_next(Context& context) {
         const SegmentFile& segment = segments_.front();
         const std::string file = segment_file(start_.directory(), segment.number);
         const size_t coming = maker_.busy() && spare_space_timer_ == 0 ? 1 : 0;
-        const bool useful = segment.size_bytes >= start_.segment_bytes() && spares_.size() + coming < kSparesMax;
+        const bool useful = segment.size_bytes >= small_bytes() && spares_.size() + coming < kSparesMax;
         if (useful) {
             recycled_ = SpareSegment{spare_file(start_.directory(), next_spare_number_++), segment.size_bytes};
             drop_call_.rename(file, recycled_->file);
@@ -52,6 +53,36 @@ void LogStore::drop_next(Context& context) {
         return;
     }
     drop_request_ = ask_disk(drop_call_, context);
+}
+
+void LogStore::shrink_later(Context& context) {
+    if (shrink_timer_ != 0 || start_.segment_bytes_min() == 0) return;
+    const auto is_large = [this](const auto& file) { return file.size_bytes > small_bytes(); };
+    if (sizing_.next_bytes(start_) > small_bytes() || std::ranges::any_of(spares_, is_large) ||
+        (segment_ && is_large(segments_.back())))
+        shrink_timer_ = context.arm_timer(SegmentSizing::kQuietPeriodUs, kShrink);
+}
+
+// A quiet log replaces its large spares one by one, so that it never lacks its reserve. It leaves a large open segment
+// with a block that only repeats the hard state.
+void LogStore::on_shrink_timer(Context& context) {
+    shrink_timer_ = 0;
+    const bool is_idle = write_request_ == 0 && !write_waits_for_retry_ && queue_.empty();
+    if (!sizing_.end_period(start_) || !is_idle || full_ || spares_.empty()) return shrink_later(context);
+    std::ranges::stable_sort(spares_, {}, &SpareSegment::size_bytes);
+    if (segment_ && segment_->segment_bytes > small_bytes() && spares_.front().size_bytes <= small_bytes()) {
+        roll_into_ = std::move(spares_.front());
+        spares_.pop_front();
+        queue_.push_back({.sender = context.self(), .hard_state = hard_state_});
+        form_group();
+        submit_group(context);
+        pb::LogCompact left;
+        left.set_first_index(index_.last_index() + 1);
+        if (start_.of_groups()) context.send(owner(context), message_of(left));
+    } else if (spares_.back().size_bytes > small_bytes()) {
+        make_spare(small_bytes(), context);
+    }
+    shrink_later(context);
 }
 
 void LogStore::on_drop_reply(const pb::DiskReply& reply, Context& context) {

@@ -88,7 +88,7 @@ bool LogStore::choose_segment(size_t block_bytes, Context& context) {
     if (fitting == spares_.end()) {
         write_waits_for_spare_ = true;
         if (full_) tell_space(true, "", context);
-        make_spare(std::max(start_.segment_bytes(), round_up(needed, kSegmentHeaderBytes)), context);
+        make_spare(std::max(sizing_.next_bytes(start_), round_up(needed, kSegmentHeaderBytes)), context);
         return false;
     }
     roll_into_ = std::move(*fitting);
@@ -188,7 +188,7 @@ void LogStore::on_write_reply(const pb::DiskReply& reply, Context& context) {
     metrics_->sync_seconds.observe_us(reply.elapsed_us());
     apply_group(context);
     write_next(context);
-    if (state_ == State::kRunning && spares_.size() < spares_wanted()) make_spare(start_.segment_bytes(), context);
+    if (state_ == State::kRunning && spares_.size() < spares_wanted()) make_spare(sizing_.next_bytes(start_), context);
 }
 
 // The group is durable: the index follows, and who waited for it is told.
@@ -213,6 +213,8 @@ void LogStore::apply_group(Context& context) {
     const auto& operations = write_call_.request.operations();
     const uint64_t block_bytes = operations.Get(static_cast<int>(roll_operations_)).write().length();
     segment_->end += block_bytes;
+    sizing_.note_write(block_bytes);
+    shrink_later(context);
     if (full_) tell_space(true, "", context);
     next_sequence_++;
     metrics_->blocks.add();
@@ -221,6 +223,7 @@ void LogStore::apply_group(Context& context) {
     metrics_->last_index.set(static_cast<double>(index_.last_index()));
 
     for (const WriteGroup::Waiter& waiter : group_.waiters()) {
+        if (waiter.write_id == 0) continue;  // See on_shrink_timer().
         pb::LogPersisted persisted;
         persisted.set_write_id(waiter.write_id);
         persisted.set_last_index(index_.last_index());
@@ -230,14 +233,15 @@ void LogStore::apply_group(Context& context) {
     const bool restarted = group_.restart().has_value();
     group_ = WriteGroup();
     write_call_ = {};
-    if (restarted) drop_dead_segments(context);
+    if (restarted || (index_.empty() && index_.first_index() > 1)) drop_dead_segments(context);
 }
 
 // --- The next segment
 
 void LogStore::make_spare(uint64_t size_bytes, Context& context) {
     if (maker_.busy()) return;  // Whoever needs a larger one asks again when this is done.
-    maker_.begin({spare_file(start_.directory(), next_spare_number_++), size_bytes}, start_.disk_reserve_bytes());
+    maker_.begin({spare_file(start_.directory(), next_spare_number_++), size_bytes}, start_.disk_reserve_bytes(),
+                 small_bytes());
     ask_spare(context);
 }
 
@@ -248,12 +252,16 @@ void LogStore::ask_spare(Context& context) {
 
 void LogStore::on_spare_reply(const pb::DiskReply& reply, Context& context) {
     SpareSegment made;
-    switch (maker_.on_reply(reply, &made)) {
+    switch (maker_.on_reply(reply, full_ && spares_.empty() && start_.segment_bytes_min() != 0, &made)) {
         case SpareMaker::Progress::kMore:
             return ask_spare(context);
         case SpareMaker::Progress::kDone:
             return add_spare(std::move(made), context);
         case SpareMaker::Progress::kOutOfSpace: {
+            if (spares_.size() >= kSparesMax && !write_waits_for_spare_) {  // It was only to replace a larger one.
+                unwanted_.push_back(maker_.abandon());
+                return drop_next(context);
+            }
             const std::string why = reply.error() == 0 ? str_cat("only ", reply.free_bytes(),
                                                                  " bytes are free, and some are reserved for snapshots")
                                                        : describe_failure(spare_call_.request, reply);
@@ -275,9 +283,17 @@ void LogStore::on_spare_reply(const pb::DiskReply& reply, Context& context) {
 
 void LogStore::add_spare(SpareSegment spare, Context& context) {
     spares_.push_back(std::move(spare));
+    // A small one has been made to replace a large one.
+    if (spares_.size() > kSparesMax && !write_waits_for_spare_ && start_.segment_bytes_min() != 0) {
+        const auto largest = std::ranges::max_element(spares_, {}, &SpareSegment::size_bytes);
+        unwanted_.push_back(largest->file);
+        spares_.erase(largest);
+        drop_next(context);
+    }
+    shrink_later(context);
     tell_space(full_ && spares_.size() < spares_wanted(), "", context);
     if (write_waits_for_spare_) write_next(context);
-    if (spares_.size() < spares_wanted()) make_spare(start_.segment_bytes(), context);
+    if (spares_.size() < spares_wanted()) make_spare(sizing_.next_bytes(start_), context);
 }
 
 // With a reserve, the second one is it.
@@ -294,7 +310,7 @@ uint64_t LogStore::room_bytes() const {
 // Once for each change. No room is of use to what comes after a write that waits for more.
 void LogStore::tell_space(bool full, std::string detail, Context& context) {
     const bool waits = write_waits_for_spare_ || write_waits_for_retry_;
-    const bool has_reserve = spares_wanted() > 1 && room_bytes() >= start_.segment_bytes() / 2;
+    const bool has_reserve = spares_wanted() > 1 && room_bytes() >= small_bytes() / 2;
     const bool exhausted = full && (waits || !has_reserve);
     if (full == full_ && exhausted == exhausted_) return;
     full_ = full;

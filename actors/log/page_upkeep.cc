@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/check.h"
 #include "runtime/disk/page_format.h"
 #include "runtime/message_of.h"
 
@@ -13,6 +14,21 @@ constexpr uint64_t kPageJobTimeoutUs = 300'000'000;
 constexpr uint64_t kCleanAgainUs = 5'000'000;
 constexpr uint64_t kScrubStepBytes = uint64_t{1} << 20;
 constexpr uint64_t kScrubStepsBetweenPasses = 64;
+constexpr uint64_t kCheckStepBytes = uint64_t{4} << 20;
+
+bool is_held(const pb::Checkpoint& checkpoint, const PageUpkeep::Checkpoints& held) {
+    return std::ranges::any_of(held, [&](const pb::Checkpoint& other) {
+        return other.database() == checkpoint.database() && other.page() == checkpoint.page();
+    });
+}
+
+RequestId ask_to_scrub(const pb::Checkpoint& checkpoint, uint64_t offset, uint64_t length, Context& context) {
+    pb::PageJob job = page_job(pb::PageJob::SCRUB, context.self().instance, checkpoint.database());
+    *job.add_checkpoints() = checkpoint;
+    job.set_offset(offset);
+    job.set_length(length);
+    return ask_page_store(job, {}, context);
+}
 
 uint64_t scrub_step_us(uint64_t bytes_per_s) {
     return 1000 + kScrubStepBytes * 1'000'000 / bytes_per_s;
@@ -26,10 +42,7 @@ RequestId ask_page_store(const pb::PageJob& job, Payload payload, Context& conte
 
 void report_page_damage(const pb::Status& status, const pb::Checkpoint& checkpoint, const PageUpkeep::Checkpoints& held,
                         Context& context) {
-    const auto is_same = [&](const pb::Checkpoint& other) {
-        return other.database() == checkpoint.database() && other.page() == checkpoint.page();
-    };
-    if (status.code() != pb::STATUS_CORRUPTED || std::ranges::none_of(held, is_same)) return;
+    if (status.code() != pb::STATUS_CORRUPTED || !is_held(checkpoint, held)) return;
     pb::StateDamaged damaged;
     damaged.set_why(status.message());
     damaged.set_database(checkpoint.database());
@@ -41,6 +54,7 @@ bool PageUpkeep::receive(const Message& message, const Checkpoints& held, Contex
     if (message->timer_fired().tag() == kCleanTimer) {
         clean_timer_ = 0;
         jobs_.clear();
+        pass_ = std::exchange(next_pass_, {});
         clean_request_ = ask_page_store(page_job(pb::PageJob::LIST, context.self().instance, 0), {}, context);
     } else if (message->timer_fired().tag() == kScrubTimer) {
         scrub_some(held, context);
@@ -48,6 +62,8 @@ bool PageUpkeep::receive(const Message& message, const Checkpoints& held, Contex
         on_clean_reply(message, held, context);
     } else if (request != 0 && request == scrub_request_) {
         on_scrubbed(message, held, context);
+    } else if (const auto check = checks_.extract(request); !check.empty()) {
+        on_checked(check.mapped(), message, held, context);
     } else {
         return false;
     }
@@ -58,7 +74,21 @@ bool PageUpkeep::receive(const Message& message, const Checkpoints& held, Contex
 
 void PageUpkeep::clean(uint64_t delay_us, Context& context) {
     is_clean_due_ = clean_request_ != 0;
+    if (delay_us == 0 && !next_pass_.askers.empty()) context.cancel_timer(std::exchange(clean_timer_, 0));
     if (clean_request_ == 0 && clean_timer_ == 0) clean_timer_ = context.arm_timer(delay_us, kCleanTimer);
+}
+
+void PageUpkeep::Pass::tighten(uint32_t percent) {
+    if (percent != 0 && (garbage_percent == 0 || percent < garbage_percent)) garbage_percent = percent;
+}
+
+void PageUpkeep::request_collection(const Message& request) {
+    next_pass_.tighten(request->collect_pages().garbage_percent());
+    if (request->request_id() != 0) next_pass_.askers.push_back(reply_to(request));
+}
+
+void PageUpkeep::reply_collected(Context& context) {
+    for (const ReplyTo& asker : std::exchange(pass_.askers, {})) context.reply(asker, message_of(pb::CollectPages()));
 }
 
 // The databases are listed before the state machine is asked, so one that it creates later is not among them.
@@ -67,7 +97,10 @@ void PageUpkeep::on_clean_reply(const Message& reply, const Checkpoints& held, C
     const pb::PageJobDone& done = reply->page_job_done();
     if (const pb::Status& status = status_of_job(reply); status.code() != pb::STATUS_OK) {
         context.warn("Cannot delete unused pages of the replicated state", {{"why", status.message()}});
-        if (status.code() != pb::STATUS_CORRUPTED || is_clean_due_) clean(kCleanAgainUs, context);
+        reply_collected(context);
+        next_pass_.tighten(pass_.garbage_percent);
+        if (status.code() != pb::STATUS_CORRUPTED || is_clean_due_)
+            clean(next_pass_.askers.empty() ? kCleanAgainUs : 0, context);
         if (jobs_.empty()) return;
         for (const pb::Checkpoint& root : jobs_.back().checkpoints()) report_page_damage(status, root, held, context);
         return;
@@ -86,24 +119,61 @@ void PageUpkeep::on_clean_reply(const Message& reply, const Checkpoints& held, C
     }
     if (!jobs_.empty()) {
         clean_request_ = ask_page_store(jobs_.back(), {}, context);
-    } else if (is_clean_due_) {
-        clean(0, context);
+        return;
     }
+    reply_collected(context);
+    if (is_clean_due_) clean(0, context);
 }
 
 void PageUpkeep::plan(const pb::PagesInUse& used, Checkpoints held, Context& context) {
     held.insert(held.end(), used.checkpoints().begin(), used.checkpoints().end());
     pb::PageJob collect = page_job(pb::PageJob::COLLECT, context.self().instance, used.database());
     collect.set_first_page(used.first_page());
+    collect.set_garbage_percent(pass_.garbage_percent);
     for (const pb::Checkpoint& checkpoint : held) {
         if (checkpoint.database() == used.database() && checkpoint.page() != 0) *collect.add_checkpoints() = checkpoint;
         std::erase(databases_, checkpoint.database());
     }
     if (used.first_page() > 1 && !collect.checkpoints().empty()) jobs_.push_back(std::move(collect));
-    for (const uint64_t database : databases_) {
-        if (database != used.database())
-            jobs_.push_back(page_job(pb::PageJob::DROP, context.self().instance, database));
+    if (mirrors_ && !held.empty() && held.front().page() != 0 && held.front().database() == used.database() &&
+        std::exchange(mirrored_page_, held.front().page()) != held.front().page()) {
+        *jobs_.emplace_back(page_job(pb::PageJob::MIRROR, context.self().instance, used.database())).add_checkpoints() =
+            held.front();
     }
+    for (const uint64_t database : databases_) {
+        if (database == used.database()) continue;
+        // With 0, the job would delete all databases of the group.
+        SANDSTORE_CHECK(database != 0 && std::ranges::count(held, database, &pb::Checkpoint::database) == 0,
+                        "database ", database, " is in use");
+        jobs_.push_back(page_job(pb::PageJob::DROP, context.self().instance, database));
+    }
+}
+
+// --- Checks on request
+
+void PageUpkeep::check(const Message& request, const Checkpoints& held, Context& context) {
+    const ReplyTo asker = reply_to(request);
+    if (held.empty() || held.front().page() == 0) return context.reply(asker, message_of(pb::CheckPages()));
+    if (checks_.size() >= kChecksMax)
+        return context.reply(
+            asker, request_failed(pb::STATUS_RESOURCE_EXHAUSTED, "too many concurrent page checks (limit 16)"));
+    const uint64_t offset = std::min(request->check_pages().offset(), held.front().bytes());
+    checks_[ask_to_scrub(held.front(), offset, kCheckStepBytes, context)] = {asker, held.front(), offset};
+}
+
+void PageUpkeep::on_checked(const Check& check, const Message& reply, const Checkpoints& held, Context& context) {
+    const pb::Status& status = status_of_job(reply);
+    if (status.code() == pb::STATUS_CORRUPTED && !is_held(check.checkpoint, held) && !held.empty()) {
+        checks_[ask_to_scrub(held.front(), check.offset, kCheckStepBytes, context)] = {check.asker, held.front(),
+                                                                                       check.offset};
+        return;
+    }
+    report_page_damage(status, check.checkpoint, held, context);
+    pb::CheckPages checked;
+    *checked.mutable_status() = status;
+    checked.set_bytes(check.checkpoint.bytes());
+    if (check.offset + kCheckStepBytes < checked.bytes()) checked.set_offset(check.offset + kCheckStepBytes);
+    context.reply(check.asker, message_of(std::move(checked)));
 }
 
 // --- Scrubbing
@@ -122,11 +192,7 @@ void PageUpkeep::scrub_some(const Checkpoints& held, Context& context) {
     }
     scrubbed_ = held.front();
     scrub_offset_ = scrub_offset_ % scrubbed_.bytes() / kScrubStepBytes * kScrubStepBytes;
-    pb::PageJob job = page_job(pb::PageJob::SCRUB, context.self().instance, scrubbed_.database());
-    *job.add_checkpoints() = scrubbed_;
-    job.set_offset(scrub_offset_);
-    job.set_length(kScrubStepBytes);
-    scrub_request_ = ask_page_store(job, {}, context);
+    scrub_request_ = ask_to_scrub(scrubbed_, scrub_offset_, kScrubStepBytes, context);
 }
 
 void PageUpkeep::on_scrubbed(const Message& reply, const Checkpoints& held, Context& context) {

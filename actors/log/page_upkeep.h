@@ -1,9 +1,11 @@
 // The background work on a group's databases (messages/pages.proto), as a part of its SnapshotStore: it deletes the
 // databases and pages that nothing uses, and scrubs the newest checkpoint. Both have at most one job in flight.
+// It also verifies pages on request, for fsck.
 #pragma once
 
 #include <vector>
 
+#include <map>
 #include "messages/pages.pb.h"
 #include "runtime/actor.h"
 
@@ -18,11 +20,31 @@ class PageUpkeep {
     static constexpr uint32_t kScrubTimer = 101;
 
     void clean(uint64_t delay_us, Context& context);
+    // Collects more thoroughly in the next pass, and replies when that has ended or failed.
+    void request_collection(const Message& request);
+    void check(const Message& request, const Checkpoints& held, Context& context);
+    // Without another replica, the topmost pages of the newest checkpoint are stored twice.
+    void set_mirrors(bool mirrors) { mirrors_ = mirrors; }
     void start_scrubbing(uint64_t bytes_per_s, Context& context);
     // Returns false if the message is neither a reply nor a timer of its own.
     bool receive(const Message& message, const Checkpoints& held, Context& context);
 
  private:
+    static constexpr size_t kChecksMax = 16;
+
+    struct Pass {
+        uint32_t garbage_percent = 0;  // As in PageJob.
+        std::vector<ReplyTo> askers;
+        void tighten(uint32_t percent);
+    };
+    struct Check {
+        ReplyTo asker;
+        pb::Checkpoint checkpoint;
+        uint64_t offset = 0;
+    };
+
+    void reply_collected(Context& context);
+    void on_checked(const Check& check, const Message& reply, const Checkpoints& held, Context& context);
     void on_clean_reply(const Message& reply, const Checkpoints& held, Context& context);
     void plan(const pb::PagesInUse& used, Checkpoints held, Context& context);
     void scrub_some(const Checkpoints& held, Context& context);
@@ -33,6 +55,11 @@ class PageUpkeep {
     RequestId clean_request_ = 0;
     std::vector<uint64_t> databases_;
     std::vector<pb::PageJob> jobs_;  // The last one is in flight.
+    Pass pass_;
+    Pass next_pass_;
+    bool mirrors_ = false;
+    uint64_t mirrored_page_ = 0;
+    std::map<RequestId, Check> checks_;
 
     uint64_t scrub_bytes_per_s_ = 0;  // 0: not scrubbing.
     RequestId scrub_request_ = 0;

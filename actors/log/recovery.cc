@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/log/record.h"
+#include "actors/log/segment_sizing.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/planted.h"
@@ -65,8 +66,8 @@ LogRecovery::Progress LogRecovery::on_list(const pb::DiskReply& reply, DiskCall*
         } else {
             result_.next_spare_number = std::max(result_.next_spare_number, name->number + 1);
             SpareSegment spare{spare_file(start_.directory(), name->number), file.size()};
-            const bool useful = file.size() >= start_.segment_bytes() && file.size() <= kSegmentBytesMax &&
-                                result_.spares.size() < kSparesMax;
+            const bool useful = file.size() >= SegmentSizing::smallest_bytes(start_) &&
+                                file.size() <= kSegmentBytesMax && result_.spares.size() < kSparesMax;
             if (useful) {
                 result_.spares.push_back(std::move(spare));
             } else {

@@ -47,6 +47,12 @@ void SnapshotStore::receive(Message message, Context& context) {
             return on_read_section(message, context);
         case pb::Envelope::kRemoveOlderSnapshots:
             return on_remove_older_snapshots(message->remove_older_snapshots(), context);
+        case pb::Envelope::kCollectPages:
+            return on_collect_pages(message, context);
+        case pb::Envelope::kCheckPages:
+            if (state_ == State::kRunning) return upkeep_.check(message, held_checkpoints(), context);
+            return context.reply(reply_to(message),
+                                 request_failed(pb::STATUS_UNAVAILABLE, "the node is still starting"));
         case pb::Envelope::kDiskReply:
             return on_disk_reply(message, context);
         case pb::Envelope::kRequestFailed:

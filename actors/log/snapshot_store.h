@@ -6,7 +6,8 @@
 //      SnapshotRead, a request from RaftNode: bytes of a snapshot's file, for a peer
 //      SnapshotVerify, a request from RaftNode: is all of a snapshot as it was written?
 //      ReadSection, a request from StateMachine: one piece of a snapshot, its checksum verified
-//      RemoveOlderSnapshots, from RaftNode: the disk is nearly full
+//      RemoveOlderSnapshots, from RaftNode: the group is at rest, or the disk is nearly full
+//      CollectPages, from RaftNode and StateMachine; CheckPages, a request from a client
 //      StatePiece, DiskReply, RequestFailed, TimerFired
 // Out: SnapshotsRecovered to RAFT, once; then requests are served
 //      ReadState to STATE_MACHINE; SnapshotSaved, SnapshotReceived, SnapshotBytes, SnapshotVerified, SnapshotSection:
@@ -148,8 +149,9 @@ class SnapshotStore final : public Actor {
     void look_after_pages(uint64_t delay_us, Context& context);
     void write_checkpoint(const std::string& temporary_file, pb::SnapshotMeta* meta, DiskCall* call) const;
     void save_checkpoint(const pb::Checkpoint& checkpoint, Context& context);
-    void copy_pages(Context& context);
-    void on_pages_copied(const Message& reply, Context& context);
+    bool may_collect() const;
+    void on_collect_pages(const Message& message, Context& context);
+    void on_pages_cloned(const Message& reply, Context& context);
     void export_pages(std::unique_ptr<Reading> reading, uint64_t length, Context& context);
     void import_pages(Context& context);
     void on_pages_imported(const Message& reply, Context& context);

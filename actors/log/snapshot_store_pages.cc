@@ -1,5 +1,5 @@
-// SnapshotStore's side of checkpoints. Their files only name a page in a database, so a transfer or a split moves the
-// page stream (runtime/pages/page_stream.h) into a new database, and then writes a file that names the new page.
+// SnapshotStore's side of checkpoints. Their files only name a page in a database. So a transfer moves the page stream
+// (runtime/pages/page_stream.h) into a new database, a split clones the database, and both then write such a file.
 #include "actors/log/snapshot_store.h"
 #include "actors/log/snapshot_store_parts.h"
 #include "runtime/disk/page_format.h"
@@ -8,8 +8,6 @@
 
 namespace sandstore {
 namespace {
-
-constexpr uint64_t kSplitCopyBytes = uint64_t{2} << 20;
 
 pb::PageJob stream_job(pb::PageJob::Kind kind, uint32_t group, uint64_t database, const pb::Checkpoint& source,
                        uint64_t offset, uint64_t length = 0) {
@@ -31,7 +29,7 @@ bool SnapshotStore::on_page_message(const Message& message, Context& context) {
         report_page_damage(status, read.mapped()->snapshot.meta.checkpoint(), held_checkpoints(), context);
         reply_bytes(*read.mapped(), status, message.payload, context);
     } else if (saving_ != nullptr && saving_->database != 0 && request == saving_->piece_request) {
-        on_pages_copied(message, context);
+        on_pages_cloned(message, context);
     } else if (receiving_ != nullptr && receiving_->step == Receiving::Step::kImporting &&
                request == tasks_[kReceive].request) {
         on_pages_imported(message, context);
@@ -56,11 +54,20 @@ void SnapshotStore::look_after_pages(uint64_t delay_us, Context& context) {
     has_pages_ = has_pages_ || !held_checkpoints().empty();
     if (!has_pages_) return;
     upkeep_.start_scrubbing(start_.scrub_bytes_per_s(), context);
-    // A quarantined file may turn out to be intact at the next start, and would then need its pages.
+    upkeep_.set_mirrors(!kept_.empty() && kept_.front().meta.configuration().voters_size() < 2);
+    if (may_collect()) upkeep_.clean(delay_us, context);
+}
+
+// A quarantined file may turn out to be intact at the next start, and would then need its pages.
+bool SnapshotStore::may_collect() const {
     const std::string newest = kept_.empty() ? "" : path(snapshot_file(kept_.front().meta.index() + 1, 0));
-    if (std::ranges::none_of(set_aside_, [&](const std::string& file) { return file > newest; })) {
-        upkeep_.clean(delay_us, context);
-    }
+    return has_pages_ && std::ranges::none_of(set_aside_, [&](const std::string& file) { return file > newest; });
+}
+
+void SnapshotStore::on_collect_pages(const Message& message, Context& context) {
+    if (!may_collect()) return context.reply(reply_to(message), message_of(pb::CollectPages()));
+    upkeep_.request_collection(message);
+    if (retired_.empty()) look_after_pages(0, context);  // Otherwise that follows when the files are gone.
 }
 
 void SnapshotStore::write_checkpoint(const std::string& temporary_file, pb::SnapshotMeta* meta, DiskCall* call) const {
@@ -76,29 +83,19 @@ void SnapshotStore::save_checkpoint(const pb::Checkpoint& checkpoint, Context& c
         *saving_->meta.mutable_checkpoint() = checkpoint;
         return write_piece(context);
     }
-    saving_->source = checkpoint;
     saving_->database = context.random() | 1;
-    look_after_pages(0, context);
-    copy_pages(context);
+    pb::PageJob job = stream_job(pb::PageJob::CLONE, context.self().instance, saving_->database, checkpoint, 0);
+    job.set_from_group(saving_->from_group);
+    saving_->piece_request = ask_page_store(job, {}, context);
+    look_after_pages(kCleanAfterStartUs, context);
 }
 
-void SnapshotStore::copy_pages(Context& context) {
-    const pb::Checkpoint& source = saving_->source;
-    saving_->piece_request = ask_page_store(stream_job(pb::PageJob::EXPORT, saving_->from_group, source.database(),
-                                                       source, saving_->copied_bytes, kSplitCopyBytes),
-                                            {}, context);
-}
-
-void SnapshotStore::on_pages_copied(const Message& reply, Context& context) {
+void SnapshotStore::on_pages_cloned(const Message& reply, Context& context) {
     saving_->piece_request = 0;
-    const pb::Status& status = status_of_job(reply);
-    if (status.code() != pb::STATUS_OK) return fail_save(status, context);
-    if (reply->page_job_done().has_checkpoint()) return save_checkpoint(reply->page_job_done().checkpoint(), context);
-    if (reply.payload.empty()) return copy_pages(context);
-    saving_->piece_request = ask_page_store(stream_job(pb::PageJob::IMPORT, context.self().instance, saving_->database,
-                                                       saving_->source, saving_->copied_bytes),
-                                            reply.payload, context);
-    saving_->copied_bytes += reply.payload.size();
+    pb::Status status = status_of_job(reply);
+    if (status.code() == pb::STATUS_OK) return save_checkpoint(reply->page_job_done().checkpoint(), context);
+    if (status.code() == pb::STATUS_CORRUPTED) status.set_code(pb::STATUS_EIO);  // The group has not begun elsewhere.
+    fail_save(std::move(status), context);
 }
 
 // --- Sending and receiving

@@ -27,9 +27,7 @@ struct SnapshotStore::Saving {
     bool last = false;                 // The newest piece is the last one.
     bool ended = false;                // The last request to the disk is on its way.
     std::optional<pb::Status> failed;  // The temporary file is being removed; then this is the answer.
-    pb::Checkpoint source;             // Of from_group, which is being copied
-    uint64_t database = 0;             // into this one.
-    uint64_t copied_bytes = 0;
+    uint64_t database = 0;             // The clone of the database of from_group.
 };
 
 struct SnapshotStore::Receiving {

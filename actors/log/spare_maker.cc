@@ -11,13 +11,15 @@ namespace sandstore {
 namespace {
 constexpr uint64_t kStepBytes = uint64_t{256} << 10;
 constexpr uint64_t kUrgentStepBytes = uint64_t{4} << 20;
+constexpr uint64_t kSegmentsOfFreeSpace = 16;
 }  // namespace
 
 SpareMaker::SpareMaker() : zeros_(std::string(kStepBytes, '\0')) {}
 
-void SpareMaker::begin(SpareSegment spare, uint64_t disk_reserve_bytes) {
+void SpareMaker::begin(SpareSegment spare, uint64_t disk_reserve_bytes, uint64_t bytes_min) {
     SANDSTORE_CHECK(!busy() && spare.size_bytes > 0, "making=", spare_.file, " wanted=", spare.file);
     spare_ = std::move(spare);
+    bytes_min_ = bytes_min;
     made_bytes_ = 0;
     disk_reserve_bytes_ = disk_reserve_bytes;
     asks_space_ = disk_reserve_bytes > 0;
@@ -47,9 +49,12 @@ DiskCall SpareMaker::next_step(bool urgent) {
     return call;
 }
 
-SpareMaker::Progress SpareMaker::on_reply(const pb::DiskReply& reply, SpareSegment* done) {
+SpareMaker::Progress SpareMaker::on_reply(const pb::DiskReply& reply, bool for_deletes, SpareSegment* done) {
     if (asks_space_ && reply.error() == 0) {
-        const uint64_t left_free = disk_reserve(disk_reserve_bytes_, reply.total_bytes()) / 2;
+        const uint64_t left_free = disk_reserve(disk_reserve_bytes_, reply.total_bytes()) / (for_deletes ? 4 : 2);
+        while (spare_.size_bytes / 2 >= bytes_min_ &&
+               reply.free_bytes() < kSegmentsOfFreeSpace * spare_.size_bytes + left_free)
+            spare_.size_bytes /= 2;
         if (reply.free_bytes() < spare_.size_bytes + left_free) {
             return Progress::kOutOfSpace;
         }

@@ -22,14 +22,16 @@ class SpareMaker {
 
     bool busy() const { return !spare_.file.empty(); }
     // Not while less than half of the disk's reserve (disk_reserve.h) would be left free, unless a write waits for it.
-    void begin(SpareSegment spare, uint64_t disk_reserve_bytes);
+    // On a nearly full disk it is made smaller, down to `bytes_min`.
+    void begin(SpareSegment spare, uint64_t disk_reserve_bytes, uint64_t bytes_min);
     // Gives up; what is there of the file should be removed.
     std::string abandon();
     // The next piece; a large one when a log write waits for the whole.
     DiskCall next_step(bool urgent);
     enum class Progress { kMore, kDone, kOutOfSpace, kFailed };
     // After kOutOfSpace, next_step() tries the same again. After kDone it is no longer busy.
-    Progress on_reply(const pb::DiskReply& reply, SpareSegment* done);
+    // A segment `for_deletes` may leave only a quarter of the reserve.
+    Progress on_reply(const pb::DiskReply& reply, bool for_deletes, SpareSegment* done);
 
  private:
     Payload zeros(uint64_t length) const;
@@ -38,6 +40,7 @@ class SpareMaker {
     SpareSegment spare_;
     uint64_t disk_reserve_bytes_ = 0;
     bool asks_space_ = false;  // Before it begins.
+    uint64_t bytes_min_ = 0;
     uint64_t made_bytes_ = 0;
     uint64_t step_bytes_ = 0;
 };

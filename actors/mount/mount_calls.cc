@@ -18,6 +18,7 @@ const google::protobuf::OneofDescriptor& operations() {
 const std::vector<std::string>& operation_names() {
     static const std::vector<std::string> kNames = [] {
         std::vector<std::string> names;
+        names.reserve(operations().field_count());
         for (int i = 0; i < operations().field_count(); ++i) names.push_back(operations().field(i)->name());
         return names;
     }();

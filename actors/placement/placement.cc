@@ -75,6 +75,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     std::vector<Home> homes = this->homes(random);
     size_t up = 0;
     size_t up_with_room = 0;
+    bool has_full_index = false;
     std::string full;
     std::vector<std::tuple<bool, bool, bool>> shortcomings;  // Of each home: down, full, unwanted.
     for (const Home& home : homes) {
@@ -86,7 +87,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         ++up;
         up_with_room += !node.full();
         if (node.full()) str_append(&full, full.empty() ? "" : ", ", home.id);
-        if (node.full() && node.has_full_index) full += " (its chunk index: raise --chunk-index-memory)";
+        has_full_index = has_full_index || (node.full() && node.has_full_index);
     }
     const size_t wanted = std::min<size_t>(wish.copies, homes.size());
     const uint32_t needed = acknowledgements(wish.acknowledge, wanted);
@@ -97,7 +98,9 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         return Choice::kTooFewUp;
     }
     if (up_with_room < needed) {
-        *why = str_cat("the disks of ", full, " are full; delete files or add space");
+        *why = has_full_index ? str_cat("no more chunks fit on ", full,
+                                        ": a chunk index is full; delete files or raise --chunk-index-memory")
+                              : str_cat("the disks of ", full, " are full; delete files or add space");
         return Choice::kNoRoom;
     }
     const ChunkKey chunk = key_of(place->id());

@@ -61,6 +61,7 @@ void ApplyPump::send(Context& context, uint32_t count, Payload records, bool wan
     apply.set_first_index(sent_ + 1);
     apply.set_record_count(count);
     apply.set_want_results(want_results);
+    apply.set_may_refuse(may_refuse_);
     sent_ += count;
     sent_bytes_ += records.size();
     sent_at_us_.push_back(context.now_us());

@@ -28,6 +28,7 @@ class ApplyPump {
     // Nothing is sent until start(): the state machine is being restored from a snapshot.
     void pause() { paused_ = true; }
     bool paused() const { return paused_; }
+    void set_may_refuse(bool may_refuse) { may_refuse_ = may_refuse; }  // Apply.may_refuse of what is sent next.
 
     // Sends what is committed and not sent yet. `commit_index` never falls.
     void pump(Context& context, const EntryCache& cache, uint64_t commit_index, bool want_results);
@@ -46,6 +47,7 @@ class ApplyPump {
     uint64_t sent_ = 0;
     uint64_t sent_bytes_ = 0;
     bool paused_ = false;
+    bool may_refuse_ = false;
     RingQueue<uint64_t> sent_at_us_;  // Of the Apply messages in flight.
     Histogram* apply_duration_ = nullptr;
     RequestId read_ = 0;

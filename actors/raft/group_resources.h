@@ -39,6 +39,13 @@ class GroupResources {
     void set_state_size(const pb::StateSize& size) { state_ = size; }
     const pb::StateSize& state_size() const { return state_; }
 
+    struct DiskUse {  // As in GroupUsage.
+        uint64_t checkpoint_bytes = 0;
+        uint64_t reclaimable_bytes = 0;
+        uint64_t incoming_bytes = 0;
+    };
+    DiskUse& disk_use() { return disk_; }  // For the next report.
+
     // Sends GroupUsage the first time and after a noticeable change. The error is under 1 % of the state plus 1 KiB.
     void report_usage(uint64_t log_memory_bytes, uint64_t saved_snapshot_bytes, bool saving, Context& context);
     // Sends GroupLimits if they have changed.
@@ -49,6 +56,7 @@ class GroupResources {
     bool enabled_ = false;
     bool has_reported_ = false;
     pb::StateSize state_;
+    DiskUse disk_;
     pb::GroupUsage reported_;
     TightestLimits announced_;
 };

@@ -53,6 +53,7 @@ void NoOpReplicator::receive(Message message, Context& context) {
             limits.add(start_->node_id(), ReplicaResources::of(message->node_resources()));
             return resources_.announce_limits(std::move(limits), context);
         }
+        case pb::Envelope::kReleaseDiskSpace:
         case pb::Envelope::kReleaseLogMemory:
             return cache_.drop_up_to(std::min(applier_.applied_index(), commit_index_));
         case pb::Envelope::kPeerUp:

@@ -16,11 +16,12 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kLogReadTimeoutUs = 30'000'000;
+constexpr uint64_t kRationedEntriesPerApply = 4;
 
 std::string refusal_for_damage(const std::string& damage, const Context& context) {
-    return str_cat("the state of Raft group ", context.self().instance, " is damaged on this node (", damage,
-                   "); no further writes can be applied. Restore a backup, or start the node with --read-damaged-state "
-                   "to copy what is readable");
+    return str_cat(
+        "the state of Raft group ", context.self().instance, " is damaged on this node (", damage,
+        "); no further writes can be applied. Stop the node and run `sandstore salvage`, or restore a backup");
 }
 
 constexpr pb::ActorKind kListeners[] = {pb::ACTOR_FILES, pb::ACTOR_STATUS,      pb::ACTOR_REPAIRER, pb::ACTOR_MOVER,
@@ -113,6 +114,9 @@ void RaftNode::receive(Message message, Context& context) {
             return on_node_resources(message->node_resources(), context);
         case pb::Envelope::kReleaseLogMemory:
             return on_release_log_memory(message->release_log_memory(), context);
+        case pb::Envelope::kReleaseDiskSpace:
+            return on_release_disk_space(context);
+        case pb::Envelope::kCollectPages:
         case pb::Envelope::kLogRecords:
         case pb::Envelope::kReadIndexReply:
         case pb::Envelope::kSnapshotTaken:
@@ -214,6 +218,10 @@ void RaftNode::begin_when_ready(Context& context) {
     carry_out(context);
     core_->on_disk_space(input(context), disk_full_, disk_exhausted_);
     carry_out(context);
+    // The checkpoint of an only replica may not follow from the log, after damage. No new replica may replay that log.
+    if (resources_.is_enabled() && newest != nullptr && snapshots_.back().has_checkpoint() &&
+        snapshots_.back().configuration().voters_size() == 1)
+        compact_up_to(snapshots_.back().index(), context);
 }
 
 // --- Events for the core
@@ -255,14 +263,21 @@ void RaftNode::on_propose(Message message, Context& context) {
 
 void RaftNode::on_flush(Context& context) {
     flush_pending_ = false;
-    batch_bytes_ = 0;
-    std::vector<ReplyTo> askers = std::move(batch_askers_);
-    batch_askers_.clear();
-    std::vector<RaftCore::Proposal> batch = std::move(batch_);
-    batch_.clear();
+    const size_t count = proposals_to_flush();
+    if (count == 0) return;  // look_after_resources() sends the next Flush.
+    const auto take = [count](auto& waiting) {
+        auto taken = std::exchange(waiting, {});
+        waiting.assign(std::make_move_iterator(taken.begin() + count), std::make_move_iterator(taken.end()));
+        taken.erase(taken.begin() + count, taken.end());
+        return taken;
+    };
+    std::vector<ReplyTo> askers = take(batch_askers_);
+    std::vector<RaftCore::Proposal> batch = take(batch_);
+    for (const RaftCore::Proposal& proposal : batch) batch_bytes_ -= kRecordHeaderBytes + proposal.data.size();
     uint64_t index = 0;
     const auto refuse_all = [&](pb::StatusCode code, std::string_view why) {
         for (const ReplyTo& asker : askers) refuse_proposal(asker, code, why, context);
+        if (!batch_.empty()) look_after_resources(context);
     };
     switch (core_->propose(input(context), std::move(batch), &index)) {
         case RaftCore::ProposeOutcome::kNotLeader:
@@ -306,8 +321,9 @@ void RaftNode::update_disk_space(std::string_view why, Context& context) {
     const bool full = log_full_ || no_snapshot_space_;
     if (full && !disk_full_) context.warn("Disk full", {{"why", why}});
     if (!full && disk_full_) context.info("Disk has room again");
-    disk_full_ = full;
+    const bool has_filled = !std::exchange(disk_full_, full) && full;
     if (core_ == nullptr) return;  // It is told when it begins.
+    if (has_filled && rations_pages()) collect_pages(context);
     core_->on_disk_space(input(context), disk_full_, disk_exhausted_);
     carry_out(context);
     consider_snapshot(context);
@@ -340,11 +356,12 @@ void RaftNode::on_applied(pb::Applied* applied, Context& context) {
     const bool has_entries = applied->last_index() != 0;
     if (has_entries) applier_.on_applied(*applied, context);
     resources_.set_state_size(applied->size());
+    if (rations_pages()) consider_snapshot(context);
     look_after_resources(context);
     watch_for_rest(context);
     if (!has_entries) return consider_snapshot(context);
     is_stopped_by_damage_ = false;
-    proposals_.resolve(context, applied);
+    results_.resolve(applied, &proposals_, context);
     metrics_->set_pending(proposals_.size());
     pump(context);
     consider_snapshot(context);
@@ -445,7 +462,14 @@ void RaftNode::send_held(Context& context) {
 
 void RaftNode::pump(Context& context) {
     if (!damage_.empty() && !core_->is_leader()) return;  // The snapshot that it asks for must not be overtaken.
-    applier_.pump(context, core_->cache(), core_->commit_index(), !proposals_.empty());
+    uint64_t last_index = core_->commit_index();
+    if (last_index <= applier_.sent_index()) return;
+    if (rations_pages() && !core_->is_leader()) {  // A leader holds back proposals instead, which delays no read.
+        last_index =
+            std::min(last_index, applier_.applied_index() + (waits_for_space() ? 0 : kRationedEntriesPerApply));
+    }
+    applier_.set_may_refuse(may_refuse_next_entry());
+    applier_.pump(context, core_->cache(), last_index, !proposals_.empty());
 }
 
 // One timer for all deadlines. A deadline that moves away (each heartbeat moves it) leaves the timer where it is.
@@ -472,6 +496,7 @@ void RaftNode::announce_role(Context& context) {
                             "the leader changed before the outcome was known: retry with the same sequence number");
     }
     count_elections(now);
+    resources_.disk_use().incoming_bytes = 0;
     announced_ = now;
     log_role(context);
     for (const pb::ActorKind listener : listeners(context)) {

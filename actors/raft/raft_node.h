@@ -36,7 +36,9 @@
 #include "actors/raft/proposal_table.h"
 #include "actors/raft/raft_core.h"
 #include "actors/raft/raft_metrics.h"
+#include "actors/raft/rest_watch.h"
 #include "actors/raft/snapshot_transfer.h"
+#include "actors/raft/withheld_results.h"
 #include "messages/pages.pb.h"
 #include "runtime/actor.h"
 #include "runtime/ring_queue.h"
@@ -121,7 +123,16 @@ class RaftNode final : public Actor {
     void on_newest_verified(const Message& message, Context& context);
     void drop_older_data(Context& context);
     bool is_paged() const { return resources_.state_size().database() != 0; }
-    bool reclaims_disk() const { return core_->resources().disk_low || (is_reclaiming_ && is_paged()); }
+    bool reclaims_disk() const { return core_->resources().disk_low || is_reclaiming_; }
+    bool keeps_two_snapshots() const;
+    void trim(Context& context);
+    void on_release_disk_space(Context& context);
+    void collect_pages(Context& context);
+    bool rations_pages() const { return disk_full_ && is_paged() && delete_bytes_ != 0; }
+    bool is_saving() const { return take_request_ != 0 || save_request_ != 0; }
+    bool waits_for_space() const { return rations_pages() && (is_saving() || collect_request_ != 0); }
+    size_t proposals_to_flush() const;
+    void compact_up_to(uint64_t index, Context& context);
     bool is_checkpoint_due(uint64_t log_bytes) const;
     void watch_for_rest(Context& context);
     void on_rest_timer(Context& context);
@@ -130,6 +141,7 @@ class RaftNode final : public Actor {
     void on_state_damaged(const pb::StateDamaged& damaged, Context& context);
     uint64_t repair_index() const;
     void update_repair(Context& context);
+    bool may_refuse_next_entry() const;
     uint64_t repair_index_of(const std::string& peer) const;
 
     // raft_node_requests.cc
@@ -249,9 +261,11 @@ class RaftNode final : public Actor {
     RequestId reclaim_verify_ = 0;
     uint64_t verified_index_ = 0;  // Of the last snapshot that was read back for this purpose.
     TimerId rest_timer_ = 0;
-    uint64_t sent_bytes_at_rest_timer_ = 0;
-    uint64_t sent_bytes_at_rest_ = 0;    // applier_.sent_bytes() when the group last came to rest.
-    uint64_t peak_state_bytes_ = 0;      // Since then.
+    RestWatch rest_;
+    uint64_t rest_log_bytes_ = 0;  // These two as in NodeResources.
+    uint64_t delete_bytes_ = 0;
+    RequestId collect_request_ = 0;
+    WithheldResults results_;
     std::string damage_;                 // Why the state needs repair. Empty: it does not.
     bool is_stopped_by_damage_ = false;  // The only replica cannot apply its next entry.
 

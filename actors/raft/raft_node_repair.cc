@@ -1,6 +1,7 @@
 // RaftNode: a replica whose state on disk is damaged. Its log, term and vote are intact, so it goes on voting and
 // accepting entries. It hands leadership to an undamaged replica, stops applying, and asks in its heartbeat replies for
-// a snapshot that is at least as new as its state. Without another replica it serves what it can read.
+// a snapshot that is at least as new as its state. Without another replica it serves what it can read,
+// and refuses the writes that reach the damage (withheld_results.h).
 #include <algorithm>
 
 #include "actors/raft/raft_node.h"
@@ -31,6 +32,13 @@ uint64_t RaftNode::repair_index() const {
 
 void RaftNode::update_repair(Context& context) {
     if (core_->repair_index() != repair_index()) core_->on_state_damage(input(context), repair_index());
+}
+
+// An entry of an earlier term may have been acknowledged before a restart.
+bool RaftNode::may_refuse_next_entry() const {
+    return is_paged() && core_->is_leader() && core_->voters().size() == 1 &&
+           core_->terms().term_at(applier_.sent_index() + 1) == core_->term() &&
+           std::ranges::all_of(core_->peers(), [](const auto& peer) { return peer.second.match() == 0; });
 }
 
 uint64_t RaftNode::repair_index_of(const std::string& peer) const {

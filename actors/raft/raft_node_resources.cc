@@ -1,5 +1,5 @@
 // RaftNode: memory and disk space. It reports what the group uses, slows writes down near a replica's limit, and
-// shrinks the log and the snapshots when the disk is nearly full.
+// shrinks the log and the snapshots at rest and when the disk is nearly full.
 #include <algorithm>
 #include <utility>
 
@@ -33,14 +33,21 @@ constexpr uint64_t kCheckpointLogBytes = uint64_t{32} << 20;
 // Pages that were written since the last checkpoint cannot be collected.
 constexpr uint64_t kCheckpointPageBytes = uint64_t{128} << 20;
 constexpr uint64_t kCheckpointPageBytesOnLowDisk = uint64_t{4} << 20;
-// A group is at rest after an interval with so little log.
-constexpr uint64_t kRestIntervalUs = 5'000'000;
-constexpr uint64_t kRestLogBytes = uint64_t{16} << 10;
+
+// The garbage for which a file of pages is rewritten, where space matters more than the cost of that.
+constexpr uint32_t kGarbagePercentAtRest = 30;
+constexpr uint32_t kGarbagePercentOnFullDisk = 2;
+// On a full disk, deletes may change this part of the state between two collections, a few proposals at a time.
+constexpr uint64_t kRationShareOfState = 64;
+constexpr uint64_t kRationedProposalBytes = 4096;
 
 }  // namespace
 
 void RaftNode::on_node_resources(const pb::NodeResources& resources, Context& context) {
     if (core_ == nullptr) return;
+    delete_bytes_ = resources.delete_bytes();
+    if (std::exchange(rest_log_bytes_, resources.rest_log_bytes()) != resources.rest_log_bytes())
+        watch_for_rest(context);
     core_->on_resources(input(context), resources);
     if (resources.no_snapshot_space() == no_snapshot_space_) return carry_out(context);
     no_snapshot_space_ = resources.no_snapshot_space();
@@ -50,6 +57,13 @@ void RaftNode::on_node_resources(const pb::NodeResources& resources, Context& co
 // Runs after every event, so it only compares numbers unless something has changed.
 void RaftNode::look_after_resources(Context& context) {
     if (!resources_.is_enabled()) return;
+    if (!flush_pending_ && proposals_to_flush() != 0) {
+        flush_pending_ = true;
+        context.send(context.self(), message_of(pb::Flush()));
+    }
+    resources_.disk_use().checkpoint_bytes = snapshots_.empty() ? 0 : snapshots_.front().checkpoint().bytes();
+    resources_.disk_use().reclaimable_bytes =
+        applier_.sent_bytes() - sent_bytes_at_snapshot_ + resources_.state_size().written_bytes();
     const uint64_t log_bytes = core_->cache().memory_bytes() + index_memory_bytes(core_->first_index() - 1, context);
     resources_.report_usage(log_bytes, snapshots_.empty() ? 0 : snapshots_.front().file_bytes(),
                             take_request_ != 0 || save_request_ != 0, context);
@@ -128,35 +142,89 @@ bool RaftNode::is_checkpoint_due(uint64_t log_bytes) const {
     if (!is_paged() || !transfers_.empty()) return false;
     const pb::StateSize& state = resources_.state_size();
     const uint64_t page_bytes = core_->resources().disk_low ? kCheckpointPageBytesOnLowDisk : kCheckpointPageBytes;
+    if (rations_pages() && state.written_bytes() + state.dirty_bytes() >=
+                               std::max(delete_bytes_, state.snapshot_bytes() / kRationShareOfState))
+        return true;
     const bool is_converted = !snapshots_.empty() && snapshots_.front().has_checkpoint();
     return !is_converted || state.written_bytes() >= page_bytes ||
            log_bytes >= std::max(kCheckpointLogBytes, state.dirty_bytes());
 }
 
+// --- At rest
+
 void RaftNode::watch_for_rest(Context& context) {
-    if (!is_paged() || core_->options().snapshot_log_bytes == 0) return;
-    peak_state_bytes_ = std::max(peak_state_bytes_, resources_.state_size().snapshot_bytes());
+    if (!(is_paged() || rest_log_bytes_ != 0) || core_->options().snapshot_log_bytes == 0) return;
+    rest_.note_state(resources_.state_size().snapshot_bytes());
     if (rest_timer_ != 0) return;
-    sent_bytes_at_rest_timer_ = applier_.sent_bytes();
-    rest_timer_ = context.arm_timer(kRestIntervalUs, kRestTimer);
+    rest_.begin_interval(applier_.sent_bytes());
+    rest_timer_ = context.arm_timer(RestWatch::kIntervalUs, kRestTimer);
 }
 
-// Once a paged group is at rest or has shrunk, it keeps only a current checkpoint. That returns the space of deleted
-// data, and spares a restart the log of every group that was ever busy.
+// Once a group is at rest or has shrunk, it keeps only a current snapshot. That returns the space of deleted data, and
+// spares a restart the log of every group that was ever busy.
 void RaftNode::on_rest_timer(Context& context) {
     rest_timer_ = 0;
+    if (results_.needs_checkpoint()) {
+        consider_snapshot(context);
+        return watch_for_rest(context);
+    }
     const uint64_t state_bytes = resources_.state_size().snapshot_bytes();
-    const bool has_shrunk = peak_state_bytes_ > state_bytes + state_bytes / 2 + kReclaimBytesMin;
-    const bool has_old_format = snapshots_.size() > 1 && !snapshots_.back().has_checkpoint();
-    if (!has_shrunk && !has_old_format && applier_.sent_bytes() - sent_bytes_at_rest_ < kReclaimBytesMin) return;
-    const bool is_busy = take_request_ != 0 || save_request_ != 0 || applier_.paused() || !transfers_.empty();
-    const bool is_at_rest = applier_.sent_bytes() - sent_bytes_at_rest_timer_ < kRestLogBytes;
-    if (is_busy || !damage_.empty() || !is_paged() || !(is_at_rest || has_shrunk)) return watch_for_rest(context);
-    sent_bytes_at_rest_ = applier_.sent_bytes();
-    peak_state_bytes_ = state_bytes;
+    const uint64_t position = applier_.sent_bytes();
+    const uint64_t log_bytes_min =
+        (rest_log_bytes_ == 0 ? kReclaimBytesMin : rest_log_bytes_) + (is_paged() ? 0 : state_bytes / 4);
+    const bool has_shrunk = rest_.has_shrunk(state_bytes);
+    const bool has_old_format = is_paged() && snapshots_.size() > 1 && !snapshots_.back().has_checkpoint();
+    const bool has_waste = has_shrunk || has_old_format || rest_.has_log(position, log_bytes_min) ||
+                           resources_.state_size().written_bytes() >= log_bytes_min;
+    // An only replica cannot replay an entry that meets a damaged page, so it keeps even a short log no longer than
+    // needed.
+    const bool is_alone = core_->voters().size() == 1;
+    if (!has_waste && !(is_paged() && is_alone && applier_.applied_index() > snapshot_index())) return;
+    const bool is_busy = is_saving() || applier_.paused() || !transfers_.empty() || (!damage_.empty() && !is_alone);
+    const bool is_due = (rest_.is_quiet(position) || (has_shrunk && is_paged())) &&
+                        (has_waste || !rest_.was_trimmed_recently(context.now_us()));
+    if (is_busy || !is_due) return watch_for_rest(context);
+    rest_.note_trim(position, state_bytes, context.now_us());
+    trim(context);
+}
+
+void RaftNode::on_release_disk_space(Context& context) {
+    if (core_ == nullptr || core_->options().snapshot_log_bytes == 0) return;
+    const uint64_t cost_bytes = is_paged() ? 0 : resources_.state_size().snapshot_bytes();
+    const bool is_busy = is_saving() || applier_.paused() || !transfers_.empty() || collect_request_ != 0;
+    if (!is_busy && resources_.disk_use().reclaimable_bytes > rest_log_bytes_ + cost_bytes) trim(context);
+}
+
+void RaftNode::trim(Context& context) {
     is_reclaiming_ = true;
-    if (applier_.applied_index() > snapshot_index()) take_snapshot(context);
-    look_after_resources(context);
+    if (applier_.applied_index() > snapshot_index()) return take_snapshot(context);
+    if (can_drop_older_data()) return look_after_resources(context);
+    is_reclaiming_ = false;
+    collect_pages(context);
+}
+
+// Damage to a snapshot file costs all of it, and an only replica cannot fetch another one.
+bool RaftNode::keeps_two_snapshots() const {
+    return !is_paged() && !core_->resources().disk_low && core_->voters().size() == 1 && core_->is_leader();
+}
+
+void RaftNode::collect_pages(Context& context) {
+    if (!is_paged()) return;
+    pb::CollectPages collect;
+    collect.set_garbage_percent(disk_full_ ? kGarbagePercentOnFullDisk : kGarbagePercentAtRest);
+    collect_request_ =
+        context.ask(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(collect), kReclaimVerifyTimeoutUs);
+}
+
+// A delete writes new pages before the old ones can be collected. On a full disk, deletes therefore wait for their
+// checkpoints and collections, or they would use up the space that these need.
+size_t RaftNode::proposals_to_flush() const {
+    if (!rations_pages() || !core_->is_leader()) return batch_.size();
+    if (waits_for_space() || applier_.applied_index() < core_->last_index()) return 0;
+    size_t count = 0;
+    for (uint64_t bytes = 0; count < batch_.size() && bytes < kRationedProposalBytes; ++count)
+        bytes += batch_[count].data.size();
+    return count;
 }
 
 // --- Disk space
@@ -167,7 +235,7 @@ void RaftNode::on_rest_timer(Context& context) {
 bool RaftNode::is_snapshot_worthwhile() const {
     if (core_->options().snapshot_log_bytes == 0 || applier_.applied_index() <= snapshot_index()) return false;
     if (disk_full_) return true;
-    if (is_paged()) return false;  // See on_rest_timer().
+    if (is_paged() || !core_->resources().disk_low) return false;  // See on_rest_timer().
     const uint64_t needed = resources_.state_size().snapshot_bytes();
     uint64_t held = applier_.sent_bytes() - sent_bytes_at_snapshot_;
     for (const pb::SnapshotMeta& meta : snapshots_) held += meta.file_bytes();
@@ -183,6 +251,16 @@ void RaftNode::on_reclaim_timer(Context& context) {
     reclaim_timer_ = 0;
     const bool is_busy = take_request_ != 0 || save_request_ != 0 || reclaim_verify_ != 0 || applier_.paused();
     if (is_busy || !reclaims_disk()) return look_after_resources(context);
+    if (keeps_two_snapshots() && !disk_full_) {
+        // A second snapshot lets the log before the first one go. It needs an entry of its own.
+        if (applier_.applied_index() > snapshot_index()) {
+            is_reclaiming_ = false;
+            return take_snapshot(context);
+        }
+        uint64_t index = 0;
+        if (core_->last_index() == snapshot_index()) core_->propose(input(context), {{RecordType::kNoOp, {}}}, &index);
+        return carry_out(context);
+    }
     if (can_drop_older_data() && verified_index_ != snapshot_index()) {
         pb::SnapshotVerify verify;
         verify.set_index(snapshots_.front().index());
@@ -218,19 +296,20 @@ void RaftNode::drop_older_data(Context& context) {
         remove.set_term(snapshots_.front().term());
         context.send(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(remove));
         snapshots_.resize(1);
+        collect_pages(context);
+    } else if (is_reclaiming_ && collect_request_ == 0 && !core_->resources().disk_low) {
+        collect_pages(context);
     }
     uint64_t index =
         std::min({snapshots_.back().index(), travelling, applier_.applied_index(), core_->compactable_index()});
     for (const auto& [peer, progress] : core_->peers()) {
+        // A follower with a full disk needs the snapshot, which has the deletes that its log has no space for.
+        if (progress.health.disk_full && progress.state() != Progress::State::kReplicate) continue;
         if (progress.state() == Progress::State::kReplicate || !core_->resources().disk_low)
             index = std::min(index, progress.match());
     }
     if (index == snapshot_index() || (!core_->resources().disk_low && snapshots_.size() == 1)) is_reclaiming_ = false;
-    if (index < core_->first_index()) return;
-    core_->compact(index);
-    pb::LogCompact compact;
-    compact.set_first_index(index + 1);
-    context.send(log_of(context.self().instance), message_of(compact));
+    compact_up_to(index, context);
 }
 
 }  // namespace sandstore

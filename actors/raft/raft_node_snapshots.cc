@@ -24,6 +24,7 @@ constexpr uint64_t kReliefEveryUs = 5'000'000;
 constexpr uint64_t kReliefLogBytes = uint64_t{1} << 20;
 // Memory pressure asks for a snapshot many times a second, and each attempt may write the whole state before it fails.
 constexpr uint64_t kPauseAfterFailureUs = 1'000'000;
+constexpr uint64_t kEntriesLeftAtRest = 16;
 
 pb::Status status_of(const Message& answer, const pb::Status& own) {
     return answer->has_request_failed() ? answer->request_failed().status() : own;
@@ -59,6 +60,7 @@ void RaftNode::on_request_snapshot(const Message& message, Context& context) {
 void RaftNode::consider_snapshot(Context& context) {
     if (core_->options().snapshot_log_bytes == 0 || take_request_ != 0 || save_request_ != 0 || applier_.paused())
         return;
+    if (results_.needs_checkpoint()) return take_fresh_snapshot(context);
     const uint64_t log_bytes = applier_.sent_bytes() - sent_bytes_at_snapshot_;
     const bool is_unmanaged = disk_full_ && !core_->resources().disk_low;  // Otherwise see on_reclaim_timer().
     const bool relief = is_unmanaged && context.now_us() - snapshot_began_us_ >= kReliefEveryUs &&
@@ -116,6 +118,8 @@ bool RaftNode::on_snapshot_answer(const Message& message, Context& context) {
         on_snapshot_saved(message, context);
     } else if (request == restore_request_) {
         on_snapshot_restored(message, context);
+    } else if (request == collect_request_) {
+        collect_request_ = 0;
     } else if (request == reclaim_verify_) {
         on_newest_verified(message, context);
     } else if (auto received = receiving_.extract(request); !received.empty()) {
@@ -128,6 +132,7 @@ bool RaftNode::on_snapshot_answer(const Message& message, Context& context) {
         return false;
     }
     look_after_resources(context);
+    if (rations_pages()) pump(context);
     return true;
 }
 
@@ -170,12 +175,20 @@ void RaftNode::on_snapshot_saved(const Message& message, Context& context) {
     compact_log(context);
     for (const ReplyTo& asker : snapshot_askers_) context.reply(asker, message_of(pb::SnapshotSaved(saved)));
     snapshot_askers_.clear();
+    if (saved.meta().has_checkpoint() && (rations_pages() || results_.needs_checkpoint())) drop_older_data(context);
+    if (!results_.needs_checkpoint()) return;
+    compact_up_to(snapshot_index(), context);
+    results_.on_checkpoint(snapshot_index(), &proposals_, context);
+    consider_snapshot(context);
 }
 
 void RaftNode::snapshot_failed(pb::Status status, Context& context) {
     metrics_->snapshots_failed.add();
     fresh_snapshot_after_us_ = context.now_us() + kPauseAfterFailureUs;
     context.warn("Cannot take a snapshot", {{"why", status.message()}});
+    if (rations_pages() && collect_request_ == 0) collect_pages(context);
+    if (is_reclaiming_) rest_.note_leftovers();
+    watch_for_rest(context);
     for (const ReplyTo& asker : snapshot_askers_) {
         pb::SnapshotSaved reply;
         *reply.mutable_status() = status;
@@ -192,7 +205,11 @@ void RaftNode::compact_log(Context& context) {
     if (const std::optional<uint64_t> travelling = transferred_index(context.now_us()))
         index = std::min(index, *travelling);
     if (planted("compaction-ahead-of-snapshot")) index = applier_.applied_index();
-    index = std::min({index, applier_.applied_index(), core_->compactable_index()});
+    compact_up_to(std::min(index, applier_.applied_index()), context);
+}
+
+void RaftNode::compact_up_to(uint64_t index, Context& context) {
+    index = std::min(index, core_->compactable_index());
     if (index < core_->first_index()) return;
     core_->compact(index);
     pb::LogCompact compact;
@@ -228,6 +245,9 @@ void RaftNode::on_install_snapshot(const Message& message, Context& context) {
 void RaftNode::on_snapshot_received(const Message& message, const Sender& sender, Context& context) {
     const pb::SnapshotReceived& received = message->snapshot_received();
     const pb::Status status = status_of(message, received.status());
+    const bool goes_on = status.code() == pb::STATUS_OK && !received.complete() && received.next_offset() != 0;
+    const uint64_t file_bytes = received.meta().file_bytes();
+    resources_.disk_use().incoming_bytes = goes_on ? file_bytes - std::min(file_bytes, received.next_offset()) : 0;
     // What arrived is thrown away: it is of no use to send it again at once.
     const bool is_bad = status.code() == pb::STATUS_CORRUPTED || status.code() == pb::STATUS_ENOSPC;
     if (status.code() != pb::STATUS_OK && !is_bad) {
@@ -303,6 +323,7 @@ void RaftNode::on_snapshot_restored(const Message& message, Context& context) {
     resources_.set_state_size(message->snapshot_restored().size());
     applier_.start(restoring_.index() - (planted("snapshot-entry-applied-again") ? 1 : 0));
     sent_bytes_at_snapshot_ = applier_.sent_bytes();
+    if (is_paged() || core_->first_index() + kEntriesLeftAtRest < restoring_.index()) rest_.note_leftovers();
     watch_for_rest(context);
     pump(context);
 }

@@ -231,8 +231,9 @@ void TableState::fill_shape(pb::GroupShape* shape) const {
     }
     const bool is_large =
         (rows_max_ != 0 && rows_.rows().size() > rows_max_) || (bytes_max_ != 0 && rows_.row_bytes() > bytes_max_);
-    if (is_large && rows_.rows().size() > 1 && !keyspace::is_open(rows_))
-        shape->set_middle(std::string(rows_.rows().nth(rows_.rows().size() / 2).key().view()));
+    if (!is_large || rows_.rows().size() < 2 || keyspace::is_open(rows_)) return;
+    (void)rows_.rows().last().key();  // A split changes this page too, so it must not be decided if that is damaged.
+    shape->set_middle(std::string(rows_.rows().nth(rows_.rows().size() / 2).key().view()));
 }
 
 // --- Merging ---------------------------------------------------------------------------------------------------------

@@ -49,6 +49,7 @@ class TableState final : public SessionedState {
     void persist(PageDecoder& archive) override;
     void persist(NodeLister& archive) override;
     void prefetch(std::string_view command_bytes) const override;
+    void avoid_damage() override { rows_.forget_history(); }
     bool discard(size_t* nodes) override { return rows_.discard(nodes) && sessions_.discard(nodes); }
 
     const RowTable& rows() const { return rows_; }
@@ -56,6 +57,7 @@ class TableState final : public SessionedState {
  private:
     friend class TableStateWriter;  // Snapshots hold everything that is here.
     friend class TableStateRestorer;
+    friend class TableSalvage;
 
     void begin_entry(uint64_t index) override;
     void end_entry() override;

@@ -65,6 +65,8 @@ Outcome BlobRegistry::apply(const pb::ChangeBlobs& request) {
     directory_ = blob_directory_in(files_, request.table());
     if (request.has_written()) return write(request.written());
     if (directory_ != 0) {
+        for (const pb::StoredBlob& stored : request.registered())
+            files_.inodes().entries().prefetch(EntryView{directory_, to_hex(stored.blob())});
         for (const pb::StoredBlob& stored : request.registered()) register_blob(stored);
         remove(request);
     } else {
@@ -110,6 +112,8 @@ Outcome BlobRegistry::write(const pb::StoredBlob& stored) {
 
 void BlobRegistry::add(const pb::StoredBlob& stored, Extents extents) {
     const std::string name = to_hex(stored.blob());
+    SANDSTORE_CHECK(directory_ != 0 && !has_seen(stored), "blob ", name,
+                    " has no bucket, or chunks that were used before");
     uint64_t id = files_.inodes().find_entry(directory_, name);
     if (id == 0) id = files_.add_child(directory_, name, InodeKind::kFile, kBlobMode, when_);
     const uint64_t size_before = files_.inodes().at(id).size;
@@ -128,6 +132,8 @@ void BlobRegistry::remove(const pb::ChangeBlobs& request) {
         const std::string name = to_hex(blob);
         const uint64_t id = files_.inodes().find_entry(directory_, name);
         if (id == 0 || files_.inodes().at(id).is_directory()) continue;
+        SANDSTORE_CHECK(files_.inodes().at(directory_).parent == files_.inodes().find_entry(kRootInode, kObjectData),
+                        "blob ", name, " is removed from outside the object store");
         files_.remove_child(directory_, name, id, when_);
         result_->set_removed_blobs(result_->removed_blobs() + 1);
     }

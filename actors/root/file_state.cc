@@ -17,6 +17,7 @@
 #include "actors/state/change_feed.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 
@@ -61,11 +62,45 @@ void FileState::begin_entry(uint64_t index) {
     groups_.begin_entry();
 }
 
+// Returns false if the work was left out because of damage.
+template <typename Work>
+bool FileState::try_cleanup(const Work& work) {
+    constexpr uint64_t kPauseAfterDamageUs = 5'000'000;
+    if (applied_index_ != careful_index_) {
+        work(namespace_);
+        return true;
+    }
+    try {
+        Namespace files = namespace_;
+        work(files);
+        namespace_ = std::move(files);
+        return true;
+    } catch (const PageMiss& miss) {
+        if (!miss.is_damaged) throw;
+        cleanup_after_us_ = clock_us_ + kPauseAfterDamageUs;
+        return false;
+    }
+}
+
 void FileState::end_entry() {
-    namespace_.reclaim(kExtentsReclaimedPerCommand);
+    if (!try_cleanup([](Namespace& files) { files.reclaim(kExtentsReclaimedPerCommand); })) {
+        auto& detached = namespace_.detached_;
+        std::vector<std::pair<uint64_t, Namespace::Detached>> damaged;
+        for (size_t step = 0; step < kExtentsReclaimedPerCommand; ++step) {
+            const bool is_done = try_cleanup(
+                [](Namespace& files) { files.reclaim(files.detached_.empty() ? kExtentsReclaimedPerCommand : 1); });
+            if (detached.empty()) break;
+            if (!is_done) detached.erase(damaged.emplace_back(detached.begin().key(), detached.begin().value()).first);
+        }
+        for (auto& [id, content] : damaged) detached.insert(id, std::move(content));
+    }
     work_ += namespace_.extents_moved() - moved_before_;
     namespace_.take_collected(&collected_);
     groups_.end_entry();
+}
+
+void FileState::avoid_damage() {
+    careful_index_ = applied_index_ + 1;
 }
 
 void FileState::pass_time() {
@@ -81,9 +116,23 @@ void FileState::pass_time() {
 }
 
 void FileState::keep_house() {
-    namespace_.empty_trash(kFilesForgottenPerCommand);
-    namespace_.take_removed_apart(kNamesRemovedPerHousekeeping);
-    namespace_.forget_removed_files(kNamesRemovedPerHousekeeping);
+    try_cleanup([](Namespace& files) { files.empty_trash(kFilesForgottenPerCommand); });
+    size_t names = kNamesRemovedPerHousekeeping;
+    const auto remove_names = [&names](Namespace& files) { files.take_removed_apart(names); };
+    if (!try_cleanup(remove_names)) {
+        while ((names /= 2) > 0) try_cleanup(remove_names);
+        // The damaged tree goes to the end of the queue, behind the names that are inode numbers.
+        try_cleanup([this](Namespace& files) {
+            const auto first = files.inodes_.entries().lower_bound(EntryView{files.removed_trees_, ""});
+            if (!first.valid() || first.key().directory != files.removed_trees_) return;
+            const uint64_t tree = first.value();
+            files.remove_name(files.removed_trees_, std::string(first.key().name), tree, {});
+            files.add_name(files.removed_trees_, str_format("z%020lu-%lu", ++postponed_trees_, tree), tree, {});
+        });
+    } else if (applied_index_ != careful_index_) {
+        cleanup_after_us_ = 0;
+    }
+    try_cleanup([](Namespace& files) { files.forget_removed_files(kNamesRemovedPerHousekeeping); });
 }
 
 void FileState::end_session(uint64_t session) {
@@ -97,7 +146,7 @@ uint64_t FileState::work_due_us() const {
     for (const uint64_t due_us : {namespace_.work_due_us(), groups_.work_due_us(), grants_.due_us()}) {
         if (due_us != 0 && (first_us == 0 || due_us < first_us)) first_us = due_us;
     }
-    return first_us;
+    return first_us == 0 ? 0 : std::max(first_us, cleanup_after_us_);
 }
 
 // --- What commands do ------------------------------------------------------------------------------------------------

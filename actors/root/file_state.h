@@ -46,6 +46,7 @@ class FileState final : public SessionedState {
     void persist(PageEncoder& archive) override;
     void persist(PageDecoder& archive) override;
     void persist(NodeLister& archive) override;
+    void avoid_damage() override;
     bool discard(size_t* nodes) override {
         return namespace_.discard(nodes) && sessions_.discard(nodes) && groups_.discard(nodes) &&
                identities_.discard(nodes) && grants_.discard(nodes);
@@ -64,11 +65,14 @@ class FileState final : public SessionedState {
  private:
     friend class FileStateWriter;  // Snapshots hold everything that is here.
     friend class FileStateRestorer;
+    friend class FileSalvage;
 
     void begin_entry(uint64_t index) override;
     void end_entry() override;
     void pass_time() override;
     void keep_house() override;
+    template <typename Work>
+    bool try_cleanup(const Work& work);
     Outcome check(const pb::Mutation& mutation) const override;
     bool perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
     Outcome perform(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) override;
@@ -100,6 +104,10 @@ class FileState final : public SessionedState {
     IdentityTable identities_;
     GrantTable grants_;
     uint64_t moved_before_ = 0;  // The entry under way. Not part of the state.
+    // After avoid_damage(). Not part of the state.
+    uint64_t careful_index_ = 0;  // This entry leaves out the cleanup that needs a lost page.
+    uint64_t cleanup_after_us_ = 0;
+    uint64_t postponed_trees_ = 0;
 };
 
 }  // namespace sandstore

@@ -15,6 +15,9 @@ void GrantTable::set(Kind kind, uint64_t id, Grant grant) {
     hash_ += hash_of(kind, id, grant);
     if (kind == kDelegation || kind == kRecall) earliest_end_us_ = std::min(earliest_end_us_, grant.ends_us);
     if (Grant* earlier = grants_.at(kind).edit(id)) {
+        SANDSTORE_CHECK(kind != kBlock, "block ", id, " is opened twice");
+        SANDSTORE_CHECK(kind != kInodes || (grant.holder == earlier->holder && (grant.value & ~earlier->value) == 0),
+                        "inode numbers from ", id, " are given out twice");
         hash_ -= hash_of(kind, id, *earlier);
         *earlier = std::move(grant);
     } else {

@@ -394,6 +394,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 uint32_t level_needed(const pb::Mutation& mutation) {
     if (std::ranges::any_of(mutation.commit_extents().extents(), &pb::Extent::has_new_stripe))
         return feature::kCodedWrites;
+    if (mutation.hold_chunks().has_needed_up_to()) return feature::kNarrowHolds;
     if (mutation.release_hold().has_good_backup_age_us()) return feature::kLastBackup;
     if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
     if (mutation.has_clone_range()) return feature::kCloneRange;

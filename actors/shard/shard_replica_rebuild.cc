@@ -65,7 +65,9 @@ void ShardReplica::on_rebuild_reply(Message message, Context& context) {
         context.info("Rebuilding a search shard", {{"shard", record_.name()}, {"from", copy_->source}});
         copy_->listing = message->shard_reply();
         needs_tail_ = true;
-        return run_rebuild_job(job(pb::ShardJob::BEGIN_COPY, context), {}, context);
+        pb::ShardJob begin = job(pb::ShardJob::BEGIN_COPY, context);
+        *begin.mutable_files() = copy_->listing.files();
+        return run_rebuild_job(std::move(begin), {}, context);
     }
     if (message->has_shard_reply()) {
         pb::ShardJob write = job(pb::ShardJob::WRITE_FILE, context);

@@ -167,6 +167,28 @@ size_t ChunkTable::collect_unused(uint64_t index, uint64_t clock_us, size_t chun
     return taken;
 }
 
+uint64_t ChunkTable::backdate_unused(uint64_t first, uint64_t end, const ChunkKey& needed, uint64_t since) {
+    constexpr size_t kBackdatedMax = 1024;
+    std::vector<Unused> found;
+    for (auto at = unused_.lower_bound(Unused{first, {}}); at.valid() && at.key().since < end; at.next()) {
+        if (found.size() >= kBackdatedMax && at.key().since != found.back().since) {
+            end = at.key().since;
+            break;
+        }
+        found.push_back(at.key());
+        chunks_.prefetch(at.key().key);
+        stripes_.prefetch(at.key().key);
+    }
+    for (const Unused& unused : found) {
+        const Stripes::Cursor stripe = stripe_of(unused.key);
+        if ((stripe.valid() ? stripe.key() : unused.key) <= needed) continue;
+        unused_.erase(unused);
+        const bool is_moved = restore_unused(unused.key, since, find(unused.key)->released_at_us);
+        SANDSTORE_CHECK(is_moved, "chunk ", unused.key.term, "-", unused.key.number, " is in use");
+    }
+    return end;
+}
+
 void ChunkTable::release_at_level_0(const ChunkKey& key, uint64_t held_since) {
     cease_to_use(key, held_since, 0);
     if (held_since == 0 && find(key)->references == 0) drop(key);

@@ -99,6 +99,9 @@ class ChunkTable {
     // Collects at most so many of the chunks that nothing has used since `index` or longer and for kReleasedKeptUs, and
     // the rest of a stripe with its first; their ids are added to `collected`. How many there were.
     size_t collect_unused(uint64_t index, uint64_t clock_us, size_t chunks_max, std::vector<ChunkKey>* collected);
+    // Of the chunks that the entries from `first` to before `end` released, those above `needed` count as released by
+    // the entry `since`. Looks at a bounded number, and returns the entry at which to continue.
+    uint64_t backdate_unused(uint64_t first, uint64_t end, const ChunkKey& needed, uint64_t since);
     // Feature level 0 keeps an unused chunk only for a hold, and remembers no release time and no collected chunk.
     // release_at_level_0() takes the entry's index while there is a hold, and 0 otherwise.
     void release_at_level_0(const ChunkKey& key, uint64_t held_since);

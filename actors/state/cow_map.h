@@ -204,14 +204,15 @@ class CowMap : CowNodes<Key, Value, Tally> {
         return at < leaf->count && !Less()(key, leaf->keys()[at]) ? &leaf->values()[at] : nullptr;
     }
 
-    // Requests the first page on the way to the key that is not loaded. Never throws PageMiss.
+    // Requests the first page on the way to the key that is not loaded, or returns true. Never throws PageMiss.
     template <typename Sought>
-    void prefetch(const Sought& key) const {
+    bool prefetch(const Sought& key) const {
         for (const Node* node = root_; node != nullptr;
              node = as_inner(node)->children()[child_index(as_inner(node), key)]) {
             request(node);
-            if (node->is_leaf || node->body == nullptr) return;
+            if (node->is_leaf || node->body == nullptr) return node->body != nullptr;
         }
+        return true;
     }
     // The first entry from `key` on whose tally `counts`. That must hold for a sum exactly if it holds for a part.
     template <typename Sought, typename Counts>
@@ -335,6 +336,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
     }
 
  private:
+    friend class DamagedMaps;
     // A node that split off, and what its keys begin with.
     struct Sibling {
         Node* node = nullptr;
@@ -453,10 +455,10 @@ class CowMap : CowNodes<Key, Value, Tally> {
     }
 
     // What is added behind the end of a full node begins a new one, so that rising keys leave full nodes behind.
-    static bool insert_into_leaf(Leaf* leaf, Key* key, Value* value, Sibling* made) {
+    static bool insert_into_leaf(Leaf* leaf, Key* key, Value* value, Sibling* made, bool splits_early) {
         const size_t at = entry_index(leaf, *key);
         if (at < leaf->count && !Less()(*key, leaf->keys()[at])) return false;
-        if (!is_full(leaf)) {
+        if (!is_full(leaf) && !(splits_early && at < leaf->count)) {
             put(leaf, at, key, value);
             return true;
         }
@@ -506,11 +508,12 @@ class CowMap : CowNodes<Key, Value, Tally> {
         recount(inner);
     }
 
-    static bool insert_below(Node* node, Key* key, Value* value, Sibling* made) {
-        if (node->is_leaf) return insert_into_leaf(as_leaf(node), key, value, made);
+    static bool insert_below(Node* node, Key* key, Value* value, Sibling* made, bool splits_early = false) {
+        if (node->is_leaf) return insert_into_leaf(as_leaf(node), key, value, made, splits_early);
         Inner* inner = as_inner(node);
         const Totals one = totals_of(*key, *value);
         const size_t at = child_index(inner, *key);
+        const bool is_costly = Nodes::is_costly_to_rewrite(inner->children()[at]);
         unshare(&inner->children()[at]);
         if (at + 1 < inner->count && goes_to_the_next(inner->children()[at], inner->children()[at + 1], *key)) {
             unshare(&inner->children()[at + 1]);
@@ -520,7 +523,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
             return true;
         }
         Sibling child;
-        if (!insert_below(inner->children()[at], key, value, &child)) return false;
+        if (!insert_below(inner->children()[at], key, value, &child, is_costly)) return false;
         add(inner, one);
         if (child.node != nullptr) insert_child(inner, at + 1, &child, made);
         return true;

@@ -24,6 +24,7 @@ struct CowNodes {
     // A leaf is read and written whole, so it also splits at this much payload, if it has enough entries.
     static constexpr size_t kLeafPayloadBytes = 4096;
     static constexpr size_t kLeafEntriesToSplit = 4;
+    static constexpr size_t kRewrittenLeafPayloadBytes = 1280;
     static constexpr size_t kReadAheadLeaves = 32;
     static constexpr size_t kDepthMax = 24;
     static constexpr uint64_t kAllocationOverheadBytes = 24;
@@ -69,6 +70,12 @@ struct CowNodes {
     static bool is_full(const Node* leaf) {
         return leaf->count == kLeafEntries ||
                (leaf->count >= kLeafEntriesToSplit && leaf->totals.payload_bytes >= kLeafPayloadBytes);
+    }
+    // Inserts at random keys rewrite a whole stored leaf each, so such leaves split early once the state exceeds its
+    // cache.
+    static bool is_costly_to_rewrite(const Node* node) {
+        return node->page != nullptr && node->count >= kLeafEntriesToSplit &&
+               node->totals.payload_bytes >= kRewrittenLeafPayloadBytes && node->page->cache->can_miss();
     }
     // A key above those of the leaf and not above `next`. Short ones keep inner pages small.
     static Key separator([[maybe_unused]] const Leaf* leaf, const Key& next) {

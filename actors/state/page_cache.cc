@@ -67,7 +67,8 @@ void PageCache::first_use(Page* page) {
         if (!decode(page, read_(page->ref.id))) throw PageMiss{0, true};
         return peeked_->push_back(page->owner);
     }
-    if (page->queue == Page::kAbsent && read_) fill(page->owner.node, read_(page->ref.id));
+    if (page->queue == Page::kAbsent && read_ && !damaged_.contains(page->ref.id))
+        fill(page->owner.node, read_(page->ref.id));
     if (page->queue == Page::kAbsent) {
         if (damaged_.contains(page->ref.id)) throw PageMiss{0, true};
         if (!may_load_) throw PageMiss{};
@@ -118,6 +119,15 @@ bool PageCache::decode(Page* page, std::string_view bytes) {
     page->owner.type->decode(page->owner.node, decoder);
     if (!decoder.is_complete()) page->owner.type->unload(page->owner.node);
     return decoder.is_complete();
+}
+
+bool PageCache::decode_unverified(Page* page) {
+    const std::string bytes = read_(page->ref.id);
+    const std::optional<PageView> view = parse_unverified_page(bytes);
+    if (!view) return false;
+    PageDecoder decoder(*view, this);
+    page->owner.type->decode(page->owner.node, decoder);
+    return true;
 }
 
 bool PageCache::peek(std::function<std::string(uint64_t)> read, const std::function<void()>& look) {
@@ -193,6 +203,9 @@ bool PageCache::evict(uint64_t bytes_max, uint64_t kept_attempt) {
             move(page, Page::kMain);
         } else {
             has_progress = true;
+            SANDSTORE_CHECK(
+                queues_[Page::kUnwritten].empty() || page->ref.id < queues_[Page::kUnwritten].front().ref.id, "page ",
+                page->ref.id, " is evicted before it is durable");
             move(page, Page::kAbsent);
             page->attempt = page->operation = 0;
             page->owner.type->unload(page->owner.node);

@@ -69,6 +69,30 @@ struct PageMiss {
     bool is_damaged = false;
 };
 
+// Runs `read`, which must change nothing, up to its first miss. Returns false if there was one.
+template <typename Read>
+bool prefetch_by(const Read& read) {
+    try {
+        read();
+    } catch (const PageMiss&) {
+        return false;
+    }
+    return true;
+}
+
+// Runs `work`. After a miss, `read_ahead` requests what the rest of the work will need, so that the next attempt gets
+// further by more than one page. It runs on a half-changed state, which it may only search. Costs nothing without a
+// miss.
+template <typename Work, typename ReadAhead>
+auto with_read_ahead(const Work& work, const ReadAhead& read_ahead) {
+    try {
+        return work();
+    } catch (const PageMiss&) {
+        prefetch_by(read_ahead);
+        throw;
+    }
+}
+
 // It must outlive all nodes that have a page in it.
 class PageCache {
  public:
@@ -100,6 +124,8 @@ class PageCache {
     void forget_damage() { damaged_.clear(); }
     // For a caller that may block: a miss calls `read` with the page's id, and throws only if the page is damaged.
     void read_with(std::function<std::string(uint64_t)> read) { read_ = std::move(read); }
+    // After read_with(): gives a damaged page's node whatever body can be decoded. The caller must unload it again.
+    bool decode_unverified(Page* page);
 
     // For checkers: runs `look` with pages from `read`, and leaves the cache as it was. False: one was unreadable.
     bool peek(std::function<std::string(uint64_t)> read, const std::function<void()>& look);

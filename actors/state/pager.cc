@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/state/page_codec.h"
+#include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/planted.h"
@@ -54,7 +55,10 @@ void Pager::send_write(Context& context) {
     }
     if (write_request_ != 0 || sent_.empty()) return;
     pb::PageJob job = page_job(pb::PageJob::WRITE, context.self().instance, database());
+    SANDSTORE_CHECK(durable_end_ > base_.checkpoint.page() && durable_end_ < sent_end_, "writing pages ", durable_end_,
+                    " to ", sent_end_, " after checkpoint ", base_.checkpoint.page());
     job.set_first_page(durable_end_);
+    job.set_state_bytes(state_bytes_);
     write_request_ = context.ask(port_for(job), message_of(job, sent_), kJobTimeoutUs);
 }
 
@@ -136,7 +140,7 @@ std::unique_ptr<ReplicatedState> Pager::store_some(size_t batch_bytes, Context& 
     const size_t bytes_max = std::min(batch_bytes, size_before + kStoredBytesPerTurn);
     const bool is_stored = cache_.store(roots_of(*store.state), bytes_max, &batch_);
     frozen_bytes_ -= std::min(frozen_bytes_, cache_.clean_bytes() - clean_before);
-    const bool is_checkpoint = store.asker.request_id != 0;
+    const bool is_checkpoint = store.asker.request_id != 0 || store.result != nullptr;
     if (!is_checkpoint) written_bytes_ += batch_.size() - size_before;
     if (is_stored && is_checkpoint) {
         PageEncoder head;
@@ -153,8 +157,13 @@ std::unique_ptr<ReplicatedState> Pager::end_store(const pb::Status& status, Cont
     stores_.pop_front();
     pb::StatePiece piece;
     *piece.mutable_status() = status;
+    // To the new group of a split, CORRUPTED would mean that it has begun elsewhere.
+    if (status.code() == pb::STATUS_CORRUPTED) piece.mutable_status()->set_code(pb::STATUS_EIO);
     if (status.code() == pb::STATUS_OK) {
+        SANDSTORE_CHECK(store.head.id < durable_end_, "checkpoint ", store.head.id, " is not durable; pages before ",
+                        durable_end_, " are");
         *piece.mutable_checkpoint() = checkpoint_of(database(), store.head);
+        if (store.result != nullptr) *store.result = piece.checkpoint();
         if (store.first_page != 0) base_ = {piece.checkpoint(), store.first_page};
     }
     context.reply(store.asker, message_of(std::move(piece)));

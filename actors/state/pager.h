@@ -39,6 +39,7 @@ class Pager {
         ReplyTo asker = {};       // Gets the checkpoint in a StatePiece. Without one, no checkpoint is made.
         uint64_t first_page = 0;  // Not 0: what freeze() returned, and the checkpoint becomes the base.
         PageRef head = {};
+        std::shared_ptr<pb::Checkpoint> result = {};  // Instead of an asker. It stays empty after a failure.
     };
 
     // `base.checkpoint` names the database, and has no page if that is new.
@@ -74,6 +75,7 @@ class Pager {
     // Continues, in batches of `batch_bytes`. Returns the copy of a store that has ended, to be discarded.
     std::unique_ptr<ReplicatedState> store_some(size_t batch_bytes, Context& context);
     void measure_dirty(ReplicatedState& current);
+    void set_state_bytes(uint64_t bytes) { state_bytes_ = bytes; }  // For PageJob.state_bytes.
 
     bool on_reply(const Message& reply, Context& context);  // False: it is not the reply to one of its jobs.
     bool has_failed_jobs() const { return has_failed_jobs_; }
@@ -108,6 +110,7 @@ class Pager {
     uint64_t durable_end_;
     uint64_t sent_end_;
     uint64_t frozen_bytes_ = 0;
+    uint64_t state_bytes_ = UINT64_MAX;
     uint64_t written_bytes_ = 0;
     bool has_failed_jobs_ = false;
     pb::Status write_failure_;

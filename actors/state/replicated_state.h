@@ -82,6 +82,10 @@ class ReplicatedState {
     virtual void persist(PageDecoder& archive) = 0;
     virtual void persist(NodeLister& archive) = 0;
     virtual void prefetch(std::string_view /*command_bytes*/) const {}  // Requests pages that the command will need.
+    // For an only replica whose next entry has met a damaged page. The first gives up what that entry can do without,
+    // and the second the entry itself. Neither throws PageMiss.
+    virtual void avoid_damage() {}
+    void pass_over_entry() { ++applied_index_; }
 
     // Takes it apart, at most so many nodes of its maps at a time; counts them down. True when nothing is left.
     virtual bool discard(size_t* nodes) = 0;

@@ -118,6 +118,7 @@ void StateMachine::begin_batch(const Message& message) {
     SANDSTORE_CHECK(apply.first_index() == state_->applied_index() + 1, "first_index=", apply.first_index(),
                     " applied=", state_->applied_index());
     batch_.reset(new Batch{RecordReader(message.payload), apply.record_count(), 0, apply.want_results(), {}, {}});
+    batch_->may_refuse = apply.may_refuse();
 }
 
 // A cache miss leaves an entry half applied. The state then returns to a copy from the start of the turn, and repeats
@@ -135,6 +136,8 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
             } else {
                 is_at_end = !batch_->next && !batch_->reader.next(&batch_->next.emplace());
                 if (is_at_end) return;
+                batch_->before_unfinished.reset();
+                batch_->collected_before = batch_->collected.ids_size();
                 apply_entry(*batch_->next, context);
                 ++batch_->records;
             }
@@ -151,15 +154,17 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
     }
     if (!is_applied) {
         if (!planted("miss-leaves-an-effect") || !state_->is_unfinished()) {
-            state_ = std::move(before);
+            state_ = batch_->may_refuse ? before->copy() : std::exchange(before, nullptr);
             pager_->cache().dirty_bytes = dirty_before;
             for (const std::optional<Record>& step : steps) repeat(step);
         }
         prefetch_entries();
     }
+    if (batch_->may_refuse && before != nullptr && state_->is_unfinished())
+        keep_state_before_last_entry(*before, steps);
     note_growth(context);
     if (is_at_end) end_batch(context);
-    if (!apply_wait_.miss.is_damaged) return;
+    if (!apply_wait_.miss.is_damaged || avoid_damage(context)) return;
     is_stuck_ = true;
     note_damage(pager_->database(), pager_->damage(), context);
     report(context);
@@ -300,8 +305,9 @@ uint64_t StateMachine::answer(Message& request, const ReplyTo& asker, Context& c
             return ReplicatedState::kWorkOfCommand;
         }
         const uint64_t work = state_->answer(request->query(), &result);
+        if (request->query().has_read_keyspace() || !result.mounts().empty())
+            result.set_clock_age_us(context.now_us() - applied_at_us_);
         if (result.status().code() == pb::STATUS_OK) note_read(request->query(), context);
-        if (request->query().has_read_keyspace()) result.set_clock_age_us(context.now_us() - applied_at_us_);
         if (request->query().has_watch_changes() || result.has_changes()) {
             const pb::Query& query = request->query();
             const pb::WatchChanges& watch = query.has_watch_changes() ? query.watch_changes() : query.with_changes();
@@ -340,6 +346,7 @@ void StateMachine::answer_held(Context& context) {
 void StateMachine::report(Context& context) {
     if (pager_ != nullptr && (!pager_->is_ready(report_wait_) || report_wait_.miss.is_damaged)) return;
     attempt(&report_wait_, true, [&] {
+        if (damaged_database_ != 0) tell_groups(context);  // The other groups must start, whatever else is unreadable.
         tell_unfinished(context);
         tell_groups(context);
         tell_shape(context);
@@ -396,6 +403,7 @@ void StateMachine::tell_shape(Context& context) {
     const bool is_large = !shape.middle().empty();
     const bool may_be_split = shape.into() == 0 && shape.rows() >= RangeLoad::kBusyRowsMin;
     if (!is_large && may_be_split) shape.set_middle(load_.middle());
+    if (!is_ready_to_split(!shape.middle().empty())) shape.clear_middle();
     if (shape.into() == told_shape_.into() && shape.middle().empty() == told_shape_.middle().empty()) return;
     told_shape_ = shape;
     context.send(pb::ACTOR_GROUPS, message_of(std::move(shape)));

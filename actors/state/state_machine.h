@@ -83,6 +83,10 @@ class StateMachine final : public Actor {
         pb::Applied applied;
         pb::ChunksCollected collected;
         std::optional<Record> next = {};  // Read, but not applied yet.
+        bool may_refuse = false;          // As in Apply. The rest is for that.
+        uint64_t spared_index = 0;        // This entry is being tried again after avoid_damage().
+        std::unique_ptr<ReplicatedState> before_unfinished = {};  // The state before an entry that takes several turns,
+        int collected_before = 0;                                 // and the size of `collected` then.
     };
 
     void dispatch(Message message, Context& context);
@@ -141,8 +145,12 @@ class StateMachine final : public Actor {
     struct Export {
         Frozen frozen;
         uint64_t used_at_us = 0;
+        std::shared_ptr<pb::Checkpoint> checkpoint;  // Once it has a page, the export needs only the pages below that.
     };
     void answer_export(pb::ExportState& query, const ReplyTo& asker, Context& context);
+    void store_export(Export* read, Context& context);
+    void answer_export_pages(const pb::ExportState& query, const ReplyTo& asker, Context& context);
+    void end_export(Export* read, Context& context);
     void forget_export_read_to_its_end();
     void on_timer_fired(Context& context);
     void watch_exports(Context& context);
@@ -198,6 +206,9 @@ class StateMachine final : public Actor {
     void resume_requests(Context& context);
     void on_page_reply(const Message& message, Context& context);
     void note_damage(uint64_t database, std::string_view why, Context& context);
+    void keep_state_before_last_entry(const ReplicatedState& before, std::span<const std::optional<Record>> steps);
+    bool avoid_damage(Context& context);
+    bool is_ready_to_split(bool is_wanted);
     void refuse_for_damage(const Held& request, Context& context);
     void retry_later(Context& context);
     void on_retry_timer(Context& context);
@@ -225,6 +236,7 @@ class StateMachine final : public Actor {
     bool is_stuck_ = false;      // Damage keeps the next entry from being applied.
     uint64_t damaged_database_ = 0;
     std::string damage_;
+    std::optional<uint64_t> stores_before_split_;  // Present while a split is wanted.
 
     bool started_ = false;
     pb::StartStateMachine settings_;
@@ -243,7 +255,8 @@ class StateMachine final : public Actor {
     std::unique_ptr<Frozen> frozen_;
     std::unique_ptr<Frozen> given_;  // Another group's first state, being read.
     std::map<uint64_t, Export> exports_;
-    bool watching_exports_ = false;  // A timer is armed.
+    std::map<RequestId, ReplyTo> exported_pages_;  // READ jobs for clients.
+    bool watching_exports_ = false;                // A timer is armed.
     std::unique_ptr<Restoring> restoring_;
     bool is_discarded_ = false;  // state_ is an empty placeholder until a snapshot has been restored.
     RingQueue<std::unique_ptr<ReplicatedState>> discarded_;

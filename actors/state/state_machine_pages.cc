@@ -18,6 +18,8 @@ constexpr uint64_t kPinnedBytesMax = uint64_t{8} << 20;  // Above the limit. Bey
 constexpr size_t kPrefetchedEntriesMax = 64;
 constexpr size_t kPrefetchedPagesMax = 128;
 constexpr uint64_t kPageRetryUs = 500'000;
+constexpr uint64_t kDirtyBytesBeforeSplit = uint64_t{4} << 20;
+constexpr uint64_t kStoresBeforeSplitMax = 4;
 constexpr uint64_t kIdleAfterUs = 5'000'000;
 
 }  // namespace
@@ -66,6 +68,7 @@ void StateMachine::note_growth(Context& context) {
     if (pager_ != nullptr)
         pager_->cache().dirty_bytes += size.memory_bytes() - std::min(size.memory_bytes(), whole_bytes_);
     whole_bytes_ = size.memory_bytes();
+    if (pager_ != nullptr) pager_->set_state_bytes(size.snapshot_bytes());
     note_activity(context);
 }
 
@@ -107,7 +110,9 @@ void StateMachine::end_turn(Context& context) {
     PageCache& cache = pager_->cache();
     if (cache.requested_pages() != 0) note_activity(context);
     pager_->send_requests(context);
-    if (!pager_->is_storing() && pager_->is_writable() && cache.dirty_bytes >= dirty_bytes_max()) {
+    const uint64_t stored_from =
+        std::min(dirty_bytes_max(), stores_before_split_ ? kDirtyBytesBeforeSplit : UINT64_MAX);
+    if (!pager_->is_storing() && pager_->is_writable() && cache.dirty_bytes >= stored_from) {
         pager_->freeze(false);
         pager_->store({state_->copy()});
         go_on_later(context);
@@ -135,6 +140,18 @@ void StateMachine::store_some(Context& context) {
     let_go(std::move(stored), context);
     if (!pager_->is_storing() && pager_->is_writable()) pager_->measure_dirty(*state_);
     tell_size(context);
+    if (stores_before_split_ && ++*stores_before_split_ <= kStoresBeforeSplitMax) report(context);
+}
+
+// The upper half of a split serves nothing until its changed pages are written, so most of them are written before.
+bool StateMachine::is_ready_to_split(bool is_wanted) {
+    if (!is_wanted || pager_ == nullptr) {
+        stores_before_split_.reset();
+        return true;
+    }
+    stores_before_split_ = stores_before_split_.value_or(0);
+    return pager_->is_writable() &&
+           (pager_->dirty_bytes() <= 2 * kDirtyBytesBeforeSplit || *stores_before_split_ >= kStoresBeforeSplitMax);
 }
 
 // --- Waiting for pages
@@ -162,6 +179,10 @@ void StateMachine::wait_for_pages(Held request, Context& context) {
     if (request.wait.miss.is_damaged) {
         note_damage(pager_->database(), pager_->damage(), context);
         refuse_for_damage(request, context);
+        const pb::ExportState& query = request.request->query().export_state();
+        const auto read = exports_.find(query.export_id());
+        if (read != exports_.end()) end_export(&read->second, context);
+        exports_.erase(query.export_id());
     } else if (request.wait.miss.load != 0) {
         loading_.push_back(std::move(request));
     } else if (unloaded_.size() < kHeldMax) {
@@ -197,6 +218,11 @@ void StateMachine::on_page_reply(const Message& message, Context& context) {
     }
     if (restoring_ != nullptr && message->reply_to() == restoring_->section)
         return on_checkpoint_opened(message, context);
+    if (const auto asker = exported_pages_.extract(message->reply_to()); !asker.empty()) {
+        pb::QueryResult result;
+        if (status_of_job(message).code() != pb::STATUS_CORRUPTED) *result.mutable_status() = status_of_job(message);
+        return context.reply(asker.mapped(), message_of(std::move(result), message.payload));
+    }
     if (pager_ == nullptr) return;
     const bool was_writable = pager_->is_writable();
     if (!pager_->on_reply(message, context)) return;
@@ -224,12 +250,59 @@ void StateMachine::note_damage(uint64_t database, std::string_view why, Context&
     if (is_stuck_ && is_alone_) notify(0);  // RaftNode then refuses writes until the next Applied.
 }
 
+void StateMachine::keep_state_before_last_entry(const ReplicatedState& before,
+                                                std::span<const std::optional<Record>> steps) {
+    while (!steps.empty() && !steps.back()) steps = steps.first(steps.size() - 1);
+    if (steps.empty()) return;  // The entry began in an earlier turn.
+    std::unique_ptr<ReplicatedState> current = std::exchange(state_, before.copy());
+    for (const std::optional<Record>& step : steps.first(steps.size() - 1)) repeat(step);
+    batch_->before_unfinished = std::exchange(state_, std::move(current));
+}
+
+// An only replica cannot be rebuilt, and an entry that waits for a lost page would hold up all others. So the entry is
+// tried again without what it can do without, and then fails without an effect. Returns false if it must wait.
+bool StateMachine::avoid_damage(Context& context) {
+    const bool is_unfinished = state_->is_unfinished();
+    if (!batch_->may_refuse || !pager_->is_writable() || (is_unfinished && batch_->before_unfinished == nullptr))
+        return false;
+    const bool is_first_try =
+        !is_unfinished && std::exchange(batch_->spared_index, batch_->next->index) != batch_->next->index;
+    if (!is_unfinished && !is_first_try && batch_->next->type == RecordType::kConfiguration) return false;
+    is_stuck_ = false;
+    apply_wait_ = {};
+    note_damage(pager_->database(), pager_->damage(), context);
+    batch_->applied.set_avoided_damage(true);
+    if (is_first_try) {
+        state_->avoid_damage();
+        return true;
+    }
+    if (is_unfinished) {
+        let_go(std::exchange(state_, std::move(batch_->before_unfinished)), context);
+        while (batch_->collected.ids_size() > batch_->collected_before) batch_->collected.mutable_ids()->RemoveLast();
+        if (!batch_->applied.results().empty()) batch_->applied.mutable_results()->RemoveLast();
+    } else {
+        batch_->next.reset();
+        ++batch_->records;
+    }
+    state_->pass_over_entry();
+    pb::MutationResult refusal;
+    *refusal.mutable_status() = make_status(
+        pb::STATUS_EIO,
+        str_cat("the state of Raft group ", context.self().instance, " is damaged on this node (", damage_,
+                "), and this write needs the damaged part; nothing was changed. `sandstore fsck` names the loss"));
+    pb::ApplyResult& result = *batch_->applied.add_results();
+    result.set_index(state_->applied_index());
+    result.set_result(refusal.SerializeAsString());
+    return true;
+}
+
 void StateMachine::refuse_for_damage(const Held& request, Context& context) {
-    const char* advice = !is_alone_ ? "it is being rebuilt from another replica"
-                         : is_stuck_ && !is_discarded_ && !settings_.reads_damaged()
-                             ? "no further writes can be applied. Restore a backup, or start the node with "
-                               "--read-damaged-state to copy what is readable"
-                             : "there is no other replica, so the requested data is lost. Restore it from a backup";
+    const char* advice =
+        !is_alone_ ? "it is being rebuilt from another replica"
+        : is_stuck_ && !is_discarded_ && !settings_.reads_damaged()
+            ? "no further writes can be applied. Stop the node and run `sandstore salvage`, or restore a backup"
+            : "there is no other replica. `sandstore fsck` names what `sandstore salvage` cannot recover. Restore it "
+              "from a backup";
     refuse(request.request, request.asker, is_alone_ ? pb::STATUS_EIO : pb::STATUS_UNAVAILABLE,
            str_cat("the state of Raft group ", context.self().instance, " is damaged on this node (", damage_, "); ",
                    advice),
@@ -317,7 +390,9 @@ void StateMachine::on_pages_in_use(const Message& message, Context& context) {
             if (frozen != nullptr && frozen->writer != nullptr) add(frozen->base);
         }
         for (const auto& [id, read] : exports_) {
-            if (read.frozen.writer != nullptr) add(read.frozen.base);
+            if (read.frozen.writer == nullptr) continue;
+            const bool is_stored = read.checkpoint != nullptr && read.checkpoint->page() != 0;
+            add(is_stored ? PageBase{*read.checkpoint, UINT64_MAX} : read.frozen.base);
         }
         if (planted("pages-after-checkpoint-collected")) used.set_first_page(pager_->cache().next_id());
     }

@@ -26,6 +26,7 @@ void StateMachine::on_take_snapshot(const Message& message, Context& context) {
     frozen_->index = state_->applied_index() - (planted("snapshot-label-off-by-one") ? 1 : 0);
     frozen_->writer = state_->freeze();
     if (pager_ != nullptr) {
+        for (auto& [id, read] : exports_) store_export(&read, context);
         frozen_->base = pager_->base();
         frozen_->first_page = pager_->freeze(true);
         go_on_later(context);

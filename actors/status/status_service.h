@@ -141,6 +141,7 @@ class StatusService final : public Actor {
     PeerTable peers_;
     pb::MemoryStatus memory_;
     pb::MemoryAccountStatus memory_account_;
+    pb::DiskAccount disk_account_;
     pb::CopiesReport copies_report_;  // Without rounds unless this node leads.
     pb::GroupsHere groups_here_;
     std::set<std::string> peers_up_;

@@ -101,6 +101,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;
     if (!memory_.limit_source().empty()) *line.mutable_memory() = memory_;
     if (memory_account_.limit_bytes() != 0) *line.mutable_memory()->mutable_account() = memory_account_;
+    if (disk_account_.total_bytes() != 0) *line.mutable_disk() = disk_account_;
     if (groups_here_.hosted() > 0 || groups_here_.has_replicas()) *line.mutable_groups() = groups_here_;
     if (copies_report_.rounds() > 0) *line.mutable_copies_report() = copies_report_;
     if (history_.newest() != nullptr) *line.mutable_figures() = *history_.newest();

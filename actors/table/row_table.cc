@@ -114,6 +114,7 @@ Outcome RowTable::check_leases(const pb::ChangeRows& request) const {
         if (change.put().lease_id() != 0) wanted.push_back(change.put().lease_id());
     }
     std::ranges::sort(wanted);
+    for (const uint64_t lease : wanted) leases_.prefetch(lease);
     for (size_t i = 0; i < wanted.size();) {
         const size_t first = i;
         while (i < wanted.size() && wanted[i] == wanted[first]) ++i;
@@ -201,6 +202,10 @@ uint64_t RowTable::remove_range(const pb::KeyRange& range, uint64_t version) {
     std::vector<std::string> keys;
     for (auto row = rows_.lower_bound(range.from()); row.valid() && is_within(range, row.key()); row.next()) {
         keys.emplace_back(row.key().view());
+        if (const uint64_t lease = row.value().head().lease; lease != 0) {
+            leases_.prefetch(lease);
+            leased_.prefetch(Leased{lease, keys.back()});
+        }
     }
     for (const std::string& key : keys) remove(key, version);
     return keys.size();

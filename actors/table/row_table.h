@@ -99,6 +99,7 @@ class RowTable {
     // Forgets the oldest changes, about kTrimmedPerCommand at most, while the watch history exceeds this size. The
     // newest version stays, so a watcher that is up to date loses nothing.
     void trim_history(uint64_t bytes_max);
+    void forget_history() { forget_all(version_); }  // Reads no page.
 
     // For rules that check keys and values themselves (actors/objects/). Nothing is remembered: who watches reads anew.
     void put_unwatched(const std::string& key, std::string_view value, uint64_t index);
@@ -173,6 +174,7 @@ class RowTable {
 
  private:
     friend class TableStateWriter;  // Recomputes the hash.
+    friend class TableSalvage;
 
     struct End {
         uint64_t at_us = 0;

@@ -36,6 +36,7 @@
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
 
+DEFINE_bool(disk_usage, false, "also show what takes the space in the data directory of each node");
 DEFINE_bool(memory_shares, false, "also show the memory limit of each node and the use of its shares");
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
 DEFINE_string(http, ":9400", "HTTP address of the node");
@@ -63,7 +64,8 @@ const CommandSpec& status_spec() {
         .name = "status",
         .summary = "Show the state of the cluster: leader, term and each node.",
         .usage = "sandstore status [flags]",
-        .groups = {cluster_flags(), {"Output", {"json", "state_hash", "memory_shares", "status_timeout"}}},
+        .groups = {cluster_flags(),
+                   {"Output", {"json", "state_hash", "memory_shares", "disk_usage", "status_timeout"}}},
         .notes = "Exit status: 0 if a node responded, 1 otherwise.",
     };
     return kSpec;
@@ -110,10 +112,7 @@ std::string remarks(const pb::NodeStatus& node) {
 
 void print_member_summary(const pb::ClusterStatus& status) {
     const pb::NodeStatus* informed = best_informed(status);
-    if (informed == nullptr) {
-        std::puts("");
-        return;
-    }
+    if (informed == nullptr) return;
     const auto list = [](const google::protobuf::RepeatedPtrField<std::string>& names) {
         std::string text;
         for (const std::string& name : names) str_append(&text, text.empty() ? "" : ", ", name);
@@ -125,7 +124,7 @@ void print_member_summary(const pb::ClusterStatus& status) {
     if (!members.learners().empty()) str_append(&line, "   learners ", list(members.learners()));
     if (!members.hosts().empty()) str_append(&line, "   hosts ", list(members.hosts()));
     if (!members.old_voters().empty()) str_append(&line, "   changing, from ", list(members.old_voters()));
-    std::printf("%s\n\n", line.c_str());
+    std::puts(line.c_str());
 }
 
 std::string free_of(uint64_t free_bytes, uint64_t total_bytes) {
@@ -179,6 +178,20 @@ void print_disks(const pb::ClusterStatus& status) {
     print_table(rows, {"CHUNKS", "STORED", "FREE"});
 }
 
+void print_disk_usage(const pb::ClusterStatus& status) {
+    std::vector<std::vector<std::string>> rows = {{"NODE", "DISK", "SIZE"}};
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (!node.has_disk()) continue;
+        const pb::DiskAccount& disk = node.disk();
+        for (const pb::DiskUse& use : disk.uses()) rows.push_back({node.id(), use.use(), format_bytes(use.bytes())});
+        rows.push_back({node.id(), "free", format_bytes(disk.free_bytes())});
+        rows.push_back({node.id(), "kept free for deletes", format_bytes(disk.delete_reserve_bytes())});
+        rows.push_back({node.id(), "kept free for work in progress", format_bytes(disk.reserved_bytes())});
+    }
+    std::puts("");
+    print_table(rows, {"SIZE"});
+}
+
 void print_memory(const pb::ClusterStatus& status) {
     std::vector<std::vector<std::string>> rows = {{"NODE", "MEMORY", "USED", "LIMIT"}};
     for (const pb::NodeStatus& node : status.nodes()) {
@@ -225,6 +238,8 @@ void print_status(const pb::ClusterStatus& status) {
                 status.leader_id().empty() ? "none" : status.leader_id().c_str(),
                 static_cast<unsigned long long>(status.term()));
     print_member_summary(status);
+    if (cluster_serves(status).yes) std::puts(survives_node_loss(status).why.c_str());
+    std::puts("");
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "ROLE", "TERM", "COMMITTED", "APPLIED", "LAG",
                                                    "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME", "VERSION", ""}};
     if (FLAGS_state_hash) rows[0].insert(rows[0].end() - 1, "STATE");
@@ -234,6 +249,7 @@ void print_status(const pb::ClusterStatus& status) {
     print_roles(status);
     print_last_backup(status);
     if (FLAGS_memory_shares) print_memory(status);
+    if (FLAGS_disk_usage) print_disk_usage(status);
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());
     std::string verdicts;
     for (const Verdict& verdict : {cluster_serves(status), copies_are_intact(status)}) {
@@ -242,7 +258,6 @@ void print_status(const pb::ClusterStatus& status) {
     const std::string problems = problems_text(problems_of(status), verdicts);
     std::printf("%s%s%s", verdicts.c_str(), verdicts.empty() && !problems.empty() ? "\n" : "", problems.c_str());
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
-    if (cluster_serves(status).yes) std::printf("\n%s\n", survives_node_loss(status).why.c_str());
 }
 
 // A listen address without a host, or for all of them, is asked on this machine.
@@ -358,6 +373,8 @@ int health_command(int argc, char** argv) {
         if (FLAGS_maintenance && servers_from_flags().size() != 1)
             return usage_error(health_spec(), "--maintenance needs exactly one node in --servers");
     }
+    if (FLAGS_maintenance && names_saved_cluster() && is_saved_flag("servers") && flag_source("http") == "default")
+        return usage_error(health_spec(), "--maintenance with a profile needs one node in --servers");
     std::string address;
     std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_health_delay).value_or(0)));
     const auto deadline =

@@ -39,6 +39,7 @@
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
 #include "apps/node/state_port.h"
+#include "apps/node/state_settings.h"
 #include "net/channel.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
@@ -73,10 +74,6 @@ constexpr uint64_t kExitUs = 750'000;        // For queued disk requests, counte
 constexpr size_t kConnectionsKept = 128;  // At most, for operators and peers.
 constexpr uint64_t kPeerQueueShareOfMemory = 8;
 
-constexpr uint64_t kSecondUs = 1'000'000;
-constexpr uint64_t kSessionTimeoutUs = 3600 * kSecondUs;
-constexpr uint32_t kSessionsMax = 10'000;
-constexpr uint64_t kChunkCommitWindowUs = 600 * kSecondUs;
 // A chunk that could still be committed is not garbage, however far the clocks are apart.
 constexpr uint64_t kOrphanGraceUs = 3 * kChunkCommitWindowUs;
 static_assert(kOrphanGraceUs > kChunkCommitWindowUs + Repairer::kClockStepMaxUs);
@@ -204,6 +201,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     const auto send = [&](auto start) { dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start))); };
     pb::StartLog log;
     log.set_segment_bytes(options.segment_bytes);
+    log.set_segment_bytes_min(options.segment_bytes / 8);
     log.set_disk_reserve_bytes(options.disk_reserve_bytes);
     send(log);
     pb::StartSnapshots snapshots;
@@ -212,9 +210,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     send(snapshots);
     send(raft_configuration(options));
     pb::StartStateMachine state_machine;
-    state_machine.set_session_timeout_us(kSessionTimeoutUs);
-    state_machine.set_sessions_max(kSessionsMax);
-    state_machine.set_chunk_commit_window_us(kChunkCommitWindowUs);
+    set_replicated_settings(&state_machine);
     state_machine.set_range_bytes_max(options.range_bytes_max);
     state_machine.set_range_rows_max(options.range_rows_max);
     // Pages are collected and found again only through snapshots.

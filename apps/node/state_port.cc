@@ -18,9 +18,8 @@ constexpr uint64_t kOpenDatabasesMax = 1024;
 void add_state_port(EventRuntime& runtime, const NodeOptions& options, std::shared_ptr<DiskCipher> cipher) {
     const auto files = std::make_shared<DiskFiles>(options.data_directory, options.faults, std::move(cipher));
     const uint64_t databases = node_memory().limit() / kDatabasesShareOfMemory / PageStore::kDatabaseBytes;
-    const auto store =
-        std::make_shared<PageStore>(std::bind_front(&DiskFiles::execute, files), std::min(databases, kOpenDatabasesMax),
-                                    options.disk_reserve_bytes / 8);
+    const auto store = std::make_shared<PageStore>(std::bind_front(&DiskFiles::execute, files),
+                                                   std::min(databases, kOpenDatabasesMax), options.disk_reserve_bytes);
     const auto run = [store](const Message& request) { return store->run(request); };
     for (const uint32_t instance : {0, 1}) {
         const LocalAddress port{pb::PORT_STATE, instance};

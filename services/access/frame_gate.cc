@@ -85,7 +85,8 @@ void FrameGate::take_request(uint64_t connection, Message request) {
     std::string problem = refuse_from_client(request.envelope());
     // What has no answer would leave no line in the audit log.
     if (problem.empty() && request->request_id() == 0) problem = "the request has no id";
-    if (request->to_instance() != 0 && request->to_actor() != pb::ACTOR_FILES) problem = "no such actor";
+    if (request->to_instance() != 0 && request->to_actor() != pb::ACTOR_FILES && !request->has_check_pages())
+        problem = "no such actor";
     if (!problem.empty()) {
         const pb::Status status = make_status(pb::STATUS_INVALID_ARGUMENT, problem);
         AuditEvent event;

@@ -255,7 +255,7 @@ Need need_of(const pb::ShardCall& call, const Payload& payload) {
 }
 
 Need need_of(const pb::Envelope& request, const std::string* table) {
-    if (table != nullptr)
+    if (table != nullptr && !request.has_check_pages())
         return request.has_mutation() || request.has_query() ? need_in_table(request, *table) : unnamed();
     switch (request.body_case()) {
         case pb::Envelope::kMutation:
@@ -267,6 +267,7 @@ Need need_of(const pb::Envelope& request, const std::string* table) {
             return looks("fs:Write");  // Nothing has changed before the commit.
         case pb::Envelope::kChunkGet:
             return looks(request.chunk_get().ticket().empty() ? "cluster:Backup" : "fs:Read");
+        case pb::Envelope::kCheckPages:
         case pb::Envelope::kChunkList:
             return looks("cluster:GetChunks");
         case pb::Envelope::kClusterStatusRequest:

@@ -15,6 +15,7 @@ using List = ObjectStore::List;
 
 constexpr uint32_t kStepsAtOnce = 128;
 constexpr uint64_t kTurnMaxUs = 300'000'000;
+constexpr uint64_t kFirstTurnUs = 10'000'000;
 constexpr uint32_t kTagsLevel = feature::kLifecycleTags;
 
 class Sweep {
@@ -179,8 +180,10 @@ Task<> keep_sweeping(ObjectStore& store) {
         std::min(kTurnMaxUs, std::min(store.options().reclaim_delay_us, store.options().day_us) / 2);
     std::set<std::string> busy;                   // Buckets that are swept until they have no loose blobs.
     std::map<std::string, std::string> failures;  // By bucket. It may be several turns until the next sweep.
-    for (uint64_t turn = router.wall_us() / turn_us;; ++turn) {
-        co_await router.world().sleep(turn_us);
+    // The first turn comes early, or a node that restarts often would never have one.
+    const uint64_t first_turn = router.wall_us() / turn_us;
+    for (uint64_t turn = first_turn;; ++turn) {
+        co_await router.world().sleep(turn == first_turn ? std::min(turn_us, kFirstTurnUs) : turn_us);
         std::vector<BucketPointer> buckets;
         try {
             buckets = co_await store.buckets().list();

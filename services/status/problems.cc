@@ -8,6 +8,7 @@
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
+#include "services/status/replicated_data.h"
 #include "services/status/status_json.h"
 
 namespace sandstore {
@@ -138,6 +139,9 @@ class NodeProblems {
 
 // A node that sees no leader cannot tell a lost majority from its own isolation.
 const char* advice_when_unavailable(const pb::ClusterStatus& status) {
+    if (is_damaged_single_node(status))
+        return "`sandstore fsck` names the loss. To give up the damaged part, stop the node and run `sandstore "
+               "salvage`.";
     if (!status.leader_id().empty())
         return "Start the nodes that are down, or free the disk space or memory that is exhausted.";
     return "Start the nodes that are down, and check the network. Ask the other nodes too: this one may be cut off. "

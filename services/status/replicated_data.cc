@@ -307,6 +307,7 @@ class RangeData final : public ReplicatedData {
         const std::string dead =
             finding_text(report.unavailable(), lacks_documents ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");
+        if (is_damaged_single_node(cluster.status)) return finding_text(report.unavailable(), "is damaged") + ".";
         if (std::ranges::any_of(cluster.status.nodes(), has_full_log)) return dead + ". Free some disk space";
         // Forced recovery loses writes, which a node that is merely slow or cut off still has.
         if (report.unavailable().with_live_majority() == report.unavailable().count() ||
@@ -414,6 +415,14 @@ const pb::GroupsReport::Node& ranges_on(const pb::ClusterStatus& status, std::st
     const auto& nodes = status.groups().nodes();
     const auto found = std::ranges::find(nodes, node_id, &pb::GroupsReport::Node::node_id);
     return found == nodes.end() ? pb::GroupsReport::Node::default_instance() : *found;
+}
+
+bool is_damaged_single_node(const pb::ClusterStatus& status) {
+    if (status.nodes_size() != 1) return false;
+    const pb::NodeStatus& node = status.nodes(0);
+    return !node.raft().state_damage().empty() ||
+           std::ranges::count(node.groups().replicas().unsound(), pb::REPLICA_DAMAGED,
+                              &pb::ReplicasHere::Set::condition) > 0;
 }
 
 }  // namespace sandstore

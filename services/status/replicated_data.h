@@ -54,4 +54,6 @@ std::string finding_text(const pb::GroupsReport::Finding& finding, std::string_v
 // The report's line about a node; an empty one if the node holds no range.
 const pb::GroupsReport::Node& ranges_on(const pb::ClusterStatus& status, std::string_view node_id);
 
+bool is_damaged_single_node(const pb::ClusterStatus& status);
+
 }  // namespace sandstore

@@ -204,6 +204,17 @@ Json::Value scrub_json(const pb::ScrubState& scrub) {
     return json;
 }
 
+Json::Value disk_account_json(const pb::DiskAccount& account) {
+    Json::Value json(Json::objectValue);
+    json["total_bytes"] = number(account.total_bytes());
+    json["free_bytes"] = number(account.free_bytes());
+    json["delete_reserve_bytes"] = number(account.delete_reserve_bytes());
+    json["reserved_bytes"] = number(account.reserved_bytes());
+    json["waste_limit_bytes"] = number(account.waste_bytes_max());
+    for (const pb::DiskUse& use : account.uses()) json["used_bytes"][use.use()] = number(use.bytes());
+    return json;
+}
+
 Json::Value memory_account_json(const pb::MemoryAccountStatus& account) {
     const auto usage = [](const auto& of) {
         Json::Value json(Json::objectValue);
@@ -267,6 +278,7 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["state_memory_limit_bytes"] = number(node.memory().limit_bytes());
     json["memory_full"] = node.memory().full();
     json["memory"] = node.memory().has_account() ? memory_account_json(node.memory().account()) : Json::Value();
+    json["disk"] = node.has_disk() ? disk_account_json(node.disk()) : Json::Value();
     json["disk_slow"] = node.raft().disk_slow();
     json["repair_problem"] = node.repair().problem();
     json["deletions_stopped"] = node.repair().deletions_stopped();

@@ -41,16 +41,22 @@ struct SimCluster::Ports {
     std::vector<std::unique_ptr<SimDiskPort>> chunk_disks;  // Those for chunks alone.
     std::unique_ptr<GroupActors> groups;
     SimStatePort state;
-    Ports(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, SimEtcd& etcd)
+    Ports(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, SimEtcd& etcd, uint64_t disk_reserve_bytes)
         : log_disk(runtime, dispatcher, disk, {pb::PORT_LOG_DISK, 0}, true),
           chunk_disk(runtime, dispatcher, disk, {pb::PORT_CHUNK_DISK, 0}, false),
           http(runtime, dispatcher, etcd),
-          state(runtime, dispatcher, disk) {}
+          state(runtime, dispatcher, disk, disk_reserve_bytes) {}
 };
 
 namespace {
 
-constexpr uint64_t kDiskReserveBytes = 64 * 1024;
+pb::StartLog log_settings_of(uint64_t segment_bytes, const SimOptions& options) {
+    pb::StartLog log;
+    log.set_segment_bytes(segment_bytes);
+    if (options.varied) log.set_segment_bytes_min(std::max<uint64_t>(kSegmentBytesMin, log.segment_bytes() / 4));
+    log.set_disk_reserve_bytes(options.disk_reserve_bytes);
+    return log;
+}
 
 pb::ResourceLimits resource_limits_of(const std::string& id, const SimOptions& options) {
     pb::ResourceLimits limits;
@@ -59,7 +65,7 @@ pb::ResourceLimits resource_limits_of(const std::string& id, const SimOptions& o
         limits.set_memory_ceiling_bytes(2 * limit->second);
     }
     limits.set_memory_limit_source("--state-memory");
-    limits.set_disk_reserve_bytes(kDiskReserveBytes);
+    limits.set_disk_reserve_bytes(options.disk_reserve_bytes);
     limits.set_segment_bytes(options.segment_bytes);
     return limits;
 }
@@ -178,7 +184,7 @@ void SimCluster::start(const std::string& id) {
         for (const auto& disk : chunk_disks_[id]) disk->give_key();
     }
     Dispatcher& dispatcher = runtime_.add_node(id, logger_of(id), options_.mailbox_messages);
-    ports_[id] = std::make_unique<Ports>(runtime_, dispatcher, *disks_.at(id), etcd_);
+    ports_[id] = std::make_unique<Ports>(runtime_, dispatcher, *disks_.at(id), etcd_, options_.disk_reserve_bytes);
     dispatcher.add_port({pb::PORT_LOG_DISK, 0}, &ports_[id]->log_disk);
     dispatcher.add_port({pb::PORT_CHUNK_DISK, 0}, &ports_[id]->chunk_disk);
     for (const auto& disk : chunk_disks_[id]) {
@@ -257,9 +263,7 @@ uint64_t SimCluster::own(const std::string& id, uint64_t size) const {
 }
 
 void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& id, uint32_t level) {
-    pb::StartLog log;
-    log.set_segment_bytes(own(id, options_.segment_bytes));
-    log.set_disk_reserve_bytes(kDiskReserveBytes);
+    pb::StartLog log = log_settings_of(own(id, options_.segment_bytes), options_);
     pb::StartRaft raft;
     const auto patience = options_.patience.find(id);
     const uint64_t drawn = 1 + mix64(runtime_.seed() + crc32c(id)) % options_.patience_max;
@@ -304,7 +308,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     pb::StartChunks chunks;
     chunks.set_chunk_bytes_max(256 * 1024);
     chunks.set_stats_interval_ms(1000);
-    chunks.set_disk_reserve_bytes(kDiskReserveBytes);
+    chunks.set_disk_reserve_bytes(options_.disk_reserve_bytes);
     chunks.set_volume_bytes(options_.volume_bytes);
     chunks.set_vacuum_percent(options_.vacuum_percent);
     for (uint32_t number = 1; number <= options_.chunk_disks; number++) chunks.add_disks(str_cat("/disk", number));

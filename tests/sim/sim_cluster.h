@@ -48,6 +48,7 @@ struct SimOptions {
     uint64_t append_bytes_max = 16 * 1024;
     uint64_t cache_bytes = 64 * 1024;
     uint64_t segment_bytes = 256 * 1024;
+    uint64_t disk_reserve_bytes = 64 * 1024;
     uint64_t session_timeout_us = 3'600'000'000;
     uint64_t sessions_max = 1000;
     uint64_t range_rows_max = 0;

@@ -11,9 +11,9 @@ constexpr size_t kSimOpenDatabases = 3;
 
 }  // namespace
 
-SimStatePort::SimStatePort(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk)
+SimStatePort::SimStatePort(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, uint64_t reserve_bytes)
     : disk_(disk),
-      store_(std::bind_front(&SimStatePort::execute, this), kSimOpenDatabases, 0),
+      store_(std::bind_front(&SimStatePort::execute, this), kSimOpenDatabases, reserve_bytes),
       reads_(runtime, dispatcher, disk, {pb::PORT_STATE, 0}, false),
       writes_(runtime, dispatcher, disk, {pb::PORT_STATE, 1}, true) {
     reads_.serve = writes_.serve = [this](const Message& job) { return store_.run(job); };

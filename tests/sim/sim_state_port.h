@@ -11,7 +11,7 @@ namespace sandstore {
 class SimStatePort {
  public:
     // Adds both instances of the port to the node. Destroy it when the node stops.
-    SimStatePort(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk);
+    SimStatePort(SimRuntime& runtime, Dispatcher& dispatcher, SimDisk& disk, uint64_t reserve_bytes);
     ~SimStatePort();
 
     // Returns a page for a checker, without using up any of the disk's faults. Empty: it is unreadable.

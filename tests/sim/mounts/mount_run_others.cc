@@ -32,7 +32,8 @@ void MountRun::resized_under_readers() {
             write.set_append(kind == 2);
             write.set_truncate(kind == 3);
             const std::string text = random_text();
-            content = write.append() ? content + text : text;
+            if (!write.append()) content.clear();
+            content += text;
             require_ok(
                 cluster_.call("client-3", message_of(write, Payload(text)))->client_write_reply().status().code(),
                 "write");

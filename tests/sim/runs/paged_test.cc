@@ -231,5 +231,37 @@ TEST(PagedState, a_dropped_table_leaves_no_files) {
     for (const std::string& node : paged.cluster.ids()) EXPECT_EQ(paged.files(node, ""), std::vector<std::string>());
 }
 
+TEST(PagedState, a_single_node_refuses_only_the_writes_that_reach_its_damage) {
+    PagedCluster paged(1, 5);
+    paged.write_random(20);
+    const std::string value(1000, '!');
+    paged.change({{"500-lost", value}});
+    paged.write_random(20);
+    paged.cluster.runtime().run_for(20 * kSecond);
+    paged.cluster.kill("node-1");
+    SimDisk& disk = paged.cluster.disk("node-1");
+    for (const std::string& file : paged.files("node-1", "pages-")) {
+        const std::string bytes = disk.contents(file);
+        for (size_t at = bytes.find(value); at != std::string::npos; at = bytes.find(value, at + 1))
+            disk.flip_bit(file, at);
+    }
+    const auto put = [&](const std::string& key) {
+        pb::Mutation mutation;
+        mutation.mutable_change_rows()->add_changes()->mutable_put()->set_key(key);
+        return paged.ask(paged.first_group, message_of(mutation))->mutation_result();
+    };
+    for (int round = 0; round < 3; ++round) {
+        paged.cluster.start("node-1");
+        EXPECT_TRUE(put("y").has_rows());
+        const pb::Status refusal = put("500-lost").status();
+        EXPECT_EQ(refusal.code(), pb::STATUS_EIO) << refusal.message();
+        EXPECT_TRUE(put(str_cat("z", round)).has_rows());
+        pb::Query query;
+        query.mutable_read_rows()->mutable_range()->set_from("z");
+        EXPECT_EQ(paged.ask(paged.first_group, message_of(query))->query_result().rows().rows_size(), round + 1);
+        paged.cluster.power_cut("node-1");
+    }
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "actors/raft/raft_node.h"
+#include "runtime/disk/disk_call.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/sim/runs/time_units.h"
@@ -50,9 +51,11 @@ class LimitedCluster {
         put->set_value(std::string(bytes, 'v'));
         return ask(group, message_of(std::move(mutation)))->mutation_result().status();
     }
-    pb::Status remove_before(uint32_t group, int row) {
+    pb::Status remove_before(uint32_t group, int row, int from = 0) {
         pb::Mutation mutation;
-        mutation.mutable_change_rows()->add_changes()->mutable_remove()->set_to(key_of_row(row));
+        pb::KeyRange* range = mutation.mutable_change_rows()->add_changes()->mutable_remove();
+        range->set_from(key_of_row(from));
+        range->set_to(key_of_row(row));
         return ask(group, message_of(std::move(mutation)))->mutation_result().status();
     }
     uint64_t count_rows(uint32_t group) {
@@ -179,6 +182,50 @@ TEST_P(FullDiskOfRows, deleting_half_of_the_rows_lets_writes_resume) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Tables, FullDiskOfRows, testing::Values(1, 4));
+
+// The parameter is the seed, which also chooses the caches.
+class FullDiskOfPages : public testing::TestWithParam<int> {};
+
+TEST_P(FullDiskOfPages, deleting_everything_in_any_order_restores_writes) {
+    constexpr uint64_t kSpaceBytes = uint64_t{8} << 20;
+    constexpr uint64_t kForeignBytes = uint64_t{28} << 20;  // The reserves are fractions of the whole disk.
+    constexpr size_t kRowBytes = 8000;
+    const int seed = GetParam();
+    LimitedCluster limited(seed, {.disk_reserve_bytes = uint64_t{4} << 20, .pages_state = true});
+    SimCluster& cluster = limited.cluster();
+    const uint32_t group = limited.make_table("rows");
+    for (const std::string& id : cluster.ids()) {
+        DiskCall foreign;
+        foreign.replace("foreign", Payload(std::string(kForeignBytes, 'f')));
+        Payload unused;
+        cluster.disk(id).execute(foreign.request, foreign.payload, &unused);
+        const bool is_smaller = id == "node-3" && seed % 2 == 0;
+        cluster.disk(id).set_capacity(cluster.disk(id).used_bytes() + kSpaceBytes / 4 * (is_smaller ? 3 : 4));
+    }
+    const auto scattered = [](int row) { return row * 7919 % 100'003; };
+    int rows = 0;
+    for (int refusals = 0; refusals < 3; ++rows) {
+        const pb::Status status = limited.put(group, scattered(rows), kRowBytes);
+        if (status.code() == pb::STATUS_OK) continue;
+        ASSERT_EQ(status.code(), pb::STATUS_ENOSPC) << status.message();
+        ++refusals;
+        limited.wait(10 * kSecond);
+    }
+    for (int row = 0; row < rows; ++row) {
+        if (seed % 3 == 0 && row % 200 == 0) {
+            for (const std::string& id : cluster.ids()) cluster.power_cut(id);
+            cluster.start_all();
+        }
+        ASSERT_EQ(limited.remove_before(group, scattered(row) + 1, scattered(row)).message(), "")
+            << row << " of " << rows;
+    }
+    limited.wait(40 * kSecond);
+    EXPECT_EQ(limited.count_rows(group), 0U);
+    for (const std::string& id : cluster.ids()) EXPECT_FALSE(limited.core(id, group).is_disk_full()) << id;
+    for (int row = 0; row < 20; ++row) ASSERT_EQ(limited.put(group, row, kRowBytes).message(), "");
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, FullDiskOfPages, testing::Range(1, 7));
 
 }  // namespace
 }  // namespace sandstore

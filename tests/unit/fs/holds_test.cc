@@ -482,5 +482,21 @@ TEST_F(Level0HoldsTest, later_fields_and_operations_are_ignored_until_the_level_
     EXPECT_EQ(state_.files().began_us(), 1u) << "existing chunks must not seem older than the namespace";
 }
 
+TEST_F(HoldsTest, a_narrowed_hold_keeps_only_what_it_or_a_later_hold_can_reach) {
+    put("/a", 1);
+    pb::Mutation narrow;
+    narrow.mutable_hold_chunks()->set_hold_id(hold());
+    narrow.mutable_hold_chunks()->set_lifetime_us(kHoldLifetimeMaxUs);
+    fill_chunk_id({1, 1}, narrow.mutable_hold_chunks()->mutable_needed_up_to());
+    put("/a", 2);
+    put("/a", 3);
+    hold();
+    put("/a", 4);
+    EXPECT_FALSE(apply(narrow).more_to_free());
+    later();
+    EXPECT_EQ(chunks(), 3U);
+    EXPECT_EQ(state_.files().chunks().find({1, 2}), nullptr);
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -1,5 +1,5 @@
 // A namespace with more inodes than the limit of the earlier feature levels.
-#include "fs_fixture.h"
+#include "tests/unit/fs/fs_fixture.h"
 
 namespace sandstore {
 

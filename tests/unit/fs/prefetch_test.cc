@@ -51,5 +51,16 @@ TEST_F(ColdNamespace, listing_files_with_attributes_takes_few_attempts) {
     EXPECT_LT(attempts, 50U);
 }
 
+TEST_F(ColdNamespace, a_snapshot_takes_few_attempts) {
+    pb::SnapshotDirectory request;
+    *request.mutable_at() = at("/d");
+    request.set_name("one");
+    const size_t attempts = cold_attempts(std::move(files_), [&](Namespace& files) {
+        EXPECT_TRUE(files.snapshot_directory(request, next_moment(), fresh_result()).ok());
+        while (files.is_copying()) files.go_on_copying();
+    });
+    EXPECT_LT(attempts, 80U);
+}
+
 }  // namespace
 }  // namespace sandstore

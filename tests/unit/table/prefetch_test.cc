@@ -1,6 +1,7 @@
 // Operations on many rows request their pages together.
 #include <gtest/gtest.h>
 
+#include "actors/keyspace/store.h"
 #include "actors/table/row_table.h"
 #include "runtime/text.h"
 #include "tests/kit/cold_attempts.h"
@@ -20,6 +21,25 @@ TEST(ColdTable, ending_a_lease_takes_few_attempts) {
         EXPECT_EQ(cold.rows().size(), 9500U);
     });
     EXPECT_LT(attempts, 30U);
+}
+
+TEST(ColdTable, revoking_an_etcd_lease_and_compacting_take_few_attempts) {
+    RowTable table;
+    keyspace::Store store(&table, 1);
+    store.index_history();
+    for (int write = 0; write < 10'000; ++write) {
+        store.put(str_cat(write * 7919 % 5000), "value", write % 10 == 0 ? 1 : 0);
+        store.end_revision();
+    }
+    store.set_compacted(store.meta().revision);
+    store.trim_history(5000, false);
+    store.save();
+    const size_t attempts = cold_attempts(std::move(table), [](RowTable& cold) {
+        keyspace::Store changed(&cold, 2);
+        changed.trim_history(500, false);
+        EXPECT_EQ(changed.revoke(1), 500U);
+    });
+    EXPECT_LT(attempts, 60U);
 }
 
 }  // namespace
