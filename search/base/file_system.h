@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,6 +35,9 @@ class FileSystem {
     virtual void remove_directory(const std::string& path) = 0;  // It must be empty.
     // The regular files, by name. A missing directory is empty.
     virtual std::vector<Entry> list(const std::string& directory) = 0;
+    // Throws as a full disk would, unless `bytes` fit beside the other reservations. This one lasts as long as the
+    // result.
+    virtual std::shared_ptr<void> reserve(uint64_t /*bytes*/) { return nullptr; }
 };
 
 }  // namespace sandstore::search

@@ -69,6 +69,11 @@ void StoreDirectory::remove(std::string_view name) {
     files_.remove(path_of(name));
 }
 
+std::shared_ptr<void> StoreDirectory::reserve(uint64_t bytes) {
+    const auto call = enter();
+    return files_.reserve(bytes);
+}
+
 void StoreDirectory::mark_unused(std::string name) {
     const std::lock_guard lock(unused_mutex_);
     unused_.push_back(std::move(name));

@@ -27,6 +27,7 @@ class StoreDirectory {
     void sync(std::string_view name);
     void replace(std::string_view name, std::string_view bytes);
     void remove(std::string_view name);
+    std::shared_ptr<void> reserve(uint64_t bytes);
 
     void mark_unused(std::string name);  // Only takes note.
     bool has_unused() const;

@@ -296,13 +296,17 @@ void ShardStore::State::merge_files(MergeRange range, const IsCancelled& is_canc
     // Only committed deletes are dropped, so the result can replace the inputs in the last commit without changing it.
     BlockCache merge_cache(range.count * kMergeCachePagesPerInput * options.page_bytes + kMergeCacheDictionaryBytes);
     std::vector<ShardSegment> inputs;
+    uint64_t live_bytes = 0;
     {
         const std::shared_ptr<const Commit> commit = last_commit();
         for (const ShardSegment& segment : std::span(commit->segments).subspan(range.first, range.count)) {
+            live_bytes += segment.reader->file().file()->record.bytes / std::max(segment.reader->doc_count(), 1U) *
+                          segment.live_count();
             auto file = std::make_shared<PagedFile>(merge_cache, segment.reader->file().file());
             inputs.push_back({std::make_shared<SegmentReader>(std::move(file)), segment.live, 0});
         }
     }
+    const std::shared_ptr<void> space = directory->reserve(live_bytes);
     ShardSegment merged = merge_into(PagedWriter(new_file(FileRecord::Kind::kSegment)), inputs, is_cancelled);
 
     const std::lock_guard writer_lock(writer_mutex);

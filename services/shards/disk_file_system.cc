@@ -2,6 +2,7 @@
 
 #include <cerrno>
 
+#include <algorithm>
 #include "search/base/error.h"
 
 namespace sandstore::search {
@@ -75,6 +76,21 @@ std::vector<FileSystem::Entry> DiskFileSystem::list(const std::string& directory
     std::vector<Entry> entries;
     for (const pb::DiskFile& file : reply.files()) entries.push_back({file.name(), file.size()});
     return entries;
+}
+
+// The margin is for the Raft log. It shrinks with the request, so that a merge of deleted documents can always run.
+std::shared_ptr<void> DiskFileSystem::reserve(uint64_t bytes) {
+    constexpr uint64_t kMarginBytesMax = uint64_t{16} << 20;
+    if (bytes == 0) return nullptr;
+    const uint64_t needed = (reserved_bytes_ += bytes) + std::min(bytes, kMarginBytesMax);
+    std::shared_ptr<void> reservation(this, [bytes](DiskFileSystem* files) { files->reserved_bytes_ -= bytes; });
+    DiskCall call;
+    call.request.add_operations()->mutable_space();
+    if (const pb::DiskReply space = run(call); space.total_bytes() != 0 && space.free_bytes() < needed)
+        fail(429, kIoFailure,
+             str_cat("No space left on device for segment files: ", needed, " bytes are needed, and ",
+                     space.free_bytes(), " are free"));
+    return reservation;
 }
 
 }  // namespace sandstore::search

@@ -26,6 +26,7 @@ class DiskFileSystem final : public FileSystem {
     void make_directory(const std::string& path) override;
     void remove_directory(const std::string& path) override;
     std::vector<Entry> list(const std::string& directory) override;
+    std::shared_ptr<void> reserve(uint64_t bytes) override;
 
     // Once true, every further call fails, because what is on the disk is unknown.
     bool has_sync_failed() const { return has_sync_failed_; }
@@ -35,6 +36,7 @@ class DiskFileSystem final : public FileSystem {
 
     const Execute execute_;
     std::atomic<bool> has_sync_failed_ = false;
+    std::atomic<uint64_t> reserved_bytes_ = 0;
 };
 
 }  // namespace sandstore::search

@@ -112,8 +112,13 @@ void JobRunner::run_on_directory(Turn* turn) {
         case pb::ShardJob::ERASE:
             close(job.group());
             return directory().erase();
-        case pb::ShardJob::BEGIN_COPY:
-            return directory().discard_copy();
+        case pb::ShardJob::BEGIN_COPY: {
+            directory().discard_copy();
+            uint64_t bytes = 0;
+            for (const pb::DiskFile& file : job.files()) bytes += file.size();
+            files_.reserve(bytes);  // A copy that cannot fit does not begin.
+            return;
+        }
         case pb::ShardJob::WRITE_FILE:
             return directory().write_copy(job.file(), job.offset(), turn->parts.at(0), job.peer());
         case pb::ShardJob::END_COPY: {
