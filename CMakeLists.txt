@@ -135,12 +135,13 @@ sandstore_library(apps/copy COLD USES apps/common HOT external_sorter)
 sandstore_library(apps/fs COLD USES apps/copy ALONE lock_command HOT sparse_source)
 sandstore_library(apps/bench USES apps/common)
 sandstore_library(apps/demo COLD USES apps/common)
-sandstore_library(apps/fsck COLD USES apps/common HOT chunk_check volume_check)
+sandstore_library(apps/salvage COLD USES apps/common actors/range actors/root)
 sandstore_library(apps/doctor COLD USES apps/common apps/config actors/etcd)
-sandstore_library(apps/backup COLD USES apps/common actors/range actors/root runtime/pages
+sandstore_library(apps/backup COLD USES apps/salvage runtime/pages
                   HOT chunk_format chunk_queue chunk_saver chunk_stream exported_namespace manifest namespace_export
                   pack_index record_file scratch scratch_env stored_chunks tar_reader tar_writer verifier)
 sandstore_library(apps/node COLD USES apps/common apps/config actors/groups actors/status actors/stripe runtime/pages)
+sandstore_library(apps/fsck COLD USES apps/backup apps/node HOT chunk_check volume_check)
 sandstore_library(apps/trace COLD USES apps/common actors/groups actors/status actors/stripe)
 sandstore_library(apps/cluster COLD USES apps/backup apps/fs apps/node actors/etcd ALONE cluster_init cluster_recover)
 sandstore_library(apps/mount COLD USES apps/common actors/mount net/fuse NEEDS fuse)

@@ -44,6 +44,7 @@ sandstore_test(state_test unit/state unit LINK sandstore_actors_root sandstore_r
 sandstore_test(placement_test unit/placement unit LINK sandstore_actors_placement)
 sandstore_test(table_test unit/table unit LINK sandstore_actors_range sandstore_client)
 sandstore_test(fs_test unit/fs unit LINK sandstore_actors_frontend)
+sandstore_test(salvage_test unit/salvage unit LINK sandstore_apps_salvage)
 sandstore_test(chunk_test unit/chunk unit LINK sandstore_actors_chunk sandstore_sim_disk)
 sandstore_test(stripe_test unit/stripe unit LINK sandstore_actors_stripe)
 sandstore_test(cluster_test unit/cluster unit LINK sandstore_actors_etcd sandstore_actors_status)
@@ -82,7 +83,7 @@ sandstore_test(replay_test replay sim LINK sandstore_sim sandstore_services_sear
 # these objects never takes the same code from the libraries, so they must replace whole units: every unit with a file
 # that calls planted(), and the folders that use the bug in actors/state/cow_map.h.
 get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)
-list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client)$")
+list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client|runtime_pages)$")
 set(candidates)
 foreach(library ${libraries})
     foreach(target ${library} ${library}_hot)
@@ -344,7 +345,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             page_login roles tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
-                blocks directory directory_model operations protocol)
+                blocks damage disk_space directory directory_model operations protocol)
             sandstore_process_test(s3_${name} s3/${name}_test.py)
         endforeach()
         if(SELECTED_SEARCH STREQUAL "on")

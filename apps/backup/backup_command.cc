@@ -65,8 +65,10 @@ std::string omissions_in_words(const pb::BackupHeader& header) {
     const bool has_shards = std::ranges::any_of(header.omitted(), [](const pb::BackupOmission& omission) {
         return omission.path().starts_with(kIndexEntryPrefix);
     });
+    const bool has_intervals =
+        std::ranges::any_of(header.omitted(), [](const auto& omission) { return omission.path().ends_with("..."); });
     return str_cat(header.omitted_size(), has_shards ? " files, objects or shards" : " files or objects",
-                   " that could not be read");
+                   has_intervals ? ", or ranges of them," : "", " that could not be read");
 }
 
 void report_omissions(const pb::BackupHeader& header) {

@@ -1,6 +1,8 @@
 // sandstore backup create.
+#include <fcntl.h>
 #include <gflags/gflags.h>
 #include <json/json.h>
+#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -47,7 +49,8 @@ namespace sandstore {
 namespace {
 
 ClientStatus keep_alive(Client& client, HoldKeeper& hold) {
-    client.run_until([] { return true; }, 0);  // For the renewal of the hold.
+    constexpr uint64_t kRenewalSliceUs = 2000;
+    client.run_until([&hold] { return !hold.is_renewing(); }, kRenewalSliceUs);
     return interrupted() ? ClientStatus(pb::STATUS_EINTR, "interrupted") : hold.keep();
 }
 
@@ -92,8 +95,11 @@ ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterSt
     // After `cluster recover-tables`, the root group does not know the content of the newest objects at once. If it
     // still does not after the timeout, the backup lists them as omitted.
     if (const ClientStatus status = await_registration(client); !status.ok()) backup_says(status.text());
-    if (ClientStatus status = hold.take(); !status.ok()) return status;
-    if (ClientStatus status = export_namespace(client, &snapshot->exported); !status.ok()) return status;
+    // A damaged node may refuse the hold. A file whose chunks are then deleted is reported as unreadable.
+    if (ClientStatus status = hold.take(); !status.ok() && status.code != pb::STATUS_EIO) return status;
+    if (ClientStatus status = export_namespace(client, &snapshot->exported, snapshot->omissions.recorder());
+        !status.ok())
+        return status;
     if (ClientStatus status = snapshot->source.begin(); !status.ok()) return status;
     pb::BackupHeader& header = snapshot->header;
     header.set_format(kBackupFormat);
@@ -240,6 +246,7 @@ ClientStatus save_files(ChunkSaver& saver, Client& client, HoldKeeper& hold, Sna
     // A round with failures leaves out at least one more file, and the next round finds the other chunks on disk.
     while (true) {
         snapshot.restart_walk();
+        hold.narrow(snapshot.walk->last_chunk());
         ClientStatus status;
         const ScratchList<size_t> missing =
             missing_chunks(saver, snapshot.walk->chunks(), chunks, client, hold, &status);
@@ -476,6 +483,7 @@ ClientStatus stream_tree(Client& client, HoldKeeper& hold, Snapshot& snapshot, T
     tar.begin(snapshot.header, tables);
     if (const ClientStatus status = stream_tables(snapshot.source, tar); !status.ok()) return status;
     snapshot.restart_walk();
+    hold.narrow(snapshot.walk->last_chunk());
     if (const ClientStatus status = stream_entries(client, hold, snapshot, tar); !status.ok()) return status;
     record_omissions(client, snapshot);
     for (const pb::BackupOmission& omission : snapshot.header.omitted()) tar.omission(omission);
@@ -490,6 +498,25 @@ void make_output_private() {
     if (::fstat(STDOUT_FILENO, &facts) == 0 && S_ISREG(facts.st_mode)) (void)::fchmod(STDOUT_FILENO, 0600);
 }
 
+// While the reader of the stream stalls, a narrowed hold goes on freeing what the backup cannot reach. Any other
+// expires.
+int write_output(std::string_view bytes, Client& client, HoldKeeper& hold) {
+    constexpr int kPollMs = 500;
+    const int flags = ::fcntl(STDOUT_FILENO, F_GETFL);
+    (void)::fcntl(STDOUT_FILENO, F_SETFL, flags | O_NONBLOCK);
+    const ScopeExit restore([flags] { (void)::fcntl(STDOUT_FILENO, F_SETFL, flags); });
+    while (!bytes.empty() && !interrupted()) {
+        if (const ssize_t count = ::write(STDOUT_FILENO, bytes.data(), bytes.size()); count >= 0) {
+            bytes.remove_prefix(static_cast<size_t>(count));
+            continue;
+        }
+        if (errno != EAGAIN && errno != EINTR) return errno;
+        pollfd output{STDOUT_FILENO, POLLOUT, 0};
+        if (::poll(&output, 1, kPollMs) == 0 && hold.is_narrowed()) (void)keep_alive(client, hold);
+    }
+    return bytes.empty() ? 0 : EINTR;
+}
+
 int create_as_stream(Client& client, const pb::ClusterStatus& cluster) {
     if (isatty(STDOUT_FILENO) != 0)
         return backup_failed("refusing to write a tar stream to a terminal; redirect standard output");
@@ -500,7 +527,7 @@ int create_as_stream(Client& client, const pb::ClusterStatus& cluster) {
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
     const uint64_t created_us = snapshot.header.created_at_us();
     snapshot.header.set_backup_id(str_cat("stream-", created_us));
-    TarWriter tar([](std::string_view bytes) { return write_all(STDOUT_FILENO, bytes); });
+    TarWriter tar([&](std::string_view bytes) { return write_output(bytes, client, hold); });
     status = stream_tree(client, hold, snapshot, tar);
     if (status.ok()) return report_gaps(client, snapshot);
     backup_failed(str_cat(status.text(), "; the stream is incomplete and cannot be restored"));

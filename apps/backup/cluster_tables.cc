@@ -89,7 +89,8 @@ ClientStatus ClusterTables::read_buckets() {
         deleted_tables_.clear();
         return true;
     };
-    return TableExport(sources_.client, kBucketsTable).run(add, restart, sources_.between);
+    return TableExport(sources_.client, kBucketsTable, sources_.omissions.recorder())
+        .run(add, restart, sources_.between);
 }
 
 ClientStatus ClusterTables::check_bucket(const std::string& table, bool* is_saved) {
@@ -97,7 +98,7 @@ ClientStatus ClusterTables::check_bucket(const std::string& table, bool* is_save
     *is_saved = has_table && directory_of(table) != 0;
     if (*is_saved) return {};
     const Result<AddedFile> directory = sources_.live.read(blob_directory(table));
-    if (directory.code() == pb::STATUS_ENOENT) {
+    if (directory.code() == pb::STATUS_ENOENT || directory.code() == pb::STATUS_EIO) {
         *is_saved = has_table;  // Its directory was lost, but small objects are stored in their rows.
         return {};
     }
@@ -112,7 +113,7 @@ ClientStatus ClusterTables::give(const std::string& name, const TableExport::Sin
     if (name == kBucketsTable) return give_buckets(sink);
     if (is_search_table(name)) return give_search(name, sink, rewind);
     if (!buckets_.contains(name)) {
-        TableExport rows(sources_.client, name);
+        TableExport rows(sources_.client, name, sources_.omissions.recorder());
         const ClientStatus status = rows.run(sink, rewind, sources_.between);
         leased_rows_ += rows.leased_rows();
         return status;
@@ -121,7 +122,8 @@ ClientStatus ClusterTables::give(const std::string& name, const TableExport::Sin
     const auto resolve = [&content](pb::RowsRead* batch, bool ends_inside_key) {
         return content.resolve(batch, ends_inside_key);
     };
-    const ClientStatus status = TableExport(sources_.client, name, resolve).run(sink, rewind, sources_.between);
+    const ClientStatus status =
+        TableExport(sources_.client, name, sources_.omissions.recorder(), resolve).run(sink, rewind, sources_.between);
     if (status.code == pb::STATUS_ENOENT) {
         buckets_.erase(name);
         sources_.edits.omitted.put(directory_of(name));

@@ -6,6 +6,7 @@
 #include "actors/fs/trash.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/state/state_hasher.h"
+#include "apps/salvage/file_salvage.h"
 #include "client/calls.h"
 #include "runtime/event_runtime.h"
 #include "runtime/message_of.h"
@@ -66,14 +67,6 @@ ClientStatus export_once(Client& client, ExportedNamespace* exported) {
 
 }  // namespace
 
-Message ask_cluster(Client& client, Message request) {
-    const auto answer = std::make_shared<std::optional<Message>>();
-    client.submit(std::move(request), [answer](Message reply) { *answer = std::move(reply); });
-    client.run_until([&answer] { return answer->has_value(); }, client.options().timeout_us + 1'000'000);
-    if (answer->has_value()) return std::move(**answer);
-    return request_failed(pb::STATUS_INTERNAL, "the request did not complete within the client's timeout");
-}
-
 // --- Holds -----------------------------------------------------------------------------------------------------------
 
 HoldKeeper::~HoldKeeper() {
@@ -94,15 +87,23 @@ ClientStatus HoldKeeper::take() {
 ClientStatus HoldKeeper::keep() {
     if (hold_id_ == 0 || !shared_->lost.ok() || shared_->under_way) return shared_->lost;
     const uint64_t asked_us = now_us();
-    if (asked_us - shared_->renewed_at_us < kRenewEveryUs) return {};
+    if (asked_us - shared_->renewed_at_us < (shared_->last_needed ? kNarrowEveryUs : kRenewEveryUs)) return {};
     pb::Mutation mutation;
     mutation.mutable_hold_chunks()->set_hold_id(hold_id_);
     mutation.mutable_hold_chunks()->set_lifetime_us(kLifetimeUs);
+    if (shared_->last_needed) {
+        fill_chunk_id(*shared_->last_needed, mutation.mutable_hold_chunks()->mutable_needed_up_to());
+        mutation.mutable_hold_chunks()->set_from_index(shared_->freed_before_index);
+    }
     shared_->under_way = true;
     client_.submit(message_of(std::move(mutation)), [shared = shared_, asked_us](const Message& reply) {
         shared->under_way = false;
         const ClientStatus status(status_of_reply(reply));
-        if (status.ok()) shared->renewed_at_us = asked_us;
+        if (status.ok()) shared->freed_before_index = reply->mutation_result().next_from_index();
+        if (status.ok() && !reply->mutation_result().more_to_free()) shared->renewed_at_us = asked_us;
+        // The cluster's feature level may be too low.
+        if (!status.ok() && status.code != pb::STATUS_UNAVAILABLE && status.code != pb::STATUS_DEADLINE_EXCEEDED)
+            shared->last_needed.reset();
         // Anything else is tried again: there is time for that.
         if (status.code == pb::STATUS_ENOENT) {
             shared->lost = ClientStatus(
@@ -127,10 +128,21 @@ void HoldKeeper::release() {
 
 // --- The namespace ---------------------------------------------------------------------------------------------------
 
-ClientStatus export_namespace(Client& client, ExportedNamespace* exported) {
+void salvage_namespace(DamagedPages& pages, ExportedNamespace* exported, const OnLoss& on_loss) {
+    FileState damaged, rebuilt;
+    if (!pages.open(&damaged)) throw ClientStatus(pb::STATUS_EIO, FileSalvage::kAllIsLost);
+    FileSalvage(pages, &damaged, &rebuilt, on_loss, [&] { exported->spill(rebuilt); }).run();
+    exported->index = rebuilt.applied_index();
+    exported->state = std::move(rebuilt);
+}
+
+ClientStatus export_namespace(Client& client, ExportedNamespace* exported, const OnLoss& on_loss) {
     ClientStatus status;
     for (int attempt = 0; attempt < kExportAttemptsMax; ++attempt) {
         status = export_once(client, exported);
+        if (status.code == pb::STATUS_EIO && on_loss)
+            status =
+                with_exported_pages(client, [&](DamagedPages& pages) { salvage_namespace(pages, exported, on_loss); });
         // The node that led has gone, or restarted, with what it had frozen.
         if (status.code != pb::STATUS_ESTALE && status.code != pb::STATUS_UNAVAILABLE) break;
     }
@@ -233,6 +245,15 @@ void NamespaceWalk::add_files() {
 
 bool NamespaceWalk::is_edited(uint64_t directory, const std::string& name, uint64_t inode) const {
     return edits_ != nullptr && (edits_->omitted.contains(inode) || edits_->added.contains({directory, name}));
+}
+
+ChunkKey NamespaceWalk::last_chunk() const {
+    ChunkKey last = files_.chunks().size() == 0 ? ChunkKey() : files_.chunks().chunks().last().key();
+    for (const auto& [number, extent] : added_chunks_) {
+        const ChunkKey key = key_of(extent->chunk().id());
+        last = std::max(last, {key.term, key.number + static_cast<uint64_t>(extent->chunk().stripe().parts_size())});
+    }
+    return last;
 }
 
 pb::ChunkPlace NamespaceWalk::place_of(size_t chunk) const {

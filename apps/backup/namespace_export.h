@@ -10,18 +10,17 @@
 
 #include "apps/backup/exported_namespace.h"
 #include "apps/backup/manifest.h"
+#include "apps/salvage/damaged_pages.h"
 #include "client/client.h"
 #include "messages/backup.pb.h"
 
 namespace sandstore {
 
-// Asks for one thing and waits.
-Message ask_cluster(Client& client, Message request);
-
 // Keeps the chunks of a running cluster from disappearing, for as long as keep() is called now and then.
 class HoldKeeper {
  public:
     static constexpr uint64_t kLifetimeUs = 10ull * 60 * 1'000'000;
+    static constexpr uint64_t kNarrowEveryUs = 2'000'000;
     static constexpr uint64_t kRenewEveryUs = 60ull * 1'000'000;
 
     explicit HoldKeeper(Client& client) : client_(client) {}
@@ -32,6 +31,10 @@ class HoldKeeper {
     ClientStatus take();
     // Prolongs it when it is time. A hold that has ended meanwhile is a failure: chunks may be gone.
     ClientStatus keep();
+    // From now on keep() lets the cluster delete the unused chunks with higher ids, which were written later.
+    void narrow(const ChunkKey& last_needed) { shared_->last_needed = last_needed; }
+    bool is_renewing() const { return shared_->under_way; }  // That needs the client's event loop to run.
+    bool is_narrowed() const { return shared_->last_needed.has_value(); }
     void release();
 
  private:
@@ -39,6 +42,8 @@ class HoldKeeper {
         bool under_way = false;
         uint64_t renewed_at_us = 0;
         ClientStatus lost;
+        std::optional<ChunkKey> last_needed;
+        uint64_t freed_before_index = 0;
     };
 
     Client& client_;
@@ -46,8 +51,11 @@ class HoldKeeper {
     std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
 };
 
-// The whole state of the cluster's namespace, verified against its hash.
-ClientStatus export_namespace(Client& client, ExportedNamespace* exported);
+// The whole state of the cluster's namespace, verified against its hash. If its only replica is damaged, the result is
+// EIO, or with `on_loss` what is left of it.
+ClientStatus export_namespace(Client& client, ExportedNamespace* exported, const OnLoss& on_loss = {});
+// What is left of the root state in `pages`. Throws a ClientStatus if that is too little.
+void salvage_namespace(DamagedPages& pages, ExportedNamespace* exported, const OnLoss& on_loss);
 
 // A file as the running cluster described it after the export.
 struct AddedFile {
@@ -76,6 +84,7 @@ class NamespaceWalk {
 
     // All the chunks that files use, in the order in which a restore needs them, without checksums.
     const BackupChunks& chunks() const { return chunks_; }
+    ChunkKey last_chunk() const;                  // No chunk of them, or fragment of their stripes, has a higher id.
     pb::ChunkPlace place_of(size_t chunk) const;  // Without addresses.
     // Of content that stands in the namespace itself; nothing for a chunk of the nodes.
     std::optional<Payload> bytes_of(size_t chunk) const;

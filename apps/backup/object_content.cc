@@ -70,7 +70,8 @@ ClientStatus LiveNamespace::answer(const pb::Query& query, pb::QueryResult* resu
     if (export_ == nullptr) {
         if (ClientStatus status = await_registration(client_); !status.ok()) return status;
         auto exported = std::make_unique<ExportedNamespace>();
-        if (ClientStatus status = export_namespace(client_, exported.get()); !status.ok()) return status;
+        if (ClientStatus status = export_namespace(client_, exported.get(), [](const auto&...) {}); !status.ok())
+            return status;
         export_ = std::move(exported);
     }
     result->Clear();
@@ -146,7 +147,9 @@ ClientStatus ObjectContent::resolve_key(Rows* rows, bool may_reread) {
         if (!lost.ok()) return lost.status();
         if (lost->empty() || *lost == lost_before || !may_reread || attempt == kRereadAttemptsMax) return {};
         Result<std::optional<Rows>> current = reread(home);
-        if (current.code() == pb::STATUS_EACCES || (current.ok() && !current->has_value())) return {};
+        if (current.code() == pb::STATUS_EACCES || current.code() == pb::STATUS_EIO ||
+            (current.ok() && !current->has_value()))
+            return {};
         if (!current.ok()) return current.status();
         for (const pb::TableRow& row : *rows) {
             for (const pb::ObjectPart& part : blob_parts_of(row)) discard_blob(part.blob());
@@ -187,7 +190,8 @@ Result<bool> ObjectContent::find_blob(const pb::ObjectPart& part) {
     if (!is_complete && !sources_.edits.added.contains({directory_, name})) {
         if (ClientStatus status = sources_.between(); !status.ok()) return status;
         Result<AddedFile> file = sources_.live.read(blob_path(name_, part.blob()));
-        if (file.code() == pb::STATUS_ENOENT || file.code() == pb::STATUS_EISDIR) return false;
+        if (file.code() == pb::STATUS_ENOENT || file.code() == pb::STATUS_EISDIR || file.code() == pb::STATUS_EIO)
+            return false;
         if (!file.ok()) return file.status();
         if (file->attributes.size() < part.size()) return false;
         sources_.edits.added[{directory_, name}] = std::move(file).take();

@@ -28,6 +28,13 @@ class Omissions {
         return {};
     }
 
+    // The same as an OnLoss (apps/salvage/damaged_pages.h), which throws the failure.
+    auto recorder() {
+        return [this](const std::string& path, const std::string& reason) {
+            if (const ClientStatus status = add(path, reason); !status.ok()) throw ClientStatus(status);
+        };
+    }
+
     // Does nothing if `path` is not recorded.
     void remove(const std::string& path) {
         const auto found = reasons_.find(path);

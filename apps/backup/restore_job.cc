@@ -13,6 +13,7 @@
 #include "apps/backup/table_export.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
+#include "apps/salvage/damaged_pages.h"
 #include "runtime/crc32c.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -491,10 +492,11 @@ void RestoreJob::report_settings(const pb::BackupHeader& header) {
                 ? selection_.all_indices || search_entries_.contains(path.substr(0, path.find('/')))
                 : (selection_.files && (path + "/").starts_with(selection_.path + "/")) ||
                       (selection_.all_tables && path.starts_with(kBlobsDirectory));
-        const auto is_of_bucket = [&path](const auto& item) {
-            return !item.second.bucket.empty() && path.starts_with(blob_directory(item.first) + "/");
+        const auto is_of_table = [&path](const auto& item) {
+            return path.starts_with(str_cat(kLostRowPrefix, item.first, "/")) ||
+                   (!item.second.bucket.empty() && path.starts_with(blob_directory(item.first) + "/"));
         };
-        if (!is_relevant && std::ranges::none_of(items_, is_of_bucket)) continue;
+        if (!is_relevant && std::ranges::none_of(items_, is_of_table)) continue;
         *relevant.add_omitted() = omission;
         omitted_.push_back(path);
     }

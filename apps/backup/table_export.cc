@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/range/table_snapshot.h"
 #include "actors/state/state_format.h"
 #include "actors/table/search_tables.h"
 #include "apps/backup/namespace_export.h"
+#include "apps/salvage/table_salvage.h"
 #include "client/calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -50,7 +52,9 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
         has_header_ = has_all_ = false;
         given_ = 0;
         const uint64_t leased_before = leased_rows_;
-        const ClientStatus status = read_range(Table::options_for(client_, *group, addresses), sink, between);
+        Client rows(Table::options_for(client_, *group, addresses));
+        ClientStatus status = std::exchange(is_damaged_, false) ? salvage_range(rows, *group, sink, between)
+                                                                : read_range(rows, sink, between);
         if (status.ok()) {
             attempts = 0;
             continue;
@@ -60,26 +64,52 @@ ClientStatus TableExport::run(const Sink& sink, const Rewind& rewind, const std:
         rows_.Clear();
         bytes_ = 0;
         leased_rows_ = leased_before;
-        if (!may_change || ++attempts == kAttemptsMax || (given_ > 0 && !rewind(given_))) return status;
+        if ((!may_change && !is_damaged_) || ++attempts == kAttemptsMax) return status;
+        if (given_ > 0 && !rewind(given_)) {
+            if (!is_damaged_) return status;
+            // The rows of an etcd keyspace must be of one moment.
+            if (table_ == keyspace::kTable)
+                return ClientStatus(pb::STATUS_EIO,
+                                    "it is damaged, and only a backup into a directory can leave the damage out");
+            from_ = last_given_ + '\0';
+        }
         has_all_ = false;
         client_.run_until([] { return false; }, kPauseUs);
     } while (!has_all_ || !from_.empty());
     return {};
 }
 
-ClientStatus TableExport::read_range(ClientOptions options, const Sink& sink,
-                                     const std::function<ClientStatus()>& between) {
-    Client rows(std::move(options));
+ClientStatus TableExport::salvage_range(Client& rows, const pb::Group& group, const Sink& sink,
+                                        const std::function<ClientStatus()>& between) {
+    const auto must = [](const ClientStatus& status) {
+        if (!status.ok()) throw ClientStatus(status);
+    };
+    return with_exported_pages(rows, [&](DamagedPages& pages) {
+        TableSalvage salvage(pages, group, on_loss_);
+        to_ = salvage.table().to();
+        if (salvage.table().is_closed() || from_ < salvage.table().from() || (!to_.empty() && from_ >= to_))
+            throw ClientStatus(pb::STATUS_ESTALE, "the rows have moved to another group");
+        salvage.for_each_row([&](std::string_view key, const RowView& row) {
+            must(add_row(key, row.value, row.lease != 0, sink));
+            must(between());
+        });
+        must(give(sink));
+        has_all_ = true;
+        from_ = to_;
+    });
+}
+
+ClientStatus TableExport::read_range(Client& rows, const Sink& sink, const std::function<ClientStatus()>& between) {
     pb::Query query;
     query.mutable_export_state();
     while (true) {
         const Message reply = ask_cluster(rows, message_of(query));
+        is_damaged_ = status_of_reply(reply).code() == pb::STATUS_EIO;
         if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
         const pb::QueryResult& result = reply->query_result();
         const Payload piece = reply.payload.flat();
         if (const ClientStatus status = read_piece(piece.flat_view(), sink); !status.ok()) return status;
         if (!result.more()) break;
-        client_.run_until([] { return true; }, 0);  // What the caller keeps up in the cluster.
         if (const ClientStatus status = between(); !status.ok()) return status;
         query.mutable_export_state()->set_export_id(result.export_id());
         query.mutable_export_state()->set_piece(query.export_state().piece() + 1);
@@ -107,10 +137,7 @@ ClientStatus TableExport::read_piece(std::string_view piece, const Sink& sink) {
             for (int i = 0; i < 2; ++i) in.number();  // Versions: the restored table has its own.
             const bool is_leased = in.number() != 0;
             if (in.damaged()) break;
-            const bool is_ours = key >= from_ && (to_.empty() || key < to_);  // Others may be on their way to it.
-            if (is_leased && is_ours) ++leased_rows_;
-            if (is_leased || !is_ours || key == kRestoreMark) continue;
-            if (const ClientStatus status = add_row(key, value, sink); !status.ok()) return status;
+            if (const ClientStatus status = add_row(key, value, is_leased, sink); !status.ok()) return status;
         } else {
             has_all_ = true;
         }
@@ -142,7 +169,10 @@ ClientStatus TableExport::read_header(StateDecoder& in) {
     return has_next ? ClientStatus() : ClientStatus(pb::STATUS_ESTALE, "the rows have moved to another group");
 }
 
-ClientStatus TableExport::add_row(std::string_view key, std::string_view value, const Sink& sink) {
+ClientStatus TableExport::add_row(std::string_view key, std::string_view value, bool is_leased, const Sink& sink) {
+    const bool is_ours = key >= from_ && (to_.empty() || key < to_);  // Others may be on their way to it.
+    if (is_leased && is_ours) ++leased_rows_;
+    if (is_leased || !is_ours || key == kRestoreMark) return {};
     if (bytes_ >= kTablePieceBytes) {
         const bool is_inside_key = filter_ && home_of(key) == home_of(rows_.rows().rbegin()->key());
         if (!is_inside_key || bytes_ >= kBucketBatchBytesMax) {
@@ -158,6 +188,7 @@ ClientStatus TableExport::add_row(std::string_view key, std::string_view value, 
 
 ClientStatus TableExport::give(const Sink& sink, bool ends_inside_key) {
     bytes_ = 0;
+    if (!rows_.rows().empty()) last_given_ = rows_.rows().rbegin()->key();
     if (filter_) {
         if (const ClientStatus status = filter_(&rows_, ends_inside_key); !status.ok()) return status;
     }

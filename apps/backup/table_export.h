@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "actors/table/restore_mark.h"
+#include "apps/salvage/damaged_pages.h"
 #include "client/client.h"
 #include "client/table.h"
 #include "messages/backup.pb.h"
@@ -37,24 +38,30 @@ class TableExport {
     // key has so many rows that `ends_inside_key` is set.
     using Filter = std::function<ClientStatus(pb::RowsRead* batch, bool ends_inside_key)>;
 
-    TableExport(Client& client, std::string table, Filter filter = {})
-        : client_(client), table_(std::move(table)), filter_(std::move(filter)) {}
+    // `on_loss` receives the rows that a range's only replica has lost.
+    TableExport(Client& client, std::string table, OnLoss on_loss, Filter filter = {})
+        : client_(client), table_(std::move(table)), on_loss_(std::move(on_loss)), filter_(std::move(filter)) {}
     ClientStatus run(const Sink& sink, const Rewind& rewind, const std::function<ClientStatus()>& between);
     uint64_t leased_rows() const { return leased_rows_; }  // That run() left out.
 
  private:
     // All rows from `from_` on that the group has; then `from_` is the first key behind them. Empty: that was the end.
-    ClientStatus read_range(ClientOptions options, const Sink& sink, const std::function<ClientStatus()>& between);
+    ClientStatus read_range(Client& rows, const Sink& sink, const std::function<ClientStatus()>& between);
+    ClientStatus salvage_range(Client& rows, const pb::Group& group, const Sink& sink,
+                               const std::function<ClientStatus()>& between);
     ClientStatus read_piece(std::string_view piece, const Sink& sink);
     ClientStatus read_header(StateDecoder& in);
-    ClientStatus add_row(std::string_view key, std::string_view value, const Sink& sink);
+    ClientStatus add_row(std::string_view key, std::string_view value, bool is_leased, const Sink& sink);
     ClientStatus give(const Sink& sink, bool ends_inside_key = false);
 
     Client& client_;
     const std::string table_;
+    const OnLoss on_loss_;
     const Filter filter_;
     std::string from_;
     std::string to_;
+    std::string last_given_;   // The key of the last row that went to the filter or the sink.
+    bool is_damaged_ = false;  // The range under way.
     bool has_header_ = false;
     bool has_all_ = false;
     size_t given_ = 0;  // Pieces of the range under way.

@@ -12,6 +12,7 @@ int health_command(int argc, char** argv);   // Whether one node serves: 0 or 1,
 int cluster_command(int argc, char** argv);  // cluster init: the member records in etcd.
 int backup_command(int argc, char** argv);   // Copies of namespace and file data.
 int fsck_command(int argc, char** argv);     // Whether every chunk that files need is there.
+int salvage_command(int argc, char** argv);
 int scrub_command(int argc, char** argv);    // Whether a disk's chunks match their checksums.
 int repair_command(int argc, char** argv);   // Copies of chunks that are missing.
 int quota_command(int argc, char** argv);    // How much directories take, and may take.

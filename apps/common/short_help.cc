@@ -30,7 +30,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Files and objects", "cp sync mv ls rm mount umount fs s3 quota migrate"},
     {"Tables and search", "kv lock search index"},
     {"Run a cluster", "node server cluster token backup"},
-    {"Check it", "health top repair doctor smoke fsck scrub bench"},
+    {"Check it", "health top repair doctor smoke fsck scrub salvage bench"},
     {"Users and security", "user group key policy limit cert audit"},
     {"Your connection", "env whoami logout"},
 };
@@ -74,6 +74,7 @@ std::string placeholder_of(const std::string& name) {
     if (expects("size")) return "SIZE";
     if (expects("number")) return "N";
     if (expects("host:port")) return "HOST:PORT";
+    if (name == "profile") return "NAME";
     if (name.ends_with("file") || name == "config" || expects("file")) return "FILE";
     if (name.ends_with("dir")) return "DIR";
     return name.ends_with("url") ? "URL" : "VALUE";

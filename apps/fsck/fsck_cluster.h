@@ -15,6 +15,7 @@ class FsckCluster {
     struct Question {
         std::string node;  // Its ChunkService; empty: the leader's FileService.
         Message request;
+        uint32_t group = 0;  // Whose SnapshotStore takes a CheckPages.
     };
 
     virtual ~FsckCluster() = default;

@@ -14,6 +14,7 @@
 #include "apps/fsck/file_search.h"
 #include "apps/fsck/index_report.h"
 #include "apps/fsck/object_check.h"
+#include "apps/fsck/page_check.h"
 #include "apps/fsck/protection_check.h"
 #include "apps/fsck/running_cluster.h"
 #include "apps/terminal/progress_bar.h"
@@ -42,7 +43,7 @@ const CommandSpec& spec() {
         .name = "fsck",
         .summary =
             "Check the namespace against the chunks on all nodes, S3 objects against their content, and the shards "
-            "of search indices, while the cluster is online.",
+            "of search indices, and read all metadata pages, while the cluster is online.",
         .usage = "sandstore fsck [flags]",
         .groups = {with_security({"Cluster", {"servers", "timeout"}}),
                    {"Check", {"repair", "drop_orphaned_shards", "settle"}},
@@ -55,22 +56,23 @@ const CommandSpec& spec() {
     return kSpec;
 }
 
-struct Outcome {
+struct FsckOutcome {
     ChunkReport report;
     std::vector<FileSearch::Hit> files;
     bool more_files = false;
     ObjectReport objects;
     IndexReport indices;
     ProtectionReport protection;
-    std::vector<std::string> damaged_state;
+    PageReport pages;
 
     bool any() const {
         return report.any() || objects.any() || !indices.findings.empty() || protection.weakened > 0 ||
-               !damaged_state.empty();
+               !pages.damaged.empty();
     }
     bool complete() const {
         const bool has_protection = protection.status.ok() || protection.status.code == pb::STATUS_EOPNOTSUPP;
-        return report.complete() && objects.unchecked.empty() && indices.unchecked.empty() && has_protection;
+        return report.complete() && objects.unchecked.empty() && indices.unchecked.empty() && has_protection &&
+               pages.unchecked.empty();
     }
 };
 
@@ -100,7 +102,7 @@ std::string sentence_of(const ChunkFinding& finding) {
     return chunk;
 }
 
-Outcome look(RunningCluster& cluster, uint64_t settle_min_us) {
+FsckOutcome look(RunningCluster& cluster, uint64_t settle_min_us) {
     std::optional<ProgressBar> bar;  // Its line ends before anything is said.
     ChunkCheck::Options options;
     options.nodes = cluster.members();
@@ -110,7 +112,7 @@ Outcome look(RunningCluster& cluster, uint64_t settle_min_us) {
         if (!bar) bar.emplace("checking", total, ProgressUnit::kChunks);
         bar->update(done);
     };
-    Outcome outcome;
+    FsckOutcome outcome;
     Client client(client_options_from_flags());
     const ClientStatus registered = await_registration(client);
     outcome.report = ChunkCheck(cluster, options).run();
@@ -141,7 +143,7 @@ std::string summary(const ChunkReport& report, uint64_t weakened = 0) {
                    weakened == 0 ? "" : str_cat(", ", weakened, " weakened"));
 }
 
-ObjectReport look_at_objects(const Outcome& outcome) {
+ObjectReport look_at_objects(const FsckOutcome& outcome) {
     ObjectCheckOptions options;
     std::set<ChunkKey> missing;
     for (const ChunkFinding& finding : outcome.report.findings) {
@@ -202,7 +204,7 @@ Json::Value json_of_objects(const ObjectReport& report) {
     return json;
 }
 
-void print(const Outcome& outcome) {
+void print(const FsckOutcome& outcome) {
     const ChunkReport& report = outcome.report;
     uint64_t total = 0;
     for (const uint64_t count : report.counts) total += count;
@@ -221,14 +223,19 @@ void print(const Outcome& outcome) {
     std::printf("%s\n", summary(report, outcome.protection.weakened).c_str());
     print_objects(outcome.objects);
     print_indices(outcome.indices, kShownMax);
-    for (const std::string& damage : outcome.damaged_state) std::puts(one_line(damage).c_str());
+    for (const auto& [replica, damage] : outcome.pages.damaged) std::puts(one_line(damage).c_str());
+    for (const auto& [name, reason] : outcome.pages.lost) print_loss(name, reason);
+    if (outcome.pages.bytes > 0 && outcome.pages.damaged.empty())
+        std::printf("%s of metadata pages are intact\n", format_bytes(outcome.pages.bytes).c_str());
+    for (const std::string& why : outcome.pages.unchecked)
+        std::fprintf(stderr, "sandstore fsck: %s\n", one_line(why).c_str());
     for (const auto& [node, why] : report.silent) {
         std::fprintf(stderr, "sandstore fsck: %s was not checked: %s\n", node.c_str(), one_line(why).c_str());
     }
     if (!report.problem.empty()) std::fprintf(stderr, "sandstore fsck: %s\n", one_line(report.problem).c_str());
 }
 
-void print_json(const Outcome& outcome) {
+void print_json(const FsckOutcome& outcome) {
     const ChunkReport& report = outcome.report;
     const auto number = [](uint64_t value) { return Json::Value(static_cast<Json::UInt64>(value)); };
     Json::Value json(Json::objectValue);
@@ -239,7 +246,12 @@ void print_json(const Outcome& outcome) {
     json["search"] = json_of_indices(outcome.indices);
     json["protection"] = json_of_protection(outcome.protection);
     json["damaged_state"] = Json::Value(Json::arrayValue);
-    for (const std::string& damage : outcome.damaged_state) json["damaged_state"].append(damage);
+    for (const auto& [replica, damage] : outcome.pages.damaged) json["damaged_state"].append(damage);
+    json["pages"]["bytes"] = number(outcome.pages.bytes);
+    json["pages"]["lost"] = Json::Value(Json::objectValue);
+    for (const auto& [name, reason] : outcome.pages.lost) json["pages"]["lost"][name] = reason;
+    json["pages"]["unchecked"] = Json::Value(Json::arrayValue);
+    for (const std::string& why : outcome.pages.unchecked) json["pages"]["unchecked"].append(why);
     json["problem"] = report.problem;
     for (size_t i = 0; i < kChunkFaults; ++i) {
         json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);
@@ -293,11 +305,12 @@ int fsck_command(int argc, char** argv) {
     }
     Client client(client_options_from_flags());
     const bool has_raised = FLAGS_repair && restore_protection(client) > 0;
-    Outcome outcome = look(cluster, has_raised ? kRestoredSettleUs : 0);
+    FsckOutcome outcome = look(cluster, has_raised ? kRestoredSettleUs : 0);
     if (FLAGS_repair && !outcome.report.nodes.empty()) {
         repair(cluster, outcome.report);
         outcome = look(cluster, 0);
     }
+    outcome.pages = check_pages(client, cluster, outcome.report.silent, FLAGS_repair);
     if (outcome.report.problem.empty()) {
         outcome.protection = check_protection(client, cluster);
         outcome.objects = look_at_objects(outcome);
@@ -305,7 +318,7 @@ int fsck_command(int argc, char** argv) {
     }
     // A replica may have been rebuilt during the check. If no node responds, the earlier status stands.
     if (!cluster.damaged_state().empty()) (void)cluster.look();
-    outcome.damaged_state = cluster.damaged_state();
+    outcome.pages.damaged.insert(cluster.damaged_state().begin(), cluster.damaged_state().end());
     if (FLAGS_json) {
         print_json(outcome);
     } else {

@@ -13,17 +13,17 @@
 namespace sandstore {
 namespace {
 
-std::vector<std::string> damaged_state_of(const pb::ClusterStatus& status) {
-    std::vector<std::string> found;
+DamagedReplicas damaged_state_of(const pb::ClusterStatus& status) {
+    DamagedReplicas found;
     for (const pb::NodeStatus& node : status.nodes()) {
         if (const std::string& why = node.raft().state_damage(); !why.empty()) {
-            found.push_back(str_cat("file metadata: damaged on ", node.id(), " (", why, ")"));
+            found.emplace(std::pair(0, node.id()), str_cat("file metadata: damaged on ", node.id(), " (", why, ")"));
         }
         for (const pb::ReplicasHere::Set& set : node.groups().replicas().unsound()) {
             if (set.condition() != pb::REPLICA_DAMAGED) continue;
             for (const uint32_t group : set.groups()) {
-                found.push_back(str_cat("Raft group ", group, ": damaged on ", node.id(),
-                                        "; `sandstore cluster groups` shows its table"));
+                found.emplace(std::pair(group, node.id()), str_cat("Raft group ", group, ": damaged on ", node.id(),
+                                                                   "; `sandstore cluster groups` shows its table"));
             }
         }
     }
@@ -45,6 +45,7 @@ std::string RunningCluster::look() {
     members_.assign(members.begin(), members.end());
     homes_ = std::max<size_t>(pool_size(staying_nodes(configuration), kDataPool), 1);
     for (const pb::NodeStatus& node : status->nodes()) addresses_[node.id()] = node.address();
+    feature_level_ = configuration.feature_level();
     leader_ = status->leader_id();
     damaged_state_ = damaged_state_of(*status);
     exposure_ = informed->copies_report().exposure();
@@ -67,8 +68,10 @@ std::vector<Message> RunningCluster::ask(std::vector<Question> questions) {
             answers[i] = request_failed(pb::STATUS_INVALID_ARGUMENT, str_cat("the address of ", node, " is unknown"));
             continue;
         }
-        known.push_back(
-            {address->second, of_leader ? pb::ACTOR_FILES : pb::ACTOR_CHUNKS, std::move(questions[i].request)});
+        const pb::ActorKind actor = of_leader                                 ? pb::ACTOR_FILES
+                                    : questions[i].request->has_check_pages() ? pb::ACTOR_SNAPSHOTS
+                                                                              : pb::ACTOR_CHUNKS;
+        known.push_back({address->second, actor, std::move(questions[i].request), questions[i].group});
         places.push_back(i);
     }
     std::vector<Message> given = calls_.ask_all(std::move(known), timeout_us_);

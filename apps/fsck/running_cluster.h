@@ -10,6 +10,8 @@
 
 namespace sandstore {
 
+using DamagedReplicas = std::map<std::pair<uint32_t, std::string>, std::string>;  // Sentences, by group and node.
+
 class RunningCluster final : public FsckCluster {
  public:
     static constexpr uint64_t kRepairTimeoutUs = 3600ull * 1'000'000;
@@ -25,7 +27,8 @@ class RunningCluster final : public FsckCluster {
     // A sentence about data that has too few nodes or is not spread over failure domains; empty if there is none.
     const std::string& exposure() const { return exposure_; }
     // A sentence for each replica whose node has found its state damaged on disk.
-    const std::vector<std::string>& damaged_state() const { return damaged_state_; }
+    const DamagedReplicas& damaged_state() const { return damaged_state_; }
+    uint32_t feature_level() const { return feature_level_; }
 
     std::vector<Message> ask(std::vector<Question> questions) override;
     void pause(uint64_t microseconds) override { calls_.pause(microseconds); }
@@ -41,7 +44,8 @@ class RunningCluster final : public FsckCluster {
     std::vector<std::string> members_;
     size_t homes_ = 0;
     std::string exposure_;
-    std::vector<std::string> damaged_state_;
+    DamagedReplicas damaged_state_;
+    uint32_t feature_level_ = 0;
     std::map<std::string, std::string> addresses_;  // By node.
     std::string leader_;
 };

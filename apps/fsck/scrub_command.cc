@@ -1,4 +1,4 @@
-// sandstore scrub: whether the chunks and search segments on a disk still match their checksums.
+// sandstore scrub: whether the chunks, pages and search segments on a disk still match their checksums.
 #include <cstdio>
 #include <filesystem>
 #include <map>
@@ -7,6 +7,8 @@
 #include "apps/common/commands.h"
 #include "apps/common/encryption_flags.h"
 #include "apps/common/search_tools.h"
+#include "apps/fsck/offline_replica.h"
+#include "apps/fsck/page_check.h"
 #include "apps/fsck/volume_check.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
@@ -17,7 +19,7 @@ namespace {
 
 constexpr int kScrubIncomplete = 3;
 
-// Only segments need the key. A former key is not accepted, because it would start a key rotation.
+// Only pages and segments need the key. A former key is not accepted, because it would start a key rotation.
 std::vector<FlagGroup> scrub_flags() {
     std::vector<std::string_view> flags = encryption_flags();
     std::erase_if(flags, [](std::string_view flag) { return !flag.starts_with("encryption_key"); });
@@ -29,9 +31,8 @@ const CommandSpec& scrub_spec() {
     static const CommandSpec kSpec = {
         .name = "scrub",
         .summary =
-            "Verify the checksums of all chunks and search segments on a disk. Read-only; needs no running node, and "
-            "an "
-            "encryption key only for segments.",
+            "Verify the checksums of all chunks, metadata pages and search segments on a disk. Read-only; needs no "
+            "running node, and no encryption key for chunks.",
         .usage = "sandstore scrub DIRECTORY",
         .groups = scrub_flags(),
         .positionals_min = 1,
@@ -74,6 +75,39 @@ int scrub_segments(const std::string& directory) {
                       damaged > 0 ? " Run `sandstore fsck` to name their indices and have the replicas rebuilt." : "")
                   .c_str());
     return damaged > 0 ? 1 : problems.empty() ? 0 : kScrubIncomplete;
+}
+
+// Likewise for paged state.
+int scrub_pages(const std::string& path) {
+    const std::vector<uint32_t> groups = paged_groups(path);
+    if (groups.empty()) return 0;
+    OfflineDirectory directory;
+    if (const std::string problem = directory.open_unlocked(path); !problem.empty()) {
+        std::puts(str_cat("Metadata pages were not checked: ", problem).c_str());
+        return kScrubIncomplete;
+    }
+    uint64_t bytes = 0, damaged = 0, skipped = 0;
+    for (const uint32_t group : groups) {
+        const std::string problem = thrown_by([&] {
+            OfflineReplica replica(directory, group);
+            const std::string damage = replica.find_damage();
+            bytes += replica.snapshot().checkpoint().bytes();
+            if (damage.empty()) return;
+            ++damaged;
+            print_loss(
+                label_of(replica.group()),
+                str_cat("damaged (", damage, "); ",
+                        replica.is_only_replica() ? "`sandstore salvage` gives up the damaged part"
+                                                  : "`sandstore fsck --repair` rebuilds it from another replica"));
+            DamagedPages pages = replica.pages();
+            if (replica.is_only_replica()) name_losses(pages, replica.group(), print_loss);
+        });
+        if (!problem.empty()) print_loss(str_cat("Raft group ", group, ": not checked"), problem);
+        skipped += problem.empty() ? 0 : 1;
+    }
+    if (bytes > 0)
+        std::puts(str_cat("Metadata pages: ", format_bytes(bytes), ". Damaged replicas: ", damaged, ".").c_str());
+    return damaged > 0 ? 1 : skipped > 0 ? kScrubIncomplete : 0;
 }
 
 }  // namespace
@@ -124,7 +158,8 @@ int scrub_command(int argc, char** argv) {
                       damaged > 0 ? " The node repairs them when its own scrub or a read reaches them." : "")
                   .c_str());
     const int segments = scrub_segments(directory);
-    return damaged > 0 || segments == 1 ? 1 : skipped > 0 ? kScrubIncomplete : segments;
+    const int pages = scrub_pages(directory);
+    return damaged > 0 || segments == 1 || pages == 1 ? 1 : skipped > 0 ? kScrubIncomplete : std::max(segments, pages);
 }
 
 }  // namespace sandstore

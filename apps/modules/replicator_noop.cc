@@ -4,6 +4,7 @@
 #include "actors/groups/group_actors.h"
 #include "actors/raft/noop_replicator.h"
 #include "apps/common/modules.h"
+#include "apps/node/offline_directory.h"
 #include "runtime/event_runtime.h"
 
 DEFINE_string(replicator, "noop",
@@ -27,6 +28,10 @@ void add_to_node(EventRuntime& runtime, const NodeOptions&) {
 }
 
 }  // namespace
+
+std::string OfflineDirectory::read_log(OfflineLog*) {
+    return "reading the log needs REPLICATOR=raft; this build has noop";
+}
 
 const Module& replicator_module() {
     static const Module kModule = {

@@ -8,6 +8,7 @@
 #include "actors/raft/raft_node.h"
 #include "apps/cluster/cluster_tools.h"
 #include "apps/common/modules.h"
+#include "apps/node/offline_directory.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
 
@@ -72,6 +73,10 @@ void add_to_node(EventRuntime& runtime, const NodeOptions& options) {
 }
 
 }  // namespace
+
+std::string OfflineDirectory::read_log(OfflineLog* log) {
+    return read_raft_log(log);
+}
 
 const Module& replicator_module() {
     static const Module kModule = {

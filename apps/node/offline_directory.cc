@@ -69,7 +69,6 @@ pb::LogRecovered as_message(const RecoveredLog& log) {
 }  // namespace
 
 std::string OfflineDirectory::open(const std::string& path) {
-    path_ = path;
     std::error_code unreadable;
     if (!std::filesystem::exists(std::filesystem::path(path) / kIdentityFile, unreadable)) {
         return str_cat("cannot find ", kIdentityFile, " in ", path, "; --data-dir must be a node's data directory");
@@ -77,8 +76,18 @@ std::string OfflineDirectory::open(const std::string& path) {
     if (const std::optional<std::string> problem = lock_directory(path)) {
         return str_cat(*problem, ": stop the node first");
     }
+    return open_unlocked(path);
+}
+
+std::string OfflineDirectory::open_unlocked(const std::string& path) {
+    path_ = path;
+    std::error_code unreadable;
+    const bool is_encrypted = std::filesystem::exists(std::filesystem::path(path) / kDiskKeysName, unreadable);
     try {
-        files_ = std::make_unique<DiskFiles>(path, nullptr, program_disk_cipher(path));
+        const std::shared_ptr<DiskCipher> cipher = is_encrypted ? program_disk_cipher(path) : nullptr;
+        if (is_encrypted && !cipher)
+            return str_cat(path, " is encrypted; pass the node's key with --encryption-key-file");
+        files_ = std::make_unique<DiskFiles>(path, nullptr, cipher);
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
@@ -94,7 +103,7 @@ std::string OfflineDirectory::open(const std::string& path) {
     return "";
 }
 
-std::string OfflineDirectory::read_log(OfflineLog* found) {
+std::string OfflineDirectory::read_raft_log(OfflineLog* found) {
     pb::StartLog start_log;
     start_log.set_cluster_id(identity_.cluster_id());
     start_log.set_node_id(identity_.node_id());
@@ -102,16 +111,11 @@ std::string OfflineDirectory::read_log(OfflineLog* found) {
     start_log.set_segment_bytes(kSegmentBytesDefault);
     LogRecovery log(start_log);
     if (std::string problem = run_recovery(*files_, &log); !problem.empty()) return problem;
-    pb::StartSnapshots start_snapshots;
-    start_snapshots.set_cluster_id(identity_.cluster_id());
-    start_snapshots.set_node_id(identity_.node_id());
-    start_snapshots.set_directory(std::string(kSnapshotDirectory));
-    SnapshotRecovery snapshots(start_snapshots);
-    if (std::string problem = run_recovery(*files_, &snapshots); !problem.empty()) return problem;
+    std::vector<pb::SnapshotMeta> kept;
+    if (std::string problem = read_snapshots(kSnapshotDirectory, &kept); !problem.empty()) return problem;
 
     const pb::LogRecovered recovered = as_message(log.result());
-    const auto& kept = snapshots.result().kept;
-    const pb::SnapshotMeta* newest = kept.empty() ? nullptr : &kept.front().meta;
+    const pb::SnapshotMeta* newest = kept.empty() ? nullptr : &kept.front();
     if (std::string problem = RaftCore::problem_with(recovered, newest); !problem.empty()) return problem;
     RaftOptions options;
     options.node_id = identity_.node_id();
@@ -125,6 +129,29 @@ std::string OfflineDirectory::read_log(OfflineLog* found) {
     found->last_term = core.terms().last_term();
     found->snapshot_index = newest == nullptr ? 0 : newest->index();
     found->configuration = core.configuration().message();
+    found->entries = log.result().index;
+    return "";
+}
+
+std::string OfflineDirectory::read_entry(const OfflineLog& log, uint64_t index, Record* record) {
+    const EntryPlace& place = log.entries.place(index);
+    DiskCall call;
+    call.read(segment_file(kLogDirectory, place.segment), place.offset, place.bytes);
+    Payload bytes;
+    if (const pb::DiskReply reply = read_only(*files_, call, &bytes); reply.error() != 0)
+        return describe_failure(call.request, reply);
+    RecordReader reader(std::move(bytes));
+    return reader.next(record) && record->index == index ? "" : str_cat("log entry ", index, " is damaged");
+}
+
+std::string OfflineDirectory::read_snapshots(std::string_view folder, std::vector<pb::SnapshotMeta>* found) {
+    pb::StartSnapshots start_snapshots;
+    start_snapshots.set_cluster_id(identity_.cluster_id());
+    start_snapshots.set_node_id(identity_.node_id());
+    start_snapshots.set_directory(std::string(folder));
+    SnapshotRecovery snapshots(start_snapshots);
+    if (std::string problem = run_recovery(*files_, &snapshots); !problem.empty()) return problem;
+    for (const KeptSnapshot& kept : snapshots.result().kept) found->push_back(kept.meta);
     return "";
 }
 

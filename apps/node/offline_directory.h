@@ -7,6 +7,8 @@
 #include <memory>
 #include <string>
 
+#include "actors/log/log_index.h"
+#include "actors/log/record.h"
 #include "messages/cluster.pb.h"
 #include "runtime/disk/disk_files.h"
 
@@ -19,15 +21,21 @@ struct OfflineLog {
     uint64_t last_term = 0;
     uint64_t snapshot_index = 0;
     pb::RaftConfiguration configuration;  // In force: the newest one.
+    LogIndex entries;
 };
 
 class OfflineDirectory {
  public:
     // Empty: it is locked and its identity read. Else why not, and what to do.
     [[nodiscard]] std::string open(const std::string& path);
+    [[nodiscard]] std::string open_unlocked(const std::string& path);  // For reading while the node may be running.
     const pb::Identity& identity() const { return identity_; }
+    DiskFiles& files() { return *files_; }
 
-    [[nodiscard]] std::string read_log(OfflineLog* log);
+    [[nodiscard]] std::string read_log(OfflineLog* log);  // The replicator module defines it.
+    [[nodiscard]] std::string read_entry(const OfflineLog& log, uint64_t index, Record* record);
+    // The intact snapshots in a folder of the directory, newest first.
+    [[nodiscard]] std::string read_snapshots(std::string_view folder, std::vector<pb::SnapshotMeta>* found);
     // Atomically, and durable when it returns.
     [[nodiscard]] std::string write_identity(const pb::Identity& identity);
     // Renames a directory in it, which need not be there; *name is what it is called then, empty when there was none.
@@ -37,6 +45,8 @@ class OfflineDirectory {
     [[nodiscard]] std::string set_replicas_aside(const std::string& founding);
 
  private:
+    std::string read_raft_log(OfflineLog* log);
+
     std::string path_;
     std::unique_ptr<DiskFiles> files_;
     pb::Identity identity_;

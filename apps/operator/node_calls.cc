@@ -57,11 +57,12 @@ std::vector<Message> NodeCalls::ask_all(std::vector<Question> questions, uint64_
     answers->all.resize(questions.size());
     answers->outstanding = questions.size();
     for (size_t i = 0; i < questions.size(); ++i) {
-        inside_->runtime.dispatcher().ask(Address("@" + questions[i].address, questions[i].actor),
-                                          std::move(questions[i].request), timeout_us, [answers, i](Message reply) {
-                                              answers->all[i] = std::move(reply);
-                                              answers->outstanding--;
-                                          });
+        inside_->runtime.dispatcher().ask(
+            Address("@" + questions[i].address, questions[i].actor, questions[i].instance),
+            std::move(questions[i].request), timeout_us, [answers, i](Message reply) {
+                answers->all[i] = std::move(reply);
+                answers->outstanding--;
+            });
     }
     // The requests end by themselves at their deadline.
     inside_->runtime.run_until([&] { return answers->outstanding == 0; }, 2 * timeout_us + 1'000'000);

@@ -40,6 +40,7 @@ class NodeCalls {
         std::string address;  // host:port
         pb::ActorKind actor{};
         Message request;
+        uint32_t instance = 0;
     };
     std::vector<Message> ask_all(std::vector<Question> questions, uint64_t timeout_us);
     const std::string& server() const { return servers_[current_]; }

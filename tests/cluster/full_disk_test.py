@@ -215,10 +215,15 @@ class FullDisk(ClusterTest):
                 self.assertRegex(said.replace("\n", " "), expected)
         # These shards' replicas have to find their leaders first, and a redirect leaves the outcome known.
         # The writes go on for longer than a replica waits for a leader: one that refuses them is not missing.
-        number, until = 0, time.monotonic() + 4
-        while number < 12 or time.monotonic() < until:
+        # The logs return some space when they come to rest, which is then filled again.
+        number, refused, until = 0, 0, time.monotonic() + 4
+        while refused < 12 or time.monotonic() < until:
             number += 1
-            search.refused(429, "cluster_block_exception", "PUT", f"/quiet/_doc/{number}", {})
+            if said := refusal(*search.request("PUT", f"/quiet/_doc/{number}", {})[:2]):
+                self.assertRegex(said, "^429 .*cluster_block_exception")
+                refused += 1
+            else:
+                command("kv", "put", f"more-{number}", value)
         self.assertFalse(command("kv", "del", "first"))
         self.assertFalse(command("fs", "rm", "/0"))
 

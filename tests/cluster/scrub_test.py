@@ -77,7 +77,7 @@ class Scrub(ClusterTest):
                 file.write_bytes(b"")
             return write()
         self.assertIn(b"is damaged on this node", wait_until("a write fails", damage_and_write))
-        self.assertRegex(write(), b"Input/output error.*no further writes")
+        self.assertRegex(write(), b"Input/output error.*is damaged.*`sandstore (fsck|salvage)`")
         cluster.put("/file", b"other groups still work")
 
     def test_page_metrics_include_tables(self):
