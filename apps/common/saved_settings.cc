@@ -49,6 +49,7 @@ ConfigReader saved_config_reader = nullptr;
 Environment saved_root_key;
 
 bool has_own_value(std::string_view flag) {
+    if (flag == "servers" && names_saved_cluster() && flag_source(flag).starts_with("environment")) return false;
     return command_takes_flag(flag) && flag_source(flag) != "default";
 }
 
@@ -104,7 +105,7 @@ SavedCluster read_node_settings(const std::string& path) {
     if (const std::string config = saved.get("config"); !config.empty() && saved_config_reader != nullptr) {
         std::vector<FileSetting> settings;
         if (const std::string problem = saved_config_reader(config, &settings); !problem.empty())
-            throw std::runtime_error(problem);
+            throw std::runtime_error(str_cat(path, ": ", problem, " (--profile=none ignores this file)"));
         for (const FileSetting& setting : settings)
             saved.variables.emplace(variable_of_flag(setting.key), setting.value);
     }
@@ -201,7 +202,10 @@ std::string fill_from_saved_settings(const CommandSpec& spec, const Environment&
         if (saved.path.empty() && servers.empty() && !has_own_value("tls_ca")) warn_of_private_settings(parsed);
         return names_another_cluster(saved, servers) ? "" : apply_saved_cluster(saved, spec);
     } catch (const std::runtime_error& problem) {
-        return problem.what();
+        const bool is_implicit = FLAGS_profile.empty() && FLAGS_settings_file.empty();
+        if (!is_implicit || own_servers(spec, *parsed).empty()) return problem.what();
+        parsed->warnings.push_back(str_cat("sandstore: warning: ignoring the saved settings: ", problem.what()));
+        return "";
     }
 }
 
@@ -210,6 +214,12 @@ std::string fill_from_saved_settings(const CommandSpec& spec, const Environment&
 void enable_saved_settings(ConfigReader read_config) {
     saved_config_reader = read_config;
     flag_hooks().fill_defaults = fill_from_saved_settings;
+}
+
+bool names_saved_cluster() {
+    if (!command_takes_flag("profile") || !command_takes_flag("settings_file")) return false;
+    if (flag_source("profile") == "command line") return !FLAGS_profile.empty() && FLAGS_profile != kNoProfile;
+    return flag_source("settings_file") == "command line" && !FLAGS_settings_file.empty();
 }
 
 bool is_saved_flag(std::string_view flag) {

@@ -19,6 +19,9 @@ void enable_saved_settings(ConfigReader read_config);
 // After parse_flags(): whether the flag's value is a saved one.
 bool is_saved_flag(std::string_view flag);
 
+// After parse_flags(): whether the command line has --profile or --settings-file, which outrank addresses in variables.
+bool names_saved_cluster();
+
 // Returns the process's variables, with the --root-access-key of the node whose settings the command uses.
 Environment environment_with_saved_root_key();
 

@@ -273,6 +273,14 @@ Endpoint::Options foreign_endpoint_from_flags() {
 
 Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
     Endpoint::Options options = configured_endpoint();
+    // The variables may be left from `sandstore env` for another cluster.
+    const bool means_saved = names_saved_cluster() && flag_source("endpoint_url") != "command line";
+    const bool has_aws_profile = !process_environment()["AWS_PROFILE"].empty();
+    if (means_saved && has_cluster_path && (has_aws_profile || !options.url.empty()))
+        throw std::invalid_argument(
+            "s3:// could mean the cluster of --profile or the service of the AWS variables; use --endpoint-url, or "
+            "unset them");
+    if (means_saved && !options.url.empty()) options = {"", {"", "", FLAGS_region}, "", FLAGS_ca_bundle};
     const std::string region = options.who.region;
     const bool prefers_flag = flag_source("access_key") == "command line" && (!has_cluster_path || options.url.empty());
     // A saved key is for the cluster's own service, where local_service() applies it.
@@ -282,7 +290,7 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
         options = {options.url, {key.id, key.secret, region}, "", options.ca_file};
     }
     // A default profile must not divert a command from the cluster, nor change the region of a command that has keys.
-    if (!process_environment()["AWS_PROFILE"].empty() || (!options.url.empty() && options.who.access_key.empty()))
+    if ((has_aws_profile && !means_saved) || (!options.url.empty() && options.who.access_key.empty()))
         apply_aws_profile(&options);
     const bool is_local = options.url.empty();
     if (is_local) {

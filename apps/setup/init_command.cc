@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <ctime>
 
+#include <filesystem>
 #include "actors/cluster/member_record.h"
 #include "apps/common/files.h"
 #include "apps/common/key_flags.h"
@@ -101,6 +102,9 @@ void complete_secrets(NodeInstaller* installer, ClusterSecrets* secrets) {
     }
     std::string error;
     const std::string prefix = installer->path_of("ca");
+    if (const std::string pending = installer->path_of(NodeInstaller::kPendingInit);
+        exists(pending) && exists(prefix + ".key") && !exists(prefix + ".crt"))
+        std::filesystem::rename(pending, prefix + ".crt");
     const int64_t now_s = std::time(nullptr);
     const std::string name = "Sandstore " + installer->settings().get("cluster_id").substr(0, 50);
     const std::optional<Certificate> authority =
@@ -119,6 +123,10 @@ void set_up_first_node(NodeInstaller* installer) {
         throw std::runtime_error(str_cat("this machine was a node of a cluster, according to ", members, ". Restore ",
                                          settings.path(),
                                          ", or for a new cluster move away all files in its directory"));
+    }
+    if (exists(installer->path_of(NodeInstaller::kPendingJoin))) {
+        throw std::runtime_error(str_cat("an interrupted `sandstore join` has left another cluster's keys in ",
+                                         installer->path_of(""), "; run it again, or move them away"));
     }
     ClusterSecrets secrets;
     std::optional<ServerDirectory> server;

@@ -101,6 +101,7 @@ void set_up_further_node(const JoinToken& token, NodeInstaller* installer) {
     const Json::Value grant = grant_from_any_node(token, installer->settings());
     apply_shared_settings(grant["settings"], &installer->settings());
     ClusterSecrets secrets;
+    secrets.are_received = true;
     secrets.authority = {grant["ca_certificate"].asString(), grant["ca_key"].asString()};
     secrets.cluster_key = base64_decode(grant["cluster_key"].asString()).value();
     if (grant.isMember("root_access_key"))

@@ -25,6 +25,7 @@
 namespace sandstore {
 namespace {
 
+constexpr uint64_t kIdReservedUs = 300'000'000;  // Cloned machines have one name, and join before either is a member.
 constexpr uint64_t kJoinStepTimeoutUs = 5'000'000;
 
 // All nodes of a cluster should agree on these.
@@ -110,6 +111,8 @@ class JoinService {
             Json::Value grant = keys();
             grant["settings"] = shared_settings(local);
             audit(guest, {});
+            granted_[request["node_id"].asString()] = {address.substr(0, address.rfind(':') + 1),
+                                                       dispatcher_.wall_us()};
             dispatcher_.logger().write(LogLevel::kInfo, dispatcher_.wall_us(), "access",
                                        "Sent the cluster's keys to a joining node",
                                        {{"joining", guest.subject}, {"from", guest.remote}});
@@ -127,7 +130,11 @@ class JoinService {
             return str_cat("the member ", id, " already has this ", id == node_id ? "--node-id" : "--advertise address",
                            "; choose another, or if that node is lost, first run `sandstore cluster remove ", id, "`");
         }
-        return "";
+        const auto earlier = granted_.find(node_id);
+        if (earlier == granted_.end() || address.starts_with(earlier->second.first) ||
+            dispatcher_.wall_us() - earlier->second.second > kIdReservedUs)
+            return "";
+        return "another host has joined with this --node-id in the last five minutes; choose another";
     }
 
     // Unlike Gatekeeper::note(), this cannot be suppressed by a flood of refusals.
@@ -194,7 +201,8 @@ class JoinService {
     Dispatcher& dispatcher_;
     const Transport& transport_;
     const NodeOptions& options_;
-    const std::shared_ptr<Gatekeeper> keeper_;  // Null without authentication.
+    const std::shared_ptr<Gatekeeper> keeper_;                         // Null without authentication.
+    std::map<std::string, std::pair<std::string, uint64_t>> granted_;  // By node ID: "HOST:" and the wall time.
 };
 
 }  // namespace

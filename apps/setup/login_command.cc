@@ -188,12 +188,20 @@ void log_in(const std::vector<std::string>& arguments) {
         if (address.empty()) members_from_flags();
         const std::string members = address.empty() ? "" : servers_behind(address, ca);
         save_profile(name, has_servers ? flag_value("servers") : members, ca);
+        if (split_servers(members).size() == 1)
+            std::puts("The profile knows only one node. Log in again after you have added others.");
     } else if (FLAGS_login_profile.empty() || !FLAGS_credentials_file.empty() || !exists(profile_path(name + ".env"))) {
         throw std::invalid_argument("name a node of the cluster, or switch to a saved --profile: " + profile_names());
     }
     throw_if_problem(replace_file(profile_path(kCurrentProfileFile), name + "\n", kOwnerOnlyFileMode));
     std::printf("Commands now use the profile %s (%s).\nFor aws, etcdctl and curl: eval \"$(sandstore env)\"\n",
                 name.c_str(), profile_path(name + ".env").c_str());
+    for (const char* variable : {"SANDSTORE_SERVERS", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"}) {
+        if (!process_environment()[variable].empty())
+            std::fprintf(stderr,
+                         "sandstore login: warning: %s is set, and decides where commands without --profile go\n",
+                         variable);
+    }
 }
 
 void log_out(const std::vector<std::string>& /*arguments*/) {

@@ -34,6 +34,7 @@ namespace sandstore {
 namespace {
 
 constexpr const char* kListenFlags[] = {"listen", "http_listen", "s3_listen", "etcd_api_listen", "search_listen"};
+constexpr uint64_t kFreeBytesMin = uint64_t{64} << 20;
 constexpr const char* kServiceName = "sandstore.service";
 
 std::filesystem::path chosen_settings_path() {
@@ -119,7 +120,8 @@ void NodeInstaller::choose_names(const std::string& own_host) {
     if (address->host.empty() || address->host == "0.0.0.0" || address->host == "::") address->host = own_host;
     settings_.set_default("advertise", to_string(*address));
     address = parse_address(settings_.get("advertise"), &error);
-    if (!address) throw std::runtime_error("cannot tell how other nodes reach this machine; set --advertise=HOST:PORT");
+    if (!address || address->host == "0.0.0.0" || address->host == "::")
+        throw std::runtime_error("cannot tell how other nodes reach this machine; set --advertise=HOST:PORT");
     for (const std::string& host : {address->host, name}) {
         if (host.find('.') != std::string::npos && !numeric_address({host, 0})) settings_.add_http_hosts(host);
     }
@@ -146,6 +148,12 @@ void NodeInstaller::check_machine() const {
         throw std::runtime_error(str_cat(error, "; choose another address with --", flag));
     }
     for (const std::string& directory : data_directories()) {
+        std::filesystem::path existing = std::filesystem::absolute(directory);
+        while (!std::filesystem::exists(existing)) existing = existing.parent_path();
+        // A member counts for write quorums, so a full one would stop a cluster of one.
+        if (std::filesystem::space(existing).available < kFreeBytesMin)
+            throw std::runtime_error(
+                str_cat(directory, " has less than 64 MiB free; free some space, or choose another directory"));
         struct stat facts {};
         if (service_ && holds_data(directory) && ::stat(directory.c_str(), &facts) == 0 &&
             facts.st_uid != service_->uid) {
@@ -198,6 +206,8 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
     const std::string logs = is_default_ && geteuid() == 0 ? "/var/log/sandstore" : path_of("log");
     make_directory(logs);
     settings_.set_default("audit_file", logs + "/audit");
+    const std::string pending = path_of(secrets.are_received ? kPendingJoin : kPendingInit);
+    throw_if_problem(replace_file(pending, secrets.authority.certificate, 0644));
     for (const KeyFile& file : files) {
         if (!exists(file.path))
             throw_if_problem(file.flag == "tls_ca" ? replace_file(file.path, file.content, 0644)
@@ -210,6 +220,21 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
     settings_.set("members_file", path_of("node/members"));
     if (has_systemd_) allow_data_directories();
     write_settings();
+    std::filesystem::remove(pending);
+}
+
+bool NodeInstaller::replace_lost_certificate() {
+    const std::string prefix = path_of("node/" + settings_.get("node_id"));
+    std::string error;
+    if (settings_.get("tls_cert") != prefix + ".crt" ||
+        (exists(prefix + ".crt") && std::filesystem::file_size(prefix + ".crt") > 0))
+        return false;
+    const std::optional<Certificate> authority = read_certificate(path_of("ca"), &error);
+    if (!authority) throw std::runtime_error(str_cat("cannot replace ", prefix, ".crt: ", error));
+    for (const char* extension : {".key", ".crt"}) std::filesystem::remove(prefix + extension);
+    write_certificate_of_node(*authority);
+    std::printf("Replaced the lost certificate %s.crt.\n", prefix.c_str());
+    return true;
 }
 
 void NodeInstaller::write_certificate_of_node(const Certificate& authority) {
@@ -260,8 +285,8 @@ void NodeInstaller::write_settings() const {
                 settings_.get("advertise").c_str(), settings_.get("cluster_id").c_str(), path.c_str());
 }
 
-bool NodeInstaller::start() const {
-    if (settings_.is_complete()) {
+bool NodeInstaller::start() {
+    if (settings_.is_complete() && !replace_lost_certificate()) {
         std::printf("%s is already set up for the cluster %s. Nothing was changed.\n", settings_.get("node_id").c_str(),
                     settings_.get("cluster_id").c_str());
     }

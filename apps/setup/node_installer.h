@@ -19,10 +19,15 @@ struct ClusterSecrets {
     Certificate authority;
     std::string cluster_key;  // The bytes of its file.
     std::optional<AccessKey> root;
+    bool are_received = false;  // From a cluster that exists.
 };
 
 class NodeInstaller {
  public:
+    // While install() is unfinished, one of these files holds the CA's certificate.
+    static constexpr std::string_view kPendingInit = "init.pending";
+    static constexpr std::string_view kPendingJoin = "join.pending";
+
     // After parse_flags(). Creates the directory of the settings file, and locks it against a second such command.
     NodeInstaller();
 
@@ -37,7 +42,7 @@ class NodeInstaller {
     void install(const ClusterSecrets& secrets);
 
     // Starts the service and waits until the node is ready, or else prints how to start it. Returns whether it runs.
-    bool start() const;
+    bool start();
     std::string command(std::string_view words) const;  // For the user to type on this machine.
     // Runs this program with the node's settings, and returns its output.
     std::optional<std::string> run_on_node(std::vector<std::string> words) const;
@@ -47,6 +52,7 @@ class NodeInstaller {
     void give_to_service(const std::string& path) const;
     void make_directory(const std::string& path) const;
     void write_certificate_of_node(const Certificate& authority);
+    bool replace_lost_certificate();
     void write_settings() const;
     void allow_data_directories() const;
 

@@ -209,6 +209,9 @@ std::vector<std::string> certificate_hosts(const std::string& advertise, const s
         // A pattern for browsers, such as .example.com, is no name, and must not make the renewal fail.
         if (is_cluster_name(host) || numeric_address({host, 0})) hosts.push_back(host);
     }
+    for (const std::string& domain : split_servers(command_takes_flag("s3_domain") ? flag_value("s3_domain") : "")) {
+        if (is_cluster_name(domain)) hosts.insert(hosts.end(), {domain, "*." + domain});
+    }
     return hosts;
 }
 

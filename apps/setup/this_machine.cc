@@ -73,7 +73,7 @@ std::string own_address_towards(const HostPort& server) {
     for (const HostPort& resolved : url.resolve(&ignored)) {
         SocketAddress address = numeric_address(resolved).value_or(SocketAddress());
         const FileDescriptor probe(::socket(address.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-        if (::connect(probe.number(), address.get(), address.length) == 0 &&
+        if (probe.number() >= 0 && ::connect(probe.number(), address.get(), address.length) == 0 &&
             ::getsockname(probe.number(), reinterpret_cast<sockaddr*>(&address.storage), &address.length) == 0) {
             return numeric_host(address.get());
         }

@@ -267,7 +267,10 @@ std::optional<Certificate> sign_node_key(const Certificate& authority, std::stri
         if (name != node_id && std::find(names.begin(), names.end(), name) == names.end()) names.push_back(name);
     };
     for (const std::string& host : hosts) {
-        if (!is_host(host)) {
+        // A wildcard beside its domain serves buckets as host names. Peers compare node IDs literally.
+        const bool is_wildcard =
+            host.starts_with("*.") && (host.substr(2) == node_id || std::ranges::count(hosts, host.substr(2)) > 0);
+        if (!is_host(is_wildcard ? host.substr(2) : host)) {
             *error = str_cat("\"", host, "\" is neither a host name nor an IP address");
             return std::nullopt;
         }

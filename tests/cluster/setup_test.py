@@ -36,6 +36,20 @@ class Init(SetupTest):
         output_of(host.set_up("init"))
         self.assertLessEqual(before.items(), host.files().items())
 
+    def test_it_completes_an_interrupted_run_and_replaces_a_lost_certificate(self):
+        host = self.host("first")
+        self.assert_fails(host.set_up("init", "--advertise=0.0.0.0:8080"), "set --advertise")
+        output_of(host.set_up("init"))
+        host.settings.write_text("SANDSTORE_S3_DOMAIN=s3.test\n")
+        (host.etc / "ca.crt").rename(host.etc / "join.pending")
+        self.assert_fails(host.set_up("init"), "interrupted `sandstore join`")
+        (host.etc / "join.pending").rename(host.etc / "init.pending")
+        output_of(host.set_up("init"))
+        (host.etc / "node/first.crt").write_text("")
+        self.assertIn("Replaced the lost certificate", output_of(host.set_up("init")))
+        host.serve()
+        self.assertIn("*.s3.test", run([SANDSTORE, "cert", "show", host.etc / "node/first.crt"], text=True).stdout)
+
     def test_it_leaves_data_keys_and_manual_settings_alone(self):
         for number, (path, text, why) in enumerate([
                 ("data/precious", "bytes", "is not empty"), ("etc/ca.key", "key", "provide both files or neither"),
@@ -83,6 +97,8 @@ class Join(SetupTest):
 
         output_of(second.set_up("join", f"{secret}@127.0.0.1:{free_port()},{address}"))
         self.assertIn("store.test", run([SANDSTORE, "cert", "show", second.etc / "node/second.crt"], text=True).stdout)
+        clone = ["--node-id=second", f"--advertise=127.0.0.2:{free_port()}"]
+        self.assert_fails(self.host("clone").set_up("join", token, *clone), "another host has joined")
         before = second.files()
         self.assertIn("Nothing was changed", output_of(second.set_up("join", expired)))
         self.assertEqual(second.files(), before)
@@ -254,6 +270,9 @@ class FindingTheCluster(SetupTest):
             output_of(self.ask(*words.split()))
         self.assert_fails(self.ask("s3", "ls", f"--endpoint-url=http://127.0.0.1:{free_port()}"), "no credentials")
         self.assert_fails(self.ask("status", "--profile=missing"), "does not exist")
+        stale = f"127.0.0.1:{free_port()}"
+        self.assertIn("bucket", output_of(self.ask("ls", "s3://", "--profile=default", SANDSTORE_SERVERS=stale,
+                                                   AWS_ENDPOINT_URL=f"http://{stale}", AWS_ACCESS_KEY_ID="other")))
         script = 'eval "$("$0" env)"; "$0" s3 ls; etcdctl --command-timeout=1m --dial-timeout=1m put key value'
         self.assertRegex(output_of(self.ask("-ec", script, SANDSTORE, program="sh")), "bucket\nOK")
 
