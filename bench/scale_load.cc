@@ -2,11 +2,13 @@
 //
 //   scale_load HOST:PORT,... rows|files fill|verify FIRST END     creates or checks these items, in thousands
 //   scale_load HOST:PORT,... rows|files read|write END COUNT      reads or changes random items below END thousand
+//   scale_load HOST:PORT,... rows scatter FIRST END               creates rows with random keys and values
 //
-// Each thousand has a key prefix or directory of its own, at a random place in the key order.
+// Otherwise each thousand has a key prefix or directory of its own, at a random place in the key order.
 #include <cstdio>
 #include <cstdlib>
 
+#include <map>
 #include "client/table.h"
 #include "runtime/check.h"
 #include "runtime/event_runtime.h"
@@ -49,6 +51,25 @@ void fill_rows(Table& table, uint64_t block) {
         row->set_value(value_of(item));
     }
     checked(table.change(std::move(rows)));
+}
+
+void scatter_rows(Table& table, uint64_t block) {
+    std::map<std::string, std::string> sorted;
+    RandomStream dice(block, 1);
+    while (sorted.size() < kBlockItems) {
+        std::string& value = sorted[prefix_of(dice.below(UINT64_MAX)) + "row"];
+        while (value.size() < kRowValueBytes) value += static_cast<char>(dice.below(256));
+    }
+    std::map<char, pb::ChangeRows> batches;  // Few of them span two ranges.
+    for (const auto& [key, value] : sorted) {
+        pb::TableRow* row = batches[key.front()].add_changes()->mutable_put();
+        row->set_key(key);
+        row->set_value(value);
+    }
+    for (const auto& [digit, batch] : batches) {
+        if (table.change(batch).ok()) continue;
+        for (const auto& change : batch.changes()) checked(table.put(change.put().key(), change.put().value()));
+    }
 }
 
 void verify_rows(Table& table, uint64_t block) {
@@ -128,12 +149,14 @@ void run(std::string_view servers, bool of_rows, std::string_view action, uint64
         }
         return;
     }
-    if (of_rows && action == "fill") {
+    if (of_rows && action != "verify") {
         const ClientStatus made = table.make();
         SANDSTORE_CHECK(made.ok() || made.code == pb::STATUS_EEXIST, made.text());
     }
     for (uint64_t block = first; block < second; ++block) {
-        if (action == "fill") {
+        if (action == "scatter") {
+            scatter_rows(table, block);
+        } else if (action == "fill") {
             of_rows ? fill_rows(table, block) : fill_files(client, block);
         } else {
             of_rows ? verify_rows(table, block) : verify_files(client, block);
@@ -146,7 +169,7 @@ void run(std::string_view servers, bool of_rows, std::string_view action, uint64
 
 int main(int count, char** words) {
     if (count != 6) {
-        std::fputs("usage: scale_load HOST:PORT,... rows|files fill|verify|read|write NUMBER NUMBER\n", stderr);
+        std::fputs("usage: scale_load HOST:PORT,... rows|files fill|scatter|verify|read|write NUMBER NUMBER\n", stderr);
         return 2;
     }
     sandstore::run(words[1], std::string_view(words[2]) == "rows", words[3], std::strtoull(words[4], nullptr, 10),

@@ -31,7 +31,7 @@ KINDS = {
     "get": ("get by id", 0),
 }
 WORKLOADS = {INDEXING: (INDEXING, 2), **{kind: (f"{text} (`{kind}`)", least) for kind, (text, least) in KINDS.items()}}
-RESOURCE_TARGETS = {PEAK_MEMORY: 0.25, INDEX_SIZE: 0.8, RESTART: 0.1}
+RESOURCE_TARGETS = {PEAK_MEMORY: 0.25, INDEX_SIZE: 0.8, DIRECTORY_SIZE: 1.0, RESTART: 0.1}
 
 
 @dataclass

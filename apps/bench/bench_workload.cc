@@ -159,13 +159,13 @@ class RowsWorkload final : public BenchWorkload {
         }
         pb::Mutation mutation;
         pb::TableRow* row = mutation.mutable_change_rows()->add_changes()->mutable_put();
-        row->set_key(key_of((client + counter_++) % kBenchRows));
+        row->set_key(key_of(client + counter_++));
         row->set_value(value_);
         return {0, value_.size(), message_of(std::move(mutation))};
     }
 
  private:
-    static std::string key_of(uint64_t number) { return str_cat("row-", number); }
+    static std::string key_of(uint64_t number) { return str_cat("row-", number % kBenchRows); }
 
     const std::string value_;
     const bool writes_;
