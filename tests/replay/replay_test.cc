@@ -165,7 +165,8 @@ TEST(Replay, a_cut_off_trace_replays_up_to_the_cut) {
 
 TEST(Replay, a_damaged_trace_is_reported_by_offset) {
     std::string bytes = read_all(golden("writes"));
-    bytes[bytes.size() / 2] = static_cast<char>(bytes[bytes.size() / 2] ^ 0x20);
+    char& byte = bytes[bytes.size() / 8 * 7];  // Behind the header, which has the schema of all messages.
+    byte = static_cast<char>(byte ^ 0x20);
     const Scratch scratch(bytes);
     const ReplayResult result = replay(scratch.path(), replayables()[0]);
     EXPECT_TRUE(result.damaged);

@@ -87,7 +87,7 @@ class Setup(unittest.TestCase):
         self.assertIn("chromium", self.packages)
         self.setup("--long")
         self.assertEqual(self.packages, {"postgresql", "unicode-data", "liblucene8-java", "libnet-domain-tld-perl",
-                                         "tzdata"})
+                                         "tzdata", "libacl1-dev"})
 
     def test_default_clang_replaces_clang_16(self):
         self.system(DEBIAN_13, {"clang-16": None, "lld-16": None, "clang": "1:19.0-63", "lld": "1:19.0-63"})
