@@ -143,8 +143,8 @@ class FrameDecoder {
     Memory payload_;
     size_t payload_capacity_ = 0;
     size_t payload_size_ = 0;
-    uint32_t payload_crc_ = 0;          // Of what has arrived.
-    std::vector<uint32_t> block_crcs_;  // Of its whole blocks, which payload_crc_ covers until the end.
+    uint32_t payload_crc_ = 0;          // Set when the payload is complete.
+    std::vector<uint32_t> block_crcs_;  // Of its whole blocks.
     size_t memory_wanted_ = 0;
     MemoryCharge charge_;  // For a large frame, or one that nobody waits for.
 
