@@ -67,7 +67,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
         std::string address;
         std::unique_ptr<Link> control;
         std::unique_ptr<Link> bulk;
-        std::unique_ptr<Link> requests;  // Null unless the peer knows it. While it is down, `bulk` stands in.
+        std::unique_ptr<Link> requests;  // Null unless the peer supports it. `bulk` is the fallback.
         uint64_t inbound_bulk = 0;       // Number of the connection that the peer's own bulk comes over; 0: none.
         uint64_t inbound_requests = 0;   // Likewise.
     };

@@ -46,7 +46,7 @@ void MountRun::resized_under_readers() {
     two_->close(reader);
 }
 
-// The source of a move is removed twice while a program has it open, and then for good.
+// The source of a move is removed twice while a program has it open, and then permanently.
 void MountRun::moved_under_writer() {
     const std::string path = new_name();
     std::string content;
