@@ -132,7 +132,7 @@ class LocalStorage final : public BackupStorage {
     int write(const std::string& name, const Payload& bytes) override {
         LocalUpload file(address_of(name));
         for (const Payload::Piece& piece : bytes.pieces()) file.append(piece.bytes);
-        return file.rename();
+        return ignores_syncfs(prefix_) ? file.commit() : file.rename();
     }
 
     int remove(const std::string& name) override { return ::unlink(address_of(name).c_str()) == 0 ? 0 : errno; }

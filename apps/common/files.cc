@@ -1,8 +1,10 @@
 #include "apps/common/files.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -36,6 +38,11 @@ int sync_directory_of(const std::string& path) {
     const int error = fsync(descriptor) == 0 ? 0 : errno;
     ::close(descriptor);
     return error;
+}
+
+bool ignores_syncfs(const std::string& path) {
+    struct statfs facts {};
+    return ::statfs(path.c_str(), &facts) != 0 || facts.f_type == FUSE_SUPER_MAGIC;
 }
 
 int make_directories(const std::string& path) {

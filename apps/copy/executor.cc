@@ -63,17 +63,28 @@ class CopyExecutor {
         for_each(std::move(batch), &CopyExecutor::perform);
         if (copier_ != nullptr) copier_->end_copies();
         for_each(std::exchange(retries_, {}), &CopyExecutor::copy_content);
-        std::set<uint64_t> flushed;  // Devices.
-        for (const CopyStep& step : copied_) {
-            const CopyEnd directory = job_.to.at(step.name).parent();
-            if (directory.is_local() && flushed.insert(directory.find().device).second) files_->flush(directory.path);
-        }
+        flush_directories();
         for_each(std::exchange(copied_, {}), &CopyExecutor::remove_source);
         if (!removed_.empty()) await_mounts();
         std::set<std::string> directories;
         for (const CopyStep& step : removed_) directories.insert(job_.from.at(step.name).parent().path);
         for_each(std::exchange(removed_, {}), &CopyExecutor::confirm_move);
         for (const std::string& directory : directories) job_.from.tree->prune(directory);
+    }
+
+    void flush_directories() {
+        std::set<uint64_t> flushed;  // Devices.
+        partly_flushed_.clear();
+        for (const CopyStep& step : copied_) {
+            const CopyEnd directory = job_.to.at(step.name).parent();
+            if (!directory.is_local() || partly_flushed_.contains(directory.path)) continue;
+            const uint64_t device = directory.find().device;
+            if (flushed.contains(device) || files_->flush(directory.path)) {
+                flushed.insert(device);
+            } else {
+                partly_flushed_.insert(directory.path);
+            }
+        }
     }
 
     void await_mounts() {
@@ -329,6 +340,7 @@ class CopyExecutor {
             lock = std::unique_lock(inode_locks_[file.source.inode % inode_locks_.size()]);
             if (file.from.is_bucket()) file.source.etag = file.from.find().etag;
         }
+        if (file.source.is_file() && partly_flushed_.contains(file.to.parent().path)) files_->flush(file.to.path);
         if (file.source.is_file() && !copier_->have_same_content(file))
             throw PathError(file.from.path, "the copy differs from its source, so the source was not deleted");
         check_has_no_writer(file);
@@ -407,6 +419,7 @@ class CopyExecutor {
     Steps copied_;   // Of this batch of a move. Guarded by `mutex_`.
     Steps removed_;  // Likewise: those that may return.
     bool has_silent_mount_ = false;
+    std::set<std::string> partly_flushed_;  // Directories of this batch whose files each need their own flush.
 
     // Only jobs without a bucket change the following, and they have one thread.
     Steps retries_;

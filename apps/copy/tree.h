@@ -122,7 +122,8 @@ class FileTree : public Tree {
     virtual void set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) = 0;
     virtual ExtendedAttributes read_attributes(const std::string& path) = 0;  // See is_copied_attribute().
     virtual ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) = 0;
-    virtual void flush(const std::string& /*path*/) {}  // Makes all writes to the file system of `path` durable.
+    // Makes the file or directory durable. Returns true if all other writes to its file system are now durable too.
+    virtual bool flush(const std::string& /*path*/) { return true; }
 };
 
 // The cluster's files, which mounts and directory buckets can lead to as well.

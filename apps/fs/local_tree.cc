@@ -12,6 +12,7 @@
 #include <system_error>
 
 #include "actors/fs/move_names.h"
+#include "apps/common/files.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/mounted_path.h"
 #include "runtime/event_runtime.h"
@@ -150,9 +151,11 @@ class LocalTree final : public FileTree {
         throw_unless(::utimensat(AT_FDCWD, path.c_str(), times, 0) == 0, path);
     }
 
-    void flush(const std::string& path) override {
+    bool flush(const std::string& path) override {
         const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
-        throw_unless(file && ::syncfs(fileno(file.get())) == 0, path);
+        const bool syncs_all = !ignores_syncfs(path);
+        throw_unless(file && (syncs_all ? ::syncfs : ::fdatasync)(fileno(file.get())) == 0, path);
+        return syncs_all;
     }
 
     ExtendedAttributes read_attributes(const std::string& path) override {
