@@ -27,6 +27,23 @@ void HeldLocks::set(const pb::Lock& lock) {
     ranges_ = std::move(ranges);
 }
 
+pb::LockType HeldLocks::type_at(uint64_t offset) const {
+    const auto found = std::ranges::upper_bound(ranges_, offset, {}, &Range::end);
+    return found != ranges_.end() && found->begin <= offset ? found->type : pb::LOCK_TYPE_NONE;
+}
+
+bool HeldLocks::is_exclusion_ended_by(const pb::Lock& lock) const {
+    const Range changed = range_of(lock);
+    return changed.type != pb::LOCK_TYPE_WRITE && std::ranges::any_of(ranges_, [&changed](const Range& held) {
+               return held.type == pb::LOCK_TYPE_WRITE && held.begin < changed.end && changed.begin < held.end;
+           });
+}
+
+bool HeldLocks::covers(const pb::Lock& lock, uint64_t offset) {
+    const Range range = range_of(lock);
+    return range.begin <= offset && offset < range.end;
+}
+
 std::vector<pb::Lock> HeldLocks::undo(const pb::Lock& lock) const {
     const Range changed = range_of(lock);
     std::vector<pb::Lock> requests;

@@ -15,6 +15,9 @@ class HeldLocks {
     // Returns the requests that undo `lock` if it has been applied on top of what is held.
     std::vector<pb::Lock> undo(const pb::Lock& lock) const;
     bool empty() const { return ranges_.empty(); }
+    pb::LockType type_at(uint64_t offset) const;
+    bool is_exclusion_ended_by(const pb::Lock& lock) const;  // Whether it releases or downgrades a write lock.
+    static bool covers(const pb::Lock& lock, uint64_t offset);
 
  private:
     struct Range {

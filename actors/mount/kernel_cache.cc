@@ -63,7 +63,9 @@ void KernelCache::add_lookup(const EntryName& name, uint64_t inode) {
 
 void KernelCache::link(const EntryName& name, uint64_t inode) {
     remove_entry(name);
-    nodes_.at(inode).entries.push_back(entries_.emplace(name, inode).first);
+    Node& node = nodes_.at(inode);
+    node.entries.push_back(entries_.emplace(name, inode).first);
+    node.last_name = name;
 }
 
 void KernelCache::add_attributes(const pb::Attributes& attributes, bool is_current) {
@@ -138,6 +140,12 @@ std::string KernelCache::path_of(uint64_t inode) const {
         inode = name.first;
     }
     return path;
+}
+
+const EntryName& KernelCache::last_name_of(uint64_t inode) const {
+    static const EntryName kNameless;
+    const auto found = nodes_.find(inode);
+    return found == nodes_.end() ? kNameless : found->second.last_name;
 }
 
 bool KernelCache::has_permissions_of(const pb::Attributes& attributes) const {

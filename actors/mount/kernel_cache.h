@@ -60,6 +60,8 @@ class KernelCache {
     bool knows_only_root() const { return nodes_.size() == 1; }
     uint64_t inode_at(const EntryName& name) const;  // 0: the entry is not cached.
     std::string path_of(uint64_t inode) const;       // From the root, by cached entries. Empty if there is none.
+    // The name under which the kernel last found the inode, even if that entry was invalidated since. May be empty.
+    const EntryName& last_name_of(uint64_t inode) const;
     bool has_permissions_of(const pb::Attributes& attributes) const;  // It was last given this mode and owner.
     bool has_no_extended_attributes(uint64_t inode) const;
     bool may_be_directory(uint64_t inode) const;
@@ -115,6 +117,7 @@ class KernelCache {
     using Entries = std::map<EntryName, uint64_t>;
     struct Node {
         std::vector<Entries::iterator> entries;
+        EntryName last_name;
         uint64_t lookups = 0;
         uint64_t invalidation = 0;  // The latest one.
         uint64_t size = 0;          // This and the next four as the kernel was last given them.

@@ -183,8 +183,10 @@ void MountAttributes::send_change(const Call& call, pb::Mutation mutation, Then 
     if (mutation.has_remove_file()) mutation.mutable_remove_file()->set_keep_us(mount_.settings.trash_us());
     if (mutation.has_remove_directory()) mutation.mutable_remove_directory()->set_keep_us(mount_.settings.trash_us());
     mark_move(call, &mutation);
-    if (changes_content(mutation)) {
-        const uint64_t inode = inode_changed_by(mutation);
+    // Removing a journal commits a transaction.
+    const uint64_t database = mount_.locks.locked_database_of(name_of(mutation.remove_file().at()));
+    if (changes_content(mutation) || database != 0) {
+        const uint64_t inode = database != 0 ? database : inode_changed_by(mutation);
         if (mount_.locks.is_fenced_off(inode, call.handle)) {
             pb::MutationResult refused;
             *refused.mutable_status() = lost_lock_status();

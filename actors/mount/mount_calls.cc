@@ -82,6 +82,7 @@ void MountCalls::dispatch(const Call& call, Message message, Context& context) {
         case pb::KernelCall::kFlush:
             return mount_.writes.flush(call, request.flush(), context);
         case pb::KernelCall::kSync:
+            if (request.sync().all_files()) return mount_.writes.sync_all(call, context);
             return mount_.writes.sync(call, request.sync().handle(), context);
         case pb::KernelCall::kClose:
             return mount_.files.close(call, request.close(), context);

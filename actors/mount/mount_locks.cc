@@ -120,10 +120,9 @@ void MountLocks::run_lock_steps(uint64_t inode, Context& context) {
     locks.is_busy = true;
     const LockStep step = std::move(locks.steps.front());
     locks.steps.pop_front();
-    // The next holder sees what was written under the lock.
     if (step.kind == LockStep::Kind::kRelease && planted("unlock-before-store")) return send_lock_step(step, context);
-    mount_.writes.after_stored(
-        inode, [this, step](Context& turn) { send_lock_step(step, turn); }, context);
+    store_before(
+        step, [this, step](Context& turn) { send_lock_step(step, turn); }, context);
 }
 
 void MountLocks::end_lock_step(const LockStep& step, Context& context) {
@@ -164,6 +163,11 @@ void MountLocks::send_lock_step(LockStep step, Context& context) {
     const bool acquires = step.kind == LockStep::Kind::kAcquire;
     // An owner that has lost a lock may act on what it read under it, so it gets no other before it has unlocked.
     if (acquires && owner.is_lost) mount_.calls.answer(step.call, lost_lock_status(), context);
+    if (acquires && !mount_.calls.has_ended(step.call)) {
+        const Admission admission = admit_to_memory(step, context);
+        step.is_probe = admission == Admission::kIfAlone;
+        if (admission == Admission::kRefused) mount_.calls.answer(step.call, make_status(pb::STATUS_EAGAIN), context);
+    }
     if (acquires && mount_.calls.has_ended(step.call)) {
         if (step.has_waited) undo_lock(step.lock);
         return end_lock_step(step, context);
@@ -178,12 +182,17 @@ void MountLocks::send_lock_step(LockStep step, Context& context) {
     if (!mount_.registration.is_registered()) {
         return mount_.registration.after_renewal([this, step](Context& turn) { send_lock_step(step, turn); }, context);
     }
+    request_lock(std::move(step), context);
+}
+
+void MountLocks::request_lock(LockStep step, Context& context) {
     pb::Mutation mutation;
     if (step.kind == LockStep::Kind::kCancel) {
         mutation.mutable_lock_file()->set_stop_waiting(step.waiting);
     } else {
         *mutation.mutable_lock_file()->mutable_lock() = step.lock;
-        mutation.mutable_lock_file()->set_wait(step.wait);
+        mutation.mutable_lock_file()->set_wait(step.wait && !step.is_probe);
+        if (step.is_probe) mutation.mutable_lock_file()->mutable_lock()->set_type(pb::LOCK_TYPE_WRITE);
     }
     const auto answered = [this, step = std::move(step), registration = mount_.registration.epoch()](
                               const Message& reply, Context& turn) { on_lock_reply(step, registration, reply, turn); };
@@ -205,8 +214,17 @@ void MountLocks::on_lock_reply(LockStep step, uint64_t registration, const Messa
     if (step.kind == LockStep::Kind::kRestore && status.code() == pb::STATUS_EAGAIN) {
         locks_.at(step.lock.inode()).owners[{step.lock.owner(), step.lock.whole_file()}].is_lost = true;
     }
-    if (acquires && !is_done) mount_.calls.answer(step.call, status, context);
+    if (acquires && !is_done) {
+        if (status.code() == pb::STATUS_EAGAIN && !mount_.calls.has_ended(step.call)) note_conflict(step);
+        if (step.has_waited) undo_lock(step.lock);
+        mount_.calls.answer(step.call, status, context);
+    }
     if (!acquires || !is_done) return end_lock_step(step, context);
+    if (std::exchange(step.is_probe, false)) {
+        step.has_waited = true;
+        return registration == mount_.registration.epoch() ? request_lock(std::move(step), context)
+                                                           : send_lock_step(std::move(step), context);
+    }
     const uint64_t waiting = reply->mutation_result().waiting();
     if (waiting == 0) return on_lock_granted(step, registration, reply->mutation_result().index(), context);
     step.has_waited = true;
@@ -264,31 +282,23 @@ void MountLocks::on_lock_granted(const LockStep& step, uint64_t registration, ui
 
 // --- Fencing ---------------------------------------------------------------------------------------------------------
 
-void MountLocks::lose_locks(uint64_t inode, Context& context) {
-    const auto locks = locks_.find(inode);
-    if (locks == locks_.end() || planted("lost-lock-unnoticed")) return;
-    bool was_locked = false;
-    for (auto& [key, owner] : locks->second.owners) {
-        owner.is_lost = !owner.held.empty();
-        was_locked = was_locked || owner.is_lost;
-    }
-    if (!was_locked || !mount_.writes.is_dirty(inode)) return;
-    mount_.writes.fail_writes(inode, lost_lock_status(), context);
-    mount_.writes.continue_storing(inode, context);
-}
-
 bool MountLocks::needs_fence(uint64_t inode) const {
-    const auto locks = locks_.find(inode);
-    const auto is_holding = [](const auto& owner) { return !owner.second.held.empty(); };
-    return mount_.watch.feature_level() >= kFencingLevel && locks != locks_.end() &&
-           std::ranges::any_of(locks->second.owners, is_holding);
+    const auto is_locked = [this](uint64_t file) {
+        const auto locks = locks_.find(file);
+        const auto is_holding = [](const auto& owner) { return !owner.second.held.empty(); };
+        return locks != locks_.end() && std::ranges::any_of(locks->second.owners, is_holding);
+    };
+    return mount_.watch.feature_level() >= kFencingLevel &&
+           (is_locked(inode) || is_locked(locked_database_of(mount_.kernel.last_name_of(inode))));
 }
 
 // The whole file is fenced off, because a program can write through another descriptor than the one that it locked.
 bool MountLocks::is_fenced_off(uint64_t inode, uint64_t handle) const {
+    const auto is_lost = [](const auto& owner) { return owner.second.is_lost; };
+    const uint64_t database = locked_database_of(mount_.kernel.last_name_of(inode));
+    if (database != 0 && std::ranges::any_of(locks_.at(database).owners, is_lost)) return true;
     const auto locks = locks_.find(inode);
     if (locks == locks_.end()) return false;
-    const auto is_lost = [](const auto& owner) { return owner.second.is_lost; };
     const auto holds_new_lock = [handle](const auto& owner) {
         return owner.second.handle == handle && !owner.second.is_lost && !owner.second.held.empty();
     };
@@ -304,10 +314,19 @@ bool MountLocks::has_lost_lock(uint64_t inode, uint64_t handle) const {
 }
 
 void MountLocks::lose_all_locks(Context& context) {
-    std::vector<uint64_t> locked;
-    locked.reserve(locks_.size());
-    for (const auto& [inode, locks] : locks_) locked.push_back(inode);
-    for (const uint64_t inode : locked) lose_locks(inode, context);
+    if (planted("lost-lock-unnoticed")) return;
+    for (auto& [inode, locks] : locks_) {
+        for (auto& [key, owner] : locks.owners) owner.is_lost = !owner.held.empty();
+    }
+    std::vector<uint64_t> fenced;
+    for (const auto& [inode, file] : mount_.files.all()) {
+        if (is_fenced_off(inode, 0)) fenced.push_back(inode);
+    }
+    for (const uint64_t inode : fenced) {
+        if (!mount_.writes.is_dirty(inode)) continue;
+        mount_.writes.fail_writes(inode, lost_lock_status(), context);
+        mount_.writes.continue_storing(inode, context);
+    }
 }
 
 }  // namespace sandstore

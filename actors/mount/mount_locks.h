@@ -19,6 +19,8 @@ class MountLocks : public MountPart {
     void unlock_all(uint64_t inode, OwnerKey owner, uint64_t handle, Next next, Context& context);
     void end_waits(const pb::Changes& changes, Context& context);
     bool cancel_wait(uint64_t call, Context& context);
+    // The locked database whose journal or log has this name, or 0. Such a file is fenced with its database.
+    uint64_t locked_database_of(const EntryName& name) const;
     bool needs_fence(uint64_t inode) const;
     // Whether a lock on the file was lost, and the handle has not taken a new one.
     bool is_fenced_off(uint64_t inode, uint64_t handle) const;
@@ -43,6 +45,7 @@ class MountLocks : public MountPart {
         uint64_t waiting = 0;     // kCancel: the cluster's number of the wait.
         bool has_waited = false;  // kAcquire: the cluster may have granted the lock already.
         bool has_renewed = false;
+        bool is_probe = false;       // kAcquire: the shared lock is first taken exclusively, for Admission::kIfAlone.
         uint64_t closed_handle = 0;  // kRelease: see unlock_all().
         Next done;                   // kRelease.
     };
@@ -53,17 +56,25 @@ class MountLocks : public MountPart {
         bool is_busy = false;
     };
 
+    enum class Admission : uint8_t { kGranted, kIfAlone, kRefused };
+
+    void store_before(const LockStep& step, const Next& next, Context& context);
+    Admission admit_to_memory(const LockStep& step, Context& context);
+    void note_conflict(const LockStep& step);
+    bool is_held_here(const pb::Lock& presence) const;
+
     void add_lock_step(LockStep step, Context& context);
     void run_lock_steps(uint64_t inode, Context& context);
     void send_lock_step(LockStep step, Context& context);
+    void request_lock(LockStep step, Context& context);
     void on_lock_reply(LockStep step, uint64_t registration, const Message& reply, Context& context);
     void on_lock_granted(const LockStep& step, uint64_t registration, uint64_t index, Context& context);
     void end_lock_step(const LockStep& step, Context& context);
     void undo_lock(const pb::Lock& lock);
-    void lose_locks(uint64_t inode, Context& context);
 
     std::map<uint64_t, FileLocks> locks_;
     std::map<uint64_t, LockStep> waits_;  // By the cluster's number.
+    uint64_t last_refused_ = 0;           // The inode that was last logged, because SQLite retries a hundred times.
 };
 
 }  // namespace sandstore

@@ -14,6 +14,8 @@ struct Mount;
 
 // An open file description.
 struct MountHandle {
+    enum class FirstUser : uint8_t { kUnknown, kHere, kElsewhere };
+
     uint64_t inode = 0;
     bool reads = false;
     bool writes = false;
@@ -21,6 +23,8 @@ struct MountHandle {
     uint64_t errors_synced = 0;   // when fsync last returned,
     uint64_t errors_refused = 0;  // and when a write was last refused.
     uint64_t size_at_open = 0;    // The kernel's size was at least this.
+    // On which mount the presence lock (database_files.h) was held when it was last refused to this handle.
+    FirstUser first_user = FirstUser::kUnknown;
 };
 
 class MountPart {

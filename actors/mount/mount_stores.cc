@@ -113,12 +113,19 @@ void MountWrites::after_stored(uint64_t inode, Next next, Context& context) {
 }
 
 void MountWrites::drain(Next next, Context& context) {
-    const auto left = std::make_shared<size_t>(written_to_.size() + 1);
+    held_writes_.clear();  // They were never acknowledged.
+    after_all_stored(0, std::move(next), context);
+}
+
+void MountWrites::after_all_stored(uint64_t directory, Next next, Context& context) {
+    std::vector<uint64_t> inodes;
+    for (const uint64_t inode : written_to_) {
+        if (directory == 0 || mount_.kernel.last_name_of(inode).first == directory) inodes.push_back(inode);
+    }
+    const auto left = std::make_shared<size_t>(inodes.size() + 1);
     const Next stored = [left, next = std::move(next)](Context& turn) {
         if (--*left == 0) next(turn);
     };
-    held_writes_.clear();  // They were never acknowledged.
-    const std::vector<uint64_t> inodes(written_to_.begin(), written_to_.end());
     for (const uint64_t inode : inodes) after_stored(inode, stored, context);
     stored(context);
 }

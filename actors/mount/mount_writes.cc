@@ -154,6 +154,7 @@ void MountWrites::fail_writes(uint64_t inode, const pb::Status& status, Context&
     context.warn("Cannot store buffered writes", {{"inode", inode}, {"why", status.message()}});
     File& file = mount_.files.at(inode);
     file.error = {status, file.error.count + 1, false, false};
+    has_failed_since_sync_ = true;
     file.stream = 0;
     file.open_append = 0;
     file.written_end = 0;
@@ -190,6 +191,18 @@ void MountWrites::sync(const Call& call, uint64_t handle, Context& context) {
     };
     end_append(found->inode, context);  // The kernel does not let fsync overlap a write.
     after_stored(found->inode, call, stored, context);
+}
+
+// The files keep their errors for their own writers.
+void MountWrites::sync_all(const Call& call, Context& context) {
+    const auto stored = [this, call](Context& turn) {
+        if (mount_.calls.has_ended(call)) return;
+        pb::Status status = mount_.delegations.take_directory_error(mount_.kernel.traits().root_inode());
+        if (std::exchange(has_failed_since_sync_, false) && status.code() == pb::STATUS_OK) status = unreported_loss();
+        mount_.calls.answer(call, status, turn);
+    };
+    mount_.calls.stall(call, context);
+    after_all_stored(0, stored, context);
 }
 
 // Every close(2) of a duplicate comes here, also in a child that ignores the result. So the error stays for fsync.

@@ -25,6 +25,7 @@ class MountWrites : public MountPart {
     void end_append(uint64_t inode, Context& context);
     void flush(const Call& call, const pb::FlushFile& request, Context& context);
     void sync(const Call& call, uint64_t handle, Context& context);
+    void sync_all(const Call& call, Context& context);
     void write_back_pages(const Call& call, Context& context);
     // Records a writeback error and drops the bytes that are not in flight.
     void fail_writes(uint64_t inode, const pb::Status& status, Context& context);
@@ -34,6 +35,7 @@ class MountWrites : public MountPart {
     // Runs `next` when all that was written so far is stored or has failed. The call may have ended by then.
     void after_stored(uint64_t inode, const Call& call, Next next, Context& context);
     void after_stored(uint64_t inode, Next next, Context& context);
+    void after_all_stored(uint64_t directory, Next next, Context& context);  // For its files; with 0, for all.
     void note_dirty(uint64_t inode, Context& context);
     void store(uint64_t inode, Context& context);
     void continue_storing(uint64_t inode, Context& context);
@@ -77,6 +79,7 @@ class MountWrites : public MountPart {
     bool storing_soon_ = false;
     std::map<uint64_t, WritebackError> errors_of_closed_;  // That no fsync has returned.
     bool has_forgotten_loss_ = false;                      // One that was never reported has left that table.
+    bool has_failed_since_sync_ = false;                   // Since sync_all() last returned.
 };
 
 }  // namespace sandstore

@@ -21,6 +21,7 @@
 #include <filesystem>
 #include <fstream>
 #include "net/fuse/kernel_calls.h"
+#include "net/fuse/system_calls.h"
 #include "runtime/names.h"
 #include "runtime/text.h"
 
@@ -223,6 +224,10 @@ void InodeSteps::work(pb::InodeStep::Kind kind) {
 pb::KernelReply InodeSteps::carry_out(const pb::InodeStep& step) const {
     pb::KernelReply reply;
     if (step.kind() == pb::InodeStep::DROP_PAGES) {
+        const auto has_none = [&step](uint32_t thread) {
+            return has_no_shared_mapping(static_cast<pid_t>(thread), step.inode());
+        };
+        if (step.only_if_mapped() && std::ranges::all_of(step.threads(), has_none)) return reply;
         fuse_lowlevel_notify_inval_inode(session_, step.inode(), static_cast<off_t>(step.offset()),
                                          static_cast<off_t>(step.length()));
         return reply;

@@ -297,9 +297,14 @@ void release(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
     ask(request, std::move(call), reply_nothing);
 }
 
-void fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
+// Linux does not pass syncfs(2) on to FUSE, so fsync(2) of the mount point takes its place.
+void fsync(fuse_req_t request, fuse_ino_t inode, int only_data, fuse_file_info* info) {
     pb::KernelCall call;
-    call.mutable_sync()->set_handle(info->fh);
+    if (inode == FUSE_ROOT_ID && only_data == 0) {
+        call.mutable_sync()->set_all_files(true);
+    } else {
+        call.mutable_sync()->set_handle(info->fh);
+    }
     ask(request, std::move(call), reply_nothing);
 }
 

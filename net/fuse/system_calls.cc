@@ -90,4 +90,15 @@ bool overrides_append(pid_t thread) {
     return call.number == SYS_pwritev2 && (call.arguments.back() & kNoAppendFlag) != 0;
 }
 
+bool has_no_shared_mapping(pid_t thread, ino_t inode) {
+    if (!is_in_proc(thread)) return false;
+    std::ifstream maps(str_cat("/proc/", thread, "/maps"));
+    const std::string number = str_cat(" ", inode, " ");
+    bool has_lines = false;
+    for (std::string line; std::getline(maps, line); has_lines = true) {  // "BEGIN-END rw-s OFFSET DEVICE INODE PATH"
+        if (line.find("s ") == line.find(' ') + 4 && line.find(number) != std::string::npos) return false;
+    }
+    return has_lines && !maps.bad();
+}
+
 }  // namespace sandstore

@@ -16,4 +16,8 @@ bool repeats_path_walk(pid_t thread);
 // Returns true if the thread is in pwritev2(2) with RWF_NOAPPEND.
 bool overrides_append(pid_t thread);
 
+// Returns true if the thread's process has no shared mapping of a file with this inode number. Unlike the others, this
+// can wait for a request of that process, so the loop must not call it.
+bool has_no_shared_mapping(pid_t thread, ino_t inode);
+
 }  // namespace sandstore

@@ -109,6 +109,7 @@ void SimKernel::run_step(const Message& request) {
             begin(std::move(lock), {}, [done](const Message&) { done(); });
             return;
         }
+        if (step.only_if_mapped() && found->second.dirty.empty()) return done();
         invalidate_attributes(step.inode());
         const uint64_t last = step.length() == 0 ? UINT64_MAX : (step.offset() + step.length() - 1) / kPageBytes;
         drop_pages(step.inode(), step.offset() / kPageBytes, last, done);

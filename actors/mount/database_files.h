@@ -1,0 +1,26 @@
+// Recognizes the files of embedded databases for which file locks alone are not enough.
+//
+// SQLite in WAL mode and LMDB use a mapped file as shared memory, which two kernels cannot share. FUSE does not report
+// mmap(2), but both announce their users with a presence lock on one byte of that file: the first user takes it
+// exclusively, initializes the memory and downgrades the lock, and later users share it.
+#pragma once
+
+#include <optional>
+#include <string_view>
+
+#include "actors/mount/recent_changes.h"
+#include "messages/fs.pb.h"
+
+namespace sandstore {
+
+inline constexpr uint64_t kSqlitePresenceByte = 128;
+inline constexpr uint64_t kLmdbPresenceByte = 0;
+
+// Returns the offset of the presence lock if a file of this name may be shared memory.
+std::optional<uint64_t> presence_byte_of(std::string_view name);
+bool is_presence_lock(std::string_view name, const pb::Lock& lock);
+
+// Returns the database if this is the name of one of SQLite's side files, which the database's lock protects.
+std::optional<EntryName> database_name_of(const EntryName& name);
+
+}  // namespace sandstore

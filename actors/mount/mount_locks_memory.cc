@@ -1,0 +1,74 @@
+// Locks on files that programs change through shared mappings (database_files.h).
+#include <algorithm>
+
+#include "actors/mount/database_files.h"
+#include "actors/mount/mount.h"
+
+namespace sandstore {
+
+// The next holder sees what was written under the lock.
+void MountLocks::store_before(const LockStep& step, const Next& next, Context& context) {
+    const uint64_t inode = step.lock.inode();
+    const HeldLocks& held = locks_.at(inode).owners[{step.lock.owner(), step.lock.whole_file()}].held;
+    const auto& [directory, name] = mount_.kernel.last_name_of(inode);
+    const std::optional<uint64_t> presence = presence_byte_of(name);
+    const bool uses_memory = presence && held.type_at(*presence) == pb::LOCK_TYPE_READ;
+    // Another mount may now open the database, although this program has not closed its log yet.
+    if (uses_memory && step.kind == LockStep::Kind::kRelease && HeldLocks::covers(step.lock, *presence))
+        return mount_.writes.after_all_stored(directory, next, context);
+    // Before the unlock of a close, which has no call, the kernel has written the dirty pages back.
+    const File* file = mount_.files.find_file(inode);
+    if (uses_memory || step.call.number == 0 || file == nullptr || file->writers == 0 || !file->has_reader ||
+        !held.is_exclusion_ended_by(step.lock)) {
+        return mount_.writes.after_stored(inode, next, context);
+    }
+    pb::ForgetCached request;
+    request.mutable_step()->set_kind(pb::InodeStep::DROP_PAGES);  // This writes the dirty ones back first.
+    request.mutable_step()->set_inode(inode);
+    request.mutable_step()->set_only_if_mapped(true);
+    request.mutable_step()->add_threads(step.call.thread);
+    const auto written = [this, inode, next](const Message&, Context& turn) {
+        mount_.writes.after_stored(inode, next, turn);
+    };
+    mount_.requests.ask_kernel(std::move(request), written, context, kNoTimeoutUs);
+}
+
+bool MountLocks::is_held_here(const pb::Lock& presence) const {
+    return std::ranges::any_of(locks_.at(presence.inode()).owners, [&presence](const auto& entry) {
+        const auto& [key, owner] = entry;
+        return !key.second && !owner.is_lost && owner.held.type_at(presence.begin()) != pb::LOCK_TYPE_NONE;
+    });
+}
+
+void MountLocks::note_conflict(const LockStep& step) {
+    if (!is_presence_lock(mount_.kernel.last_name_of(step.lock.inode()).second, step.lock)) return;
+    mount_.files.handle_at(step.call.handle).first_user =
+        is_held_here(step.lock) ? Handle::FirstUser::kHere : Handle::FirstUser::kElsewhere;
+}
+
+// A program may only join users on this mount. Waiting for the others would not do: it has already decided not to
+// initialize the memory, and a mount that dies leaves an outdated copy.
+MountLocks::Admission MountLocks::admit_to_memory(const LockStep& step, Context& context) {
+    const uint64_t inode = step.lock.inode();
+    const std::string& name = mount_.kernel.last_name_of(inode).second;
+    if (step.lock.type() != pb::LOCK_TYPE_READ || !is_presence_lock(name, step.lock) || is_held_here(step.lock))
+        return Admission::kGranted;
+    // SQLite starts over after a refusal. LMDB fails, and other programs use its names and its byte too.
+    const Handle::FirstUser first = mount_.files.handle_at(step.call.handle).first_user;
+    if (step.lock.begin() == kLmdbPresenceByte && first != Handle::FirstUser::kElsewhere)
+        return first == Handle::FirstUser::kHere ? Admission::kIfAlone : Admission::kGranted;
+    if (std::exchange(last_refused_, inode) != inode)
+        context.warn("Refusing a database that another mount uses through shared memory", {{"name", name}});
+    return Admission::kRefused;
+}
+
+uint64_t MountLocks::locked_database_of(const EntryName& name) const {
+    const std::optional<EntryName> database = database_name_of(name);
+    if (!database) return 0;
+    if (const uint64_t inode = mount_.kernel.inode_at(*database); inode != 0) return has_locks(inode) ? inode : 0;
+    const auto is_database = [&](const auto& file) { return mount_.kernel.last_name_of(file.first) == *database; };
+    const auto found = std::ranges::find_if(locks_, is_database);
+    return found == locks_.end() ? 0 : found->first;
+}
+
+}  // namespace sandstore
