@@ -10,6 +10,7 @@
 #include <stdexcept>
 
 #include "runtime/flag_environment.h"
+#include "runtime/flag_placeholder.h"
 #include "runtime/one_line.h"
 #include "runtime/path_arguments.h"
 #include "runtime/service_links.h"
@@ -475,21 +476,29 @@ class Parser {
     ParsedCommandLine result_;
 };
 
+// scripts/reference_tool/help_text.py and tests/compat/surface.py parse this layout.
 void append_flag_help(std::string* text, const CommandSpec& spec, const FlagInfo& flag) {
+    const std::string expected = expected_value(flag);
+    const std::string placeholder = flag_placeholder(hyphened(flag.name), expected);
     str_append(text, "  --", flag.is_boolean() ? "[no-]" : "", hyphened(flag.name));
-    if (!flag.is_boolean()) str_append(text, " ", expected_value(flag));
+    if (!flag.is_boolean()) str_append(text, " ", placeholder);
     for (const auto& [letter, name] : spec.letters) {
         if (underscored(name) == flag.name) str_append(text, ", -", letter);
     }
-    str_append(text, "\n      ", flag.description, "\n      Environment: ");
-    str_append(text, reads_environment(spec, flag.name) ? joined(environment_names(flag.name), ", ") : "none");
+    str_append(text, "\n      ", flag.description);
+    if (expected != "text" && expected != placeholder) str_append(text, "\n      Accepts: ", expected);
+    if (reads_environment(spec, flag.name)) {
+        str_append(text, "\n      Environment: ", joined(environment_names(flag.name), ", "), ".");
+    } else {
+        str_append(text, "\n      Not read from the environment.");
+    }
     const bool required = std::find_if(spec.required.begin(), spec.required.end(), [&](std::string_view name) {
                               return underscored(name) == flag.name;
                           }) != spec.required.end();
-    if (required && flag.default_value.empty()) {
-        str_append(text, ". Required.\n");
+    if (flag.default_value.empty()) {
+        str_append(text, required ? " Required.\n" : "\n");
     } else {
-        str_append(text, ". Default: ", flag.default_value.empty() ? "none" : flag.default_value, "\n");
+        str_append(text, " Default: ", flag.default_value, "\n");
     }
 }
 

@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "runtime/flag_environment.h"
+#include "runtime/flag_placeholder.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -66,27 +67,13 @@ std::string dashed_flag(std::string_view entry) {
     return name;
 }
 
-std::string placeholder_of(const std::string& name) {
-    std::string expected = flag_expectation(name);
-    const auto expects = [&](std::string_view part) { return expected.find(part) != std::string::npos; };
-    if (expects("|") && !expects(" ")) return expected;
-    if (expects("duration")) return "TIME";
-    if (expects("size")) return "SIZE";
-    if (expects("number")) return "N";
-    if (expects("host:port")) return "HOST:PORT";
-    if (name == "profile") return "NAME";
-    if (name.ends_with("file") || name == "config" || expects("file")) return "FILE";
-    if (name.ends_with("dir")) return "DIR";
-    return name.ends_with("url") ? "URL" : "VALUE";
-}
-
 // `entry` is as in FlagGroup.
 std::string flag_summary(const CommandSpec& spec, std::string_view entry) {
     const std::string name = dashed_flag(entry);
     const gflags::CommandLineFlagInfo flag =
         gflags::GetCommandLineFlagInfoOrDie(std::string(entry.substr(entry.find('=') + 1)).c_str());
     std::string lead = str_cat("  --", flag.default_value == "true" ? "[no-]" : "", name);
-    if (flag.type != "bool") str_append(&lead, "=", placeholder_of(name));
+    if (flag.type != "bool") str_append(&lead, "=", flag_placeholder(name, flag_expectation(name)));
     for (const auto& [letter, target] : spec.letters) {
         if (dashed_flag(target) == name) str_append(&lead, ", -", letter);
     }

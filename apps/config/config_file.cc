@@ -14,7 +14,7 @@
 
 DEFINE_string(config, "",
               "the node's YAML configuration file, with flag names as keys; the command line and the environment "
-              "override it; empty: none");
+              "override it");
 
 namespace sandstore {
 

@@ -18,7 +18,7 @@ DEFINE_string(from_etcd, "", "client URLs of the etcd to import, comma-separated
 DEFINE_bool(migrate_switch, false, "end the import: make etcd refuse puts, copy the last changes, and admit clients");
 DEFINE_bool(keep_source_writable, false, "with --switch: leave etcd unchanged, for a rehearsal");
 DEFINE_string(from_cacert, "", "CA file that verifies etcd; empty: the system's CAs");
-DEFINE_string(from_cert, "", "client certificate file for etcd; empty: none");
+DEFINE_string(from_cert, "", "client certificate file for etcd");
 DEFINE_string(from_key, "", "private key file of --from-cert");
 DEFINE_string(from_user, "", "etcd user with the role root; empty: no login");
 DEFINE_string(from_password, "", "password of --from-user; prefer the environment variable");

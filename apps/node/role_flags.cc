@@ -14,7 +14,7 @@
 DEFINE_string(roles, "master,data,coordination",
               "roles of this node: masters vote in the root group, data nodes hold files, tables and search shards, "
               "and coordination nodes serve the search API");
-DEFINE_string(storage_tier, "", "storage tier of this data node, for the placement of search shards; empty: none");
+DEFINE_string(storage_tier, "", "storage tier of this data node, for the placement of search shards");
 DEFINE_uint32(max_shards, 0, "maximum number of search shard replicas on this data node; 0: no limit");
 DEFINE_string(masters, "",
               "addresses of masters (host:port,...) through which a node without the master role joins the cluster; "
@@ -25,8 +25,8 @@ DEFINE_string(advertise, "",
 DEFINE_bool(rejoin_removed, false,
             "if this node was removed from the cluster, add it again when it starts; a node that --peers does not "
             "name always does so");
-DEFINE_string(zone, "", "zone of this node, which overrides --zones and etcd; empty: none");
-DEFINE_string(rack, "", "rack of this node within its zone, which overrides --racks and etcd; empty: none");
+DEFINE_string(zone, "", "zone of this node, which overrides --zones and etcd");
+DEFINE_string(rack, "", "rack of this node within its zone, which overrides --racks and etcd");
 
 namespace sandstore {
 

@@ -18,14 +18,14 @@
 #include "services/shards/worker_pool.h"
 
 DEFINE_string(search_embeddings_url, "",
-              "OpenAI-compatible embeddings server for semantic search; without a path, /v1/embeddings; empty: none");
+              "OpenAI-compatible embeddings server for semantic search; without a path, /v1/embeddings");
 DEFINE_string(search_embeddings_model, "default", "name of the model that the embeddings server is asked for");
 DEFINE_string(search_embeddings_key_file, "",
               "file with the API key of the embeddings server, read for each request; empty: send no key");
 DEFINE_string(search_embeddings_document_prefix, "",
-              "text that the embedding model expects before each passage, such as 'passage:'; empty: none");
+              "text that the embedding model expects before each passage, such as 'passage:'");
 DEFINE_string(search_embeddings_query_prefix, "",
-              "text that the embedding model expects before each query, such as 'query:'; empty: none");
+              "text that the embedding model expects before each query, such as 'query:'");
 DEFINE_string(search_embeddings_timeout, "5s",
               "how long a query waits for the embeddings server; a batch of passages waits 12 times as long");
 

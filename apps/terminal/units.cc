@@ -45,6 +45,16 @@ std::optional<uint64_t> parse_duration_terms(std::string_view text, std::string_
     return static_cast<uint64_t>(microseconds);
 }
 
+// Returns the duration as a flag takes it, in the largest unit that divides it: "100ms", "1h".
+std::string duration_as_typed(uint64_t microseconds) {
+    if (microseconds == 0) return "0";
+    for (const std::string_view unit : {"d", "h", "m", "s", "ms"}) {
+        const auto scale = static_cast<uint64_t>(microseconds_per(unit));
+        if (microseconds % scale == 0) return str_cat(microseconds / scale, unit);
+    }
+    return str_cat(microseconds, "us");
+}
+
 }  // namespace
 
 std::optional<uint64_t> parse_duration_us(std::string_view text) {
@@ -58,9 +68,7 @@ std::optional<uint64_t> parse_duration_ms(std::string_view text) {
 }
 
 ValueRule duration_between(uint64_t least_us, uint64_t most_us) {
-    const bool allows_days = most_us >= 86'400'000'000;
-    return {str_cat("duration such as ", allows_days ? "5s, 2m, 3h or 1d, " : "500ms, 5s or 2m, ",
-                    format_duration(least_us), " to ", format_duration(most_us)),
+    return {str_cat("duration from ", duration_as_typed(least_us), " to ", duration_as_typed(most_us)),
             [least_us, most_us](std::string_view text) {
                 const std::optional<uint64_t> value = parse_duration_us(text);
                 return value && *value >= least_us && *value <= most_us;

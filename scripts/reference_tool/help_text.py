@@ -18,9 +18,11 @@ HEAD = re.compile(r"(?P<summary>.+?)\n\nUsage: (?P<usage>.+?)\n\n(?P<body>.+)", 
 HELP_GROUP = re.compile(r"^Help\n  --help, -h\n {6}.+\n(?:  --version\n {6}.+\n)?(?=\n|\Z)", re.MULTILINE)
 COMMAND_LINE = re.compile(r"  (?P<name>[a-z][a-z0-9-]*)(?: \S+)* {2,}(?P<brief>\S.*)")
 FLAG = re.compile(
-    r"  --(?P<boolean>\[no-\])?(?P<name>[a-z0-9][a-z0-9-]*)(?: (?P<value>.+?))??(?P<letters>(?:, -\w)*)\n"
+    r"  --(?P<boolean>\[no-\])?(?P<name>[a-z0-9][a-z0-9-]*)(?: (?P<placeholder>\S+?))??(?P<letters>(?:, -\w)*)\n"
     r" {6}(?P<description>\S.*(?:\n(?!  --).+)*?)\n"
-    r" {6}Environment: (?P<variables>\w+(?:, \w+)*)\. (?:Required\.|Default: (?P<default>.+))"
+    r"(?: {6}Accepts: (?P<accepts>.+)\n)?"
+    r" {6}(?:Environment: (?P<variables>\w+(?:, \w+)*)|Not read from the environment)\."
+    r"(?: (?P<required>Required\.)| Default: (?P<default>.+))?"
 )
 
 
@@ -88,13 +90,15 @@ def _flag_groups(text: str) -> tuple[FlagGroup, ...]:
 
 def _flag(entry: str) -> Flag:
     match = FLAG.fullmatch(entry)
-    if match is None or bool(match["boolean"]) == bool(match["value"]):
+    if match is None or bool(match["boolean"]) == bool(match["placeholder"]):
         raise HelpError(f"expected a flag with its description, environment variables and default, found {entry!r}")
+    placeholder = match["placeholder"] or ""
     return Flag(
         name=match["name"],
-        value=match["value"] or "",
+        value=match["accepts"] or ("text" if placeholder.isalpha() else placeholder),
         letters=tuple(re.findall(r"-(\w)", match["letters"])),
         description=" ".join(match["description"].split()),
-        variables=() if match["variables"] == "none" else tuple(match["variables"].split(", ")),
-        default=match["default"],
+        variables=tuple(match["variables"].split(", ")) if match["variables"] else (),
+        default=None if match["required"] else match["default"] or "none",
+        placeholder=placeholder,
     )

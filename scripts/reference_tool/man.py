@@ -38,11 +38,14 @@ def _flag(flag: Flag) -> Iterator[str]:
     spellings = [f"--{'' if flag.value else '[no-]'}{flag.name}", *flag.spellings[1:]]
     yield ".TP"
     yield ", ".join(f"\\fB{_escaped(spelling)}\\fR" for spelling in spellings) + (
-        f" \\fI{_escaped(flag.value)}\\fR" if flag.value else "")
+        f" \\fI{_escaped(flag.placeholder)}\\fR" if flag.value else "")
     yield _text(flag.description)
     yield ".br"
-    default = "Required." if flag.default is None else f"Default: {flag.default}"
-    yield _text(f"Environment: {', '.join(flag.variables) or 'none'}. {default}")
+    if flag.value not in ("text", flag.placeholder):
+        yield _text(f"Accepts: {flag.value}")
+        yield ".br"
+    variables = f"Environment: {', '.join(flag.variables)}." if flag.variables else "Not read from the environment."
+    yield _text(variables + {None: " Required.", "none": ""}.get(flag.default, f" Default: {flag.default}"))
 
 
 def _text(text: str) -> str:

@@ -149,15 +149,15 @@ def _command_table(commands: Iterable[Command], shared: dict[str, FlagGroup], co
 
 def _flag_table(flags: Iterable[Flag]) -> str:
     rows = [[", ".join(f"`{spelling}`" for spelling in flag.spellings),
-             _escaped(re.sub(r"^duration such as .+? or \w+", "duration", flag.value)) or "boolean",
+             _escaped(flag.value) or "boolean",
              {None: "required", "none": "none"}.get(flag.default, f"`{flag.default}`"),
              _description(flag)] for flag in flags]
     return _table(["flag", "value", "default", "description"], rows)
 
 
 def _description(flag: Flag) -> str:
-    """Leaves out what the introduction's rule for variables and the column of defaults already say."""
-    text = _escaped(flag.description.removesuffix("; empty: none") if flag.default == "none" else flag.description)
+    """Leaves out what the introduction's rule for variables already says."""
+    text = _escaped(flag.description)
     if flag.variables == ("SANDSTORE_" + flag.name.upper().replace("-", "_"),):
         return text
     return f"{text} ({', '.join(f'`{variable}`' for variable in flag.variables) or 'no variable'})"

@@ -11,7 +11,8 @@ class Flag:
     letters: tuple[str, ...]
     description: str
     variables: tuple[str, ...]  # Environment variables, in order of precedence.
-    default: str | None  # None if the flag is required.
+    default: str | None  # None if the flag is required; "none" if it is empty.
+    placeholder: str = ""  # Stands for the value: "TIME" or "text|json".
 
     @property
     def spellings(self) -> list[str]:

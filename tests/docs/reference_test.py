@@ -167,7 +167,7 @@ class GeneratedTest(unittest.TestCase):
 
 
 class UnknownHelpTest(unittest.TestCase):
-    FLAG = "  --size bytes\n      the size\n      Environment: SANDSTORE_SIZE. Default: 1\n"
+    FLAG = "  --size SIZE\n      the size\n      Accepts: bytes\n      Environment: SANDSTORE_SIZE. Default: 1\n"
 
     def generate(self, listing="  node  Run it\n", flags=FLAG, status=0):
         """Runs the generator on a program with one command. Returns its result and the page, if it wrote one."""
@@ -186,14 +186,22 @@ class UnknownHelpTest(unittest.TestCase):
         self.assertIn("| `--size` | bytes | `1` | the size |", page)
 
     def test_flag_without_a_variable_says_so(self):
-        done, page = self.generate(flags=self.FLAG.replace("SANDSTORE_SIZE", "none"))
+        flag = self.FLAG.replace("Environment: SANDSTORE_SIZE", "Not read from the environment")
+        done, page = self.generate(flags=flag)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("| `--size` | bytes | `1` | the size (no variable) |", page)
+
+    def test_flag_without_a_rule_or_a_default(self):
+        for placeholder, value in [("FILE", "text"), ("on|off", r"on\|off")]:
+            flag = f"  --log {placeholder}, -l\n      the log\n      Environment: SANDSTORE_LOG.\n"
+            done, page = self.generate(flags=flag)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertIn(f"| `--log`, `-l` | {value} | none | the log |", page)
 
     def test_unknown_layout_fails_and_writes_nothing(self):
         for change, message in [({"listing": "  node: Run it\n"}, "node: Run it"),
                                 ({"listing": "  node  Run it\n\nMore\n  walk  Walk\n"}, "walk"),
-                                ({"flags": "  --size bytes\n      the size\n" + self.FLAG}, "--size"),
+                                ({"flags": "  --size SIZE\n      the size\n" + self.FLAG}, "--size"),
                                 ({"flags": self.FLAG + "  -x\n      more\n"}, "-x"),
                                 ({"status": 3}, "`sandstore node --help-all`: exit status 3")]:
             with self.subTest(change):

@@ -33,6 +33,8 @@ TEST(Units, durations_are_read_with_their_unit) {
 
 TEST(Units, a_duration_rule_has_bounds) {
     const ValueRule rule = duration_between(1'000'000, 60'000'000);
+    EXPECT_EQ(rule.expected, "duration from 1s to 1m");
+    EXPECT_EQ(duration_between(0, 1'500'000).expected, "duration from 0 to 1500ms");
     EXPECT_TRUE(rule.accepts("1s"));
     EXPECT_TRUE(rule.accepts("1m"));
     EXPECT_FALSE(rule.accepts("999ms"));

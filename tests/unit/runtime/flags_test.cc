@@ -295,12 +295,13 @@ TEST(Flags, help_goes_to_stdout_with_status_0) {
 TEST(Flags, help_shows_the_commands_own_flags_in_groups_with_type_environment_and_default) {
     const std::string help = node({"--help"}).output;
     for (const std::string_view part :
-         {"Usage: sandstore node --node-id=ID [flags]", "\nDiscovery\n", "\nLogging\n", "--data-dir text",
-          "Environment: SANDSTORE_DATA_DIR, DATA_DIR. Default: /var/lib/sandstore", "--[no-]verify",
-          "--copies number 1..7", "SANDSTORE_NODE_ID, NODE_ID. Required."}) {
+         {"Usage: sandstore node --node-id=ID [flags]", "\nDiscovery\n", "\nLogging\n", "--data-dir DIR\n",
+          "Environment: SANDSTORE_DATA_DIR, DATA_DIR. Default: /var/lib/sandstore", "--[no-]verify", "--copies N\n",
+          "Accepts: number 1..7\n", "SANDSTORE_NODE_ID, NODE_ID. Required."}) {
         EXPECT_NE(help.find(part), std::string::npos) << part << "\n" << help;
     }
-    for (const std::string_view part : {"flagfile", "recursive", "helpfull", "data_dir", "undefok"}) {
+    for (const std::string_view part :
+         {"flagfile", "recursive", "helpfull", "data_dir", "undefok", "Default: none", "Accepts: text\n"}) {
         EXPECT_EQ(help.find(part), std::string::npos) << part << "\n" << help;
     }
 }
@@ -339,7 +340,7 @@ TEST(Flags, a_command_line_only_flag_ignores_the_environment_and_its_help_says_s
     const Arguments given = {"/"};
     ASSERT_FALSE(parse_flags(given, {{"SANDSTORE_RECURSIVE", "true"}}, spec).exit_code);
     EXPECT_FALSE(FLAGS_recursive);
-    EXPECT_NE(help_text(spec).find("Environment: none. Default: false"), std::string::npos);
+    EXPECT_NE(help_text(spec).find("Not read from the environment. Default: false"), std::string::npos);
 }
 
 TEST(Flags, a_flag_may_have_another_name_in_one_command) {
