@@ -113,7 +113,9 @@ class Databases(TwoMounts):
                     self.assertEqual(ask(new, "insert into t values(2)"), "[]")
                 finally:
                     os.kill(mount["pid"], signal.SIGCONT)
-                self.assertIn("disk I/O error", stale.communicate("insert into t values(0)\ncommit\n")[0])
+                output = stale.communicate("insert into t values(0)\ncommit\n")[0]
+                # Linux reports the EIO of a mapped page as SIGBUS.
+                self.assertTrue("disk I/O error" in output or stale.returncode == -signal.SIGBUS, output)
                 new.kill()
                 new.wait()
                 self.assertEqual(self.rows(self.two / mode), [1, 2])
