@@ -112,7 +112,8 @@ sandstore_library(services/oidc COLD USES net/curl services/access LINK PkgConfi
 sandstore_library(services/http USES net/http_stream services/access NEEDS openssl)
 sandstore_library(services/s3/protocol USES net/http_stream services/crypto services/objects LINK PkgConfig::PUGIXML
                   NEEDS openssl)
-sandstore_library(services/feed/jobs USES net/curl services/feed services/s3/protocol services/status NEEDS openssl)
+sandstore_library(services/feed/jobs COLD USES net/curl services/feed services/s3/protocol services/status
+                  NEEDS openssl)
 sandstore_library(services/s3 USES services/feed/jobs services/http services/s3/protocol NEEDS openssl)
 sandstore_library(services/etcd USES actors/keyspace net/grpc services/cluster services/http NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
@@ -174,7 +175,10 @@ if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)
     include(scripts/cmake/image-program.cmake)
     include(scripts/cmake/install-program.cmake)
 endif()
-sandstore_precompile_headers(sandstore_precompiled)
+# Unoptimized code spends up to half of its compile time on headers. These are the costliest that many folders include.
+sandstore_precompile_headers(sandstore_precompiled COLD <condition_variable> <variant> actors/root/file_state.h
+    apps/common/modules.h client/client.h net/http_stream/http_door.h runtime/event_runtime.h
+    services/access/gatekeeper.h services/objects/object_store.h)
 
 if(SANDSTORE_TESTS)
     enable_testing()

@@ -34,11 +34,12 @@ function(sandstore_header_target name)
     sandstore_remove_stale_header(${name})
 endfunction()
 
-# sandstore_precompile_headers(<name> [HEADERS <header>...] [DEFINE <definition>...]): precompiles the common headers
-# and the given ones for all targets that the current directory has so far. The definitions are those that some of the
-# targets get from elsewhere, because the compiler requires the same ones for the header and its users.
+# sandstore_precompile_headers(<name> [HEADERS <header>...] [COLD <header>...] [DEFINE <definition>...]): precompiles
+# the common headers and the given ones for all targets that the current directory has so far, and the COLD ones only
+# for cold code. The definitions are those that some of the targets get from elsewhere, because the compiler requires
+# the same ones for the header and its users.
 function(sandstore_precompile_headers name)
-    cmake_parse_arguments(ARG "" "" "HEADERS;DEFINE" ${ARGN})
+    cmake_parse_arguments(ARG "" "" "HEADERS;COLD;DEFINE" ${ARGN})
     set(contents HEADERS ${SANDSTORE_COMMON_HEADERS} ${ARG_HEADERS} LINK sandstore_messages jsoncpp_lib gflags
         DEFINE ${ARG_DEFINE})
     get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
@@ -60,7 +61,7 @@ function(sandstore_precompile_headers name)
             set(header ${name}_cold)
         endif()
         if(NOT TARGET ${header})
-            sandstore_header_target(${header} ${contents})
+            sandstore_header_target(${header} ${contents} HEADERS ${ARG_COLD})
             target_compile_options(${header} PRIVATE ${SANDSTORE_COLD_OPTIONS} ${SANDSTORE_COROUTINE_OPTIONS})
         endif()
         sandstore_reuse_headers(${target} ${header})
