@@ -60,9 +60,9 @@ if(SELECTED_PROFILE STREQUAL "lean")
     set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
     add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
     add_link_options("$<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize;-fipa-icf>" -ffunction-sections -fdata-sections)
-    # The profile is for search, so the request paths of the other services are optimized for size too.
-    set(SANDSTORE_OTHER_COLD_FOLDERS actors/directory_bucket actors/fs actors/keyspace actors/objects actors/root client
-        net/grpc services/etcd services/objects services/s3)
+    # The profile is for search, so only the loops over terms and documents are optimized for speed.
+    set(SANDSTORE_FAST_FOLDERS search/aggregations search/analysis search/base search/query search/store)
+    set(CMAKE_CXX_FLAGS_RELEASE "-Os -DNDEBUG")
 endif()
 # What the linker took, and from where: scripts/sbom reads it.
 add_link_options(-Wl,-Map=$<TARGET_PROPERTY:NAME>.map)
