@@ -12,12 +12,14 @@ bool is_presence_lock(std::string_view name, const pb::Lock& lock) {
     return !lock.whole_file() && lock.end() == lock.begin() + 1 && presence_byte_of(name) == lock.begin();
 }
 
-std::optional<EntryName> database_name_of(const EntryName& name) {
+std::vector<std::string> lock_names_of(const std::string& name) {
+    std::vector<std::string> names = {name + "-lock"};
     for (const std::string_view suffix : {"-wal", "-shm", "-journal"}) {
-        if (name.second.ends_with(suffix))
-            return EntryName{name.first, name.second.substr(0, name.second.size() - suffix.size())};
+        if (name.ends_with(suffix)) names.push_back(name.substr(0, name.size() - suffix.size()));
     }
-    return std::nullopt;
+    if (name == "data.mdb") names.emplace_back("lock.mdb");
+    if (name != "LOCK") names.emplace_back("LOCK");
+    return names;
 }
 
 }  // namespace sandstore

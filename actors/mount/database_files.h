@@ -6,9 +6,10 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
-#include "actors/mount/recent_changes.h"
 #include "messages/fs.pb.h"
 
 namespace sandstore {
@@ -20,7 +21,7 @@ inline constexpr uint64_t kLmdbPresenceByte = 0;
 std::optional<uint64_t> presence_byte_of(std::string_view name);
 bool is_presence_lock(std::string_view name, const pb::Lock& lock);
 
-// Returns the database if this is the name of one of SQLite's side files, which the database's lock protects.
-std::optional<EntryName> database_name_of(const EntryName& name);
+// Returns the names in the same directory whose lock protects this file in SQLite, LMDB, LevelDB or RocksDB.
+std::vector<std::string> lock_names_of(const std::string& name);
 
 }  // namespace sandstore

@@ -105,7 +105,12 @@ void MountLocks::end_waits(const pb::Changes& changes, Context& context) {
 
 void MountLocks::add_lock_step(LockStep step, Context& context) {
     const uint64_t inode = step.lock.inode();
-    locks_[inode].steps.push_back(std::move(step));
+    const auto [locks, is_new] = locks_.try_emplace(inode);
+    if (is_new) {
+        locks->second.name = mount_.kernel.last_name_of(inode);
+        locked_names_.emplace(locks->second.name, inode);
+    }
+    locks->second.steps.push_back(std::move(step));
     run_lock_steps(inode, context);
 }
 
@@ -114,7 +119,9 @@ void MountLocks::run_lock_steps(uint64_t inode, Context& context) {
     if (locks.is_busy) return;
     if (locks.steps.empty()) {
         std::erase_if(locks.owners, [](const auto& owner) { return owner.second.held.empty(); });
-        if (locks.owners.empty()) locks_.erase(inode);
+        if (!locks.owners.empty()) return;
+        locked_names_.erase({locks.name, inode});
+        locks_.erase(inode);
         return;
     }
     locks.is_busy = true;

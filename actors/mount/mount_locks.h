@@ -3,6 +3,7 @@
 
 #include <deque>
 #include <map>
+#include <set>
 
 #include "actors/mount/held_locks.h"
 #include "actors/mount/mount_part.h"
@@ -19,7 +20,7 @@ class MountLocks : public MountPart {
     void unlock_all(uint64_t inode, OwnerKey owner, uint64_t handle, Next next, Context& context);
     void end_waits(const pb::Changes& changes, Context& context);
     bool cancel_wait(uint64_t call, Context& context);
-    // The locked database whose journal or log has this name, or 0. Such a file is fenced with its database.
+    // The locked file of the database that this name belongs to, or 0. The files of a database are fenced together.
     uint64_t locked_database_of(const EntryName& name) const;
     bool needs_fence(uint64_t inode) const;
     // Whether a lock on the file was lost, and the handle has not taken a new one.
@@ -51,6 +52,7 @@ class MountLocks : public MountPart {
     };
     // The steps of one file run one after the other, so that the owners' ranges are what the cluster has.
     struct FileLocks {
+        EntryName name;  // When it was first locked.
         std::map<OwnerKey, LockOwner> owners;
         std::deque<LockStep> steps;
         bool is_busy = false;
@@ -73,8 +75,9 @@ class MountLocks : public MountPart {
     void undo_lock(const pb::Lock& lock);
 
     std::map<uint64_t, FileLocks> locks_;
-    std::map<uint64_t, LockStep> waits_;  // By the cluster's number.
-    uint64_t last_refused_ = 0;           // The inode that was last logged, because SQLite retries a hundred times.
+    std::set<std::pair<EntryName, uint64_t>> locked_names_;  // An index of locks_.
+    std::map<uint64_t, LockStep> waits_;                     // By the cluster's number.
+    uint64_t last_refused_ = 0;  // The inode that was last logged, because SQLite retries a hundred times.
 };
 
 }  // namespace sandstore

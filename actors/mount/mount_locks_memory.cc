@@ -5,6 +5,11 @@
 #include "actors/mount/mount.h"
 
 namespace sandstore {
+namespace {
+
+constexpr size_t kInspectedThreadsMax = 16;  // With more, the file counts as mapped.
+
+}  // namespace
 
 // The next holder sees what was written under the lock.
 void MountLocks::store_before(const LockStep& step, const Next& next, Context& context) {
@@ -25,8 +30,12 @@ void MountLocks::store_before(const LockStep& step, const Next& next, Context& c
     pb::ForgetCached request;
     request.mutable_step()->set_kind(pb::InodeStep::DROP_PAGES);  // This writes the dirty ones back first.
     request.mutable_step()->set_inode(inode);
-    request.mutable_step()->set_only_if_mapped(true);
-    request.mutable_step()->add_threads(step.call.thread);
+    std::set<uint32_t> threads = {step.call.thread};
+    for (const auto& [handle, thread] : file->openers) {
+        if (mount_.files.handle_at(handle).writes) threads.insert(thread);
+    }
+    request.mutable_step()->set_only_if_mapped(threads.size() <= kInspectedThreadsMax);
+    request.mutable_step()->mutable_threads()->Add(threads.begin(), threads.end());
     const auto written = [this, inode, next](const Message&, Context& turn) {
         mount_.writes.after_stored(inode, next, turn);
     };
@@ -63,12 +72,14 @@ MountLocks::Admission MountLocks::admit_to_memory(const LockStep& step, Context&
 }
 
 uint64_t MountLocks::locked_database_of(const EntryName& name) const {
-    const std::optional<EntryName> database = database_name_of(name);
-    if (!database) return 0;
-    if (const uint64_t inode = mount_.kernel.inode_at(*database); inode != 0) return has_locks(inode) ? inode : 0;
-    const auto is_database = [&](const auto& file) { return mount_.kernel.last_name_of(file.first) == *database; };
-    const auto found = std::ranges::find_if(locks_, is_database);
-    return found == locks_.end() ? 0 : found->first;
+    const auto first = locked_names_.lower_bound({{name.first, ""}, 0});
+    if (name.first == 0 || first == locked_names_.end() || first->first.first != name.first) return 0;
+    for (std::string& sibling : lock_names_of(name.second)) {
+        const EntryName wanted(name.first, std::move(sibling));
+        const auto found = locked_names_.lower_bound({wanted, 0});
+        if (found != locked_names_.end() && found->first == wanted) return found->second;
+    }
+    return 0;
 }
 
 }  // namespace sandstore

@@ -81,6 +81,16 @@ class TwoMounts(MountTest):
         wait_until("the mount is registered", find)
         return find()
 
+    @contextlib.contextmanager
+    def paused_and_evicted(self, path):
+        mount = self.described(path)
+        os.kill(mount["pid"], signal.SIGSTOP)
+        try:
+            self.assertEqual(self.nodes.sandstore("cluster", "evict", str(mount["id"])).returncode, 0)
+            yield
+        finally:
+            os.kill(mount["pid"], signal.SIGCONT)
+
     def rows(self, path):
         with contextlib.closing(sqlite3.connect(path)) as database:
             self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
@@ -106,19 +116,38 @@ class Databases(TwoMounts):
                 stale, new = (self.start(SQLITE, mount / mode) for mount in (self.one, self.two))
                 ask(stale, f"pragma journal_mode={mode}", "create table t(v)", "insert into t values(1)")
                 self.assertEqual(ask(stale, "begin immediate", "select * from t"), "[(1,)]")
-                mount = self.described(self.one)
-                os.kill(mount["pid"], signal.SIGSTOP)
-                try:
-                    self.assertEqual(self.nodes.sandstore("cluster", "evict", str(mount["id"])).returncode, 0)
+                with self.paused_and_evicted(self.one):
                     self.assertEqual(ask(new, "insert into t values(2)"), "[]")
-                finally:
-                    os.kill(mount["pid"], signal.SIGCONT)
                 output = stale.communicate("insert into t values(0)\ncommit\n")[0]
                 # Linux reports the EIO of a mapped page as SIGBUS.
                 self.assertTrue("disk I/O error" in output or stale.returncode == -signal.SIGBUS, output)
                 new.kill()
                 new.wait()
                 self.assertEqual(self.rows(self.two / mode), [1, 2])
+
+    def test_a_lost_lock_fences_the_other_files_of_its_database(self):
+        for lock, data in ("lock.mdb", "data.mdb"), ("x-lock", "x"), ("LOCK", "000003.log"), ("db", "db-wal"):
+            with self.subTest(data):
+                holder = self.start(LOCKER, self.one / lock)
+                self.assertEqual(ask(holder, fcntl.LOCK_EX), "0")
+                with self.paused_and_evicted(self.one):
+                    (self.two / data).write_bytes(b"new")
+                with self.assertRaisesRegex(OSError, "Input/output"), open(self.one / data, "r+b") as file:
+                    file.write(b"old")
+                self.assertRaisesRegex(OSError, "Input/output", os.truncate, self.one / data, 0)
+                self.assertRaisesRegex(OSError, "Input/output", os.unlink, self.one / data)
+                self.assertEqual((self.two / data).read_bytes(), b"new")
+                holder.communicate()
+                (self.one / data).unlink()
+
+    def test_a_process_can_hold_the_lock_for_another_that_has_the_mapping(self):
+        (self.one / "file").write_bytes(b"old")
+        holder = self.start(LOCKER, self.one / "file")
+        with open(self.one / "file", "r+b") as file, mmap.mmap(file.fileno(), 0) as page:
+            ask(holder, fcntl.LOCK_EX)
+            page[:] = b"new"
+            ask(holder, fcntl.LOCK_UN)
+            self.assertEqual((self.two / "file").read_bytes(), b"new")
 
     @unittest.skipUnless(ctypes.util.find_library("lmdb"), "needs liblmdb0")
     def test_an_lmdb_database_is_open_on_one_mount_at_a_time(self):
