@@ -48,8 +48,9 @@ class Frameworks(SearchTest):
         self.assertEqual(ids(nearest, vector(50)), "cba")
         self.assertEqual(ids(nearest, vector(50), filters=drinks, efficient_filtering=True), "ba")
         by_metadata = retrievers.OpenSearchMetadataRetriever(document_store=store, metadata_fields=["kind"])
-        for mode, text in [("strict", "pastry"), ("fuzzy", "pastri")]:
-            self.assertEqual(by_metadata.run(text, mode=mode)["metadata"], [{"kind": "pastry"}], mode)
+        # The fuzzy query string `*pastri~2*` ends in a separate `*`, which matches everything, as in OpenSearch.
+        for mode, text, kinds in [("strict", "pastry", ["pastry"]), ("fuzzy", "pastri", ["pastry", "drink"])]:
+            self.assertEqual(by_metadata.run(text, mode=mode)["metadata"], [{"kind": kind} for kind in kinds], mode)
         same_tags = {"field": "meta.tags", "operator": "==", "value": ["light", "hot"]}
         self.assertEqual([document.id for document in store.filter_documents(same_tags)], ["a"])
         self.assertEqual(store.get_metadata_field_unique_values("kind", "PAST"), (["pastry"], 1))
