@@ -48,11 +48,13 @@ def stop_node(node: harness.Process) -> None:
     node.kill()
 
 
-def start_node(stack: ExitStack, home: Path, program: str, arguments: list[str], settings: dict[str, str]) -> None:
+def start_node(stack: ExitStack, home: Path, program: str, arguments: list[str],
+               settings: dict[str, str]) -> harness.Process:
     """The node inherits no environment, so the user's settings and keys do not reach it."""
     environment = {"HOME": str(home), "PATH": os.defpath, "AWS_EC2_METADATA_DISABLED": "true"} | settings
     node = harness.Process(home.name, [prefix_of(program) / "bin" / program, *arguments], f"{home}.log", environment)
     stack.callback(stop_node, node.start())
+    return node
 
 
 def start_minio(stack: ExitStack, folder: Path) -> list[int]:
@@ -92,22 +94,29 @@ def start_seaweedfs(stack: ExitStack, folder: Path) -> list[int]:
     """Each node is a master, a volume server, a filer and an S3 gateway. Objects have three replicas."""
     ports = {role: seaweedfs_ports(stack, role) for role in ("master", "volume", "filer", "s3")}
     masters = [f"127.0.0.1:{port}" for port in ports["master"]]
+    nodes = []
     for number in range(NODES):
         home = folder / f"seaweedfs-{number}"
         (home / "volumes").mkdir(parents=True)
         # Version 4.18 does not sync an S3 PUT, even after `fs.configure -fsync`. With this attribute the kernel syncs
         # each write to a volume. Volume indexes and the filer's metadata stay unsynced.
         subprocess.run(["chattr", "+S", str(home / "volumes")], check=True)
-        start_node(stack, home, "weed", [
+        nodes.append(start_node(stack, home, "weed", [
             "-logtostderr", "server", "-ip=127.0.0.1", *(f"-{role}.port={ports[role][number]}" for role in ports),
             f"-master.dir={home}", f"-master.peers={','.join(masters)}", "-master.defaultReplication=002",
             "-master.telemetry=false", f"-dir={home}/volumes", f"-volume.dir.idx={home}", "-volume.max=100",
             "-filer", f"-filer.localSocket={home}/filer.sock",
             "-s3", "-s3.port.iceberg=0", f"-s3.localSocket={home}/s3.sock",
-        ], {"AWS_ACCESS_KEY_ID": s3_kit.KEY, "AWS_SECRET_ACCESS_KEY": s3_kit.SECRET})
+        ], {"AWS_ACCESS_KEY_ID": s3_kit.KEY, "AWS_SECRET_ACCESS_KEY": s3_kit.SECRET}))
+
+    def serves_s3() -> bool:
+        """A filer exits if it learns of another one that does not listen yet."""
+        for node in nodes:
+            if not node.running():
+                node.start()
+        return all(s3_kit.S3(port).ask("GET", "").status == 200 for port in ports["s3"])
+
+    harness.wait_until("SeaweedFS serves S3", serves_s3, START_TIMEOUT_S)
     harness.wait_until("SeaweedFS can place three replicas",
                        lambda: b'"fid"' in harness.http_get(f"http://{masters[0]}/dir/assign")[1], START_TIMEOUT_S)
-    harness.wait_until("SeaweedFS serves S3",
-                       lambda: all(s3_kit.S3(port).ask("GET", "").status == 200 for port in ports["s3"]),
-                       START_TIMEOUT_S)
     return ports["s3"]
