@@ -77,6 +77,7 @@ inline constexpr Level kCodedWrites = 14;      // A commit can add stripes.
 inline constexpr Level kLastBackup = 14;       // The root group records the time of the last good backup.
 inline constexpr Level kFoldedAccents = 14;    // New search indices have analysis version 3, and vector codes.
 inline constexpr Level kSemanticSearch = 14;   // An attached index can hold passages with their embeddings.
+inline constexpr Level kFileConditions = 14;   // A mutation can depend on the state of its file.
 
 inline constexpr Level kLatest = 14;
 

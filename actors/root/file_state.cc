@@ -2,6 +2,7 @@
 
 #include "actors/directory_bucket/object_changes.h"
 #include "actors/directory_bucket/object_reads.h"
+#include "actors/fs/file_condition.h"
 #include "actors/fs/file_state_format.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/moved_files.h"
@@ -250,6 +251,9 @@ Outcome FileState::perform_guarded(const pb::Mutation& mutation, const Occasion&
 }
 
 Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (mutation.has_condition()) {  // After the permissions, because the outcome reveals attributes.
+        if (Outcome outcome = check_condition(mutation, namespace_); !outcome.ok()) return outcome;
+    }
     switch (mutation.operation_case()) {
         case pb::Mutation::kMakeDirectory:
             return namespace_.make_directory(mutation.make_directory(), when, result);

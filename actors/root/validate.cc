@@ -5,6 +5,7 @@
 
 #include "actors/directory_bucket/object_changes.h"
 #include "actors/fs/file_coding.h"
+#include "actors/fs/file_condition.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/move_names.h"
 #include "actors/fs/path.h"
@@ -298,6 +299,8 @@ Outcome check_lock(const pb::Lock& lock) {
 }  // namespace
 
 Outcome check_operation(const pb::Mutation& mutation) {
+    if (mutation.has_condition() && conditional_target(mutation) == nullptr)
+        return {pb::STATUS_INVALID_ARGUMENT, "this operation cannot have a condition"};
     switch (mutation.operation_case()) {
         case pb::Mutation::kOpenSession:
         case pb::Mutation::kCloseSession:
@@ -396,6 +399,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_condition()) return feature::kFileConditions;
     if (std::ranges::any_of(mutation.commit_extents().extents(), &pb::Extent::has_new_stripe))
         return feature::kCodedWrites;
     if (mutation.hold_chunks().has_needed_up_to()) return feature::kNarrowHolds;

@@ -1,4 +1,5 @@
 // Changes the owner, group and mode of a file or directory.
+#include "services/console/conditions.h"
 #include "services/console/handlers.h"
 
 namespace sandstore::console {
@@ -27,7 +28,15 @@ Task<> set_file_attributes(Call& call) {
     if (call.query.contains("mode")) set.set_mode(call.number("mode", 0, 0, kModeMax));
     if (!set.has_uid() && !set.has_gid() && !set.has_mode())
         fail(cluster::kInvalidArgument, "one of the parameters uid, gid and mode is required");
-    const Message reply = co_await call.ask(std::move(request));
+    if (call.query.contains("expected")) {
+        pb::FileCondition condition;
+        condition.set_inode(now.inode());
+        condition.set_uid(now.uid());
+        condition.set_gid(now.gid());
+        condition.set_mode(now.mode());
+        co_await add_condition(call, std::move(condition), &request);
+    }
+    const Message reply = co_await ask_conditionally(call, std::move(request));
     call.result = entry_json(std::string_view(path).substr(path.rfind('/') + 1), reply->mutation_result().attributes());
 }
 

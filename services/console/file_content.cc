@@ -6,6 +6,7 @@
 
 #include "actors/fs/limits.h"
 #include "net/http/http_words.h"
+#include "services/console/conditions.h"
 #include "services/console/handlers.h"
 #include "services/s3/protocol/byte_range.h"
 
@@ -183,8 +184,8 @@ Task<> demand_absent(Call& call, const std::string& path) {
     if (cluster::status_of(reply).code() == pb::STATUS_OK) fail_as_existing();
 }
 
-// Publishing has no condition, so this runs just before it.
-Task<> demand_unchanged(Call& call, const std::string& path) {
+// Returns the condition under which the file is still the one that If-Match names.
+Task<pb::FileCondition> demand_unchanged(Call& call, const std::string& path) {
     const std::string_view wanted = call.header("if-match");
     if (wanted != "*" && std::ranges::count(wanted, '-') < 2)
         fail(cluster::kInvalidArgument, "If-Match must be * or the ETag of a download; nothing was changed");
@@ -194,9 +195,13 @@ Task<> demand_unchanged(Call& call, const std::string& path) {
         (wanted != "*" && wanted.find(file_etag(file.attributes(), file.content())) == std::string_view::npos)) {
         fail(s3::kPreconditionFailed, "the file has changed");
     }
+    pb::FileCondition condition;
+    condition.set_inode(file.attributes().inode());
+    if (wanted != "*") condition.set_change_time_us(file.attributes().change_time_us());
+    co_return condition;
 }
 
-// Publishing has no exclusive mode, so the name is claimed with an empty file just before. Returns its inode.
+// Below feature level 14 publishing has no exclusive mode, so an empty file claims the name. Returns its inode.
 Task<uint64_t> claim_name(Call& call, const std::string& path) {
     Message request;
     pb::CreateFile& create = *request->mutable_mutation()->mutable_create_file();
@@ -215,15 +220,18 @@ Task<> release_name(cluster::Router& router, const std::string& path, uint64_t i
     co_await router.ask_group(pb::Group::default_instance(), std::move(request));
 }
 
-Task<> publish(Call& call, const std::string& path, uint64_t lease_id, bool is_exclusive) {
+Task<> publish(Call& call, const std::string& path, uint64_t lease_id, std::optional<pb::FileCondition> condition) {
     uint64_t claimed = 0;
-    if (is_exclusive) claimed = co_await claim_name(call, path);
     Message request;
+    if (condition) {
+        const bool is_added = co_await add_condition(call, *condition, &request);
+        if (!is_added && condition->inode() == 0) claimed = co_await claim_name(call, path);
+    }
     request->mutable_mutation()->mutable_publish_file()->set_lease_id(lease_id);
     request->mutable_mutation()->mutable_publish_file()->mutable_at()->set_path(path);
     std::optional<cluster::Error> failure;
     try {
-        const Message reply = co_await call.ask(std::move(request));
+        const Message reply = co_await ask_conditionally(call, std::move(request));
         call.result =
             entry_json(std::string_view(path).substr(path.rfind('/') + 1), reply->mutation_result().attributes());
     } catch (const cluster::Error& error) {
@@ -303,8 +311,10 @@ Task<> upload_file(Call& call) {
     HeldLease lease(call, lease_id);
     if (is_exclusive) co_await demand_absent(call, path);
     co_await store_body(call, leased->mutation_result().attributes().inode());
-    if (is_conditional) co_await demand_unchanged(call, path);
-    co_await publish(call, path, lease_id, is_exclusive);
+    std::optional<pb::FileCondition> condition;
+    if (is_conditional) condition = co_await demand_unchanged(call, path);
+    if (is_exclusive) condition.emplace();
+    co_await publish(call, path, lease_id, std::move(condition));
     lease.note_published();
 }
 

@@ -134,27 +134,39 @@ Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
     co_return known->limit;
 }
 
-Task<pb::ObjectUsage> BucketQuotas::current_limit(BucketPointer bucket) {
+Task<pb::FileCondition> BucketQuotas::current_limit(BucketPointer bucket) {
     const auto known = std::make_shared<Known>();
     known->directory = quota_directory(*bucket);
     co_await read(known);
-    co_return known->limit;
+    pb::FileCondition unchanged;
+    unchanged.set_inode(known->own.inode());
+    unchanged.set_quota_bytes(known->limit.bytes());
+    unchanged.set_quota_inodes(known->limit.objects());
+    co_return unchanged;
 }
 
-Task<> BucketQuotas::set_attribute(pb::At directory, std::string_view name, uint64_t value) {
+Task<> BucketQuotas::set_attribute(pb::At directory, std::string_view name, uint64_t value,
+                                   std::optional<pb::FileCondition> expected) {
     Message request;
+    if (expected) *request->mutable_mutation()->mutable_condition() = *expected;
     pb::SetExtendedAttribute& set = *request->mutable_mutation()->mutable_set_extended_attribute();
     *set.mutable_at() = std::move(directory);
     set.set_name(std::string(name));
     if (value != 0) set.set_value(str_cat(value));
-    co_await router_.ask_root(std::move(request), pb::STATUS_ENODATA);
+    const Message reply = co_await router_.ask_group(pb::Group::default_instance(), std::move(request));
+    const pb::Status& status = cluster::status_of(reply);
+    if (status.code() == pb::STATUS_ECANCELED)
+        fail(kPreconditionFailed, "The bucket's quota has changed since it was read.");
+    if (status.code() != pb::STATUS_ENODATA) demand(status);
 }
 
-Task<> BucketQuotas::set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects) {
+Task<> BucketQuotas::set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects,
+                               std::optional<pb::FileCondition> expected) {
     co_await bucket.confirm();
     const pb::At directory = quota_directory(*bucket);
-    if (bytes) co_await set_attribute(directory, TreeUsage::kBytesMax, *bytes);
-    if (objects) co_await set_attribute(directory, TreeUsage::kInodesMax, *objects);
+    if (bytes) co_await set_attribute(directory, TreeUsage::kBytesMax, *bytes, expected);
+    if (bytes && expected) expected->set_quota_bytes(*bytes);
+    if (objects) co_await set_attribute(directory, TreeUsage::kInodesMax, *objects, expected);
     bucket = co_await buckets_.reread(bucket);  // Another gateway may have raised its cache time.
     co_await router_.sleep(bucket->known_everywhere_us());
 }

@@ -25,11 +25,14 @@ class BucketQuotas {
 
     // Returns the bucket's limits; a field that is 0 has none. Parts have a separate allowance of the same size.
     Task<pb::ObjectUsage> limit(BucketPointer bucket);
-    Task<pb::ObjectUsage> current_limit(BucketPointer bucket);  // The same, by a linearizable read.
+    // Reads the limits linearizably, and returns the condition under which they are unchanged.
+    Task<pb::FileCondition> current_limit(BucketPointer bucket);
     // Starts to refresh the limits of a bucket that was written before, so that a write does not wait for them.
     void read_ahead(const std::string& name);
-    // Sets the limits that are given; 0 removes one. Returns when every gateway enforces them.
-    Task<> set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects);
+    // Sets the limits that are given; 0 removes one. Returns when every gateway enforces them. Throws
+    // PreconditionFailed if `expected`, a result of current_limit(), no longer holds; that needs feature level 14.
+    Task<> set_limit(BucketPointer bucket, std::optional<uint64_t> bytes, std::optional<uint64_t> objects,
+                     std::optional<pb::FileCondition> expected);
 
     // Sums all ranges of the bucket, with one linearizable read of each.
     Task<Usage> usage(BucketPointer bucket);
@@ -55,7 +58,8 @@ class BucketQuotas {
     Task<> read(std::shared_ptr<Known> known);
     Task<> read_and_wake(std::shared_ptr<Known> known);
     Task<> keep_fresh(std::shared_ptr<Known> known);
-    Task<> set_attribute(pb::At directory, std::string_view name, uint64_t value);
+    Task<> set_attribute(pb::At directory, std::string_view name, uint64_t value,
+                         std::optional<pb::FileCondition> expected);
     Task<Usage> usage_between(std::string table, std::string from, std::string to);
     Task<> release_hold(std::string table, pb::ChangeObject release);
 

@@ -22,8 +22,8 @@ std::optional<uint64_t> quota_limit_in(const Element& element) {
     return number_argument(element.name, bytes ? str_cat(*bytes) : element.text, 0, kQuotaLimitMax);
 }
 
-std::string quota_text(const pb::ObjectUsage& limit) {
-    return limit.bytes() == 0 && limit.objects() == 0 ? "" : str_cat(limit.bytes(), " ", limit.objects());
+std::string quota_text(uint64_t bytes, uint64_t objects) {
+    return bytes == 0 && objects == 0 ? "" : str_cat(bytes, " ", objects);
 }
 
 Task<BucketQuotas::Usage> read_complete_usage(Call& call) {
@@ -38,7 +38,7 @@ Task<> get_bucket_quota(Call& call) {
     if (!has_cluster_permission(call, "cluster:GetQuota")) call.demand_right("s3:ListBucket");
     const pb::ObjectUsage limit = co_await call.store.quotas().limit(call.bucket);
     const BucketQuotas::Usage usage = co_await read_complete_usage(call);
-    call.add_header("ETag", setting_etag(quota_text(limit)));
+    call.add_header("ETag", setting_etag(quota_text(limit.bytes(), limit.objects())));
     XmlWriter xml("BucketQuota");
     xml.add("MaxBytes", limit.bytes()).add("MaxObjects", limit.objects());
     xml.add("Bytes", usage.used.bytes()).add("Objects", usage.used.objects());
@@ -59,11 +59,14 @@ Task<> put_bucket_quota(Call& call) {
         if (version == 0)
             fail(kNotImplemented, "Bucket quotas require feature level 11. Run `sandstore cluster raise-features`.");
     }
+    std::optional<pb::FileCondition> expected;
     if (call.request.headers.contains(kSettingMatch)) {
-        const pb::ObjectUsage limit = co_await call.store.quotas().current_limit(call.bucket);
-        check_setting_condition(call.request, quota_text(limit));
+        const pb::FileCondition unchanged = co_await call.store.quotas().current_limit(call.bucket);
+        check_setting_condition(call.request, quota_text(unchanged.quota_bytes(), unchanged.quota_inodes()));
+        const bool is_supported = co_await call.store.directories().has_level(feature::kFileConditions);
+        if (is_supported) expected = unchanged;
     }
-    co_await call.store.quotas().set_limit(call.bucket, bytes, objects);
+    co_await call.store.quotas().set_limit(call.bucket, bytes, objects, std::move(expected));
     co_await call.answer(kOk);
 }
 

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import ssl
+import threading
 
 from console_kit import Console
 from openapi import OpenApi
@@ -61,7 +62,8 @@ class ConsoleApi(AccessTest):
         self.eve = self.log_in("eve")
         for step in (self.routes_match_the_document, self.files, self.trash_and_snapshots, self.buckets, self.tables,
                      self.watches, self.search, self.identities, self.policy_checks, self.trials_match_real_requests,
-                     self.changes_can_be_conditional, self.sessions_hold_on_every_node, self.content_cannot_run,
+                     self.changes_can_be_conditional, self.one_of_simultaneous_editors_wins,
+                     self.sessions_hold_on_every_node, self.content_cannot_run,
                      self.disabling_ends_sessions, self.sizes_have_units,
                      self.other_origins, self.share_links, self.every_route_is_guarded, self.rate_limits,
                      self.key_rotation_ends_what_the_old_key_began, self.own_keys_are_bounded_and_can_be_denied):
@@ -329,6 +331,43 @@ class ConsoleApi(AccessTest):
         call("POST /api/files/attributes", 412, path="/edited", mode=0, expected=f"0:0:{0o644}")
         call("POST /api/files/attributes", 400, path="/edited")
         self.ada.call("POST /api/files/attributes", 403, path="/users/ada/report", uid=0)
+
+    def race(self, save):
+        """Calls save(console, number) in eight threads at once, on both nodes. Returns the only winner's number."""
+        numbers = range(1, 9)
+        barrier = threading.Barrier(len(numbers))
+
+        def run(number):
+            console = Console(self.nodes.nodes[number % 2], self.api)
+            console.session = self.admin.session
+            barrier.wait()
+            return save(console, number)[0]
+        with concurrent.futures.ThreadPoolExecutor(len(numbers)) as pool:
+            statuses = list(pool.map(run, numbers))
+        self.assertEqual(sorted(statuses), [200] + [412] * (len(numbers) - 1))
+        return numbers[statuses.index(200)]
+
+    def one_of_simultaneous_editors_wins(self):
+        call, path, bucket = self.admin.call, "/raced", "/api/buckets/tried"
+        condition = CREATE_ONLY
+        for kind in ("new file", "content"):
+            with self.subTest(kind):
+                winner = self.race(lambda console, number, condition=condition: console.send(
+                    "PUT /api/files/content", b"%d" % number, condition, path=path))
+                self.assertEqual(call("GET /api/files/content", path=path), b"%d" % winner)
+                condition = {"If-Match": self.admin.headers["ETag"]}
+        with self.subTest("owner"):
+            winner = self.race(lambda console, number: console.send(
+                "POST /api/files/attributes", path=path, uid=number, expected=f"0:0:{0o644}"))
+            call("POST /api/files/attributes", path=path, uid=0, expected=f"{winner}:0:{0o644}")
+        with self.subTest("quota"):
+            call(f"GET {bucket}", quota="")
+            unchanged = {"If-Match": self.admin.headers["ETag"]}
+            winner = self.race(lambda console, number: console.send(
+                f"PUT {bucket}", xml(BucketQuota={"MaxBytes": number * MIB, "MaxObjects": number * 1000}), unchanged,
+                quota=""))
+            self.assertIn(b"<MaxBytes>%d</MaxBytes><MaxObjects>%d<" % (winner * MIB, winner * 1000),
+                          call(f"GET {bucket}", quota=""))
 
     def elsewhere(self, console):
         """The same session on the second node."""

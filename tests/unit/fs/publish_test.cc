@@ -147,6 +147,39 @@ TEST(PublishTest, the_mode_of_a_write_changes_the_mask_of_the_acl) {
     EXPECT_EQ(written.describe("/acl"), changed.describe("/acl"));
 }
 
+TEST(PublishTest, a_condition_that_does_not_hold_changes_nothing) {
+    PublishedFiles files(feature::kFileConditions);
+    const pb::Attributes seen = files.apply("set_attributes { at { path: '/linked' } uid: 7 }").attributes();
+    const std::string same_file = str_cat("inode: ", seen.inode());
+    const std::string unchanged = str_cat(same_file, " change_time_us: ", seen.change_time_us());
+    const auto publish = [&files](std::string_view path, std::string_view condition) {
+        const std::string at = str_cat("at { path: '", path, "' }");
+        const uint64_t lease = files.apply(str_cat("lease_file { upload: true ", at, " }")).lease_id();
+        return files.apply(str_cat("condition { ", condition, " } publish_file { lease_id: ", lease, " ", at, " }"))
+            .status()
+            .code();
+    };
+    // All commands have the same time, as those of one batch do.
+    EXPECT_EQ(publish("/link", unchanged), pb::STATUS_OK);
+    ASSERT_EQ(files.put_short("", "at { path: '/linked' }"), pb::STATUS_OK);
+    const std::string before = files.describe("/linked");
+    EXPECT_EQ(publish("/linked", unchanged), pb::STATUS_ECANCELED);
+    EXPECT_EQ(publish("/linked", ""), pb::STATUS_ECANCELED);
+    EXPECT_EQ(publish("/dangling", ""), pb::STATUS_ECANCELED);
+    EXPECT_EQ(publish("/private", same_file), pb::STATUS_ECANCELED);
+    EXPECT_EQ(publish("/new", same_file), pb::STATUS_ECANCELED);
+    for (const char* wrong : {"uid: 8", "gid: 7", "mode: 0600", "quota_bytes: 1", "quota_inodes: 1"}) {
+        const std::string text =
+            str_cat("condition { ", same_file, " ", wrong, " } set_attributes { at { path: '/linked' } mode: 0 }");
+        EXPECT_EQ(files.apply(text).status().code(), pb::STATUS_ECANCELED) << wrong;
+    }
+    EXPECT_EQ(files.apply("condition {} remove_file { at { path: '/linked' } }").status().code(),
+              pb::STATUS_INVALID_ARGUMENT);
+    EXPECT_EQ(files.describe("/linked"), before);
+    EXPECT_EQ(publish("/new", ""), pb::STATUS_OK);
+    EXPECT_EQ(publish("/linked", same_file), pb::STATUS_OK);
+}
+
 TEST(PublishTest, a_fragmented_upload_takes_several_turns_and_a_leased_content_stays) {
     PublishedFiles files;
     const pb::MutationResult reader = files.apply("lease_file { at { path: '/linked' } }");
