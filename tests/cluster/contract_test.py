@@ -272,6 +272,7 @@ class Contract(ClusterTest):
         cluster = self.filled(5)
         for kind in (kind for kind in KINDS if hasattr(kind, "nodes")):
             with self.subTest(kind=type(kind).__name__):
+                cluster.await_balanced()
                 first, second, last = (cluster.node(name) for name in kind.nodes(cluster)[:3])
                 first.kill()
                 wait_until("the second node is needed", lambda node=second: node.get("/health?maintenance")[0] == 412)

@@ -349,6 +349,19 @@ class Cluster:
             return all(node["applied_index"] >= most for node in nodes)
         wait_until("every node has applied what is committed", caught_up, seconds)
 
+    def await_balanced(self):
+        """Until no replica of a table or shard is moving or due to move. Call it before choosing nodes by placement."""
+        def balanced():
+            # The plan assumes that the moves in progress finish, so it is read first.
+            plan = self.sandstore("cluster", "rebalance", "--dry-run", "--json")
+            if plan.returncode != 0 or json.loads(plan.stdout)["group_moves"]:
+                return False
+            groups = self.sandstore("cluster", "groups", "--json")
+            return groups.returncode == 0 and not any(replica.get("phase") in ("comes", "goes")
+                                                      for group in json.loads(groups.stdout)
+                                                      for replica in group["replicas"])
+        wait_until("the replicas of all groups are balanced", balanced, 2 * PATIENCE_S)
+
     def await_feature_level(self, level):
         """For benchmarks that also run earlier releases, which were ready before they had their level."""
         wait_until(f"the log is of feature level {level}",

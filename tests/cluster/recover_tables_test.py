@@ -34,6 +34,7 @@ class RecoverTables(ClusterTest):
         for table in self.TABLES:
             self.kv(cluster, "put", f"--table={table}", "colour", f"green {table}")
         self.assertEqual(self.recover(cluster), {})
+        cluster.await_balanced()
         homes = self.groups(cluster)
         # The two that most tables have in common, but not all.
         pairs = {(a, b): [t for t in self.TABLES if {a.node_id, b.node_id} <= homes[t]]

@@ -104,6 +104,7 @@ class Isolation(S3Test):
 
     def test_the_table_of_a_bucket_whose_nodes_are_down_is_not_dropped(self):
         self.start(size=5)
+        self.nodes.await_balanced()
         holders = re.search(rf"{self.table} +group \d+ +(\S+)", self.succeeds("kv", "tables"))[1].split(",")
         for name in holders[:2]:
             self.nodes.node(name).terminate()
