@@ -130,6 +130,21 @@ TEST_F(VolumeTest, all_who_wait_for_one_index_are_answered) {
     for (const uint64_t id : drains) EXPECT_EQ(status_answer(id).code(), pb::STATUS_OK);
 }
 
+// A start scans only the records that the index does not cover, so the index must not cover a write in progress.
+TEST_F(VolumeTest, a_chunk_written_during_an_index_update_survives_a_power_cut) {
+    store_some(1, 2, 1'000);
+    const std::string data = sample_bytes(1'000, 3);
+    const uint64_t put = send_put(put_of({1, 3}, data), data, client_);
+    const std::optional<Message> held_write = kit->try_take(Body::kDiskRequest);
+    ASSERT_TRUE(held_write);
+    EXPECT_EQ(remove({{1, 1}}).code(), pb::STATUS_OK);  // Writes and syncs the index.
+    answer_disk(*held_write);
+    EXPECT_EQ(put_answer(put).status().code(), pb::STATUS_OK);
+    disk.cut_power(MemoryDisk::Unsynced::kLost);
+    start();
+    expect_chunks({2, 3}, 1'000);
+}
+
 // What an index says counts again as soon as it has a new header.
 TEST_F(VolumeTest, nothing_is_stored_where_a_damaged_index_knows_of_other_records) {
     store_some(1, 3, 5'000);
