@@ -1,5 +1,6 @@
 // RaftCore: who belongs to the cluster (thesis 4). A configuration is in force from the moment it is in the log.
 #include <algorithm>
+#include <functional>
 
 #include "actors/raft/raft_core.h"
 #include "runtime/check.h"
@@ -60,14 +61,33 @@ bool RaftCore::is_heard(const std::string& node) const {
 std::string RaftCore::why_not_committable(const Configuration& planned) const {
     if (planted("change-without-quorum")) return "";
     const auto heard = [this](const std::string& node) { return is_heard(node) && counts(node); };
-    if (configuration().is_quorum(heard) && planned.is_quorum(heard)) return "";
-    std::string silent;
-    for (const auto& [node, progress] : peers_) {
-        const bool votes = configuration().is_voter(node) || planned.is_voter(node);
-        if (votes && !heard(node)) str_append(&silent, silent.empty() ? "" : ", ", node);
+    const auto voters_that = [&](const auto& matches) {
+        std::string names;
+        for (const auto& [node, progress] : peers_) {
+            const bool votes = configuration().is_voter(node) || planned.is_voter(node);
+            if (votes && matches(node)) str_append(&names, names.empty() ? "" : ", ", node);
+        }
+        return names;
+    };
+    if (!configuration().is_quorum(heard) || !planned.is_quorum(heard)) {
+        return str_cat("the change would leave no quorum while these voters are not responding: ",
+                       voters_that(std::not_fn(heard)), ". Restart them, or first remove the voters that are down");
     }
-    return str_cat("the change would leave no quorum while these voters are not responding: ", silent,
-                   ". Restart them, or first remove the voters that are down");
+    // A snapshot may never arrive, because the leader may find its state damaged only when it sends it.
+    const auto follows_log = [&](const std::string& node) {
+        return heard(node) && (is_self(node) || peers_.at(node).match() + 1 >= first_index());
+    };
+    if (configuration().is_quorum(follows_log) && !planned.is_quorum(follows_log)) {
+        return str_cat("the change would leave no quorum until these voters have caught up: ",
+                       voters_that(std::not_fn(follows_log)));
+    }
+    // Only a leader sends snapshots, so damaged voters need an intact one among them.
+    const auto is_intact = [&](const std::string& node) {
+        return follows_log(node) && (is_self(node) ? repair_index_ : peers_.at(node).health.repair_index) == 0;
+    };
+    if (std::ranges::any_of(voters(), is_intact) && std::ranges::none_of(planned.voters(), is_intact))
+        return "the remaining voters have damaged state or are behind: try again when one of them has been rebuilt";
+    return "";
 }
 
 RaftCore::RequestOutcome RaftCore::change_membership(RaftInput input, const pb::ChangeMembership& request,

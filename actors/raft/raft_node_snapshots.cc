@@ -206,6 +206,14 @@ void RaftNode::compact_log(Context& context) {
     uint64_t index = snapshots_.back().index();
     if (const std::optional<uint64_t> travelling = transferred_index(context.now_us()))
         index = std::min(index, *travelling);
+    // The quorum of a new configuration may lack committed entries, and must not come to depend on a snapshot.
+    if (core_->is_leader() && !core_->is_configuration_committed() && !disk_full_) {
+        const auto match_of = [&](const std::string& voter) {
+            const auto peer = core_->peers().find(voter);
+            return peer == core_->peers().end() ? index : peer->second.match();
+        };
+        index = std::min(index, core_->configuration().reached_by_quorum(match_of));
+    }
     if (planted("compaction-ahead-of-snapshot")) index = applier_.applied_index();
     compact_up_to(std::min(index, applier_.applied_index()), context);
 }

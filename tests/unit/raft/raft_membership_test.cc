@@ -73,6 +73,35 @@ TEST_F(Membership, a_learner_is_promoted_only_when_it_has_caught_up) {
     EXPECT_TRUE(core(leader()).configuration().is_voter("n4"));
 }
 
+TEST_F(Membership, the_last_voter_with_intact_state_stays) {
+    const std::string intact = leader();
+    const std::string damaged = follower();
+    const std::string third = intact == "n3" ? "n2" : "n3";
+    core(damaged).on_state_damage({cluster.now_us(), 1}, 1);
+    cluster.run_for(kSecond);
+    pb::ChangeMembership both;
+    for (const std::string& name : {intact, third}) {
+        Change* change = both.add_changes();
+        change->set_kind(Change::REMOVE);
+        change->set_node_id(name);
+    }
+    ASSERT_EQ(cluster.change(intact, both), Outcome::kNotNow);
+    EXPECT_NE(cluster.refusal().find("damaged"), std::string::npos) << cluster.refusal();
+    ASSERT_TRUE(change_and_settle(Change::REMOVE, third));
+    EXPECT_EQ(cluster.change(intact, Change::REMOVE, intact), Outcome::kNotNow);
+    EXPECT_EQ(cluster.change(intact, Change::DEMOTE, intact), Outcome::kNotNow);
+    EXPECT_TRUE(change_and_settle(Change::REMOVE, damaged));
+}
+
+TEST_F(Membership, a_damaged_leader_keeps_the_voter_that_can_repair_it) {
+    const std::string other = follower();
+    ASSERT_TRUE(change_and_settle(Change::REMOVE, leader() == "n3" ? "n2" : "n3"));
+    core(leader()).on_state_damage({cluster.now_us(), 1}, 1);
+    ASSERT_EQ(cluster.change(leader(), Change::REMOVE, other), Outcome::kNotNow);
+    core(leader()).on_state_damage({cluster.now_us(), 1}, 0);
+    EXPECT_TRUE(change_and_settle(Change::REMOVE, other));
+}
+
 TEST_F(Membership, one_change_at_a_time) {
     cluster.add_node("n4");
     cluster.add_node("n5");
