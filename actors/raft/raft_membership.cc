@@ -77,7 +77,8 @@ std::string RaftCore::why_not_committable(const Configuration& planned) const {
     const auto follows_log = [&](const std::string& node) {
         return heard(node) && (is_self(node) || peers_.at(node).match() + 1 >= first_index());
     };
-    if (configuration().is_quorum(follows_log) && !planned.is_quorum(follows_log)) {
+    if (configuration().is_quorum(follows_log) && !planned.is_quorum(follows_log) &&
+        !planted("change-needs-snapshot")) {
         return str_cat("the change would leave no quorum until these voters have caught up: ",
                        voters_that(std::not_fn(follows_log)));
     }
