@@ -57,6 +57,9 @@ class Screen:
                 self.cursor_hidden = letter == "l"
         elif letter == "H":
             self.row = self.column = 0
+            self.overflowed = False  # A new frame. The last one may have been written before a resize.
+        elif letter == "K" and self.row >= self.rows:
+            self.overflowed = True
         elif letter == "K":
             self.lines[self.row] = self.lines[self.row][:self.column] + " " * (self.columns - self.column)
         elif letter == "J":
@@ -162,7 +165,7 @@ class Top(ClusterTest):
         wait_until("more columns are shown", lambda: terminal.shows("CHUNKS", "VERSION"))
         terminal.resize(40, 10)
         wait_until("it fits a small one", lambda: terminal.shows("sandstore top", "q quits"))
-        self.assertFalse(terminal.read().overflowed)
+        self.assertFalse(terminal.screen.overflowed)
         terminal.press(b"r")
         terminal.press(b"q")
         self.assertEqual(terminal.child.wait(harness.PATIENCE_S), 0)
