@@ -2,6 +2,7 @@
 
 #include "actors/objects/object_headers.h"
 #include "runtime/async/job_runner.h"
+#include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
 #include "services/feed/jobs/replication_rule.h"
