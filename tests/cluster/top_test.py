@@ -57,7 +57,6 @@ class Screen:
                 self.cursor_hidden = letter == "l"
         elif letter == "H":
             self.row = self.column = 0
-            self.overflowed = False  # A new frame. The last one may have been written before a resize.
         elif letter == "K" and self.row >= self.rows:
             self.overflowed = True
         elif letter == "K":
@@ -165,7 +164,9 @@ class Top(ClusterTest):
         wait_until("more columns are shown", lambda: terminal.shows("CHUNKS", "VERSION"))
         terminal.resize(40, 10)
         wait_until("it fits a small one", lambda: terminal.shows("sandstore top", "q quits"))
-        self.assertFalse(terminal.screen.overflowed)
+        terminal.screen = Screen(40, 10)  # The previous one may have received a frame from before the resize.
+        wait_until("it draws again", lambda: terminal.shows("sandstore top", "q quits"))
+        self.assertFalse(terminal.read().overflowed)
         terminal.press(b"r")
         terminal.press(b"q")
         self.assertEqual(terminal.child.wait(harness.PATIENCE_S), 0)
