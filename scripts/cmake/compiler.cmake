@@ -20,14 +20,14 @@ elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # Else a compiler cache takes ea
     add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
     # In a unity build, one file's DECLARE of a gflag can follow another file's DEFINE.
     list(APPEND SANDSTORE_WARNINGS -Wno-ignored-attributes)
-    # Designated initializers leave out the members that keep their defaults.
-    list(APPEND SANDSTORE_WARNINGS -Wno-missing-field-initializers)
     if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)  # The tests link about 60 programs, and lld is much faster.
         include(CheckLinkerFlag)
         check_linker_flag(CXX -fuse-ld=lld has_lld)
         add_link_options($<$<BOOL:${has_lld}>:-fuse-ld=lld>)
     endif()
 endif()
+# Designated initializers leave out the members that keep their defaults.
+list(APPEND SANDSTORE_WARNINGS -Wno-missing-field-initializers)
 if(SANDSTORE_SANITIZE)
     # The checks that they add make g++ 12 doubt the standard library's own code (std::regex).
     add_compile_options(-fsanitize=${SANDSTORE_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer
