@@ -86,7 +86,16 @@ std::string RaftCore::why_not_committable(const Configuration& planned) const {
     const auto is_intact = [&](const std::string& node) {
         return follows_log(node) && (is_self(node) ? repair_index_ : peers_.at(node).health.repair_index) == 0;
     };
-    if (std::ranges::any_of(voters(), is_intact) && std::ranges::none_of(planned.voters(), is_intact))
+    const auto may_lead = [&](const std::string& node) {
+        return heard(node) && (is_self(node) || peers_.at(node).health.election_priority != 0);
+    };
+    const auto can_repair = [&](const std::string& node) { return is_intact(node) && may_lead(node); };
+    const auto removes_last = [&](const auto& matches) {
+        return std::ranges::any_of(voters(), matches) && std::ranges::none_of(planned.voters(), matches);
+    };
+    if (removes_last(may_lead))
+        return "no remaining voter could become leader: start one with an --election-priority above 0";
+    if (removes_last(is_intact) || removes_last(can_repair))
         return "the remaining voters have damaged state or are behind: try again when one of them has been rebuilt";
     return "";
 }

@@ -11,7 +11,10 @@ using Outcome = RaftCore::RequestOutcome;
 
 class Membership : public ::testing::Test {
  protected:
-    explicit Membership(int nodes = 3) : cluster(nodes, 17, {}) {
+    explicit Membership(int nodes = 3, const std::string& never_leads = "")
+        : cluster(nodes, 17, {}, [never_leads](RaftOptions* options) {
+              if (options->node_id == never_leads) options->election_priority = 0;
+          }) {
         EXPECT_TRUE(cluster.run_until([&] { return settled(); }, kSecond));
     }
 
@@ -100,6 +103,30 @@ TEST_F(Membership, a_damaged_leader_keeps_the_voter_that_can_repair_it) {
     ASSERT_EQ(cluster.change(leader(), Change::REMOVE, other), Outcome::kNotNow);
     core(leader()).on_state_damage({cluster.now_us(), 1}, 0);
     EXPECT_TRUE(change_and_settle(Change::REMOVE, other));
+}
+
+class MembershipWithPriorityZero : public Membership {
+ protected:
+    MembershipWithPriorityZero() : Membership(3, "n3") {}
+};
+
+TEST_F(MembershipWithPriorityZero, the_last_voter_that_can_lead_stays) {
+    cluster.run_for(kSecond);
+    ASSERT_TRUE(change_and_settle(Change::REMOVE, leader()));
+    for (const Change::Kind kind : {Change::REMOVE, Change::DEMOTE}) {
+        ASSERT_EQ(cluster.change(leader(), kind, leader()), Outcome::kNotNow);
+        EXPECT_NE(cluster.refusal().find("--election-priority"), std::string::npos) << cluster.refusal();
+    }
+    EXPECT_TRUE(change_and_settle(Change::REMOVE, "n3"));
+}
+
+TEST_F(MembershipWithPriorityZero, a_voter_that_never_leads_cannot_repair_another) {
+    core(follower()).on_state_damage({cluster.now_us(), 1}, 1);
+    cluster.run_for(kSecond);
+    ASSERT_EQ(cluster.change(leader(), Change::REMOVE, leader()), Outcome::kNotNow);
+    core(follower()).on_state_damage({cluster.now_us(), 1}, 0);
+    cluster.run_for(kSecond);
+    EXPECT_TRUE(change_and_settle(Change::REMOVE, leader()));
 }
 
 TEST_F(Membership, one_change_at_a_time) {
