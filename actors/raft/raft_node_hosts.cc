@@ -3,6 +3,7 @@
 // group, its leader tells them: who leads, and who belongs to the cluster. They believe whoever tells it in the highest
 // term, decide nothing by it, and ask the leader itself for what must be true now.
 #include <algorithm>
+#include <utility>
 
 #include "actors/raft/feature_check.h"
 #include "actors/raft/raft_node.h"
@@ -47,12 +48,13 @@ void RaftNode::on_cluster_facts(const Message& message, Context& context) {
     // Its groups' own logs may be of a lower level than what is written to them.
     const std::string problem = feature_problem(told.configuration().feature_level(), core_->options().feature_level);
     if (!problem.empty()) return context.fail_stop(problem);
-    const bool has_new_members = told.index() != facts_.index();
+    // Without the timer, the previous list may have arrived while this node still followed the log.
+    const bool has_new_members = told.index() != facts_.index() || facts_timer_ == 0;
     facts_ = told;
     facts_from_ = message->from_node();
     facts_heard_us_ = context.now_us();
+    context.cancel_timer(std::exchange(facts_timer_, 0));
     if (!goes_by_facts()) return;
-    context.cancel_timer(facts_timer_);
     facts_timer_ = context.arm_timer(kSilenceMaxUs, kFactsTimer);
     announce_role(context);
     if (has_new_members) announce_configuration(context);
@@ -69,8 +71,13 @@ void RaftNode::on_facts_timer(Context& context) {
 
 // Without a log, or with one that ended when this node was removed; and no leader writes to it.
 bool RaftNode::goes_by_facts() const {
-    const bool has_log = !core_->configuration().empty() && !core_->is_removed();
-    return !has_log && core_->leader_id().empty() && facts_heard_us_ != 0;
+    if (facts_heard_us_ == 0 || !core_->leader_id().empty()) return false;
+    if (core_->configuration().empty() || core_->is_removed()) return true;
+    // A node that missed its removal and cannot ask for votes, such as a learner, learns of it only from this list.
+    const bool is_newer = facts_.index() >= core_->configuration_index() || facts_.term() > core_->terms().last_term();
+    const auto is_in = [this](const auto& nodes) { return std::ranges::count(nodes, core_->options().node_id) > 0; };
+    const pb::RaftConfiguration& listed = facts_.configuration();
+    return is_newer && !is_in(listed.voters()) && !is_in(listed.old_voters()) && !is_in(listed.learners());
 }
 
 pb::RoleChanged RaftNode::role_now() const {

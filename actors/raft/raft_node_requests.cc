@@ -212,9 +212,11 @@ void RaftNode::on_status_request(const Message& message, Context& context) {
     status.set_disk_slow(core_->is_disk_slow(context.now_us()));
     status.set_transferring_to(core_->transferring_to());
     status.set_election_priority(core_->options().election_priority);
-    status.set_owed_index(core_->owed_index());
-    status.set_state_damage(damage_);
-    status.set_forgot(core_->has_forgotten());
+    if (!goes_by_facts()) {  // A host does not use its former replica, and no leader will repair that.
+        status.set_owed_index(core_->owed_index());
+        status.set_state_damage(damage_);
+        status.set_forgot(core_->has_forgotten());
+    }
     status.set_ask_to_rejoin(core_->options().ask_to_rejoin);
     status.set_feature_level(core_->options().feature_level);
     status.set_awaited_level(core_->awaited_level());

@@ -27,6 +27,14 @@ class HostsTest : public RaftNodeTest {
         for (std::string& host : hosts) facts.mutable_configuration()->add_hosts(std::move(host));
         kit.deliver(message_of(std::move(facts)), peer(leader));
     }
+    void tell_that_this_node_is_a_host(uint64_t term, uint64_t index) {
+        pb::ClusterFacts facts;
+        facts.set_term(term);
+        facts.set_index(index);
+        for (const char* voter : {"node-2", "node-3"}) facts.mutable_configuration()->add_voters(voter);
+        facts.mutable_configuration()->add_hosts("node-1");
+        kit.deliver(message_of(std::move(facts)), peer("node-2"));
+    }
     pb::RaftStatus status() {
         const uint64_t id = kit.request(message_of(pb::RaftStatusRequest()), pb::ACTOR_STATUS);
         return kit.take_answer(id)->raft_status();
@@ -149,6 +157,38 @@ TEST_F(HostsTest, a_leader_that_is_removed_knows_it) {
     for (const char* name : {"node-2", "node-3"}) acknowledge(name, node().core()->last_index());
     ASSERT_FALSE(node().core()->is_leader());
     EXPECT_TRUE(status().removed());
+}
+
+// No vote response tells it: a learner, for example, never asks for votes.
+TEST_F(HostsTest, a_node_that_missed_its_removal_from_the_log_becomes_a_host) {
+    begin(empty_log());
+    follow("node-2", 2);
+    tell_that_this_node_is_a_host(2, 40);
+    EXPECT_EQ(status().configuration_index(), 1U) << "it still follows the log";
+    while (!node().core()->leader_id().empty()) ASSERT_TRUE(kit.fire_next_timer());
+    kit.drop_effects();
+    tell_that_this_node_is_a_host(2, 40);
+    EXPECT_EQ(status().leader_id(), "node-2");
+    EXPECT_FALSE(status().removed());
+    ASSERT_TRUE(kit.has(Body::kConfigurationChanged));
+    EXPECT_EQ(kit.take(Body::kConfigurationChanged)->configuration_changed().index(), 40U);
+}
+
+TEST_F(HostsTest, a_late_member_list_does_not_override_a_newer_log) {
+    pb::SnapshotsRecovered snapshots;
+    *snapshots.add_snapshots() = meta(50, 3);
+    snapshots.mutable_snapshots(0)->set_configuration_index(45);
+    pb::LogRecovered recovered;
+    recovered.set_first_index(51);
+    recovered.set_last_index(50);
+    recovered.mutable_hard_state()->set_term(3);
+    begin(recovered, snapshots);
+    pb::SnapshotRestored restored;
+    restored.set_index(50);
+    kit.answer(kit.take(Body::kRestoreSnapshot), message_of(std::move(restored)));
+    tell_that_this_node_is_a_host(3, 40);
+    EXPECT_EQ(status().leader_id(), "");
+    EXPECT_EQ(status().configuration_index(), 45U);
 }
 
 TEST_F(HostsTest, who_has_the_log_goes_by_that) {
