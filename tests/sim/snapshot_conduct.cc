@@ -59,7 +59,12 @@ void SnapshotConduct::to_raft(const std::string& id, Node& node, const Message& 
         }
     } else if (message->has_snapshot_verified() && message->snapshot_verified().status().code() == pb::STATUS_OK) {
         const pb::SnapshotVerified& verified = message->snapshot_verified();
-        if (!node.was_damaged[{verified.index(), verified.term()}]) return;
+        std::string file = node.read_back[{verified.index(), verified.term()}];
+        // A misdirected write can leave bytes after the snapshot's end, which are never sent.
+        for (const pb::SnapshotMeta& kept : verified.kept()) {
+            if (kept.index() == verified.index()) file = file.substr(0, kept.file_bytes());
+        }
+        if (file.empty() || is_whole(file)) return;
         violated("damaged_snapshots_are_not_sent", str_cat(id, " takes that of ", verified.index(), " for good"));
     }
 }
@@ -70,8 +75,7 @@ void SnapshotConduct::to_store(const std::string& id, Node& node, const Message&
         if (node.awaited[index]-- == 0) violated("old_snapshots_are_not_taken_in", str_cat(id, ": that of ", index));
     } else if (message->has_snapshot_verify()) {
         const pb::SnapshotVerify& verify = message->snapshot_verify();
-        const std::string file = file_of_(id, snapshot_file(verify.index(), verify.term()));
-        node.was_damaged[{verify.index(), verify.term()}] = !file.empty() && !is_whole(file);
+        node.read_back[{verify.index(), verify.term()}] = file_of_(id, snapshot_file(verify.index(), verify.term()));
         const uint64_t window = now_us / kVerifyWindowUs;
         if (std::exchange(node.verify_window, window) != window) node.verifies = 0;
         if (++node.verifies <= kVerifiesPerWindowMax) return;

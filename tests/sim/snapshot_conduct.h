@@ -33,7 +33,7 @@ class SnapshotConduct {
  private:
     struct Node {
         std::map<uint64_t, uint64_t> awaited;  // By index: pieces that Raft asked to take in, as they were news to it.
-        std::map<std::pair<uint64_t, uint64_t>, bool> was_damaged;  // By (index, term): when it was last read back.
+        std::map<std::pair<uint64_t, uint64_t>, std::string> read_back;  // By (index, term): the file at that time.
         uint64_t verify_window = 0;
         uint64_t verifies = 0;  // In that window of time.
         uint64_t next_applied = 1;
