@@ -18,7 +18,7 @@ int32_t nano_of_second(Value time) {
 // Empty for zero. It loses zeros at its end in groups of `group` digits.
 std::string fraction_text(int32_t nanos, size_t group) {
     std::string text = str_format(".%09d", nanos);
-    while (text.ends_with(std::string(group, '0'))) text.resize(text.size() - group);
+    while (text.ends_with(std::string(group, '0'))) text.erase(text.size() - group);
     return nanos == 0 ? "" : text;
 }
 

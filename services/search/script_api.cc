@@ -2,6 +2,7 @@
 #include "search/index/records.h"
 #include "search/index/stored_scripts.h"
 #include "search/script/script.h"
+#include "services/cluster/router.h"
 #include "services/search/admin/support.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/routes.h"
