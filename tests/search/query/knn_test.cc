@@ -164,8 +164,9 @@ TEST(Knn, a_tight_cluster_is_not_lost_to_the_error_of_its_common_code) {
         const Hits exact = hits(true);
         const Hits found = hits(false);
         // The nearer cluster can be taken for the farther one only if both are about equally far away.
-        if (std::stoi(exact.begin()->first) % 2 == std::stoi(found.begin()->first) % 2)
+        if (std::stoi(exact.begin()->first) % 2 == std::stoi(found.begin()->first) % 2) {
             EXPECT_EQ(found, exact) << query;
+        }
     }
 }
 
