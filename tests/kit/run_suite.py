@@ -10,6 +10,7 @@ import runpy
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 from xml.etree import ElementTree
@@ -22,6 +23,12 @@ class RecordedResult(unittest.TextTestResult):
         case = ElementTree.SubElement(CASES, "testcase", name=test.id().replace("__main__.", ""))
         if outcome:
             ElementTree.SubElement(case, outcome, message=message)
+        else:
+            case.set("time", f"{time.monotonic() - self.started_s:.1f}")
+
+    def startTest(self, test):
+        super().startTest(test)
+        self.started_s = time.monotonic()
 
     def addSuccess(self, test):
         super().addSuccess(test)
