@@ -174,6 +174,22 @@ TEST_F(HostsTest, a_node_that_missed_its_removal_from_the_log_becomes_a_host) {
     EXPECT_EQ(kit.take(Body::kConfigurationChanged)->configuration_changed().index(), 40U);
 }
 
+TEST_F(HostsTest, a_host_does_not_report_the_damage_of_its_former_replica) {
+    begin(empty_log());
+    follow("node-2", 2);
+    pb::Applied applied;
+    applied.mutable_size()->set_database(1);
+    kit.deliver(message_of(std::move(applied)), {pb::ACTOR_STATE_MACHINE});
+    pb::StateDamaged damaged;
+    damaged.set_database(1);
+    damaged.set_why("checksum mismatch");
+    kit.deliver(message_of(std::move(damaged)), {pb::ACTOR_STATE_MACHINE});
+    while (!node().core()->leader_id().empty()) ASSERT_TRUE(kit.fire_next_timer());
+    ASSERT_EQ(status().state_damage(), "checksum mismatch");
+    tell_that_this_node_is_a_host(2, 40);
+    EXPECT_EQ(status().state_damage(), "");
+}
+
 TEST_F(HostsTest, a_late_member_list_does_not_override_a_newer_log) {
     pb::SnapshotsRecovered snapshots;
     *snapshots.add_snapshots() = meta(50, 3);
