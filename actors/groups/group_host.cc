@@ -450,8 +450,11 @@ void GroupHost::start(const pb::Group& group, Context& context) {
         raft.set_join(true);
     }
     if (group.recovered_at() != 0) fill_life(group, &raft);
-    // Which node leads the first group is the operator's choice; the others are spread over all that may lead.
+    // The operator chooses the root group's leader; the other leaders are spread over the nodes above priority 0.
+    // Placement ignores priorities, so a group may have no live replica on such a node.
+    constexpr uint32_t kLastResortPriority = 11;  // Just above a witness, which cannot serve its shard.
     if (raft.election_priority() != 0) raft.clear_election_priority();
+    if (raft.has_election_priority()) raft.set_election_priority(kLastResortPriority);
     if (group.has_shard()) adapt_to_shard(group, &raft);
     if (raft.reports_usage()) {
         pb::GroupsChanged started;

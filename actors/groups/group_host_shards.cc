@@ -31,7 +31,7 @@ void GroupHost::adapt_to_shard(const pb::Group& group, pb::StartRaft* raft) cons
     raft->set_snapshot_log_bytes(std::min(raft->snapshot_log_bytes(), kShardLogBytesMax));
     const uint64_t cache_bytes = std::max(kShardLogCacheBytesMax, raft->append_window_bytes());
     if (raft->cache_bytes() == 0 || raft->cache_bytes() > cache_bytes) raft->set_cache_bytes(cache_bytes);
-    if (own_replica(group)->witness() && !raft->has_election_priority()) raft->set_election_priority(kWitnessPriority);
+    if (own_replica(group)->witness()) raft->set_election_priority(kWitnessPriority);
 }
 
 void GroupHost::run_shard(const pb::Group& group, Context& context) {

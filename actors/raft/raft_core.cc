@@ -48,7 +48,8 @@ RaftCore::RaftCore(RaftOptions options, const pb::LogRecovered& recovered, const
         reset_election_deadline();
     }
     const bool begins = is_new || (snapshot != nullptr && recovered.last_index() == 0);  // With another group's rows.
-    if (begins && stands_first()) election_deadline_us_ = input.now_us + kFirstElectionUs;
+    const bool is_preferred = options_.election_priority >= kElectionPriorityDefault;
+    if (begins && is_preferred && stands_first()) election_deadline_us_ = input.now_us + kFirstElectionUs;
     // The only voter has no leader to wait for. With leases, one that has just left the voters may still hold one.
     const bool is_only_voter =
         configuration().voters().size() == 1 && !configuration().is_joint() && is_self(configuration().voters()[0]);

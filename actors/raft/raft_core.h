@@ -381,6 +381,7 @@ class RaftCore {
     uint64_t leader_contact_us_ = 0;  // 0: none heard in this boot.
     pb::Standing standing_;           // As the leader that we follow told.
     uint64_t campaign_started_us_ = 0;
+    uint64_t stale_pre_votes_ = 0;  // Refused because of the candidate's shorter log, since there last was a leader.
     uint64_t told_removed_at_ = 0;  // A newer configuration, committed at this index, is without this node.
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.
     uint64_t repair_index_ = 0;

@@ -88,6 +88,7 @@ void RaftCore::hear_leader(uint64_t term, std::string_view leader) {
     become_follower(term, leader);
     leader_contact_us_ = input_.now_us;
     woken_at_us_ = 0;
+    stale_pre_votes_ = 0;
     asleep_ = false;
     if (std::exchange(told_removed_at_, 0) != 0) effects_.role_changed = true;
     reset_election_deadline();
@@ -105,7 +106,11 @@ bool RaftCore::has_live_leader() const {
 // Also a node that its newest configuration leaves out stands, while that one may not be committed: it may be the only
 // one that can commit it (thesis 4.2.2).
 bool RaftCore::may_stand() const {
-    if (options_.election_priority == 0 || configuration().empty() || is_disk_slow(input_.now_us)) return false;
+    // Only a leader can pass on entries, so a node with priority 0 must stand once its longer log has blocked this many
+    // attempts. It then transfers leadership to a higher priority.
+    constexpr uint64_t kStalePreVotesMax = 5;
+    if (options_.election_priority == 0 && stale_pre_votes_ < kStalePreVotesMax) return false;
+    if (configuration().empty() || is_disk_slow(input_.now_us)) return false;
     if (is_removed() && !planted("removed-node-stands")) return false;
     if (owed_index() != 0 && !planted("debtor-stands")) return false;
     if (has_forgotten()) return false;
@@ -174,6 +179,7 @@ void RaftCore::become_leader() {
     role_ = pb::RoleChanged::LEADER;
     stirred_at_us_ = input_.now_us;
     sleep_round_ = 0;
+    stale_pre_votes_ = 0;
     asleep_ = false;
     leader_id_ = options_.node_id;
     leader_since_us_ = input_.now_us;
@@ -221,8 +227,9 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
     const bool disturbs = has_live_leader() && !request.transfer();
     if (request.pre_vote()) {
         // Nothing of ours changes: not our term, not our vote, not our patience.
-        const bool granted =
-            request.term() > term_ && !disturbs && is_log_up_to_date(request.last_log_index(), request.last_log_term());
+        const bool is_stale = !is_log_up_to_date(request.last_log_index(), request.last_log_term());
+        if (is_stale && !disturbs) ++stale_pre_votes_;
+        const bool granted = request.term() > term_ && !disturbs && !is_stale;
         reply.set_granted(granted);
         reply.set_term(granted ? request.term() : term_);
         send(from, message_of(std::move(reply)), Gate::kTerm);

@@ -1,6 +1,7 @@
 // RaftCore: leadership handed over: on request (thesis 3.10), to a node of higher priority, or because the own disk
 // hangs or is full.
 #include <algorithm>
+#include <tuple>
 
 #include "actors/raft/raft_core.h"
 #include "runtime/check.h"
@@ -88,10 +89,12 @@ bool RaftCore::can_lead(const std::string& node, const Progress& progress) const
 // The voter that is furthest; of equals the one of the highest priority. Empty: none.
 std::string RaftCore::best_successor() const {
     std::string best;
-    std::pair<uint64_t, uint32_t> best_rank;
+    std::tuple<uint32_t, uint64_t, uint32_t> best_rank;
     for (const auto& [node, progress] : peers_) {
         if (!can_lead(node, progress) || (progress.health.disk_full && !disk_full_)) continue;
-        const std::pair<uint64_t, uint32_t> rank{progress.match(), progress.health.election_priority};
+        // Outside the root group, a lower priority marks a replica that leads only if no other can.
+        const uint32_t priority = progress.health.election_priority;
+        const std::tuple rank{options_.may_sleep ? priority : 0, progress.match(), priority};
         if (!best.empty() && rank <= best_rank) continue;
         best = node;
         best_rank = rank;

@@ -24,7 +24,7 @@ DEFINE_string(
 DEFINE_string(heartbeat_interval, std::to_string(sandstore::kHeartbeatIntervalDefaultMs),
               "interval between the leader's heartbeats, in milliseconds");
 DEFINE_uint32(election_priority, 50,
-              "election priority, 0 to 100; the eligible node with the highest value becomes leader; 0: never lead");
+              "election priority, 0 to 100; the eligible node with the highest value leads; 0: avoid leading");
 DEFINE_bool(lease_reads, false,
             "serve reads under a leader lease, without a quorum round trip; clock rates must agree within 10%");
 DEFINE_uint32(

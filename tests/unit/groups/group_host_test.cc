@@ -349,7 +349,7 @@ class NeverLeadsTest : public LeaderBalanceTest {
     NeverLeadsTest() { start_.mutable_raft()->set_election_priority(0); }
 };
 
-// Raft would refuse each transfer, but the attempts wake idle groups and crowd out transfers to other nodes.
+// Raft would move each group back to a node with a higher priority.
 TEST_F(NeverLeadsTest, a_node_with_priority_zero_gets_no_leadership) {
     EXPECT_FALSE(attracts_leadership());
 }

@@ -190,6 +190,34 @@ TEST(Priorities, the_node_of_the_highest_priority_leads_in_the_end) {
     EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() == "n2"; }, 5 * kSecond));
 }
 
+class PriorityZero : public Transfer {
+ protected:
+    PriorityZero()
+        : Transfer([](RaftOptions* options) {
+              if (options->node_id == "n1") options->election_priority = 0;
+          }) {}
+};
+
+TEST_F(PriorityZero, the_only_holder_of_a_committed_entry_passes_it_on_and_steps_down) {
+    cluster.crash(second);
+    ASSERT_TRUE(cluster.propose(leader, "x"));
+    cluster.run_for(100'000);
+    const uint64_t committed = core(leader).commit_index();
+    cluster.crash(leader);
+    cluster.restart(second);
+    ASSERT_LT(core(second).last_index(), committed);
+    ASSERT_TRUE(leads(second, 10 * kSecond)) << cluster.describe();
+    EXPECT_GT(core(second).last_index(), committed);
+
+    cluster.restart(leader);
+    cluster.run_for(kSecond);
+    cluster.crash(leader);
+    cluster.crash(second);
+    const uint64_t requests = cluster.messages_sent(pb::Envelope::kRequestVote);
+    cluster.run_for(10 * kSecond);
+    EXPECT_EQ(cluster.messages_sent(pb::Envelope::kRequestVote), requests) << "n1 blocks no candidate now";
+}
+
 class Leases : public Transfer {
  protected:
     Leases() : Transfer([](RaftOptions* options) { options->lease_reads = true; }) {}
