@@ -63,7 +63,7 @@ struct NodeOptions {
     uint64_t election_timeout_ms = kElectionTimeoutDefaultMs;  // Of each election, drawn from here
     uint64_t election_timeout_max_ms = longest_election_timeout_ms(kElectionTimeoutDefaultMs);  // to here.
     uint64_t heartbeat_interval_ms = kHeartbeatIntervalDefaultMs;
-    uint32_t election_priority = 50;  // 0: never leads.
+    uint32_t election_priority = 50;  // 0: leads only as a last resort.
     bool lease_reads = false;
     uint32_t append_window = 16;
     uint64_t append_window_bytes = 8 << 20;
