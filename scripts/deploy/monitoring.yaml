@@ -36,10 +36,13 @@ services:
       GF_PLUGINS_PREINSTALL_DISABLED: "true"
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      GF_AUTH_BASIC_ENABLED: "false"  # Without the login form, the API would still accept admin:admin.
       GF_AUTH_DISABLE_LOGIN_FORM: "true"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /var/lib/grafana-dashboards/sandstore-cluster.json
     volumes:
-      - ./scripts/deploy/monitoring/grafana/provisioning:/etc/grafana/provisioning:ro
+      # Grafana logs errors if the image's other provisioning directories are hidden.
+      - ./scripts/deploy/monitoring/grafana/provisioning/dashboards:/etc/grafana/provisioning/dashboards:ro
+      - ./scripts/deploy/monitoring/grafana/provisioning/datasources:/etc/grafana/provisioning/datasources:ro
       - ./scripts/deploy/monitoring/grafana/dashboards:/var/lib/grafana-dashboards:ro
       - grafana:/var/lib/grafana
     ports:
