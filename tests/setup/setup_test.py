@@ -28,7 +28,10 @@ MOCKS = {
         esac''',
     "dpkg-query": '''awk '{ print "installed", (sub(/:/, " ", $1) ? $1 : $1 " amd64"), $2 }' "$SYSTEM/installed"''',
     "apt-cache": '''[ ! -e "$SYSTEM/lists" ] || awk '{ print $1 ":\\n  Candidate: " $2 }' "$SYSTEM/offered"''',
-    "apt-get": '''case $1 in
+    # While the file `lock-VERB` exists, that command fails. Waiting for the lock releases it.
+    "sleep": 'echo waited >>"$SYSTEM/calls"; rm "$SYSTEM/lock-update" 2>/dev/null || rm "$SYSTEM/lock-install"',
+    "apt-get": '''[ ! -e "$SYSTEM/lock-$1" ] || { cat "$SYSTEM/lock-$1" >&2; exit 100; }
+        case $1 in
         indextargets) [ ! -e "$SYSTEM/lists" ] || echo "Created-By: Packages" ;;
         update) : >"$SYSTEM/lists"; echo update >>"$SYSTEM/calls" ;;
         install)
@@ -62,11 +65,12 @@ class Setup(unittest.TestCase):
         with open(self.root / name, mode, encoding="utf-8") as file:
             file.writelines(f"{package} {version}\n" for package, version in versions.items() if version)
 
-    def setup(self, *arguments, status=0):
+    def setup(self, *arguments, status=0, **variables):
         """Runs the script, and sets `calls` to its changes and `packages` to what it installed."""
         (self.root / "calls").write_text("")
         done = subprocess.run([SETUP, *arguments], capture_output=True, text=True, check=False, env={
-            "PATH": str(self.bin), "SYSTEM": str(self.root), "OS_RELEASE": str(self.root / "os-release")})
+            "PATH": str(self.bin), "SYSTEM": str(self.root), "OS_RELEASE": str(self.root / "os-release"), **variables})
+        self.output = done.stdout
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         self.calls = (self.root / "calls").read_text().splitlines()
         self.packages = {name for call in self.calls if call.startswith("install ") for name in call.split()[1:]}
@@ -87,7 +91,7 @@ class Setup(unittest.TestCase):
         self.assertIn("chromium", self.packages)
         self.setup("--long")
         self.assertEqual(self.packages, {"postgresql", "unicode-data", "liblucene8-java", "libnet-domain-tld-perl",
-                                         "tzdata", "libacl1-dev"})
+                                         "tzdata", "libacl1-dev", "docker-registry", "qemu-user-static"})
 
     def test_default_clang_replaces_clang_16(self):
         self.system(DEBIAN_13, {"clang-16": None, "lld-16": None, "clang": "1:19.0-63", "lld": "1:19.0-63"})
@@ -132,6 +136,7 @@ class Setup(unittest.TestCase):
         self.assertIn("g++ must be version 12 or later, but Ubuntu offers 11.2.0", errors)
         self.assertIn("libfuse3-dev must be version 3.14 or later, but Ubuntu offers 3.10.5", errors)
         self.assertIn("Ubuntu offers no package libisal-dev", errors)
+        self.assertIn("docker compose up", errors)
         self.assertEqual(self.calls, ["update"])
 
     def test_cross_build_takes_the_libraries_of_its_architecture(self):
@@ -145,8 +150,37 @@ class Setup(unittest.TestCase):
     def test_other_system_gets_the_list_of_packages(self):
         self.system(FEDORA)
         errors = self.setup("--build-only", status=1)
-        for text in ("Fedora is not based on Debian", "libfuse3-dev>=3.14", "SETUP=true"):
+        for text in ("Fedora is not supported", "libfuse3-dev>=3.14", "SETUP=true", "docker compose up"):
             self.assertIn(text, errors)
+        self.assertEqual(self.calls, [])
+
+    def test_system_without_os_release_is_pointed_to_compose(self):
+        for kind in ("darwin23", "linux-gnu"):
+            self.system(FEDORA)
+            (self.root / "os-release").unlink()
+            errors = self.setup("--build-only", status=1, OSTYPE=kind)
+            self.assertRegex(errors, "(?s)this system is not supported.*docker compose up\n$")
+            self.assertEqual("SETUP=true" in errors, kind == "linux-gnu")
+
+    def test_images_and_packages_get_their_ca_certificates(self):
+        for mode in ("--static", "--package"):
+            self.system(DEBIAN_12)
+            self.setup(mode)
+            self.assertIn("ca-certificates", self.packages)
+
+    def test_setup_waits_for_the_locks_of_apt(self):
+        self.system(DEBIAN_12)
+        for verb, lock in (("update", "/var/lib/apt/lists/lock"), ("install", "/var/lib/dpkg/lock-frontend")):
+            (self.root / f"lock-{verb}").write_text(f"E: Could not get lock {lock}. It is held by process 7 (apt)\n")
+        self.assertIn("held by process 7", self.setup("--build-only", status=1, APT_WAIT_S="0"))
+        self.assertEqual(self.setup("--build-only"), "")
+        self.assertEqual([call.split()[0] for call in self.calls], ["waited", "update", "waited", "install"])
+        self.assertRegex(self.output, "waiting for another package manager.*process 7")
+
+    def test_other_errors_of_apt_are_not_waited_for(self):
+        self.system(DEBIAN_12)
+        (self.root / "lock-update").write_text("E: Failed to fetch InRelease\n")
+        self.assertIn("Failed to fetch", self.setup("--build-only", status=1))
         self.assertEqual(self.calls, [])
 
 
