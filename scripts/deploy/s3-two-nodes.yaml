@@ -32,6 +32,7 @@ services:
       context: .
       args:
         BUILD: ${IMAGE_BUILD:-default}
+        JOBS: ${JOBS:-}
     environment:
       <<: *node-environment
       NODE_ID: node-1

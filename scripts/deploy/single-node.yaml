@@ -28,6 +28,7 @@ services:
         SANDSTORE_COMMIT: ${SANDSTORE_COMMIT:-unknown}
         CREATED: ${CREATED:-1970-01-01T00:00:00Z}
         BUILD: ${IMAGE_BUILD:-default}
+        JOBS: ${JOBS:-}
         PROFILE: ${PROFILE:-}
         COMMUNICATOR: ${COMMUNICATOR:-}
         DISCOVERY: ${DISCOVERY:-}

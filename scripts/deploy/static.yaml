@@ -27,6 +27,7 @@ x-node: &node
       SANDSTORE_COMMIT: ${SANDSTORE_COMMIT:-unknown}
       CREATED: ${CREATED:-1970-01-01T00:00:00Z}
       BUILD: ${IMAGE_BUILD:-default}
+      JOBS: ${JOBS:-}
       PROFILE: ${PROFILE:-}
       COMMUNICATOR: ${COMMUNICATOR:-}
       DISCOVERY: ${DISCOVERY:-}
