@@ -179,6 +179,9 @@ endif()
 sandstore_precompile_headers(sandstore_precompiled COLD <condition_variable> <variant> actors/root/file_state.h
     apps/common/modules.h client/client.h net/http_stream/http_door.h runtime/event_runtime.h
     services/access/gatekeeper.h services/objects/object_store.h)
+if(SANDSTORE_STATIC)
+    include(scripts/cmake/packaging-check.cmake)
+endif()
 
 if(SANDSTORE_TESTS)
     enable_testing()

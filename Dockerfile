@@ -30,23 +30,23 @@ RUN set -- "PROFILE=$PROFILE" "COMMUNICATOR=$COMMUNICATOR" "DISCOVERY=$DISCOVERY
         echo CXX=clang++-16 && /source/scripts/build-profile --selection "$@" | sed -n 's/.*TLS=on.*/ONLY_TLS=on/p'; \
     fi >/environment
 
-# --- Build: what changes least comes first, so that a changed source compiles and does nothing more -------------------
-FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS build
+# --- Inputs: what changes least comes first, so that a changed source compiles and does nothing more ------------------
+FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS configured
 # The architecture of the image; buildx sets it, the classic builder leaves it empty: that of this machine.
 ARG TARGETARCH
-COPY scripts/setup /source/scripts/setup
-RUN /source/scripts/setup --static ${TARGETARCH}
-# Clang compiles faster, and g++ gives the smaller program. A cross build always uses g++.
+COPY scripts/jobs scripts/setup /source/scripts/
+RUN echo "build: on this machine the image takes about $(/source/scripts/jobs --minutes 1600 clang) min" \
+        "for docker compose up, or $(/source/scripts/jobs --minutes 2900) min for a release" \
+    && /source/scripts/setup --static ${TARGETARCH}
+# Clang compiles faster, and g++ gives the smaller program.
 COPY --from=selection /environment /environment
 RUN if grep -q clang /environment; then \
         apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends clang-16; \
     fi
 COPY scripts/static-libraries /source/scripts/static-libraries
 RUN env $(cat /environment) /source/scripts/static-libraries /libraries ${TARGETARCH} \
-    && cd /tmp && apt-get download -q "busybox-static${TARGETARCH:+:$TARGETARCH}" \
+    && cd /tmp && apt-get update -qq && apt-get download -q "busybox-static${TARGETARCH:+:$TARGETARCH}" \
     && dpkg -x busybox-static_*.deb /busybox && rm busybox-static_*.deb
-# Huge pages for the heap save the compiler page faults.
-ENV GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 COPY CMakeLists.txt /source/
 COPY messages /source/messages
 COPY runtime /source/runtime
@@ -56,24 +56,42 @@ COPY search /source/search
 COPY client /source/client
 COPY services /source/services
 COPY apps /source/apps
-COPY scripts/build-profile scripts/build-profile.awk scripts/build-profile.cmake scripts/profiles.txt \
+COPY scripts/build-profile scripts/build-profile.awk scripts/build-profile.cmake scripts/compile scripts/profiles.txt \
     scripts/static-libraries.cmake /source/scripts/
 COPY scripts/cmake /source/scripts/cmake
-# First everything that depends neither on the profile nor on the commit: with another one of these, the program is
-# linked anew, and that is all. Only the lean profile compiles differently, for link-time optimization.
 COPY --from=selection /compilation /compilation
 RUN env $(cat /environment) xargs -a /compilation \
         cmake --toolchain /libraries/toolchain.cmake -S /source -B /build -G Ninja \
-        -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown \
-    && cmake --build /build --parallel "$(nproc)" --target sandstore_apps_sandstore sandstore_apps_search
+        -DCMAKE_BUILD_TYPE=Release -DSANDSTORE_STATIC=ON -DSANDSTORE_TESTS=OFF -DSANDSTORE_COMMIT=unknown
+
+FROM scratch AS packaging
 COPY scripts/image-root scripts/licenses scripts/sbom scripts/sbom.awk /source/scripts/
 COPY scripts/packaging/licenses /source/scripts/packaging/licenses
 COPY LICENSE /source/
 COPY --from=selection /selection /selection
+
+# --- The last step of the build, on an empty program: a missing input fails here, before the long compilation ---------
+FROM configured AS packaging-check
+COPY --from=packaging / /
+ARG CREATED=1970-01-01T00:00:00Z
+RUN xargs -a /selection cmake /build \
+    && /source/scripts/compile /build packaging_check \
+    && /source/scripts/image-root /build /libraries /image "$CREATED" packaging_check
+
+# --- Build ------------------------------------------------------------------------------------------------------------
+FROM configured AS build
+# BuildKit would skip or overlap the check if this stage used nothing of it.
+COPY --from=packaging-check /image/empty /packaging-checked
+# The number of compilers; empty: as many as the CPUs and the free memory allow.
+ARG JOBS
+# First everything that depends neither on the profile nor on the commit: with another one of these, the program is
+# only linked again. Only the lean profile compiles differently, for link-time optimization.
+RUN /source/scripts/compile /build sandstore_apps_sandstore sandstore_apps_search
+COPY --from=packaging / /
 ARG SANDSTORE_COMMIT=unknown
 ARG CREATED=1970-01-01T00:00:00Z
 RUN xargs -a /selection cmake -DSANDSTORE_COMMIT="$SANDSTORE_COMMIT" /build \
-    && cmake --build /build --parallel "$(nproc)" --target sandstore \
+    && /source/scripts/compile /build sandstore \
     && /source/scripts/image-root /build /libraries /image "$CREATED"
 
 # --- What the containers run ------------------------------------------------------------------------------------------

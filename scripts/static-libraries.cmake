@@ -11,6 +11,7 @@ function(sandstore_archive target archive header)
     string(MAKE_C_IDENTIFIER ${archive} name)
     find_library(${name}_ARCHIVE NAMES ${archive} REQUIRED)
     find_path(${name}_HEADERS NAMES ${header} PATH_SUFFIXES ${ARGN} REQUIRED)
+    set_property(GLOBAL APPEND PROPERTY SANDSTORE_ARCHIVE_HEADERS ${header})
     add_library(${target} STATIC IMPORTED)
     set_target_properties(${target} PROPERTIES IMPORTED_LOCATION ${${name}_ARCHIVE})
     if(NOT ${name}_HEADERS STREQUAL "/usr/include")  # To name it again would change the order of searching.

@@ -84,6 +84,11 @@ class Dockerfile(unittest.TestCase):
         self.assertEqual(self.select(BUILD="default", PROFILE="minimal"), quick)
         self.assertRaises(subprocess.CalledProcessError, self.select, BUILD="fast")
 
+    def test_packaging_is_checked_before_anything_is_compiled(self):
+        build = "\n".join(instructions()).split("\nFROM configured AS build\n")[1]
+        self.assertRegex(build, r"^COPY --from=packaging-check ")
+        self.assertNotRegex(text_of("Dockerfile"), "nproc|cmake --build", "scripts/compile also considers the memory")
+
     def test_every_file_it_needs_is_in_the_context(self):
         allowed = {line[1:] for line in text_of(".dockerignore").splitlines() if line.startswith("!")}
         needed = set(re.findall(r"(?<![\w/])(?:/source/)?(scripts/[\w./-]+)", "\n".join(instructions())))
