@@ -1,7 +1,7 @@
 # The everyday commands. The work itself is in CMake, scripts/ and docker-compose.yaml.
 # `make profiles` lists the build profiles and options; for example `make build PROFILE=static TRACE=off`.
 SETUP ?= scripts/setup
-JOBS ?= $(shell nproc)
+JOBS ?= $(shell scripts/jobs)
 ARGS ?=
 SEEDS ?= 20000
 PREFIX ?= /usr/local
@@ -10,13 +10,13 @@ PREFIX ?= /usr/local
 .PHONY: help run setup build test test-all test-containers asan tsan image up logs smoke down clean format tidy \
         profiles check test-packages \
         bench chaos fuzz monitoring-up size sbom shell check-arm64 test-long test-clients s3-up s3-health s3-down \
-        programs install package lint reference sim-up sim-down sim-status sim-test test-clouds \
+        programs install package release lint reference sim-up sim-down sim-status sim-test test-clouds \
         search-up search-down health shell-master shell-coordination shell-data scan test-search-clients \
         kubernetes-up kubernetes-down test-kubernetes
 
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
-SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR SCANNER BUILD WERROR PART CXX
+SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR SCANNER BUILD WERROR PART CXX REGISTRY
 # The settings of the simulated clouds, which scripts/clouds validates.
 ifneq ($(filter sim-% test-clouds,$(MAKECMDGOALS)),)
     SETTINGS += $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/clouds/*.yaml | tr -d '{:-')
@@ -59,9 +59,7 @@ CONFIGURE = $(call configure,$(PRESET),-DSANDSTORE_BUILD=$(OPTIMIZED) $(1))
 # The tests stay out of the configuration until a target that needs them has run.
 CONFIGURE_PROGRAMS = $(call CONFIGURE,-DSANDSTORE_TESTS=$$( \
     grep -sqx 'SANDSTORE_TESTS:.*=ON' build/$(PRESET)/CMakeCache.txt && echo ON || echo OFF))
-# With jemalloc and huge pages, the compiler needs about 5% less CPU time than with glibc's best settings.
-compile = LD_PRELOAD="$$LD_PRELOAD $$(ls /usr/lib/$$(uname -m)-linux-gnu/libjemalloc.so.2 2>/dev/null)" \
-    MALLOC_CONF=thp:always,dirty_decay_ms:-1 cmake --build build/$(1) --parallel $(JOBS)
+compile = scripts/compile build/$(1)
 COMPILE = $(call compile,$(PRESET))
 # $(call needs,FILE,COMMAND): runs the command, or says in a line what is missing.
 needs = [ -e $(1) ] || { echo "make $@: $(1) is not here" >&2; exit 1; }; $(2)
@@ -86,8 +84,7 @@ programs: ## install the build dependencies and build the programs in build/rele
 	@scripts/build-profile $(SELECTION)
 	@$(SETUP) --build-only
 	@$(CONFIGURE_PROGRAMS)
-	@[ -x build/$(PRESET)/sandstore ] || echo "build: compiling with $(JOBS) jobs. The first build takes several minutes."
-	@$(COMPILE) --target sandstore smoke
+	@$(COMPILE) sandstore smoke
 
 install: programs ## install the fully optimized program, man pages, systemd unit and client library under PREFIX
 	@$(SETUP) --package
@@ -96,6 +93,9 @@ install: programs ## install the fully optimized program, man pages, systemd uni
 package: programs ## build the Debian packages and a tarball, fully optimized, in build/release
 	@$(SETUP) --package
 	@scripts/package build/$(PRESET)
+
+release: ## build the packages, images, chart and Compose file in build/dist; REGISTRY=HOST/OWNER also pushes
+	@scripts/release
 
 setup: ## install the Debian packages that the build and the tests need
 	@scripts/build-profile $(SELECTION)
@@ -124,14 +124,14 @@ test: ## run the quick tests: units, replay, short simulations, and all four int
 	@scripts/build-profile $(SELECTION)
 	@$(SETUP) --test
 	@$(CONFIGURE)
-	@$(COMPILE) --target quick_tests
+	@$(COMPILE) quick_tests
 	@JOBS=$(JOBS) scripts/run-tests $(PRESET) -L quick
 
 test-all: build ## run the other tests that need no Docker; some need root, PyPI or npm
 	@JOBS=$(JOBS) scripts/run-tests $(PRESET) -LE quick
 
 test-long: ## run the long tests (hours), or one PART=... of them; `scripts/test-long --list` names the parts
-	@JOBS=$(JOBS) SEEDS=$(SEEDS) SETUP=$(SETUP) scripts/test-long $(PART)
+	@SEEDS=$(SEEDS) SETUP=$(SETUP) scripts/test-long $(PART)
 
 test-clouds: build ## lose workers and whole clouds under MapReduce jobs and under scripts/chaos; needs Docker
 	@$(SETUP) --static
@@ -221,18 +221,18 @@ THREADED_SUITES := $(THREADED_UNITS) cluster_(access|paged|transfer) s3_(command
 tsan: setup ## test the multithreaded code under ThreadSanitizer
 	@$(SETUP) --fuzz
 	@$(call configure,tsan,-DSANDSTORE_BUILD=$(OPTIMIZED))
-	@$(call compile,tsan) --target sandstore smoke cluster_load scale_load $(THREADED_UNITS)
+	@$(call compile,tsan) sandstore smoke cluster_load scale_load $(THREADED_UNITS)
 	@SANDSTORE_TEST_PATIENCE_S=120 SANDSTORE_TEST_IO_THREADS=2 \
 	    scripts/run-tests tsan -R "^($$(echo '$(THREADED_SUITES)' | tr ' ' '|'))$$"
 
 fuzz: setup ## fuzz the parsers with libFuzzer; ARGS="--target=frame --seconds=600"
 	@$(SETUP) --fuzz
 	@$(call configure,fuzz)
-	@export JOBS=$(JOBS); $(call needs,scripts/fuzz,scripts/fuzz $(ARGS))
+	@$(call needs,scripts/fuzz,scripts/fuzz $(ARGS))
 
 bench: setup ## run a short benchmark: three nodes on this machine, then microbenchmarks
 	@$(CONFIGURE)
-	@$(COMPILE) --target sandstore dispatch_bench log_write_bench
+	@$(COMPILE) sandstore dispatch_bench log_write_bench
 	@$(call needs,scripts/bench,scripts/bench $(ARGS))
 
 chaos: ## inject faults into a running cluster and check that nothing is lost; ARGS="--seed 7 --dry-run"
@@ -329,7 +329,7 @@ scan: ## check the image's packages for known vulnerabilities, with trivy, grype
 shell: ## open a shell on a node's files, with the debug image
 	@$(call needs,scripts/image,scripts/image shell)
 
-check-arm64: ## build for arm64 and run the smoke check under qemu
+check-arm64: ## build for arm64, and test files, S3 and search under qemu
 	@$(call needs,scripts/image,scripts/image check-arm64)
 
 clean: ## remove containers, volumes, networks and build outputs

@@ -7,7 +7,7 @@ function group(title, pattern) {
 
 BEGIN {
     group("Get started", "run|test|package|install|up|down|help-all")
-    group("Build", "setup|programs|build|profiles|reference|clean")
+    group("Build", "setup|programs|build|profiles|reference|release|clean")
     group("Check the source", "check|lint|format|tidy")
     group("Test", "test-.*|[at]san|fuzz|bench.*|chaos")
     group("Image", "image|size|sbom|scan|check-arm64")

@@ -267,6 +267,8 @@ sandstore_script_test(reference tidy docs/reference_test.py)
 sandstore_script_test(help tidy docs/help_test.py)
 sandstore_script_test(lint_rules tidy lint/lint_test.py)
 sandstore_script_test(setup tidy setup/setup_test.py)
+sandstore_script_test(jobs tidy setup/jobs_test.py)
+sandstore_script_test(release tidy setup/release_test.py)
 sandstore_script_test(test_report tidy lint/report_test.py)
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h

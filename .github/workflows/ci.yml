@@ -1,5 +1,5 @@
-# Runs the gate on every change, and publishes the packages and the image for a version tag.
-# docs/design/contributing.md lists the settings.
+# Runs the gate and a new user's `docker compose up` on every change, and publishes a release for a version tag
+# (docs/design/releasing.md).
 name: CI
 
 on:
@@ -28,89 +28,86 @@ jobs:
       - name: Build, lint and test on Debian 12
         run: .ci/in-container
 
-  packages:
-    if: github.event_name == 'push' && github.ref_type == 'tag'
-    needs: gate
-    runs-on: ubuntu-24.04
+  # The gate builds the Dockerfile without compiling. This job builds all of it, on the published base images.
+  compose:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
-    permissions:
-      contents: write
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - run: docker compose up --detach
+      - run: scripts/compose await-smoke
+
+  build-release:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Build and check the images
+        run: scripts/release images
       - name: Build the packages on Debian 12
         run: |
-          mkdir dist
-          docker run --rm --volume "$PWD:/checkout:ro" --volume "$PWD/dist:/dist" debian:bookworm sh -ec '
+          docker run --rm --volume "$PWD:/checkout" debian:bookworm-slim sh -ec '
             cp -R /checkout /sandstore
             cd /sandstore
             scripts/setup --build-only
-            make package
-            cp build/release/*.deb build/release/*.tar.gz /dist'
+            scripts/release packages
+            cp build/dist/* /checkout/build/dist'
       - name: Test the static packages on each system
         env:
           SANDSTORE_TEST_NEEDS_TOOLS: "1"
-        run: tests/containers/package --static dist debian:bookworm-slim debian:trixie-slim ubuntu:24.04
-      - name: Attach them to the release
-        working-directory: dist
-        env:
-          GH_TOKEN: ${{ github.token }}
-        run: |
-          if [ ! -e "sandstore-${GITHUB_REF_NAME#v}-linux-amd64.tar.gz" ]; then
-            echo "::error::The tag is $GITHUB_REF_NAME, but CMakeLists.txt has another version."
-            exit 1
-          fi
-          sha256sum -- *.deb *.tar.gz >SHA256SUMS
-          gh release view "$GITHUB_REF_NAME" >/dev/null ||
-            gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
-          gh release upload "$GITHUB_REF_NAME" --clobber ./*
+        run: tests/containers/package --static build/dist debian:bookworm-slim debian:trixie-slim ubuntu:24.04
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-${{ matrix.runner }}
+          path: build/dist
+          if-no-files-found: error
 
-  image:
-    if: github.event_name == 'push' && github.ref_type == 'tag'
-    needs: gate
+  publish:
+    needs: [gate, compose, build-release]
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
     env:
-      IMAGE: ${{ vars.IMAGE }}
+      GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - name: Check the tag and the settings
-        id: release
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: release-*
+          path: build/dist
+          merge-multiple: true
+      - name: Push the images and the chart
         run: |
-          version=$(sed -nE 's/^project\(sandstore VERSION ([0-9.]+).*/\1/p' CMakeLists.txt)
-          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
-            echo "::error::The tag is $GITHUB_REF_NAME, but CMakeLists.txt has version $version."
-            exit 1
-          fi
-          if [[ ! $IMAGE =~ ^[^/]+[.:][^/]+/.+ ]]; then
-            echo "::error::Set the repository variable IMAGE to REGISTRY/OWNER/NAME."
-            exit 1
-          fi
-          {
-            echo "registry=${IMAGE%%/*}"
-            echo "version=$version"
-            echo "commit=$(git rev-parse --short=12 HEAD)"
-            echo "created=$(TZ=UTC git log -1 --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd)"
-          } >>"$GITHUB_OUTPUT"
-      - uses: docker/login-action@v4
-        with:
-          registry: ${{ steps.release.outputs.registry }}
-          username: ${{ secrets.REGISTRY_USERNAME }}
-          password: ${{ secrets.REGISTRY_PASSWORD }}
-      # The Dockerfile cross-compiles and runs nothing of the target architecture, so there is no emulator to set up.
-      - uses: docker/setup-buildx-action@v4
-      - uses: docker/build-push-action@v7
-        with:
-          context: .
-          platforms: linux/amd64,linux/arm64
-          push: true
-          tags: |
-            ${{ env.IMAGE }}:${{ steps.release.outputs.version }}
-            ${{ env.IMAGE }}:latest
-          build-args: |
-            SANDSTORE_VERSION=${{ steps.release.outputs.version }}
-            SANDSTORE_COMMIT=${{ steps.release.outputs.commit }}
-            CREATED=${{ steps.release.outputs.created }}
+          export REGISTRY=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}
+          docker login "${REGISTRY%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          helm registry login "${REGISTRY%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          scripts/release publish
+      - name: Start the published Compose file in an empty directory
+        run: |
+          docker image prune --all --force
+          mkdir "$RUNNER_TEMP/empty"
+          cp build/dist/docker-compose.yaml "$RUNNER_TEMP/empty"
+          cd "$RUNNER_TEMP/empty"
+          docker compose up --detach
+          test "$(docker wait "$(docker compose ps --all --quiet smoke)")" = 0
+      - name: Attach the files to the release
+        run: |
+          gh release view "$GITHUB_REF_NAME" >/dev/null ||
+            gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
+          gh release upload "$GITHUB_REF_NAME" --clobber build/dist/*

@@ -44,6 +44,15 @@ jobs:
         env:
           PART: ${{ matrix.part }}
 
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: tests/containers/first-run ubuntu:24.04
+
   search:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
