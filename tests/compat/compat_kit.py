@@ -16,7 +16,8 @@ from search_kit import serve_search
 
 FILES_ONLY = "f1eee8d"  # It has no feature levels, tables, buckets or encryption.
 WITH_TABLES = "fd27732"  # It has no search and no etcd API.
-WITH_PAGES = ("b98a408c",)  # They also have open blocks, directory buckets and backups on S3.
+WITH_SITES = ("381f71fb",)  # They are at feature level 14 or above, and have what site_data.py writes.
+WITH_PAGES = ("b98a408c", *WITH_SITES)  # They also have open blocks, directory buckets and backups on S3.
 WITH_SERVICES = ("584177c6", *WITH_PAGES)
 RELEASES = (FILES_ONLY, WITH_TABLES, *WITH_SERVICES)
 
@@ -144,6 +145,12 @@ def write_second_half(cli, s3=None):
 
 def s3_of(cluster):
     return S3(cluster.nodes[0].s3_port)
+
+
+def s3_variables(cluster):
+    """Points a command at the cluster's S3 service."""
+    return {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{cluster.nodes[0].s3_port}", "AWS_ACCESS_KEY_ID": KEY,
+            "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_EC2_METADATA_DISABLED": "true"}
 
 
 class CompatTest(ClusterTest):

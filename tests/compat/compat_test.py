@@ -19,6 +19,7 @@ import make_packed_backup
 import make_paged_state
 import make_search_backup
 import make_semantic
+import site_data
 import surface
 import surface_services
 import surface_sources
@@ -28,20 +29,24 @@ from compat_kit import (
     RELEASES,
     WITH_PAGES,
     WITH_SERVICES,
+    WITH_SITES,
     WITH_TABLES,
     Cli,
     CompatTest,
     cluster_of,
     pattern,
     s3_of,
+    s3_variables,
     start,
     stop,
 )
 from embeddings_kit import FakeEmbeddings
 from harness import BINARY_DIR, SANDSTORE, SOURCE_DIR, data_parent, main, run, wait_until
 from load import Load, Streams
-from make_fixtures import CODED, SERVED, UNREGISTERED, vault_variables
+from make_fixtures import CODED, SERVED, UNREGISTERED
 from services_data import LATER_SEARCH_REQUESTS, check_services, clients_of
+
+FOLDING = "/_template/f", {"index_patterns": ["f*"], "settings": {"analysis.filter.f.type": "file_folding"}}
 
 
 @functools.cache
@@ -156,8 +161,18 @@ class StoredData(CompatTest):
         self.assert_cluster_data(cli)
         self.assert_all_writable(cli)
 
+    def raise_features_past_13(self, cli, search):
+        self.assertIn("needs feature level 14", search.refused(400, "illegal_argument_exception", "PUT", *FOLDING))
+        self.assertIn(b"needs feature level 14",
+                      cli.attempt("index", "attach", "/notes", "earlier", "--semantic").stderr)
+        cli("index", "attach", "/notes", "earlier", "--wait")
+        self.raise_features(cli.cluster)
+        wait_until("the node knows the new level", lambda: search.request("PUT", *FOLDING).status == 200)
+        cli("index", "attach", "/notes", "later", "--wait")
+        self.assertEqual(cli("search", "--index=earlier,later", "-l", "érasure"), b"/notes/old\n")
+        self.assertIn(b"attach it again", cli.attempt("search", "--index=earlier", "érasure").stderr)
+
     def test_cluster_with_search_etcd_keys_and_shared_chunks_opens(self):
-        folding = "/_template/f", {"index_patterns": ["f*"], "settings": {"analysis.filter.f.type": "file_folding"}}
         for release in WITH_SERVICES:
             with self.subTest(release):
                 cluster = self.cluster_from(release, "cluster", s3=True, services=True)
@@ -169,17 +184,11 @@ class StoredData(CompatTest):
                     for request in () if release in WITH_PAGES else LATER_SEARCH_REQUESTS:
                         reason = clients.search.refused(400, "illegal_argument_exception", "PUT", *request)
                         self.assertIn("needs feature level 12", reason)
-                    self.assertIn("needs feature level 14",
-                                  clients.search.refused(400, "illegal_argument_exception", "PUT", *folding))
-                    self.assertIn(b"needs feature level 14",
-                                  cli.attempt("index", "attach", "/notes", "earlier", "--semantic").stderr)
-                    cli("index", "attach", "/notes", "earlier", "--wait")
-                    self.raise_features(cluster)
-                    wait_until("the node knows the new level",
-                               lambda: clients.search.request("PUT", *folding).status == 200)
-                    cli("index", "attach", "/notes", "later", "--wait")
-                    self.assertEqual(cli("search", "--index=earlier,later", "-l", "érasure"), b"/notes/old\n")
-                    self.assertIn(b"attach it again", cli.attempt("search", "--index=earlier", "érasure").stderr)
+                    if release in WITH_SITES:  # The release's own index has analysis version 3.
+                        self.assertEqual(cli("search", "--index=notes", "-l", "érasure"), b"/notes/old\n")
+                        self.raise_features(cluster)
+                    else:
+                        self.raise_features_past_13(cli, clients.search)
                     for request in LATER_SEARCH_REQUESTS:
                         clients.search.ok("PUT", *request)
                 self.assert_all_writable(cli)
@@ -234,7 +243,7 @@ class StoredData(CompatTest):
                 if is_restored:
                     vault = start(self.cluster_from(release, "vault", 1, s3=True))
                     cluster = start(self.own(cluster_of(SANDSTORE, 1, s3=True, services=True)))
-                    Cli(SANDSTORE, cluster, **vault_variables(vault))(
+                    Cli(SANDSTORE, cluster, **s3_variables(vault))(
                         "backup", "restore", f"--encryption-key-file={unpacked(release)}/master.key", "s3://vault/site")
                 else:
                     cluster = start(self.cluster_from(release, "paged", 1, s3=True, services=True))
@@ -249,6 +258,31 @@ class StoredData(CompatTest):
                 self.raise_features(cluster)
                 self.assert_all_writable(cli)
                 cli("fsck")
+
+    def installation(self, release, variant):
+        """Returns nodes without data, and the credentials that were recorded."""
+        folder = pathlib.Path(unpacked(release))
+        site = self.enterContext(site_data.Installation(SANDSTORE, f"{folder}/cluster.key"))
+        self.own(site.cluster)
+        self.own(site.target)
+        return site, json.loads((folder / variant / "credentials.json").read_text())
+
+    def test_node_with_rules_tokens_vectors_and_an_import_continues(self):
+        for release, variant in itertools.product(WITH_SITES, site_data.VARIANTS):
+            with self.subTest(release=release, variant=variant):
+                site, credentials = self.installation(release, variant)
+                unpack(release, f"{variant}/first/.", site.cluster.folder)
+                unpack(release, f"{variant}/second/.", site.target.folder)
+                site_data.check_site(self, site, credentials)
+
+    def test_backup_with_rules_a_provider_and_a_semantic_index_restores(self):
+        for release in WITH_SITES:  # Both variants write backups in the same format.
+            with self.subTest(release):
+                site, credentials = self.installation(release, "site-pages")
+                start(site.cluster)
+                site.cli("backup", "restore", f"{unpacked(release)}/site-pages/backup",
+                         f"--encryption-key-file={unpacked(release)}/master.key")
+                site_data.check_restored_site(self, site, credentials)
 
     def test_blobs_of_an_open_block_are_registered(self):
         for variant in make_grants.VARIANTS:
@@ -265,14 +299,17 @@ class StoredData(CompatTest):
                 self.assertIn(make_mounts.HOST.encode(), cli("cluster", "mounts"))
 
     def test_a_recorded_mirror_replaces_the_lost_pages(self):
-        cluster = self.cluster_from(make_mirror.NAME, "pages", 1)
-        tables = list(pathlib.Path(cluster.folder).glob("*/snapshots/pages-*/*.ldb"))
-        self.assertTrue(tables)
-        for table in tables:
-            table.unlink()
-        self.assertIn(b"nothing is lost", cluster.sandstore("salvage", f"--data-dir={cluster.nodes[0].data_dir}",
-                                                            "--force").stdout)
-        self.assertEqual(Cli(SANDSTORE, start(cluster))("fs", "cat", make_mirror.PATH), make_mirror.CONTENT)
+        for fixture, name, path, content in ((make_mirror.NAME, "pages", make_mirror.PATH, make_mirror.CONTENT),
+                                             *((each, "paged", "/served/file", SERVED["file"]) for each in WITH_SITES)):
+            with self.subTest(fixture):
+                cluster = self.cluster_from(fixture, name, 1)
+                tables = list(pathlib.Path(cluster.folder).glob("*/snapshots/pages-*/*.ldb"))
+                self.assertTrue(tables)
+                for table in tables:
+                    table.unlink()
+                salvaged = cluster.sandstore("salvage", f"--data-dir={cluster.nodes[0].data_dir}", "--force")
+                self.assertIn(b"nothing is lost", salvaged.stdout)
+                self.assertEqual(Cli(SANDSTORE, start(cluster))("fs", "cat", path), content)
 
     def test_a_semantic_index_keeps_its_vectors(self):
         server = FakeEmbeddings()
@@ -419,6 +456,42 @@ class Programs(CompatTest):
             printed = Cli(os.path.join(BINARY_DIR, "tests", f"{release}_example"), cluster)()
             self.assertEqual(printed, b"/example.txt: Hello, file\ngreeting: Hello, key\n")
             Cli(os.path.join(BINARY_DIR, "tests", f"{release}_checks"), cluster)("sinks", cluster.servers())
+
+
+class FeatureLevels(CompatTest):
+    """runtime/features.h against the rows that surface.txt has recorded of the releases."""
+
+    def setUp(self):
+        self.header = pathlib.Path(SOURCE_DIR, "runtime/features.h").read_text()
+        rows = (row.split("=") for row in surface.read_record()[surface_sources.FEATURES])
+        self.released = {name: int(level) for name, level in rows}
+        self.last = max(self.released.values())
+
+    def check(self, header):
+        rows, latest = surface_sources.feature_rows(header)
+        for name, level in self.released.items():
+            self.assertEqual(rows.get(name), level, f"{name} is released: old logs replay through it")
+        self.assertLessEqual(latest, self.last + 1, "a release adds only one level")
+        for name in rows.keys() - self.released.keys():
+            self.assertEqual(rows[name], self.last + 1, f"{name} is new: released nodes cannot apply it")
+        self.assertEqual(latest, max(rows.values()), "kLatest is the highest row's level")
+
+    def test_released_rows_stay_and_new_rows_share_the_next_level(self):
+        self.check(self.header)
+
+    def test_wrong_tables_are_noticed(self):
+        def header(latest, **changes):
+            rows = self.released | changes | {"kLatest": latest}
+            return "".join(f"inline constexpr Level {name} = {level};\n" for name, level in rows.items() if level)
+        last = self.last
+        self.check(header(last + 1, kNew=last + 1))
+        for why, wrong in (("kPosix is released", header(last, kPosix=5)),
+                           ("kPosix is released", header(last, kPosix=None)),
+                           ("kNew is new", header(last, kNew=last)),
+                           ("only one level", header(last + 2, kNew=last + 1)),
+                           ("highest row", header(last, kNew=last + 1)),
+                           ("as numbers", header(last, kNew="kPosix"))):
+            self.assertRaisesRegex(AssertionError, why, self.check, wrong)
 
 
 class Surface(CompatTest):

@@ -4,6 +4,8 @@
 A fixture is recorded once, when the release is made. It holds data directories, backups, a trace, and the sources of
 programs that were written against the release's client library.
 """
+import contextlib
+import json
 import os
 import pathlib
 import shutil
@@ -11,11 +13,13 @@ import subprocess
 import sys
 import tempfile
 
+import site_data
 from compat_kit import (
     FILES_ONLY,
     HERE,
     WITH_PAGES,
     WITH_SERVICES,
+    WITH_SITES,
     Cli,
     cluster_of,
     extract,
@@ -23,6 +27,7 @@ from compat_kit import (
     pattern,
     release_program,
     s3_of,
+    s3_variables,
     start,
     stop,
     write_first_half,
@@ -30,7 +35,6 @@ from compat_kit import (
 )
 from etcd_kit import b64
 from harness import spawn, wait_until
-from s3_kit import KEY, SECRET
 from services_data import clients_of, write_services_first, write_services_second
 
 CODED = pattern("coded", 200_000)
@@ -150,9 +154,10 @@ def write_large_table(cli, cluster):
 
 def record_single(program, target):
     """One node without Raft, and its trace."""
-    cluster = cluster_of(program, 1, replicator="noop", **{"trace-file": f"{target}/node.trace"})
+    cluster = cluster_of(program, 1, replicator="noop", **{"trace-file": f"{target}/node.trace", "data-dir": "node-1"})
     try:
-        cli = Cli(program, start(cluster))
+        with contextlib.chdir(cluster.folder):  # The trace names the data directory.
+            cli = Cli(program, start(cluster))
         write_first_half(cli)
         write_second_half(cli)
         cluster.nodes[0].terminate()  # Without Raft, fd27732 crashes after it has stopped.
@@ -198,11 +203,6 @@ def record_encrypted(release, program, target):
         cluster.close()
 
 
-def vault_variables(cluster):
-    return {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{cluster.nodes[0].s3_port}", "AWS_ACCESS_KEY_ID": KEY,
-            "AWS_SECRET_ACCESS_KEY": SECRET}
-
-
 def record_paged(release, program, target):
     """One node with its state in pages and a directory bucket, killed with an open block. A second node holds an
     encrypted backup of it in a bucket."""
@@ -210,7 +210,7 @@ def record_paged(release, program, target):
     vault = cluster_of(program, 1, s3=True)
     try:
         s3_of(start(vault)).put("vault")
-        cli, s3 = Cli(program, start(cluster), **vault_variables(vault)), s3_of(cluster)
+        cli, s3 = Cli(program, start(cluster), **s3_variables(vault)), s3_of(cluster)
         write_first_half(cli, s3)
         write_services_first(cli)
         cli("fs", "mkdir", "/served")
@@ -231,6 +231,23 @@ def record_paged(release, program, target):
     finally:
         cluster.close()
         vault.close()
+
+
+def record_sites(program, target):
+    """One node that was killed while its webhook and its second site were down, that second site, and a backup with
+    identities. One variant has a snapshot of the root group, and the other pages."""
+    for variant, flags in site_data.VARIANTS.items():
+        folder = pathlib.Path(target, variant)
+        folder.mkdir()
+        with site_data.Installation(program, f"{target}/cluster.key", **flags) as site:
+            site.callback(site.cluster.close)
+            site.callback(site.target.close)
+            credentials = site_data.write_site(site, f"{folder}/backup", f"--encryption-key-file={target}/master.key")
+            (folder / "credentials.json").write_text(json.dumps(credentials))
+            site.node.kill()
+            stop(site.target)
+            keep_directories(site.cluster, folder / "first")
+            keep_directories(site.target, folder / "second")
 
 
 def pack(release, folder):
@@ -256,6 +273,8 @@ def main(release):
             sources.update({"example.cc": "client/example/main.cc", "checks.cc": "tests/library/checks.cc"})
         if release in WITH_PAGES:
             record_paged(release, program, target)
+        if release in WITH_SITES:
+            record_sites(program, target)
         os.mkdir(f"{target}/programs")
         for name, source in sources.items():
             pathlib.Path(target, "programs", name).write_bytes(git("show", f"{release}:{source}"))

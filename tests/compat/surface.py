@@ -9,6 +9,7 @@ import collections
 import json
 import pathlib
 import re
+import socket
 import sys
 import tempfile
 import textwrap
@@ -17,7 +18,8 @@ import time
 import surface_services
 import surface_sources
 from compat_kit import HERE, Cli, cluster_of, extract, release_program, s3_of, start, write_first_half
-from harness import run
+from frames import field, frame
+from harness import PATIENCE_S, run
 from services_data import clients_of
 
 RECORD = pathlib.Path(HERE, "surface.txt")
@@ -32,7 +34,8 @@ ROUTES = ("/", "/livez", "/readyz", "/healthz", "/health", "/metrics", "/status"
           "/cluster/rebalance/status", "/cluster/buckets", "/cluster/buckets/bucket")
 JSON_COMMANDS = ("version", "status", "status --state-hash", "cluster members", "cluster groups", "repair status",
                  "fs ls /docs", "fs stat /docs/small", "fs df", "fs du /docs", "quota show /docs", "kv tables",
-                 "kv get --table=rows first", "kv list --table=rows", "fsck", "backup list {folder}/backup")
+                 "kv get --table=rows first", "kv list --table=rows", "fsck", "backup list {folder}/backup",
+                 "backup verify {folder}/backup")
 
 
 def new_surface():
@@ -89,11 +92,19 @@ def add_response(surface, route, body):
         add_json(surface, f"fields of GET {route}", body)
 
 
+def be_refused(node):
+    """Sends a Hello of an unknown protocol version, because the metric of refusals appears with the first one."""
+    with socket.create_connection(("127.0.0.1", node.port), PATIENCE_S) as connection:
+        connection.sendall(frame(field(150, field(1, 999))))
+        connection.recv(1)
+
+
 def start_filled(cluster, program):
     """Starts a cluster from cluster_of(..., s3=True, services=True), and stores something of every kind."""
     cli = Cli(program, start(cluster))
     write_first_half(cli, s3_of(cluster))
     cli("fs", "cat", "/docs/deep/large")
+    be_refused(cluster.nodes[0])
     with clients_of(cli) as clients:
         surface_services.fill(clients)
     cli("backup", "create", f"{cluster.folder}/backup")
@@ -152,7 +163,7 @@ def main(release):
             extract(release, folder, tree)
         surface_sources.add_sources(surface, tree)
         candidates = surface_services.candidates_in_sources(tree)
-    # Some names appear only by chance, such as the metrics of a refused connection.
+    # Some names appear only by chance, such as the metrics of a lost connection.
     first, *others = (observe(program, candidates) for _ in range(3))
     for section, names in first.items():
         surface[section].update(names.intersection(*(other[section] for other in others)))

@@ -7,6 +7,7 @@ import collections
 import pathlib
 import re
 
+from compat_kit import Cli, s3_variables
 from surface_sources import text_of
 
 ETCD_ROUTES = "routes of the etcd API"
@@ -95,6 +96,10 @@ def add_routes(surface, clients, candidates):
             surface[ETCD_ROUTES].add(path)
 
 
+def cli_of_s3(clients):
+    return Cli(clients.cli.program, clients.cli.cluster, **s3_variables(clients.cli.cluster))
+
+
 def fill(clients):
     cli, search = clients.cli, clients.search.await_ready()
     search.load("books", {1: {"title": "Dune"}})
@@ -106,6 +111,8 @@ def fill(clients):
     cli("fs", "rm", "--trash=1h", "/notes/removed")
     cli("index", "attach", "/notes", "notes", "--wait")
     clients.etcd.await_healthy()
+    # No bucket sends events to it.
+    cli_of_s3(clients)("s3", "webhook", "set", "app", f"http://127.0.0.1:{clients.nodes[0].http_port}/")
 
 
 def responses(clients):
@@ -120,3 +127,4 @@ def responses(clients):
         yield f"fields of GET {path}", clients.console.ok("GET", path)
     for command in JSON_COMMANDS:
         yield f"fields of {command} --json", clients.cli.json(*command.split())
+    yield "fields of s3 webhook ls --json", cli_of_s3(clients).json("s3", "webhook", "ls")

@@ -1,10 +1,11 @@
 """The part of the public surface that is read from a source tree: the client library's names, the wire protocol,
-metrics that appear only after a rare event, and the workers' flags, variables and job records."""
+feature levels, metrics that appear only after a rare event, and the workers' flags, variables and job records."""
 import pathlib
 import re
 
 SOURCE_FOLDERS = ("actors", "apps", "net", "runtime", "services")
 FOLDERS = (*SOURCE_FOLDERS, "client", "messages", "workers")
+FEATURES = "feature levels"
 PUBLIC_HEADERS = ("byte_sink.h", "client.h", "cluster_barrier.h", "cluster_lock.h", "result.h", "table.h")
 
 
@@ -52,6 +53,16 @@ def wire_fields(proto):
             yield ".".join(filter(None, scopes)), f"{name}={number}{suffix}"
 
 
+def feature_rows(header):
+    """Returns the level of each row of runtime/features.h by its name, and kLatest."""
+    text = without_comments(header)
+    rows = {name: int(level) for name, level in re.findall(r"\bLevel (k\w+) = (\d+);", text)}
+    unread = set(re.findall(r"\bk[A-Z]\w*", text)) - rows.keys()
+    assert not unread, f"runtime/features.h must give these levels as numbers: {sorted(unread)}"
+    latest = rows.pop("kLatest")
+    return rows, latest
+
+
 def add_sources(surface, tree):
     tree = pathlib.Path(tree)
     sources = text_of(path for folder in SOURCE_FOLDERS for path in (tree / folder).rglob("*")
@@ -61,6 +72,8 @@ def add_sources(surface, tree):
         surface[f"names in client/{name}"].update(declared_names((tree / "client" / name).read_text()))
     for message, entry in wire_fields(text_of(tree.glob("messages/*.proto"))):
         surface["wire protocol"].add(f"{message}.{entry}")
+    rows, _ = feature_rows((tree / "runtime/features.h").read_text())
+    surface[FEATURES].update(f"{name}={level}" for name, level in rows.items())
     workers = text_of(tree.glob("workers/sandstore_workers/**/*.py"))
     job_record = re.search(r"^class JobRecord\b.*\n(?:(?: .*)?\n)*", workers, re.MULTILINE)[0]
     surface["fields of a job record"].update(re.findall(r"^ {4}(\w+): ", job_record, re.MULTILINE))
