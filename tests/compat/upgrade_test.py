@@ -127,6 +127,9 @@ class Upgrade(CompatTest):
     def test_rolling_upgrade_from_b98a408c(self):
         self.roll("b98a408c")
 
+    def test_rolling_upgrade_from_381f71fb(self):
+        self.roll("381f71fb")
+
     def test_nodes_of_both_versions_catch_up_from_each_other(self):
         for release in RELEASES:
             with self.subTest(release):
