@@ -51,7 +51,8 @@ class Jobs(unittest.TestCase):
     def test_container_limit_counts_and_its_page_cache_is_free(self):
         self.machine(64, 200_000, {
             "proc/self/cgroup": "0::/", "sys/fs/cgroup/memory.max": 4_000 * MIB, "sys/fs/cgroup/memory.high": "max",
-            "sys/fs/cgroup/memory.stat": f"anon {1_000 * MIB}\nfile {2_900 * MIB}", "sys/fs/cgroup/cpu.max": "max 1000"})
+            "sys/fs/cgroup/memory.stat": f"anon {1_000 * MIB}\nfile {2_900 * MIB}",
+            "sys/fs/cgroup/cpu.max": "max 100000"})
         self.assertEqual(self.jobs("clang"), 4)
 
     def test_limit_of_an_ancestor_counts(self):
