@@ -18,6 +18,7 @@
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/chunk_stream.h"
+#include "apps/backup/lineage_guard.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/backup/table_export.h"
@@ -43,6 +44,9 @@ DEFINE_bool(
     backup_identities, false,
     "include users, groups, access keys, policies and rate limits; needs an encryption key and --cluster-key-file");
 DEFINE_bool(backup_reread, false, "read all stored data before reusing it, and copy what is damaged again");
+DEFINE_string(backup_continue_after, "",
+              "ID of the newest backup in DIR; confirms that this cluster may add to DIR although it is a new cluster "
+              "with the same ID, or has lost recent data");
 
 namespace sandstore {
 
@@ -326,6 +330,18 @@ void learn_newest_backup(const BackupDirectory& directory, ChunkSaver& saver) {
     if (BackupChunks chunks; manifest != nullptr && manifest->read_chunks(&chunks)) saver.learn(chunks);
 }
 
+// Returns an empty string, or why this cluster may not add to the directory.
+std::string admit_snapshot(LineageGuard& guard, Client& client, pb::ClusterStatus cluster, Snapshot& snapshot) {
+    // Without a leader, the status may have come from a node that knew neither the term nor the configuration.
+    if (cluster.leader_id().empty()) {
+        const Result<pb::ClusterStatus> later = client.cluster_status();
+        if (!later.ok()) return str_cat("cannot get the cluster status: ", later.text());
+        cluster = *later;
+        snapshot.header.set_term(std::max(snapshot.header.term(), cluster.term()));
+    }
+    return guard.admit(origin_of_root(snapshot.exported.state.files().began_us()), snapshot.header, cluster);
+}
+
 int create_in_directory(const std::string& path, Client& client, const pb::ClusterStatus& cluster) {
     const SystemClock clock;
     const uint64_t began_us = clock.monotonic_us();
@@ -336,6 +352,7 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
         BackupDirectory::open(path, BackupDirectory::Use::kWrite, cluster.cluster_id(), &error, &origin);
     if (directory == nullptr) return backup_failed(error);
     // Whatever only concerns the destination comes before the hold, which keeps deleted data in the cluster.
+    LineageGuard guard(*directory, FLAGS_backup_continue_after);
     if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
     ChunkSaver saver(directory->chunks(), {FLAGS_backup_reread, directory->was_unfinished(), stop_if_interrupted});
     learn_newest_backup(*directory, saver);
@@ -346,6 +363,14 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     Snapshot snapshot(client, hold);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
+    if (error = admit_snapshot(guard, client, cluster, snapshot); !error.empty()) {
+        hold.release();
+        backup_failed(error);
+        saver.sync();
+        // If the mark stays, the next backup only rereads more.
+        if (!directory->was_unfinished()) (void)directory->finish();
+        return 1;
+    }
     if (open_secret) {
         SANDSTORE_CHECK(directory->is_encrypted(), "secret keys would be stored in plaintext in ", path);
         save_identities(snapshot.exported.state, open_secret, &snapshot.header);
@@ -378,6 +403,7 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     // The manifest comes last: whatever it names is on the disk.
     saver.finish();
     directory->repair_manifests();
+    guard.record(snapshot.header.backup_id());
     if (!write_manifest(*directory, snapshot, chunks, &error)) return backup_failed(error);
     if (const int failed = directory->finish(); failed != 0)
         return backup_failed(str_cat(path, ": ", strerror(failed)));
@@ -552,9 +578,12 @@ int backup_create(int argc, char** argv) {
     spec.summary =
         "Back up a running cluster: a point-in-time copy of the files, and the buckets, tables and search indices.";
     spec.usage = "sandstore backup create DIR|s3://BUCKET/PREFIX|-";
-    spec.groups = {{"Backup", {"strict=backup_strict", "identities=backup_identities", "reread=backup_reread"}},
+    spec.groups = {{"Backup",
+                    {"strict=backup_strict", "identities=backup_identities", "reread=backup_reread",
+                     "continue_after=backup_continue_after"}},
                    cluster_flags(),
                    {"Output", {"json"}}};
+    spec.command_line_only = {"continue_after"};
     add_storage_flags(&spec);
     spec.positionals_min = spec.positionals_max = 1;
     spec.positionals_name = "DIR|-";
@@ -562,6 +591,7 @@ int backup_create(int argc, char** argv) {
         "Clients may continue to write. DIR is created if necessary, and later backups into it are incremental. An\n"
         "interrupted backup is not listed; run the command again to resume it. With -, a tar stream is written to\n"
         "standard output. Prints the backup ID. An unreadable file, object or shard is reported and left out.\n"
+        "A cluster that has lost its data is refused, so that it does not displace the backups in DIR.\n"
         "Exit status: 0 success, 1 failure or data on unreachable nodes was left out, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -569,6 +599,8 @@ int backup_create(int argc, char** argv) {
         return usage_error(
             spec, "a tar stream cannot be encrypted; omit the key and pipe the stream through an encryption tool");
     }
+    if (parsed.positionals[0] == "-" && !FLAGS_backup_continue_after.empty())
+        return usage_error(spec, "--continue-after needs a backup directory; a tar stream continues nothing");
     if (std::string key; FLAGS_backup_identities && !program_backup_cipher(&key)) {
         return usage_error(
             spec, "--identities stores secret keys, so it needs a backup directory with --encryption-key-file");

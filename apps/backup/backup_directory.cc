@@ -10,10 +10,10 @@
 #include <stdexcept>
 
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/checksum_line.h"
 #include "apps/backup/local_storage.h"
 #include "apps/backup/manifest_salvage.h"
 #include "apps/backup/scratch_env.h"
-#include "runtime/crc32c.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
@@ -45,10 +45,6 @@ bool are_equal_files(BackupStorage& storage, const std::string& one, const std::
         if (left.file_bytes != right.file_bytes || left.bytes != right.bytes) return false;
     }
     return true;
-}
-
-std::string with_checksum_line(std::string_view text) {
-    return str_cat(str_format("%08x\n", crc32c(text)), text);
 }
 
 std::optional<Json::Value> parse_description(const std::string& text) {
@@ -124,8 +120,8 @@ std::string BackupDirectory::find_description(const std::string& cluster_id, std
     storage_->read_ahead(kDescriptionCopy, 0, kDescriptionBytesMax);
     const int failed = storage_->read(BackupStorage::kDescriptionName, 0, kDescriptionBytesMax, &own);
     const bool copy_exists = storage_->read(kDescriptionCopy, 0, kDescriptionBytesMax, &copy) == 0;
-    *description = copy.bytes.substr(copy.bytes.find('\n') + 1);
-    has_description_copy_ = copy.bytes == with_checksum_line(*description) && parse_description(*description);
+    *description = without_checksum_line(copy.bytes).value_or("");
+    has_description_copy_ = parse_description(*description).has_value();
     if (!has_description_copy_) *description = own.bytes;
     if (copy_exists && !has_description_copy_)
         description_problem_ = storage_->address_of(kDescriptionCopy) + ": damaged";
@@ -180,11 +176,13 @@ std::string BackupDirectory::unlock(std::string sealed_key) {
 
 void BackupDirectory::list_backups() {
     damage_ = std::make_unique<DamageNotes>(*storage_);
+    lineage_notes_ = std::make_unique<LineageNotes>(*storage_);
     manifest_files_.clear();
     const int error = storage_->list("backups", [this](const std::string& name, uint64_t) {
         if (std::ranges::count(name, '/') != 1) return;
         if (name.ends_with(kManifestSuffix) || name.ends_with(kManifestCopySuffix)) manifest_files_.insert(name);
         damage_->load(name);
+        lineage_notes_->load(name);
     });
     // With an incomplete list, garbage collection would delete chunks that are in use.
     require_success(error, *storage_, "backups");
@@ -311,6 +309,7 @@ bool BackupDirectory::collect_garbage(uint64_t* removed, uint64_t* removed_bytes
     *removed = freed.chunks;
     *removed_bytes = freed.bytes;
     damage_->replace();
+    lineage_notes_->keep_only(backup_ids());
     require_success(sync(), *storage_, "");
     return true;
 }

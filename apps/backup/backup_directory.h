@@ -6,6 +6,7 @@
 //   unfinished                        a backup was begun and has not ended: its chunks may not be durable
 //   backups/<id>.manifest and .copy   for each complete backup
 //   backups/<name>.damage             damage_notes.h
+//   backups/origins and others        lineage_notes.h
 //   chunks/, packs/, index/           stored_chunks.h
 #pragma once
 
@@ -16,6 +17,7 @@
 #include <vector>
 
 #include "apps/backup/chunk_saver.h"
+#include "apps/backup/lineage_notes.h"
 #include "apps/backup/manifest.h"
 #include "apps/common/backup_cipher.h"
 #include "apps/common/backup_services.h"
@@ -52,6 +54,7 @@ class BackupDirectory {
     int sync();    // Makes removals durable.
     int finish();  // A complete backup: the mark is taken away.
     bool was_unfinished() const { return was_unfinished_; }
+    LineageNotes& lineage_notes() const { return *lineage_notes_; }
 
     // --- Damage
     const std::string& description_problem() const { return description_problem_; }  // Opening with kWrite repairs it.
@@ -81,6 +84,7 @@ class BackupDirectory {
     std::shared_ptr<const BackupCipher> cipher_;
     std::unique_ptr<BackupStorage> storage_;
     std::unique_ptr<DamageNotes> damage_;
+    std::unique_ptr<LineageNotes> lineage_notes_;
     std::unique_ptr<StoredChunks> chunks_;
     std::set<std::string> manifest_files_;
     std::string description_problem_;

@@ -8,6 +8,7 @@
 #include <cstring>
 
 #include "apps/backup/backup_directory.h"
+#include "apps/backup/backup_lineages.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/manifest.h"
@@ -17,6 +18,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
+#include "runtime/check.h"
 #include "runtime/text.h"
 
 DEFINE_uint64(keep_backups, 7, "number of most recent backups to keep; with another rule, the default is 1");
@@ -29,6 +31,8 @@ DEFINE_uint32(read_percent, 100, "share of the data to read; each run continues 
 namespace sandstore {
 
 namespace {
+
+constexpr std::string_view kNewestMayLackData = "the newest backup may lack data that another lineage has";
 
 const FlagRule kKeepRule("keep_backups", number_between(1, 1'000'000));
 const FlagRule kReadPercentRule("read_percent", number_between(1, VerifiedShare::kAll));
@@ -49,6 +53,12 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
 
 void print_json(const Json::Value& value) {
     std::puts(Json::writeString(Json::StreamWriterBuilder(), value).c_str());
+}
+
+void report_lineages(const BackupLineages& lineages, std::string_view consequence) {
+    if (lineages.all().size() < 2) return;
+    backup_says(str_cat("notice: these backups form ", lineages.all().size(), " lineages; ", consequence, ":",
+                        lineages.in_words()));
 }
 
 // --- list ------------------------------------------------------------------------------------------------------------
@@ -135,6 +145,21 @@ std::string newest_complete_backup(const BackupDirectory& directory, const std::
     return newest_with_losses;
 }
 
+// Returns those of a lineage's backups that `prune` deletes, oldest first.
+std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, std::vector<std::string> candidates,
+                                            const BackupRetention& retention) {
+    for (; !candidates.empty() && directory.is_from_the_future(candidates.back()); candidates.pop_back()) {
+        backup_says(str_cat("keeping ", candidates.back(),
+                            " as well: it is dated in the future; check the clock, or remove it with `backup delete`"));
+    }
+    std::vector<std::string> ids = expired_backups(candidates, retention);
+    const std::string complete = ids.empty() ? "" : newest_complete_backup(directory, candidates);
+    if (std::erase(ids, complete) != 0) {
+        backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
+    }
+    return ids;
+}
+
 // Null: told, and the exit status is 1.
 std::unique_ptr<BackupDirectory> open_directory(const ParsedCommandLine& parsed, BackupDirectory::Use use) {
     const std::string path = without_slashes(parsed.positionals[0]);
@@ -174,12 +199,13 @@ int backup_list(int argc, char** argv) {
     Json::Value lines(Json::arrayValue);
     std::vector<std::vector<std::string>> rows{
         {"BACKUP", "CREATED", "INDEX", "FILES", "SIZE", "TABLES", "NEW", "INDICES"}};
+    const BackupLineages lineages(*directory);
     bool damaged = false;
     for (const std::string& id : directory->backup_ids()) {
         std::string error;
         const std::unique_ptr<ManifestReader> manifest = directory->read_manifest(id, &error);
         damaged |= manifest == nullptr;
-        lines.append(json_of(id, manifest.get(), error));
+        lines.append(json_of(id, manifest.get(), error))["lineage"] = Json::UInt64(lineages.number_of(id));
         rows.push_back(row_of(id, manifest.get()));
         if (manifest == nullptr) backup_says(error);
         if (manifest != nullptr && !FLAGS_json && !manifest->header().omitted().empty()) {
@@ -195,6 +221,7 @@ int backup_list(int argc, char** argv) {
             backup_says("this directory has an unfinished backup; run `backup create` again to complete it");
         }
     }
+    report_lineages(lineages, kNewestMayLackData);
     return damaged ? 1 : 0;
 }
 
@@ -225,6 +252,7 @@ int backup_verify(int argc, char** argv) {
     good &= verifier.verify_shared_files();
     directory->record_damage();
     if (parsed.positionals.size() == 1) share.complete_in(directory->chunks().storage());
+    if (parsed.positionals.size() == 1) report_lineages(BackupLineages(*directory), kNewestMayLackData);
     if (!good) backup_says("the next `backup create` repairs what the cluster or another copy still has");
     if (FLAGS_json) {
         Json::Value result;
@@ -263,17 +291,18 @@ int backup_prune(int argc, char** argv) {
     if (directory == nullptr) return 1;
     const bool is_by_periods =
         (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
-    std::vector<std::string> candidates = directory->backup_ids();
-    for (; !candidates.empty() && directory->is_from_the_future(candidates.back()); candidates.pop_back()) {
-        backup_says(str_cat("keeping ", candidates.back(),
-                            " as well: it is dated in the future; check the clock, or remove it with `backup delete`"));
+    const BackupRetention retention{is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly,
+                                    FLAGS_keep_monthly};
+    const BackupLineages lineages(*directory);
+    std::vector<std::string> ids;
+    for (const BackupLineages::Lineage& lineage : lineages.all()) {
+        const std::vector<std::string> expired = expired_in_lineage(*directory, lineage.ids, retention);
+        SANDSTORE_CHECK(!std::ranges::binary_search(expired, lineage.ids.back()), "pruning ", lineage.ids.back(),
+                        ", the last backup of its lineage");
+        ids.insert(ids.end(), expired.begin(), expired.end());
     }
-    std::vector<std::string> ids = expired_backups(
-        candidates, {is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly, FLAGS_keep_monthly});
-    const std::string complete = ids.empty() ? "" : newest_complete_backup(*directory, candidates);
-    if (std::erase(ids, complete) != 0) {
-        backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
-    }
+    std::ranges::sort(ids);
+    report_lineages(lineages, "the rules apply to each, and `backup delete` removes what you no longer need");
     if (!FLAGS_prune_dry_run) return remove_backups(*directory, ids);
     for (const std::string& id : ids) std::puts(id.c_str());
     return 0;

@@ -14,6 +14,7 @@
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/directory_restore.h"
+#include "apps/backup/lineage_restore.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/restore_job.h"
 #include "apps/backup/tar_stream.h"
@@ -220,6 +221,8 @@ int restore_from_directory(const std::string& path, Client& client, RestoreSelec
                                      " is dated in the future and may not be the newest; ",
                                      "check the clock, or select a backup with --backup"));
     }
+    if (const std::string doubt = FLAGS_backup.empty() ? check_newest_backup(*directory) : ""; !doubt.empty())
+        return backup_failed(doubt);
     const std::string id = FLAGS_backup.empty() ? ids.back() : FLAGS_backup;
     if (std::ranges::find(ids, id) == ids.end()) {
         return backup_failed(str_cat(path, ": no such backup: ", id, "; `sandstore backup list` shows the IDs"));
@@ -251,6 +254,8 @@ int restore_from_directory(const std::string& path, Client& client, RestoreSelec
     if (!is_staged) return failed_or_interrupted(backup.error());
     int status = finish_restore(job, selection, header, backup.root(), began_us);
     if (with_identities) status = finish_identities(client, header, status);
+    if (status == 0 && !backup.has_losses() && selection.files && selection.all_tables)
+        hand_over_directory(*directory, id, backup.root(), client);
     if (status != 0 || !backup.has_losses()) return status;
     return backup_failed(
         str_cat("backup ", id,

@@ -1,6 +1,7 @@
 #include "apps/backup/tree_writer.h"
 
 #include "apps/common/files.h"
+#include "apps/common/set_id.h"
 #include "client/calls.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
@@ -18,6 +19,11 @@ pb::At at_name(uint64_t directory, const std::string& name) {
     at.set_inode(directory);
     at.set_path(name);
     return at;
+}
+
+// An entry can belong to whoever restores it until attributes_of() sets its owner and its whole mode in one step.
+uint32_t mode_until_owned(const pb::BackupEntry& entry) {
+    return entry.mode() & ~kSetIdBits;
 }
 
 }  // namespace
@@ -68,7 +74,7 @@ void TreeWriter::Shared::make_file(const std::shared_ptr<File>& file) {
     pb::Mutation mutation;
     pb::CreateFile& create = *mutation.mutable_create_file();
     *create.mutable_at() = at_name(file->directory->inode, file->entry.name());
-    create.set_mode(file->entry.mode());
+    create.set_mode(mode_until_owned(file->entry));
     mutation.set_uid(file->entry.uid());
     mutation.set_gid(file->entry.gid());
     send(message_of(std::move(mutation)), [this, file](const Message& reply) {
@@ -192,7 +198,7 @@ void TreeWriter::add_directory(const pb::BackupEntry& entry) {
         pb::Mutation mutation;
         pb::MakeDirectory& request = *mutation.mutable_make_directory();
         *request.mutable_at() = at_name(parent->inode, directory->entry.name());
-        request.set_mode(directory->entry.mode());
+        request.set_mode(mode_until_owned(directory->entry));
         request.set_parents(true);  // One that is there already is fine.
         shared->send(message_of(std::move(mutation)), [shared, directory, open](const Message& reply) {
             const ClientStatus status(status_of_reply(reply));
@@ -213,7 +219,7 @@ void TreeWriter::add_node(const pb::BackupEntry& entry) {
         pb::MakeNode& node = *mutation.mutable_make_node();
         *node.mutable_at() = at_name(parent->inode, entry.name());
         node.set_type(entry.type());
-        node.set_mode(entry.mode());
+        node.set_mode(mode_until_owned(entry));
         node.set_device(entry.device());
         node.set_target(entry.target());
         shared->send(message_of(std::move(mutation)), [shared, entry](const Message& reply) {

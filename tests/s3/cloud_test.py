@@ -194,6 +194,20 @@ class Cloud(harness.ClusterTest):
         self.assertNotIn("cannot", self.backup("delete", self.backup("create").split()[0]))
         self.assertEqual(sorted(self.vault.objects), ["site/sandstore-backup.copy", "site/sandstore-backup.json"])
 
+    def test_an_empty_cluster_with_the_same_id_is_refused_until_it_is_restored(self):
+        real = self.backup("create").split()[0]
+        before = dict(self.vault.objects)
+        self.source = self.cluster(size=1).start()
+        self.source.await_ready()
+        self.assertIn("another cluster with the same ID", self.backup("create", status=1))
+        self.assertEqual(self.vault.objects, before)
+        self.vault.rule = lambda request: refusal(403, "AccessDenied", "") if request.command == "PUT" else None
+        self.assertIn(f"--continue-after={real}", self.backup("restore"))
+        self.vault.rule = lambda _: None
+        self.backup("create", f"--continue-after={real}")
+        self.backup("prune", "--keep=1")
+        self.backup("verify", real)
+
     def test_requests_follow_the_change(self):
         self.source = self.cluster(size=1).start()
         self.source.await_ready()
