@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import tempfile
 
+import make_backup_lineages
 import make_grants
 import make_identities
 import make_journals
@@ -398,6 +399,14 @@ class StoredData(CompatTest):
             for path, content in make_packed_backup.FILES.items():
                 self.assertEqual(cluster.cat(f"/{name}{path}"), content)
             self.assertEqual(cli("kv", "get", f"--table={name}", "colour").strip(), b"green")
+
+    def test_backup_lineages_stay_apart_and_the_restored_node_continues_them(self):
+        cluster = self.cluster_from(make_backup_lineages.NAME, "restored", 1)
+        vault = unpack(make_backup_lineages.NAME, "vault", cluster.folder)
+        cli = Cli(SANDSTORE, start(cluster))
+        cli("backup", "create", vault)
+        cli("backup", "prune", vault, "--keep=1")
+        self.assertEqual([backup["lineage"] for backup in cli.json("backup", "list", vault)], [1, 2, 3])
 
     def test_backup_directories_are_continued(self):
         for release in RELEASES:
