@@ -46,6 +46,16 @@ bool forbids_rename(int error) {
     return error == EBUSY || error == EXDEV || error == EPERM || error == EACCES;
 }
 
+// Must precede writing in place. Returns 0 or errno.
+int clear_set_id(int descriptor) {
+    struct stat facts {};
+    if (::fstat(descriptor, &facts) != 0) return errno;
+    if (!S_ISREG(facts.st_mode) || (facts.st_mode & kSetIdBits) == 0) return 0;
+    if (::fchmod(descriptor, facts.st_mode & ALLPERMS & ~kSetIdBits) == 0) return 0;
+    // Only the owner may change the mode, but the kernel clears the bits at a write by anyone except root.
+    return errno == EPERM && ::geteuid() != 0 ? 0 : errno;
+}
+
 // Overwrites the regular file at `path` with the content and modification time of `source`. Returns 0 or errno.
 int overwrite_from(int source, const std::string& path) {
     struct stat facts {};
@@ -55,7 +65,7 @@ int overwrite_from(int source, const std::string& path) {
     // Reserving the space first keeps the old content intact when the disk is full.
     const bool is_full = facts.st_size > 0 && ::fallocate(target, FALLOC_FL_KEEP_SIZE, 0, facts.st_size) != 0 &&
                          (errno == ENOSPC || errno == EDQUOT);
-    int error = is_full ? errno : 0;
+    int error = is_full ? errno : clear_set_id(target);
     std::array<char, size_t{64} << 10> block{};
     for (off_t at = 0; error == 0 && at < facts.st_size;) {
         const ssize_t count = ::pread(source, block.data(), block.size(), at);
@@ -119,7 +129,7 @@ int LocalTarget::open() {
     if (!in_place && !place.empty() && open_beside(place) == 0) return 0;
     place_.clear();
     descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CLOEXEC | (S_ISREG(there.st_mode) ? O_TRUNC : 0));
-    return descriptor_ >= 0 ? 0 : errno;
+    return descriptor_ >= 0 ? clear_set_id(descriptor_) : errno;
 }
 
 int LocalTarget::open_beside(const std::string& place) {
@@ -133,13 +143,13 @@ int LocalTarget::open_beside(const std::string& place) {
 }
 
 // The temporary file gets what the replaced file would have kept if it had been written in place.
-int LocalTarget::set_permissions(mode_t mode) {
+int LocalTarget::set_permissions(mode_t mode, const Ownership& source) {
     const std::string access_acl(AttributeTable::kAccessAcl);
     ExtendedAttributes kept;
     if (has_predecessor_) {
         if (const int error = read_local_attributes(place_, &kept); error != 0) return error;
         if (::fchown(descriptor_, owner_, group_) != 0 && errno != EPERM && errno != EINVAL) return errno;
-        kept.erase("security.capability");  // A write removes it.
+        kept.erase(kCapabilityAttribute);  // A write removes it.
         for (const auto& [name, value] : kept) {
             if (name == access_acl) continue;
             const bool is_set = ::fsetxattr(descriptor_, name.c_str(), value.data(), value.size(), 0) == 0;
@@ -161,12 +171,22 @@ int LocalTarget::set_permissions(mode_t mode) {
         ::fremovexattr(descriptor_, access_acl.c_str());  // The temporary file may have inherited one.
         mode = mode_;
     }
-    return ::fchmod(descriptor_, mode) == 0 ? 0 : errno;
+    return set_mode(mode, source);
 }
 
-int LocalTarget::commit(mode_t mode) {
-    if (place_.empty()) return close();
-    if (const int error = set_permissions(mode); error != 0) return error;
+// The owner is read back, because fchown() may have been refused.
+int LocalTarget::set_mode(mode_t mode, const Ownership& source) const {
+    struct stat facts {};
+    if (::fstat(descriptor_, &facts) != 0) return errno;
+    return ::fchmod(descriptor_, mode_for_copy(mode, source, ownership_of(facts))) == 0 ? 0 : errno;
+}
+
+int LocalTarget::commit(mode_t mode, const Ownership& source) {
+    if (place_.empty()) {
+        const int error = (mode_ & source.mode & kSetIdBits) != 0 ? set_mode(mode_, source) : 0;
+        return error == 0 || error == EPERM ? close() : error;  // Another user's file stays without the bits.
+    }
+    if (const int error = set_permissions(mode, source); error != 0) return error;
     // Closing reports delayed write errors. The duplicate can read the content whatever its mode is by now.
     const int duplicate = ::fcntl(descriptor_, F_DUPFD_CLOEXEC, 0);
     if (duplicate < 0) return errno;

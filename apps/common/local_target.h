@@ -6,12 +6,15 @@
 // its beginning: devices, pipes and descriptors (/dev/fd/N), and files with several hard links or of another owner,
 // which a rename would part from what they are. Where a directory is made like another one, what is there is replaced
 // in any case: other names of the file keep what they have. A name that cannot be renamed over, such as a file that is
-// mounted into a container, is overwritten from the complete temporary file.
+// mounted into a container, is overwritten from the complete temporary file. An existing file keeps its setuid and
+// setgid bits only as far as the source of its new content has them too (set_id.h).
 #pragma once
 
 #include <sys/types.h>
 
 #include <string>
+
+#include "apps/common/set_id.h"
 
 namespace sandstore {
 
@@ -26,13 +29,14 @@ class LocalTarget {
     int open();
     int descriptor() const { return descriptor_; }
     // All bytes are written. `mode` is for a file that is new. 0, or errno.
-    int commit(mode_t mode);
+    int commit(mode_t mode, const Ownership& source = {});
     // Whether the file gets the mode that commit() is given. Valid after open().
     bool is_new() const { return is_new_; }
 
  private:
     int open_beside(const std::string& place);
-    int set_permissions(mode_t mode);
+    int set_permissions(mode_t mode, const Ownership& source);
+    int set_mode(mode_t mode, const Ownership& source) const;
     int close();
 
     std::string path_;

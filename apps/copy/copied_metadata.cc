@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "actors/fs/attribute_table.h"
-#include "actors/fs/posix_acl.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -19,11 +18,11 @@ ClientStatus set_despite_mode(FileTree& tree, const std::string& path, const std
                               const std::string& value) {
     ClientStatus status = tree.set_attribute(path, name, value);
     if (status.code != pb::STATUS_EACCES) return status;
-    const uint32_t mode = tree.describe(path).mode;
-    if ((mode & S_IWUSR) != 0) return status;
-    tree.set_facts(path, mode | S_IWUSR, {});
+    const Ownership own = tree.describe(path).ownership();
+    if ((own.mode & S_IWUSR) != 0) return status;
+    tree.set_facts_of_copy(path, own.mode | S_IWUSR, {}, own);
     status = tree.set_attribute(path, name, value);
-    tree.set_facts(path, mode, {});
+    tree.set_facts_of_copy(path, own.mode, {}, own);
     return status;
 }
 
@@ -47,24 +46,14 @@ uint32_t initial_mode(uint32_t mode, const ExtendedAttributes& attributes) {
     return attributes.contains(std::string(AttributeTable::kAccessAcl)) ? mode & 07700 : mode;
 }
 
-std::optional<uint32_t> mode_to_write(Client& client, const std::string& path, uint32_t mode,
-                                      const ExtendedAttributes& attributes) {
-    const Result<std::string> own = client.extended_attribute(path, AttributeTable::kAccessAcl);
-    if (own.ok()) return std::nullopt;
-    mode = initial_mode(mode, attributes);
-    if (own.code() != pb::STATUS_ENOENT) return mode;
-    const std::string directory = path.substr(0, path.rfind('/') + 1);  // Empty without a slash: the root.
-    const Result<std::string> inherited = client.extended_attribute(directory, AttributeTable::kDefaultAcl);
-    std::optional<PosixAcl> acl = inherited.ok() ? PosixAcl::parse(*inherited) : std::nullopt;
-    return acl ? (mode & 07000) | acl->restrict_to(mode & 0777) : mode;
-}
-
-void apply_attributes(FileTree& tree, const std::string& path, const ExtendedAttributes& attributes) {
+void apply_attributes(FileTree& tree, const std::string& path, const ExtendedAttributes& attributes,
+                      const Ownership& source) {
     if (attributes.empty()) return;
     const ExtendedAttributes present = tree.read_attributes(path);
     std::string problem;
     for (const auto& [name, value] : attributes) {
         if (const auto found = present.find(name); found != present.end() && found->second == value) continue;
+        if (name == kCapabilityAttribute && !keeps_capabilities(source, tree.describe(path).ownership())) continue;
         const ClientStatus status = set_despite_mode(tree, path, name, value);
         if (status.ok() || may_be_skipped(name, status.code) || !problem.empty()) continue;
         const std::string what = is_acl_attribute(name) ? "the ACL" : str_cat("the extended attribute ", name);

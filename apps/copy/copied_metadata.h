@@ -1,16 +1,14 @@
 // What put, get, cp and sync carry over besides content: the ACL and the other extended attributes.
 //
 // The source's attributes are added to the destination's own, and none is removed. Quotas and the labels of security
-// modules belong to a place, so they are not copied.
+// modules belong to a place, so they are not copied. File capabilities follow the rule of apps/common/set_id.h.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
 #include "apps/copy/tree.h"
-#include "client/client.h"
 
 namespace sandstore {
 
@@ -20,13 +18,9 @@ bool is_copied_attribute(std::string_view name);
 // and would give the owning group too much without the ACL, so such a copy is private at first.
 uint32_t initial_mode(uint32_t mode, const ExtendedAttributes& attributes);
 
-// Returns the mode to pass to Client::write_file() for a copy of a file with this mode and these attributes: none if
-// `path` has an ACL, which a new mode would alter, and for a new file what its directory's default ACL leaves.
-std::optional<uint32_t> mode_to_write(Client& client, const std::string& path, uint32_t mode,
-                                      const ExtendedAttributes& attributes);
-
 // Sets those attributes of `path` that differ. Attributes other than ACLs are skipped where the file system does not
 // support them or they need root. Throws the first failure as a PathError; the others are still set.
-void apply_attributes(FileTree& tree, const std::string& path, const ExtendedAttributes& attributes);
+void apply_attributes(FileTree& tree, const std::string& path, const ExtendedAttributes& attributes,
+                      const Ownership& source = {});
 
 }  // namespace sandstore

@@ -22,7 +22,8 @@ class Copier {
     enum class Metadata { kSame, kOtherTags, kOtherHeaders };
 
     virtual ~Copier() = default;
-    // Copies all or nothing. With a bucket, sets `file.source` and `file.target` to what was read and written.
+    // Copies all or nothing. With a bucket, sets `file.source` and `file.target` to what was read and written, and
+    // otherwise the mode and owner of `file.source`.
     virtual void copy(FileCopy& file) = 0;
     virtual bool have_same_content(const FileCopy& file) = 0;
 

@@ -178,17 +178,23 @@ class CopyExecutor {
             if (keeps_facts_ && sets_mode && (file.source.mode & 05) != 05) files_->set_facts(path, 0700, {});
             return;
         }
-        copy_attributes(file);
-        if (!is_top || sets_mode) {
-            files_->set_facts(path, sets_mode ? std::optional(file.source.mode) : std::nullopt,
-                              is_top ? std::nullopt : std::optional(file.source.modified()));
-        }
         if (job_.renames) job_.cluster->take_owner(path, file.source);
+        copy_attributes(file);
+        set_facts(file, sets_mode, is_top ? std::nullopt : std::optional(file.source.modified()));
+    }
+
+    void set_facts(const FileCopy& file, bool sets_mode, std::optional<FileTime> modified) {
+        if (sets_mode) {
+            files_->set_facts_of_copy(file.to.path, file.source.mode, modified, file.source.ownership());
+        } else if (modified) {
+            files_->set_facts(file.to.path, std::nullopt, modified);
+        }
     }
 
     void copy_attributes(const FileCopy& file) {
-        if (file.source.has_attributes)
-            apply_attributes(*files_, file.to.path, file.from.tree->files()->read_attributes(file.from.path));
+        if (!file.source.has_attributes) return;
+        apply_attributes(*files_, file.to.path, file.from.tree->files()->read_attributes(file.from.path),
+                         file.source.ownership());
     }
 
     void rename(const CopyStep& step, const FileCopy& file) {
@@ -224,8 +230,8 @@ class CopyExecutor {
             } catch (const PathError&) {  // As across file systems. The content is copied instead.
             }
         }
-        const bool has_same_facts =
-            file.source.mode == file.target.mode && file.source.modified() == file.target.modified();
+        const uint32_t mode = mode_for_copy(file.source.mode, file.source.ownership(), file.target.ownership());
+        const bool has_same_facts = mode == file.target.mode && file.source.modified() == file.target.modified();
         // Another name of a different file's copy may stay so only while the two are alike.
         const auto used = used_targets_.find(target);
         const bool is_used = used != used_targets_.end();
@@ -236,7 +242,7 @@ class CopyExecutor {
         if (stays) {
             if (acts_ && !job_.filter.spares(step.name)) {
                 copy_attributes(file);
-                if (!has_same_facts) files_->set_facts(file.to.path, file.source.mode, file.source.modified());
+                if (!has_same_facts) set_facts(file, true, file.source.modified());
             }
             done(CopyReport::kUnchanged, step, file);
         } else {
@@ -313,10 +319,7 @@ class CopyExecutor {
         if (acts_ && options_.migrates && !copier_->have_same_content(file))
             throw std::runtime_error("the copy differs from its source");
         // With the time from before the copy, a file that has changed since is copied again by the next run.
-        if (acts_ && keeps_facts_) {
-            files_->set_facts(file.to.path, options_.in_place ? std::nullopt : std::optional(file.source.mode),
-                              file.source.modified());
-        }
+        if (acts_ && keeps_facts_) set_facts(file, !options_.in_place, file.source.modified());
         done(CopyReport::kCopied, step, file);
     }
 

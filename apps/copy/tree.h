@@ -11,6 +11,7 @@
 
 #include "apps/common/file_time.h"
 #include "apps/common/local_attributes.h"
+#include "apps/common/set_id.h"
 #include "client/result.h"
 #include "messages/fs.pb.h"
 
@@ -55,6 +56,7 @@ struct TreeEntry : EntryFacts {
     bool is_file() const { return type == pb::FILE_TYPE_REGULAR; }
     bool is_directory() const { return type == pb::FILE_TYPE_DIRECTORY; }
     bool is_link() const { return type == pb::FILE_TYPE_SYMBOLIC_LINK; }
+    Ownership ownership() const { return {mode, uid, gid}; }
     FileTime modified() const { return {static_cast<int64_t>(modified_us), modified_rest_ns}; }
 
     std::string etag = {};  // Of an object, with its quotes.
@@ -120,6 +122,12 @@ class FileTree : public Tree {
     // Makes a symbolic or a hard link, and atomically replaces a file at `path`.
     virtual void make_link(const std::string& target, const std::string& path, bool is_hard) = 0;
     virtual void set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) = 0;
+    // The same for a mode that comes from another file: mode_for_copy() restricts it, for the owner of the very inode
+    // that gets it. A tree that knows no owners sets neither setuid nor setgid.
+    virtual void set_facts_of_copy(const std::string& path, uint32_t mode, std::optional<FileTime> modified,
+                                   const Ownership& /*source*/) {
+        set_facts(path, mode & ~kSetIdBits, modified);
+    }
     virtual ExtendedAttributes read_attributes(const std::string& path) = 0;  // See is_copied_attribute().
     virtual ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) = 0;
     // Makes the file or directory durable. Returns true if all other writes to its file system are now durable too.

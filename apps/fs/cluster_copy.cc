@@ -2,9 +2,9 @@
 
 #include <cerrno>
 
-#include "apps/copy/copied_metadata.h"
 #include "apps/fs/cluster_tree.h"
 #include "apps/fs/fs_transfer.h"
+#include "apps/fs/in_place_write.h"
 #include "apps/fs/replacement.h"
 #include "apps/fs/sparse_source.h"
 #include "apps/terminal/progress_bar.h"
@@ -19,12 +19,12 @@ constexpr uint64_t kUnsharedBytesMax = 4096;  // Such a file has no chunks, and 
 constexpr uint64_t kComparedBlockBytes = 4 << 20;
 
 // Returns nothing if the cluster cannot share the content. Copying it then reports any problem with the source.
-std::optional<Result<pb::Attributes>> share_content(Client& client, const std::string& from, const std::string& to,
+std::optional<Result<pb::Attributes>> share_content(Client& client, const pb::At& from, const std::string& to,
                                                     std::optional<uint32_t> mode) {
     pb::LeaseFile request;
     request.set_upload(true);
     request.mutable_at()->set_path(to);
-    request.mutable_copy_of()->set_path(from);
+    *request.mutable_copy_of() = from;
     FileLease upload(client);
     const Result<pb::MutationResult> taken = upload.take(std::move(request), 0);
     if (!taken.ok() || taken->attributes().size() == 0) return std::nullopt;
@@ -43,7 +43,11 @@ std::optional<Result<pb::Attributes>> share_content(Client& client, const std::s
 Result<pb::Attributes> copy_content(Client& client, const std::string& from, const pb::Attributes& source,
                                     const std::string& to, std::optional<uint32_t> mode, ClientStatus* read) {
     if (source.stored_bytes() > kUnsharedBytesMax && acknowledge_from_flag() != pb::ACKNOWLEDGE_ALL) {
-        if (auto shared = share_content(client, from, to, mode)) return std::move(*shared);
+        // A file's privileges must not pass to the content of another file that has taken its name.
+        const bool is_privileged = (source.mode() & kSetIdBits) != 0 || source.extended();
+        pb::At at;
+        is_privileged ? at.set_inode(source.inode()) : at.set_path(from);
+        if (auto shared = share_content(client, at, to, mode)) return std::move(*shared);
     }
     ProgressBar bar(base_name(from), source.size());
     RemoteSparseSource content(client, from, source);
@@ -60,7 +64,7 @@ Result<pb::Attributes> copy_content(Client& client, const std::string& from, con
 
 }  // namespace
 
-void copy_file(Client& client, const std::string& from, const std::string& to, bool replaces) {
+Ownership copy_file(Client& client, const std::string& from, const std::string& to, bool replaces) {
     const Result<pb::Attributes> source = client.stat(from);
     if (!source.ok()) throw PathError(from, source.status());
     ClusterTree tree(&client);
@@ -70,14 +74,17 @@ void copy_file(Client& client, const std::string& from, const std::string& to, b
     std::optional<Replacement> replacement;
     ClientStatus status = old.ok() ? replacement.emplace(client, to, *old).prepare() : ClientStatus();
     if (!status.ok()) throw PathError(to, status);
+    const Ownership ownership = ownership_of(*source);
+    std::optional<InPlaceWrite> write;
     const std::optional<uint32_t> mode =
-        replacement ? Replacement::kPrivateMode : mode_to_write(client, to, source->mode(), attributes);
+        replacement ? Replacement::kPrivateMode : write.emplace(client, to, ownership, attributes).mode();
     const Result<pb::Attributes> written =
         copy_content(client, from, *source, replacement ? replacement->temporary() : to, mode, &status);
     if (!status.ok()) throw PathError(from, status);
-    status = written.ok() && replacement ? replacement->commit(*written, source->mode(), attributes) : written.status();
+    status = written.ok() && replacement ? replacement->commit(*written, ownership, attributes) : written.status();
     if (!status.ok()) throw PathError(to, status);
-    if (!replacement) apply_attributes(tree, to, attributes);
+    if (write) write->finish(*written);
+    return ownership;
 }
 
 bool files_are_equal(Client& client, const std::string& one, const std::string& other) {

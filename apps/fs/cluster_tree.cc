@@ -242,6 +242,24 @@ void ClusterTree::set_facts(const std::string& path, std::optional<uint32_t> mod
     throw_if_failed(path, client().set_attributes(facts_for(path, mode, modified)).status());
 }
 
+void ClusterTree::set_facts_of_copy(const std::string& path, uint32_t mode, std::optional<FileTime> modified,
+                                    const Ownership& source) {
+    pb::SetAttributes set = facts_for(path, mode, modified);
+    if ((set.mode() & kSetIdBits) != 0) {
+        const TreeEntry copy = describe(path);
+        set.set_mode(mode_for_copy(set.mode(), source, copy.ownership(), copy.is_directory()));
+        set.mutable_at()->clear_path();
+        set.mutable_at()->set_inode(copy.inode);
+    }
+    ClientStatus status = client().set_attributes(set).status();
+    // In a setgid directory, a copy can have a group to which its owner does not belong.
+    if (is_permission_denied(status) && (set.mode() & S_ISGID) != 0) {
+        set.set_mode(set.mode() & ~S_ISGID);
+        status = client().set_attributes(set).status();
+    }
+    throw_if_failed(path, status);
+}
+
 ExtendedAttributes ClusterTree::read_attributes(const std::string& path) {
     ExtendedAttributes attributes;
     const Result<std::vector<std::string>> names = client().extended_attributes(path);
@@ -271,6 +289,19 @@ std::optional<StorageLocation> locate_in_view(std::string_view path) {
     if (!path.starts_with(kView) || path == kView) return std::nullopt;
     const std::string rest(path.substr(kView.size()));
     return StorageLocation{rest.substr(0, rest.find('/')), "", rest.substr(rest.find('/') + 1)};
+}
+
+Ownership ownership_of(const pb::Attributes& attributes) {
+    return {attributes.mode(), attributes.uid(), attributes.gid()};
+}
+
+void remove_capabilities(Client& client, const std::string& path, const pb::Attributes& file) {
+    if (!file.extended()) return;
+    ClientStatus status = client.extended_attribute(path, kCapabilityAttribute).status();
+    if (status.code == pb::STATUS_ENODATA) return;
+    if (status.ok()) status = client.set_extended_attribute(path, kCapabilityAttribute, std::nullopt);
+    if (status.ok() || status.code == pb::STATUS_ENODATA) return;
+    throw PathError(path, str_cat("cannot remove its ", kCapabilityAttribute, " first: ", status.text()), status.code);
 }
 
 pb::SetAttributes facts_for(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) {

@@ -33,6 +33,8 @@ class ClusterTree final : public SharedTree {
     void make_directory(const std::string& path) override;
     void make_link(const std::string& target, const std::string& path, bool is_hard) override;
     void set_facts(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified) override;
+    void set_facts_of_copy(const std::string& path, uint32_t mode, std::optional<FileTime> modified,
+                           const Ownership& source) override;
     ExtendedAttributes read_attributes(const std::string& path) override;
     ClientStatus set_attribute(const std::string& path, const std::string& name, const std::string& value) override;
     void rename(const std::string& from, const std::string& to, bool replaces) override;
@@ -53,6 +55,9 @@ class ClusterTree final : public SharedTree {
 Message call_cluster(Client& client, Message request);
 // Returns the bucket and the prefix of a directory in /.buckets.
 std::optional<StorageLocation> locate_in_view(std::string_view path);
+Ownership ownership_of(const pb::Attributes& attributes);
+// Removes a file's capabilities, if it has any. Only root may. Throws PathError.
+void remove_capabilities(Client& client, const std::string& path, const pb::Attributes& file);
 // The request that set_facts() sends.
 pb::SetAttributes facts_for(const std::string& path, std::optional<uint32_t> mode, std::optional<FileTime> modified);
 // An unused name in the directory of `path`.

@@ -23,9 +23,12 @@ class FileCopier final : public Copier {
     void copy(FileCopy& file) override {
         const std::string &from = file.from.path, &to = file.to.path;
         if (file.to.is_stream()) return copy_to_stdout(client_, from);
-        if (file.from.is_local())
-            return put_file(client_, from, to, file.replaces, file.options.allows_changing_source);
-        (file.to.is_local() ? get_file : copy_file)(client_, from, to, file.replaces);
+        const Ownership read = file.from.is_local()
+                                   ? put_file(client_, from, to, file.replaces, file.options.allows_changing_source)
+                                   : (file.to.is_local() ? get_file : copy_file)(client_, from, to, file.replaces);
+        file.source.mode = read.mode;
+        file.source.uid = read.uid;
+        file.source.gid = read.gid;
     }
 
     bool have_same_content(const FileCopy& file) override {
@@ -45,7 +48,7 @@ class FileCopier final : public Copier {
     bool begin_copy(const FileCopy& file, const std::function<void(bool)>& done) override {
         const TreeEntry &source = file.source, &target = file.target;
         if (!file.from.is_local() || source.size > kSmallUploadBytes || source.has_holes || source.has_attributes ||
-            target.has_attributes || target.copies != 0)
+            (source.mode & kSetIdBits) != 0 || target.has_attributes || target.copies != 0)
             return false;
         std::string bytes(source.size, '\0');
         std::ifstream local(file.from.path, std::ios::binary);

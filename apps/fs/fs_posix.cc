@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <optional>
 
+#include "apps/fs/cluster_tree.h"
 #include "apps/fs/fs_tools.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -25,6 +26,16 @@ std::optional<uint32_t> number_in(std::string_view text, int base) {
     return value;
 }
 
+// As with chown(2), a file loses its setuid and setgid bits and its capabilities when it passes to another owner.
+void drop_privileges_of_old_owner(Client& client, const std::string& path, pb::SetAttributes* set) {
+    const Result<pb::Attributes> old = client.stat(path);
+    throw_if_failed(path, old.status());
+    const bool changes = (set->has_uid() && set->uid() != old->uid()) || (set->has_gid() && set->gid() != old->gid());
+    if (!changes || old->type() != pb::FILE_TYPE_REGULAR) return;
+    remove_capabilities(client, path, *old);
+    set->set_drop_set_id((old->mode() & kSetIdBits) != 0);
+}
+
 // For commands whose first word says what all the paths behind it get.
 int change_attributes(int argc, char** argv, const CommandSpec& spec,
                       const std::function<std::string(const std::string& word, pb::SetAttributes* set)>& read) {
@@ -40,8 +51,10 @@ int change_attributes(int argc, char** argv, const CommandSpec& spec,
         const std::string& path = parsed.positionals[i];
         pb::SetAttributes set = wanted;
         set.mutable_at()->set_path(path);
-        const Result<pb::Attributes> result = client.set_attributes(std::move(set));
-        if (!result.ok()) errors.say(path, result.status());
+        errors.attempt([&] {
+            if (set.has_uid() || set.has_gid()) drop_privileges_of_old_owner(client, path, &set);
+            throw_if_failed(path, client.set_attributes(std::move(set)).status());
+        });
     }
     return errors.exit_status();
 }
@@ -87,7 +100,9 @@ int fs_chown(int argc, char** argv) {
                                            .positionals_min = 2,
                                            .positionals_max = kAnyNumber,
                                            .positionals_name = "UID[:GID] PATH",
-                                           .notes = "IDs are numeric. :GID changes only the group.\n"});
+                                           .notes = "IDs are numeric. :GID changes only the group. A file that changes "
+                                                    "its owner or group loses its setuid and\n"
+                                                    "setgid bits and its capabilities.\n"});
     return change_attributes(argc, argv, spec, [](const std::string& word, pb::SetAttributes* set) -> std::string {
         const size_t colon = std::min(word.find(':'), word.size());
         const std::string_view owner = std::string_view(word).substr(0, colon);

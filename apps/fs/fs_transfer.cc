@@ -19,6 +19,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/addresses.h"
+#include "apps/fs/in_place_write.h"
 #include "apps/fs/replacement.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/fs/sparse_source.h"
@@ -136,7 +137,8 @@ pb::Acknowledge acknowledge_from_flag() {
     return FLAGS_acknowledge == "all" ? pb::ACKNOWLEDGE_ALL : pb::ACKNOWLEDGE_QUORUM;
 }
 
-void put_file(Client& client, const std::string& local, const std::string& remote, bool replaces, bool may_change) {
+Ownership put_file(Client& client, const std::string& local, const std::string& remote, bool replaces,
+                   bool may_change) {
     const bool from_stdin = local == "-";
     OpenFile file(from_stdin ? STDIN_FILENO : ::open(local.c_str(), O_RDONLY | O_CLOEXEC));
     if (!file.valid()) throw PathError(local, strerror(errno));
@@ -147,6 +149,7 @@ void put_file(Client& client, const std::string& local, const std::string& remot
                     S_ISREG(facts.st_mode) ? static_cast<uint64_t>(facts.st_size) : 0);
     const bool is_named_file = S_ISREG(facts.st_mode) && !from_stdin;
     const ExtendedAttributes attributes = is_named_file ? local_tree()->read_attributes(local) : ExtendedAttributes();
+    const Ownership ownership = is_named_file ? ownership_of(facts) : Ownership{.mode = facts.st_mode & ACCESSPERMS};
     bool is_torn = false;
     // This runs once more after the last byte, before the copy is published.
     const auto skip_hole = [&](LocalSparseSource& source) -> int64_t {
@@ -180,22 +183,22 @@ void put_file(Client& client, const std::string& local, const std::string& remot
         ClientStatus status = replacement.prepare();
         if (status.ok()) {
             const Result<pb::Attributes> written = put(replacement.temporary(), Replacement::kPrivateMode);
-            status = written.ok() ? replacement.commit(*written, facts.st_mode & 07777, attributes) : written.status();
+            status = written.ok() ? replacement.commit(*written, ownership, attributes) : written.status();
         }
-        if (status.ok()) return;
+        if (status.ok()) return ownership;
         // In a directory that the caller may not change, a file that has no other name can still be overwritten.
         const bool overwrites =
             is_permission_denied(status) && old->type() == pb::FILE_TYPE_REGULAR && old->links() == 1;
         if (!overwrites || ::lseek(file.get(), 0, SEEK_SET) != 0) throw transfer_error(local, remote, status);
     }
-    const Result<pb::Attributes> written =
-        put(remote, is_named_file ? mode_to_write(client, remote, facts.st_mode & 07777, attributes) : std::nullopt);
+    InPlaceWrite write(client, remote, is_named_file ? std::optional(ownership) : std::nullopt, attributes);
+    const Result<pb::Attributes> written = put(remote, write.mode());
     if (!written.ok()) throw transfer_error(local, remote, written.status());
-    ClusterTree tree(&client);
-    apply_attributes(tree, remote, attributes);
+    write.finish(*written);
+    return ownership;
 }
 
-void get_file(Client& client, const std::string& remote, const std::string& local, bool replaces) {
+Ownership get_file(Client& client, const std::string& remote, const std::string& local, bool replaces) {
     const Result<pb::Attributes> attributes = client.stat(remote);
     if (!attributes.ok()) throw PathError(remote, attributes.status());
     if (is_directory(*attributes)) throw PathError(remote, ClientStatus(pb::STATUS_EISDIR));
@@ -210,10 +213,12 @@ void get_file(Client& client, const std::string& remote, const std::string& loca
     if (holes && read->extended()) extended = ClusterTree(&client).read_attributes(remote);  // Only for regular files.
     // A file that keeps its mode keeps its ACL, of which the mode is a part.
     if (!target.is_new() && !replaces) extended.erase(std::string(AttributeTable::kAccessAcl));
-    if (const int error = target.commit(initial_mode(read->mode(), extended)); error != 0) {
+    const Ownership ownership = ownership_of(*read);
+    if (const int error = target.commit(initial_mode(read->mode(), extended), ownership); error != 0) {
         throw PathError(local, strerror(error));
     }
-    apply_attributes(*local_tree(), local, extended);
+    apply_attributes(*local_tree(), local, extended, ownership);
+    return ownership;
 }
 
 void copy_to_stdout(Client& client, const std::string& remote) {

@@ -15,6 +15,7 @@
 #include "apps/common/files.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/mounted_path.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 
@@ -52,6 +53,8 @@ TreeEntry local_entry(const std::string& path, const struct stat& facts) {
     entry.device = facts.st_dev;
     entry.inode = facts.st_ino;
     entry.links = facts.st_nlink;
+    entry.uid = facts.st_uid;
+    entry.gid = facts.st_gid;
     entry.has_holes = facts.st_blocks * 512 < facts.st_size;
     // Under SELinux every file has an attribute that is not copied.
     ExtendedAttributes attributes;
@@ -61,6 +64,18 @@ TreeEntry local_entry(const std::string& path, const struct stat& facts) {
             std::ranges::any_of(attributes, [](const auto& one) { return is_copied_attribute(one.first); });
     }
     return entry;
+}
+
+// The descriptor ensures that the file whose owner was checked gets the mode, whatever happens to its name.
+void set_mode_of_copy(const std::string& path, uint32_t mode, const Ownership& source) {
+    if ((mode & kSetIdBits) == 0) return throw_unless(::chmod(path.c_str(), mode) == 0, path);
+    const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
+    // A user may own a file that they cannot read, and cannot change the mode of any other user's file.
+    throw_unless(file.open() || (errno == EACCES && ::geteuid() != 0), path);
+    struct stat facts {};
+    throw_unless((file.open() ? ::fstat(file.number(), &facts) : ::stat(path.c_str(), &facts)) == 0, path);
+    mode = mode_for_copy(mode, source, ownership_of(facts), S_ISDIR(facts.st_mode));
+    throw_unless((file.open() ? ::fchmod(file.number(), mode) : ::chmod(path.c_str(), mode)) == 0, path);
 }
 
 class LocalTree final : public FileTree {
@@ -149,6 +164,12 @@ class LocalTree final : public FileTree {
         if (!modified) return;
         const timespec times[2] = {{0, UTIME_OMIT}, to_timespec(*modified)};
         throw_unless(::utimensat(AT_FDCWD, path.c_str(), times, 0) == 0, path);
+    }
+
+    void set_facts_of_copy(const std::string& path, uint32_t mode, std::optional<FileTime> modified,
+                           const Ownership& source) override {
+        set_mode_of_copy(path, mode, source);
+        set_facts(path, std::nullopt, modified);
     }
 
     bool flush(const std::string& path) override {

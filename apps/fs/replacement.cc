@@ -28,23 +28,24 @@ ClientStatus Replacement::prepare() {
     return client_.set_attributes(std::move(set)).status();
 }
 
-ClientStatus Replacement::commit(const pb::Attributes& written, uint32_t mode, const ExtendedAttributes& attributes) {
+ClientStatus Replacement::commit(const pb::Attributes& written, const Ownership& source,
+                                 const ExtendedAttributes& attributes) {
     ClusterTree tree(&client_);
     if (written.uid() != old_.uid() || written.gid() != old_.gid())
         tree.take_owner(temporary_, {{.uid = old_.uid(), .gid = old_.gid()}});
     ExtendedAttributes all = old_.extended() ? tree.read_attributes(path_) : ExtendedAttributes();
-    all.erase("security.capability");  // It was granted to the old content.
+    all.erase(kCapabilityAttribute);  // It was granted to the old content.
     all.erase("user.s3.content-encoding");
     std::erase_if(all, [](const auto& one) { return one.first.starts_with(AttributeTable::kObjectMetadata); });
     for (const auto& [name, value] : attributes) all[name] = value;
-    apply_attributes(tree, temporary_, all);
+    apply_attributes(tree, temporary_, all, source);
     // An ACL that came from the directory's default would open the file to users who had no access before.
     if (written.extended() && !all.contains(std::string(AttributeTable::kAccessAcl))) {
         ClientStatus status = client_.set_extended_attribute(temporary_, AttributeTable::kAccessAcl, std::nullopt);
         if (!status.ok() && status.code != pb::STATUS_ENODATA) return status;
     }
-    ClientStatus status = client_.set_attributes(facts_for(temporary_, mode, {})).status();
-    if (status.ok()) status = client_.rename(temporary_, path_);
+    tree.set_facts_of_copy(temporary_, source.mode, {}, source);
+    ClientStatus status = client_.rename(temporary_, path_);
     is_committed_ = status.ok();
     return status;
 }

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "apps/common/local_attributes.h"
+#include "apps/common/set_id.h"
 #include "client/client.h"
 
 namespace sandstore {
@@ -26,10 +27,10 @@ class Replacement {
     // Call before the content is written to temporary(), with kPrivateMode.
     ClientStatus prepare();
     const std::string& temporary() const { return temporary_; }
-    // Gives the written file the mode and, in addition to the old file's, these attributes, and renames it. After a
-    // failure the old file is unchanged, unless the status says that the outcome is unknown.
-    // Throws PathError if the owner or an attribute cannot be set.
-    ClientStatus commit(const pb::Attributes& written, uint32_t mode, const ExtendedAttributes& attributes);
+    // Gives the written file the mode of `source` and, in addition to the old file's, these attributes, and renames it.
+    // After a failure the old file is unchanged, unless the status says that the outcome is unknown.
+    // Throws PathError if the owner, the mode or an attribute cannot be set.
+    ClientStatus commit(const pb::Attributes& written, const Ownership& source, const ExtendedAttributes& attributes);
 
  private:
     Client& client_;

@@ -4,6 +4,7 @@
 #include <future>
 
 #include "apps/fs/fs_transfer.h"
+#include "apps/fs/in_place_write.h"
 #include "apps/fs/replacement.h"
 #include "apps/s3/transfer.h"
 
@@ -72,10 +73,11 @@ void write_cluster_file(ClusterTree& cluster, const std::string& path, const Nex
         throw_if_failed(path, replacement.prepare());
         const Result<pb::Attributes> written =
             write_parts(client, replacement.temporary(), std::move(first), next, Replacement::kPrivateMode);
-        throw_if_failed(
-            path, replacement.commit(*written, old->type() == pb::FILE_TYPE_REGULAR ? old->mode() & 0777 : 0644, {}));
+        const uint32_t mode = old->type() == pb::FILE_TYPE_REGULAR ? old->mode() & ACCESSPERMS : 0644;
+        throw_if_failed(path, replacement.commit(*written, {.mode = mode}, {}));
     } else {
-        (void)write_parts(client, path, std::move(first), next, std::nullopt);
+        (void)write_parts(client, path, std::move(first), next,
+                          old.ok() ? InPlaceWrite(client, path).mode() : std::nullopt);
     }
     // Only a file's owner may set its time.
     const ClientStatus dated =

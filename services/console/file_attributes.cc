@@ -1,5 +1,6 @@
 // Changes the owner, group and mode of a file or directory.
 #include "services/console/conditions.h"
+#include "services/console/file_privileges.h"
 #include "services/console/handlers.h"
 
 namespace sandstore::console {
@@ -28,6 +29,11 @@ Task<> set_file_attributes(Call& call) {
     if (call.query.contains("mode")) set.set_mode(call.number("mode", 0, 0, kModeMax));
     if (!set.has_uid() && !set.has_gid() && !set.has_mode())
         fail(cluster::kInvalidArgument, "one of the parameters uid, gid and mode is required");
+    // As with chown(2). A mode in the same request says which bits the new owner gets.
+    if ((set.has_uid() && set.uid() != now.uid()) || (set.has_gid() && set.gid() != now.gid())) {
+        co_await drop_privileges(call, now, false, nullptr);
+        set.set_drop_set_id(!set.has_mode() && now.type() == pb::FILE_TYPE_REGULAR);
+    }
     if (call.query.contains("expected")) {
         pb::FileCondition condition;
         condition.set_inode(now.inode());

@@ -7,6 +7,7 @@
 #include "actors/fs/limits.h"
 #include "net/http/http_words.h"
 #include "services/console/conditions.h"
+#include "services/console/file_privileges.h"
 #include "services/console/handlers.h"
 #include "services/s3/protocol/byte_range.h"
 
@@ -220,6 +221,16 @@ Task<> release_name(cluster::Router& router, const std::string& path, uint64_t i
     co_await router.ask_group(pb::Group::default_instance(), std::move(request));
 }
 
+// The file is looked up in the node's name, because the caller may have the permission to write but not to read.
+Task<> drop_privileges_of_old_content(Call& call, const std::string& path, pb::FileCondition* condition) {
+    Message question;
+    question->mutable_query()->mutable_stat()->mutable_at()->set_path(path);
+    const Message old = co_await call.router.ask_group(pb::Group::default_instance(), std::move(question));
+    if (cluster::status_of(old).code() == pb::STATUS_ENOENT) co_return;
+    demand_ok(cluster::status_of(old));
+    co_await drop_privileges(call, old->query_result().attributes(), true, condition);
+}
+
 Task<> publish(Call& call, const std::string& path, uint64_t lease_id, std::optional<pb::FileCondition> condition) {
     uint64_t claimed = 0;
     Message request;
@@ -314,6 +325,7 @@ Task<> upload_file(Call& call) {
     std::optional<pb::FileCondition> condition;
     if (is_conditional) condition = co_await demand_unchanged(call, path);
     if (is_exclusive) condition.emplace();
+    if (!is_exclusive) co_await drop_privileges_of_old_content(call, path, condition ? &*condition : nullptr);
     co_await publish(call, path, lease_id, std::move(condition));
     lease.note_published();
 }

@@ -181,6 +181,32 @@ class Preserved(unittest.TestCase):
             self.fs(*command)
             self.assertEqual((target.read_text(), target.stat().st_uid, attributes(target)), (command[0], 7, kept))
 
+    def test_root_does_not_take_over_the_privileges_of_a_users_program(self):
+        capability = struct.pack("<5I", 0x02000001, 1 << 13, 0, 0, 0)  # cap_net_raw=ep
+        source = self.local / "source"
+        source.mkdir()
+        for name, owner in (("users", 7), ("roots", 0)):
+            (source / name).write_bytes(b"program")
+            os.chown(source / name, owner, owner)
+            os.setxattr(source / name, "security.capability", capability)
+            (source / name).chmod(0o6755)
+
+        def privileges(path):
+            return path.stat().st_uid, path.stat().st_mode & 0o7777, "security.capability" in os.listxattr(path)
+
+        self.fs("sync", source, f":{self.remote}/in")
+        self.assertEqual(privileges(self.mounted / "in/users"), (0, 0o755, False))
+        self.assertEqual(privileges(self.mounted / "in/roots"), (0, 0o6755, True))
+        self.fs("chown", "7:7", f"{self.remote}/in/users")
+        self.fs("chmod", "6755", f"{self.remote}/in/users")
+        os.setxattr(self.mounted / "in/users", "security.capability", capability)
+        self.fs("sync", f":{self.remote}/in", self.local / "out")
+        self.assertEqual(privileges(self.local / "out/users"), (0, 0o755, False))
+        self.assertEqual(privileges(self.local / "out/roots"), (0, 0o6755, True))
+        os.utime(source / "users", (0, 0))  # The replacement of this file keeps its owner.
+        self.fs("sync", f":{self.remote}/in", source)
+        self.assertEqual(privileges(source / "users"), (7, 0o6755, True))
+
     def test_a_new_file_is_restricted_by_the_default_acl(self):
         (self.local / "to").mkdir()
         for directory in (self.mounted, self.local / "to"):
