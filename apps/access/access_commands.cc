@@ -12,6 +12,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/subcommands.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/operator/access_call.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
@@ -292,6 +293,7 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
     } else if (verb == kList) {
         print_list(kind, answer);
     }
+    if (is_new_key && answer.isMember("secret")) warn_if_stdout_is_volatile("the secret key");
     return 0;
 }
 
@@ -356,6 +358,7 @@ int key_command(int argc, char** argv) {
     std::vector<Command> commands = commands_for<kKeys>();
     commands.push_back(
         {"cluster", key_cluster, "create the cluster key, which enables authentication", "cluster FILE"});
+    commands.push_back({"master", key_master, "create a master key, which encrypts disks or backups", "master FILE"});
     return run_subcommand({"key", "manage access keys for authentication.", "[flags]", kNotes}, commands, argc, argv);
 }
 
@@ -380,7 +383,7 @@ int whoami_command(int argc, char** argv) {
 std::vector<Command> record_commands() {
     return {{"user", user_command, "manage users: add, set, list, show, remove"},
             {"group", group_command, "manage groups of users that share permissions"},
-            {"key", key_command, "manage access keys and the cluster key"},
+            {"key", key_command, "manage access keys, the cluster key and master keys"},
             {"limit", limit_command, "manage rate limits for users, source addresses and APIs"},
             {"provider", provider_command, "manage OpenID Connect providers for single sign-on"},
             {"whoami", whoami_command, "show the identity that you are authenticated as"}};

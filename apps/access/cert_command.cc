@@ -15,6 +15,7 @@
 #include "apps/common/common_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/subcommands.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/terminal/units.h"
 #include "runtime/event_runtime.h"
 #include "runtime/input_text.h"
@@ -89,6 +90,9 @@ int write_and_tell(const CommandSpec& spec, const std::string& prefix, const Cer
     const std::string until = until_text(read_certificate_facts(made.certificate).front());
     std::printf("wrote %s.crt and %s.key (keep it secret), valid until %s\n", prefix.c_str(), prefix.c_str(),
                 until.c_str());
+    // This is how a pod issues its certificate into memory at each start.
+    const bool is_reissued = FLAGS_cert_replace && !FLAGS_cert_out.empty();
+    if (!is_reissued) warn_if_volatile("the private key", prefix + ".key");
     return 0;
 }
 
@@ -203,6 +207,7 @@ int cert_cluster(int argc, char** argv) {
     if (!problem.empty()) return fail(spec, problem);
     std::printf("%s has ca.crt, and a certificate and a key for each of %s and %s\n", FLAGS_cert_dir.c_str(),
                 FLAGS_cert_nodes.c_str(), FLAGS_cert_client_name.c_str());
+    warn_if_volatile("the private keys", authority_prefix() + ".key");
     return 0;
 }
 

@@ -1,4 +1,4 @@
-// sandstore key cluster, sandstore audit verify: what is done with the cluster's key, away from any node.
+// sandstore key cluster, key master and audit verify: the commands for key files, which need no node.
 #include <gflags/gflags.h>
 
 #include <cstdio>
@@ -7,6 +7,7 @@
 #include "apps/access/access_commands.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/subcommands.h"
+#include "apps/common/volatile_storage.h"
 #include "runtime/text.h"
 #include "services/access/audit_chain.h"
 #include "services/crypto/certificates.h"
@@ -18,6 +19,10 @@ DEFINE_uint64(reaches, 0,
 namespace sandstore {
 
 namespace {
+
+std::string write_new_key(const std::string& path) {
+    return write_secret_file(path, to_hex(random_bytes(kKeyBytes)) + "\n");
+}
 
 int audit_verify(int argc, char** argv) {
     const CommandSpec spec = {
@@ -54,8 +59,7 @@ int audit_verify(int argc, char** argv) {
 
 std::string make_cluster_key(const std::string& path) {
     std::error_code ignored;
-    return std::filesystem::exists(path, ignored) ? ""
-                                                  : write_secret_file(path, to_hex(random_bytes(kKeyBytes)) + "\n");
+    return std::filesystem::exists(path, ignored) ? "" : write_new_key(path);
 }
 
 int key_cluster(int argc, char** argv) {
@@ -67,7 +71,9 @@ int key_cluster(int argc, char** argv) {
         .positionals_min = 1,
         .positionals_max = 1,
         .positionals_name = "FILE",
-        .notes = "Pass FILE to each node as --cluster-key-file. An existing file is not changed.",
+        .notes =
+            "Pass FILE to each node as --cluster-key-file. An existing file is not changed. FILE must survive a\n"
+            "reboot, so the command warns about /run, /tmp and tmpfs.",
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -75,13 +81,38 @@ int key_cluster(int argc, char** argv) {
     const bool was_there = std::filesystem::exists(path);
     if (const std::string problem = make_cluster_key(path); !problem.empty()) throw std::runtime_error(problem);
     const AccessKey root = cluster_key_in(path).root();
+    if (!was_there || !risk_of_key_file(path, "").empty()) warn_if_volatile("the cluster key", path);
     if (flag_source("show_root") == "default" ? was_there : !FLAGS_show_root) {
         std::fprintf(stderr, "%s %s; --show-root shows root's access key\n", path.c_str(),
                      was_there ? "already exists" : "created");
     } else {
         std::printf("export SANDSTORE_ACCESS_KEY=%s\nexport SANDSTORE_SECRET_KEY=%s\n", root.id.c_str(),
                     root.secret.c_str());
+        warn_if_stdout_is_volatile("root's access key");
     }
+    return 0;
+}
+
+int key_master(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "key master",
+        .summary = "Create a master key, which encrypts a node's disks or backups.",
+        .usage = "sandstore key master FILE",
+        .positionals_min = 1,
+        .positionals_max = 1,
+        .positionals_name = "FILE",
+        .notes =
+            "Pass FILE as --encryption-key-file, and keep a second copy: without the key the data is unrecoverable.\n"
+            "An existing file is never replaced. FILE must survive a reboot, so the command warns about /run, /tmp\n"
+            "and tmpfs.",
+    };
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::string& path = parsed.positionals[0];
+    if (path == "-") return usage_error(spec, "FILE must name a file; the key is never printed");
+    if (const std::string problem = write_new_key(path); !problem.empty()) throw std::runtime_error(problem);
+    std::printf("wrote %s; keep it secret, and store a second copy elsewhere\n", path.c_str());
+    warn_if_volatile("the master key", path);
     return 0;
 }
 

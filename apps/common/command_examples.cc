@@ -92,6 +92,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"key add", "ada"},
     {"key cluster", "cluster.key"},
     {"key list", ""},
+    {"key master", "master.key"},
     {"key remove", "SKEXAMPLE"},
     {"key set", "SKEXAMPLE --disabled"},
     {"key show", "SKEXAMPLE"},

@@ -18,11 +18,13 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/encryption_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/optional_variables.h"
 #include "apps/common/security_flags.h"
 #include "apps/common/variable_aliases.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/config/config_file.h"
 #include "apps/doctor/disk_probe.h"
 #include "apps/doctor/machine_probe.h"
@@ -65,6 +67,7 @@ class Doctor {
         machine_ = look_at_machine();
         findings_.ok("version", version_number());
         look_at_certificate();
+        look_at_key_files();
         look_at_ports();
         look_at_identity();
         look_at_disk();
@@ -118,6 +121,13 @@ class Doctor {
             str_cat(file, " is valid until ", format_time(static_cast<uint64_t>(check->until_s) * 1'000'000));
         if (check->until_s < now_s + kCertificateWarningS) return findings_.warn("certificate", text, "renew it");
         findings_.ok("certificate", text);
+    }
+
+    void look_at_key_files() {
+        for (const char* flag : kKeyFileFlags) {
+            const std::string risk = risk_of_key_file(flag_value(flag), FLAGS_data_dir);
+            if (!risk.empty()) findings_.warn("key_file", risk, kVolatileKeyAdvice);
+        }
     }
 
     void look_at_ports() {
@@ -456,6 +466,8 @@ int doctor_command(int argc, char** argv) {
                    {"Replication", replicator_module().node_flags},
                    {"Output", {"json"}}};
     spec.groups[1].names.insert(spec.groups[1].names.end(), {"peers", "roles", "masters", "servers"});
+    if (!encryption_flags().empty())
+        spec.groups[0].names.insert(spec.groups[0].names.end(), {"encryption_key_file", "tls_ca_key_file"});
     spec.absent = absent_node_flags();
     spec.read_config = read_config_file;
     spec.not_in_config = {"json", "servers"};

@@ -10,6 +10,7 @@
 #include "actors/objects/bucket_name.h"
 #include "apps/access/access_commands.h"
 #include "apps/common/files.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/node/minio_data.h"
 #include "runtime/private_files.h"
 #include "runtime/text.h"
@@ -97,8 +98,10 @@ void ServerDirectory::prepare(bool has_default_credentials) const {
     int failure = ::access(own_path.c_str(), R_OK | W_OK | X_OK) == 0 ? sync_directory_of(own_path) : errno;
     if (failure == 0 && !has_default_credentials && !exists(mark)) failure = write_file_durably(mark, "");
     if (failure != 0) throw cannot_use_directory(own_path, {failure, std::generic_category()});
+    if (exists(cluster_key_path)) return;
     if (const std::string problem = make_cluster_key(cluster_key_path); !problem.empty())
         throw std::runtime_error(problem);
+    warn_if_volatile("the cluster key and the data", cluster_key_path);
 }
 
 }  // namespace sandstore

@@ -8,6 +8,7 @@
 #include "apps/common/key_flags.h"
 #include "apps/common/modules.h"
 #include "apps/common/security_flags.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/gateways/node_s3.h"
@@ -16,6 +17,8 @@
 #include "apps/setup/join_service.h"
 #include "apps/setup/node_upkeep.h"
 #include "apps/setup/setup_commands.h"
+#include "runtime/event_runtime.h"
+#include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
@@ -69,7 +72,18 @@ std::vector<std::string_view> node_flags() {
     return names;
 }
 
+void log_volatile_keys(const NodeDoors& node) {
+    Dispatcher& dispatcher = node.runtime.dispatcher();
+    for (const char* flag : kKeyFileFlags) {
+        const std::string risk = risk_of_key_file(flag_value(flag), node.options.data_directory);
+        if (risk.empty()) continue;
+        dispatcher.logger().write(LogLevel::kWarning, dispatcher.wall_us(), "main",
+                                  str_cat("The key file ", risk, "; ", kVolatileKeyAdvice), {});
+    }
+}
+
 std::shared_ptr<void> open_services(const NodeDoors& node) {
+    log_volatile_keys(node);
     add_join_routes(node);
     return std::make_shared<std::vector<std::shared_ptr<void>>>(std::vector{start_upkeep(node), open_doors(node)});
 }

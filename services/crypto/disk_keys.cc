@@ -174,7 +174,7 @@ std::optional<Header> parse_header(std::string_view text) {
 std::string problem_with_master(const std::string& directory, const std::string& master) {
     if (master.size() >= kMasterBytesMin) return "";
     return str_cat("the encryption key for ", directory, " has ", master.size(), " bytes: at least ", kMasterBytesMin,
-                   " are required (generate one with `head -c 32 /dev/urandom | base64`)");
+                   " are required (generate one with `sandstore key master FILE`)");
 }
 
 std::optional<Json::Value> read_keys(const std::string& path, std::string* error) {
