@@ -27,12 +27,14 @@
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
 #include "client/calls.h"
 #include "runtime/async/scope_exit.h"
 #include "runtime/check.h"
 #include "runtime/event_runtime.h"
+#include "runtime/flag_environment.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -605,6 +607,10 @@ int backup_create(int argc, char** argv) {
         return usage_error(
             spec, "--identities stores secret keys, so it needs a backup directory with --encryption-key-file");
     }
+    const std::string key_file = flag_value("encryption_key_file");
+    const bool is_in_bucket = parsed.positionals[0].starts_with("s3://");
+    if (!risk_of_key_file(key_file, is_in_bucket ? "" : parsed.positionals[0]).empty())
+        warn_if_volatile("the key of the backups", key_file);
     catch_interrupts();
     Client client(backup_client_options());
     const Result<pb::ClusterStatus> cluster = client.cluster_status();

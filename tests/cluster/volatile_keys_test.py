@@ -22,7 +22,7 @@ class VolatileKeys(ClusterTest):
 
     def warnings(self, *words, stdout=subprocess.PIPE, **variables):
         done = subprocess.run([SANDSTORE, *words], stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.PIPE,
-                              text=True, env=environment(**variables))
+                              text=True, env=environment(**variables), check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertNotIn(WARNING, done.stdout or "")
         return "".join(line for line in done.stderr.splitlines() if WARNING in line)
