@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstring>
 #include <ctime>
@@ -15,6 +16,7 @@
 #include "apps/common/files.h"
 #include "apps/common/settings_file.h"
 #include "apps/setup/node_upkeep.h"
+#include "apps/setup/service_limits.h"
 #include "apps/setup/setup_commands.h"
 #include "apps/terminal/units.h"
 #include "client/client.h"
@@ -35,7 +37,9 @@ namespace {
 
 constexpr const char* kListenFlags[] = {"listen", "http_listen", "s3_listen", "etcd_api_listen", "search_listen"};
 constexpr uint64_t kFreeBytesMin = uint64_t{64} << 20;
-constexpr const char* kServiceName = "sandstore.service";
+constexpr uint16_t kUnprivilegedPortMin = 1024;
+constexpr const char* kInputFileFlags[] = {"encryption_key_file", "encryption_former_key_file", "root_secret_key_file",
+                                           "search_embeddings_key_file"};
 
 std::filesystem::path chosen_settings_path() {
     return std::filesystem::absolute(FLAGS_settings_file.empty() ? default_settings_path() : FLAGS_settings_file)
@@ -58,11 +62,12 @@ FileDescriptor lock_settings_directory() {
     return lock;
 }
 
-bool systemd_has_service() {
-    std::string state;
-    return exists("/run/systemd/system") &&
-           run_program({"systemctl", "show", "--property=LoadState", "--value", kServiceName}, &state) &&
-           state == "loaded\n";
+bool has_privileged_port(const NodeSettings& settings) {
+    return std::ranges::any_of(kListenFlags, [&](const char* flag) {
+        std::string ignored;
+        const uint16_t port = parse_listen_address(settings.get(flag), &ignored).value_or(HostPort()).port;
+        return port != 0 && port < kUnprivilegedPortMin;
+    });
 }
 
 // A new file system has lost+found, and a node that failed to start leaves its lock.
@@ -81,7 +86,7 @@ NodeInstaller::NodeInstaller()
       settings_(chosen_settings_path()),
       is_default_(settings_.path() == default_settings_path()),
       service_(is_default_ && geteuid() == 0 ? find_system_user("sandstore") : std::nullopt),
-      has_systemd_(is_default_ && geteuid() == 0 && systemd_has_service()) {
+      has_systemd_(is_default_ && geteuid() == 0 && service_property("LoadState") == "loaded") {
     if (replicator_module().value == "noop") throw std::runtime_error("needs REPLICATOR=raft; this build has noop");
     if (has_systemd_ && !service_)
         throw std::runtime_error("the user sandstore does not exist; run `systemd-sysusers` first");
@@ -100,6 +105,20 @@ std::string NodeInstaller::cluster_key_path() const {
 std::vector<std::string> NodeInstaller::data_directories() const {
     std::vector<std::string> directories = split_servers(settings_.get("chunk_dirs"));
     directories.push_back(settings_.get("data_dir"));
+    return directories;
+}
+
+std::vector<std::string> NodeInstaller::further_log_directories() const {
+    std::vector<std::string> directories = {settings_.get("log_dir")};
+    for (const char* flag : {"audit_file", "trace_file"})
+        directories.push_back(std::filesystem::path(settings_.get(flag)).parent_path());
+    std::vector<std::string> covered = data_directories();
+    covered.insert(covered.end(), {"/var/lib/sandstore", "/var/log/sandstore", "/dev", "/proc"});
+    std::erase_if(directories, [&](const std::string& directory) {
+        return directory.empty() || std::ranges::any_of(covered, [&](const std::string& top) {
+                   return is_within_directory(directory, top);
+               });
+    });
     return directories;
 }
 
@@ -162,11 +181,16 @@ void NodeInstaller::check_machine() const {
             throw std::runtime_error(
                 str_cat("the node will run as the user sandstore; first run `chown -R sandstore: ", top, "`"));
         }
-        for (const char* hidden : {"home", "root", "tmp", "var/tmp"}) {
-            if (!has_systemd_ || !(directory + "/").starts_with(str_cat("/", hidden, "/"))) continue;
-            throw std::runtime_error(
-                str_cat(kServiceName, " cannot see /", hidden, "; keep the data elsewhere, such as in /srv"));
-        }
+    }
+    if (!service_) return;
+    if (has_systemd_) check_environment_file_syntax(settings_.path(), settings_.original_text());
+    const ServiceAccess access(*service_, has_systemd_);
+    // install() gives the data directories and the cluster key to the service.
+    for (const std::string& directory : data_directories()) access.check_reachable(directory);
+    access.check_reachable(cluster_key_path());
+    for (const std::string& directory : further_log_directories()) access.check_writable(directory);
+    for (const char* flag : kInputFileFlags) {
+        if (!settings_.get(flag).empty()) access.check_readable(settings_.get(flag));
     }
 }
 
@@ -203,6 +227,11 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
             str_cat(file.path, " belongs to another cluster, and nothing was changed; move it away first"));
     }
     for (const std::string& directory : data_directories()) make_directory(directory);
+    std::vector<std::string> writable = data_directories();
+    for (const std::string& directory : further_log_directories()) {
+        if (service_ && !exists(directory)) make_directory(directory);
+        writable.push_back(directory);
+    }
     const std::string logs = is_default_ && geteuid() == 0 ? "/var/log/sandstore" : path_of("log");
     make_directory(logs);
     settings_.set_default("audit_file", logs + "/audit");
@@ -218,7 +247,7 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
     make_directory(path_of("node"));
     write_certificate_of_node(secrets.authority);
     settings_.set("members_file", path_of("node/members"));
-    if (has_systemd_) allow_data_directories();
+    if (has_systemd_) allow_service_directories(writable, settings_.get("data_dir"));
     write_settings();
     std::filesystem::remove(pending);
 }
@@ -257,19 +286,6 @@ void NodeInstaller::write_certificate_of_node(const Certificate& authority) {
     for (const char* flag : {"tls_cert", "tls_key"}) give_to_service(settings_.get(flag));
 }
 
-void NodeInstaller::allow_data_directories() const {
-    std::string paths;
-    for (const std::string& directory : data_directories()) {
-        if (directory != "/var/lib/sandstore") str_append(&paths, "ReadWritePaths=\"-", directory, "\"\n");
-    }
-    if (paths.empty()) return;
-    const std::string drop_ins = str_cat("/etc/systemd/system/", kServiceName, ".d");
-    std::filesystem::create_directories(drop_ins);
-    throw_if_problem(replace_file(
-        drop_ins + "/sandstore-data.conf",
-        str_cat("[Unit]\nRequiresMountsFor=\"", settings_.get("data_dir"), "\"\n\n[Service]\n", paths), 0644));
-}
-
 // The service's group may read the file, so that the backup service finds the cluster too.
 void NodeInstaller::write_settings() const {
     const std::string& path = settings_.path();
@@ -285,23 +301,35 @@ void NodeInstaller::write_settings() const {
                 settings_.get("advertise").c_str(), settings_.get("cluster_id").c_str(), path.c_str());
 }
 
+std::string NodeInstaller::start_command() const {
+    if (has_systemd_) return "systemctl enable --now sandstore";
+    std::string node = "sandstore node --settings-file=" + settings_.path();
+    if (!service_) return node;
+    if (!has_privileged_port(settings_)) return "runuser -u sandstore -- " + node;
+    return "setpriv --reuid=sandstore --regid=sandstore --init-groups --inh-caps=+net_bind_service "
+           "--ambient-caps=+net_bind_service " +
+           node;
+}
+
 bool NodeInstaller::start() {
-    if (settings_.is_complete() && !replace_lost_certificate()) {
+    // This is not part of install(), so that a second run covers a port that was changed in the settings file.
+    const bool allows_ports = has_systemd_ && has_privileged_port(settings_) && allow_service_privileged_ports();
+    if (allows_ports) std::printf("Allowed %s to listen on ports below 1024.\n", kServiceName);
+    if (settings_.is_complete() && !replace_lost_certificate() && !allows_ports) {
         std::printf("%s is already set up for the cluster %s. Nothing was changed.\n", settings_.get("node_id").c_str(),
                     settings_.get("cluster_id").c_str());
     }
-    if (!has_systemd_ || !FLAGS_start_service) {
-        const std::string how = has_systemd_ ? "systemctl enable --now sandstore"
-                                             : str_cat(service_ ? "runuser -u sandstore -- " : "",
-                                                       "sandstore node --settings-file=", settings_.path());
-        std::printf("\nStart the node%s:\n    %s\n", settings_.is_complete() ? ", unless it is running" : "",
-                    how.c_str());
-        return false;
-    }
     std::fflush(stdout);
     std::string ignored;
-    if (!run_program({"systemctl", "daemon-reload"}, &ignored) ||
-        !run_program({"systemctl", "--quiet", "enable", "--now", kServiceName}, &ignored) ||
+    // Also with --no-start: `systemctl start` and `restart` do not read new drop-ins of a loaded unit.
+    if (has_systemd_ && !run_program({"systemctl", "daemon-reload"}, &ignored))
+        throw std::runtime_error("the node is set up, but `systemctl daemon-reload` failed; run this command again");
+    if (!has_systemd_ || !FLAGS_start_service) {
+        std::printf("\nStart the node%s:\n    %s\n", settings_.is_complete() ? ", unless it is running" : "",
+                    start_command().c_str());
+        return false;
+    }
+    if (!run_program({"systemctl", "--quiet", "enable", "--now", kServiceName}, &ignored) ||
         !run_on_node({"health", "--wait=1m"})) {
         throw std::runtime_error(
             "the node is set up, but not ready; see `journalctl -u sandstore`, and run this command again to keep "

@@ -38,7 +38,7 @@ class NodeInstaller {
     // Fills in the node's ID and addresses. `own_host` is the default for the host of --advertise.
     void choose_names(const std::string& own_host);
     void refuse_existing_data() const;
-    void check_machine() const;  // The ports are free, and the service could use the directories.
+    void check_machine() const;  // The ports are free, and the service could use the directories and key files.
     void install(const ClusterSecrets& secrets);
 
     // Starts the service and waits until the node is ready, or else prints how to start it. Returns whether it runs.
@@ -49,12 +49,13 @@ class NodeInstaller {
 
  private:
     std::vector<std::string> data_directories() const;
+    std::vector<std::string> further_log_directories() const;  // Outside the directories that the service has anyway.
     void give_to_service(const std::string& path) const;
     void make_directory(const std::string& path) const;
     void write_certificate_of_node(const Certificate& authority);
     bool replace_lost_certificate();
     void write_settings() const;
-    void allow_data_directories() const;
+    std::string start_command() const;
 
     const FileDescriptor lock_;
     NodeSettings settings_;

@@ -7,7 +7,9 @@ import re
 import select
 import shutil
 import ssl
+import tempfile
 import threading
+import unittest
 from pathlib import Path
 
 import harness
@@ -76,6 +78,51 @@ class Init(SetupTest):
         first.kill()
         output_of(first.set_up("init", "--adopt"))
         self.assertIn("kept", first.serve().ok("fs", "ls", "/"))
+
+
+@unittest.skipUnless(os.geteuid() == 0 and run(["unshare", "--mount", "--net", "true"]).returncode == 0,
+                     "needs root, for mount and network namespaces")
+class AsRoot(unittest.TestCase):
+    """Root sets up a node that the user sandstore will run. tests/containers/walkthrough_test.py covers systemd."""
+
+    # An installation in the current directory, on a machine without systemd. The ioctl brings up loopback.
+    MACHINE = """
+        umask 022; chmod 755 .; mkdir -p bin etc/sandstore; touch bin/sandstore
+        mount --bind "$0" bin/sandstore; PATH=$PWD/bin:$PATH
+        printf '%s\\n' root:x:0:0::/:/bin/sh sandstore:x:54321:54321::/:/bin/false > etc/passwd
+        printf '%s\\n' root:x:0: sandstore:x:54321: keys:x:54322:sandstore > etc/group
+        for name in passwd group; do mount --bind etc/$name /etc/$name; done
+        for directory in /run /var/log; do mount -t tmpfs -o mode=755 none $directory; done
+        python3 -c 'import fcntl, socket; fcntl.ioctl(socket.socket(), 0x8914, b"lo" + bytes(14) + bytes([1, 0]))'
+        setting() { echo "SANDSTORE_$1" >> etc/sandstore/sandstore.env; }
+        init() { sandstore init --node-id=first --advertise=127.0.0.1:8080 --data-dir=data "$@" > printed; }
+        start() { eval "$(grep 'sandstore node' printed)" >&2 & sandstore health --wait="$PATIENCE"; }
+    """
+
+    def on_machine(self, script):
+        with tempfile.TemporaryDirectory() as folder:
+            return run(["unshare", "--mount", "--net", "--pid", "--mount-proc", "--fork", "--kill-child", "bash",
+                        "-ec", self.MACHINE + script, SANDSTORE], cwd=folder, text=True,
+                       env=clean_environment(PATIENCE=f"{PATIENCE_S:.0f}s"), timeout=5 * PATIENCE_S)
+
+    def test_the_printed_command_can_open_a_privileged_port(self):
+        output_of(self.on_machine("init --s3-listen=:443; start; : < /dev/tcp/127.0.0.1/443"))
+
+    def test_a_group_may_hold_the_key_and_a_log_directory_is_created(self):
+        output_of(self.on_machine("""
+            head -c 32 /dev/urandom | base64 > key; chgrp keys key; chmod 640 key
+            setting ENCRYPTION_KEY_FILE=$PWD/key; setting LOG_DIR=$PWD/logs; init; start; test -s logs/first.log"""))
+
+    def test_paths_that_only_root_can_use_are_refused_before_anything_is_written(self):
+        for preparation, why in [
+                ("install -m 600 /dev/null key; setting ENCRYPTION_KEY_FILE=$PWD/key", "first run `chown sandstore: "),
+                ("mkdir -m 700 disk; setting CHUNK_DIRS=$PWD/disk/chunks", "cannot reach"),
+                ("mkdir logs; setting AUDIT_FILE=$PWD/logs/audit", "cannot write to"),
+                ("setting CHUNK_DIRS=chunks", "must be absolute")]:
+            with self.subTest(why):
+                done = self.on_machine(f"{preparation}; init || ls etc/sandstore")
+                self.assertIn(why, done.stderr)
+                self.assertEqual(done.stdout, "sandstore.env\n")
 
 
 class Join(SetupTest):
