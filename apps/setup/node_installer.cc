@@ -15,6 +15,7 @@
 #include "actors/cluster/member_record.h"
 #include "apps/common/files.h"
 #include "apps/common/settings_file.h"
+#include "apps/common/volatile_storage.h"
 #include "apps/setup/node_upkeep.h"
 #include "apps/setup/service_limits.h"
 #include "apps/setup/setup_commands.h"
@@ -244,6 +245,10 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
         give_to_service(file.path);
         settings_.set(file.flag, file.path);
     }
+    warn_if_volatile("the CA's key and the settings", path_of("ca.key"));
+    warn_if_volatile("the cluster key", cluster_key_path());
+    if (const std::string master = settings_.get("encryption_key_file"); !risk_of_key_file(master, "").empty())
+        warn_if_volatile("the master key", master);
     make_directory(path_of("node"));
     write_certificate_of_node(secrets.authority);
     settings_.set("members_file", path_of("node/members"));
