@@ -10,12 +10,14 @@
 #include "actors/keyspace/import.h"
 #include "apps/common/client_flags.h"
 #include "apps/copy/interruption.h"
+#include "apps/etcd_import/fence.h"
 #include "apps/etcd_import/mirror.h"
+#include "apps/etcd_import/missed_changes.h"
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
 
 DEFINE_string(from_etcd, "", "client URLs of the etcd to import, comma-separated; replaces --from and --to");
-DEFINE_bool(migrate_switch, false, "end the import: make etcd refuse puts, copy the last changes, and admit clients");
+DEFINE_bool(migrate_switch, false, "end the import: make etcd refuse writes, copy the last changes, and admit clients");
 DEFINE_bool(keep_source_writable, false, "with --switch: leave etcd unchanged, for a rehearsal");
 DEFINE_string(from_cacert, "", "CA file that verifies etcd; empty: the system's CAs");
 DEFINE_string(from_cert, "", "client certificate file for etcd");
@@ -91,41 +93,86 @@ void follow(Target& target, Mirror& mirror) {
     }
 }
 
-// Returns a sentence about the state of the source.
-std::string_view reopen(Source& source) {
+// A run that was killed while it admitted clients has not looked for last changes, so the next run does.
+Target open_target(Source& source) {
+    ClientOptions options = client_options_from_flags();
+    options.changes_service_storage = true;
     try {
-        source.set_read_only(false);
-        return "Nothing was switched, and etcd accepts writes";
-    } catch (const std::runtime_error&) {
-        return "Nothing was switched. If etcd refuses writes, run `etcdctl alarm disarm` there";
+        return {std::move(options), source.cluster_id()};
+    } catch (const KeyspaceInUse& error) {
+        if (error.copied_revision_max <= 0) throw;
+        const std::string missed = missed_key_changes(source, error.copied_revision_max);
+        if (missed.empty()) throw;
+        throw std::runtime_error(str_cat(error.what(), ". If it was copied from this etcd, it lacks ", missed));
     }
 }
 
 // Somebody may have disarmed the alarm, for example while this process was paused.
-void check_frozen(Source& source, int64_t copied_revision) {
-    for (int64_t revision = copied_revision, newest = source.revision(); revision < newest;) {
-        for (const Etcd::Event& event : source.events_after(revision)) {
-            revision = event.kv().mod_revision();
-            if (event.type() != Etcd::Event::PUT) continue;
-            throw std::runtime_error(str_cat("etcd has accepted puts that were not copied, first of ",
-                                             printable_key(event.kv().key()), " at revision ", revision));
-        }
-    }
-    if (!source.is_read_only()) throw std::runtime_error("etcd's NOSPACE alarm was disarmed");
+void check_frozen(Source& source, const Mirror& mirror) {
+    const bool is_fenced = source.refuses_changes();
+    if (const std::string missed = missed_changes(source, mirror.revision(), mirror.leases()); !missed.empty())
+        throw std::runtime_error(str_cat("etcd has accepted changes that were not copied: ", missed));
+    if (!is_fenced) throw std::runtime_error("etcd's CORRUPT alarm was disarmed");
 }
 
-void confirm_switch(Source& source, const Mirror& mirror) {
+// Copies the last changes from behind the fence. Returns a description of the copy.
+std::string freeze(Source& source, Target& target, Mirror& mirror) {
+    Fence fence(source);
+    say("Raising etcd's CORRUPT alarm, which makes it refuse writes and harms no data. If this command stops here, run "
+        "it again, or undo with `etcdctl alarm disarm`.");
     try {
-        check_frozen(source, mirror.revision());
+        fence.raise();
+        mirror.verify_count();
+        mirror.refresh_ttls();
+        std::string copied = describe_copy(target, mirror);
+        check_frozen(source, mirror);
+        throw_if_interrupted();
+        return copied;
+    } catch (const Superseded&) {
+        throw;  // The other run may rely on the alarm.
+    } catch (const std::runtime_error& error) {
+        if (target.is_superseded()) throw Superseded();
+        throw std::runtime_error(str_cat(error.what(), ". Nothing was switched, and ", fence.undo()));
+    }
+}
+
+void admit_clients(Target& target, const Mirror& mirror, std::string_view copied) {
+    try {
+        const int64_t revision = target.finish(mirror.revision() + kRevisionGap);
+        say(str_cat("Switched with ", copied, ". Sandstore continues at revision ", revision, "."));
     } catch (const std::runtime_error& error) {
         throw std::runtime_error(str_cat(error.what(),
-                                         ". Sandstore admits clients, but may lack etcd's last writes. Before you move "
-                                         "a client, drop the keyspace and start again (docs/guides/migrating.md)"));
+                                         ". The switch may have happened, so etcd keeps its alarm. Run the command "
+                                         "again: if the keyspace is then in use and etcd is still at revision ",
+                                         mirror.revision(), ", the switch is complete"));
     }
-    say("etcd now refuses puts. Stop it, and point the clients at Sandstore.");
+}
+
+// This check starts after clients were admitted, so it sees all that etcd acknowledged before that.
+void confirm_switch(Source& source, const Mirror& mirror) {
+    try {
+        check_frozen(source, mirror);
+    } catch (const std::runtime_error& error) {
+        throw std::runtime_error(str_cat(
+            error.what(), ". Sandstore admits clients, but may lack etcd's changes after revision ", mirror.revision(),
+            ". Before you move a client, drop the keyspace and start again (docs/guides/migrating.md)"));
+    }
+    say("etcd now refuses puts and deletes. Stop it, and point the clients at Sandstore.");
     if (mirror.shortest_ttl_s() == 0) return;
     say(str_cat("The shortest lease ends in ", mirror.shortest_ttl_s(),
                 " s. A client that still renews it on etcd would hold a lock that Sandstore grants again."));
+}
+
+// The user has asked that etcd continue, so its last changes are no error.
+void rehearse_switch(Source& source, Target& target, Mirror& mirror) {
+    mirror.verify_count();
+    mirror.refresh_ttls();
+    const std::string copied = describe_copy(target, mirror);
+    throw_if_interrupted();
+    admit_clients(target, mirror, copied);
+    say("etcd was not changed. Its later writes are not copied.");
+    if (const std::string missed = missed_changes(source, mirror.revision(), mirror.leases()); !missed.empty())
+        std::fprintf(stderr, "warning: the copy already lacks %s\n", missed.c_str());
 }
 
 void check_quota(Target& target) {
@@ -145,35 +192,11 @@ void check_quota(Target& target) {
 
 void switch_over(Source& source, Target& target, Mirror& mirror) {
     check_quota(target);
-    const bool raises_alarm = !FLAGS_keep_source_writable && !source.is_read_only();
     mirror.catch_up();
     source.waits_out_outages = false;
-    std::string copied;
-    try {
-        if (raises_alarm) {
-            say("Raising etcd's NOSPACE alarm. If this command stops here, run it again, or undo with `etcdctl alarm "
-                "disarm`.");
-            source.set_read_only(true);
-        }
-        mirror.verify_count();
-        copied = describe_copy(target, mirror);
-        if (!FLAGS_keep_source_writable) check_frozen(source, mirror.revision());
-        throw_if_interrupted();
-    } catch (const Superseded&) {
-        throw;  // The other run may rely on the alarm.
-    } catch (const std::runtime_error& error) {
-        if (!raises_alarm) throw;
-        throw std::runtime_error(str_cat(error.what(), ". ", reopen(source)));
-    }
-    try {
-        const int64_t revision = target.finish(mirror.revision() + kRevisionGap);
-        say(str_cat("Switched with ", copied, ". Sandstore continues at revision ", revision, "."));
-    } catch (const std::runtime_error& error) {
-        throw std::runtime_error(str_cat(error.what(),
-                                         ". The switch may have happened, so etcd keeps its alarm. Run the command "
-                                         "again: if the keyspace is then in use, the switch is complete"));
-    }
-    if (FLAGS_keep_source_writable) return say("etcd was not changed. Its later writes are not copied.");
+    if (FLAGS_keep_source_writable) return rehearse_switch(source, target, mirror);
+    const std::string copied = freeze(source, target, mirror);
+    admit_clients(target, mirror, copied);
     confirm_switch(source, mirror);
 }
 
@@ -187,9 +210,7 @@ std::vector<AbsentFlag> bucket_flags() {
 
 void migrate_keys() {
     Source source = open_source();
-    ClientOptions options = client_options_from_flags();
-    options.changes_service_storage = true;
-    Target target(std::move(options), source.cluster_id());
+    Target target = open_target(source);
     Mirror mirror(source, target);
     stop_transfers_on_signals();
     source.waits_out_outages = true;

@@ -1,6 +1,7 @@
 #include "apps/etcd_import/mirror.h"
 
 #include "actors/keyspace/keyspace_table.h"
+#include "apps/copy/interruption.h"
 #include "runtime/text.h"
 
 namespace sandstore::etcd_import {
@@ -98,6 +99,26 @@ int64_t Mirror::source_revision() {
         str_cat("etcd has gone back to revision ", newest, ", and the copy has revision ", copied,
                 ". The copy is kept. If etcd's data is the right one, run `sandstore kv drop --force ",
                 keyspace::kTable, "` and start again"));
+}
+
+void Mirror::refresh_ttls() {
+    // etcd starts the IDs that it chooses with the last 16 bits of a member's ID, and clears the sign bit.
+    std::set<int64_t> prefixes;
+    for (const uint64_t member : source_.members()) prefixes.insert(static_cast<int64_t>(member & 0x7fff));
+    for (auto& [id, ttl_s] : ttls_s_) {
+        // The minimum also stands for a lease that etcd's leader did not know yet.
+        if (prefixes.contains(id >> 48) && ttl_s > keyspace::kLeaseTtlMinS) continue;
+        throw_if_interrupted();
+        const int64_t wanted_s = std::max(source_.granted_ttl_s(id), keyspace::kLeaseTtlMinS);
+        if (std::exchange(ttl_s, wanted_s) != wanted_s) target_.set_lease(id, wanted_s);
+    }
+    target_.flush();
+}
+
+std::set<int64_t> Mirror::leases() const {
+    std::set<int64_t> ids;
+    for (const auto& [id, ttl_s] : ttls_s_) ids.insert(id);
+    return ids;
 }
 
 int64_t Mirror::shortest_ttl_s() const {

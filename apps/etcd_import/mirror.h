@@ -16,7 +16,11 @@ class Mirror {
     // Catches up, reads every key from both sides and every lease from the target, and throws if one differs.
     void verify();
     void verify_count();  // The same for the number of keys alone, which is quick.
+    // Reads TTLs again that may be stale: between two rounds, a client can end a lease and grant one with the same ID.
+    // It skips the IDs that etcd has chosen, which etcd never repeats, because writes wait for each request.
+    void refresh_ttls();
     int64_t revision() const { return revision_; }
+    std::set<int64_t> leases() const;
     int64_t shortest_ttl_s() const;  // 0: there is no lease.
 
  private:

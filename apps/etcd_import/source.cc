@@ -59,10 +59,7 @@ void Source::connect() {
     wire::HeaderResponse response;
     client_->start("KV/Range", probe);
     client_->receive(&response);
-    if (cluster_id_ == 0) {
-        cluster_id_ = response.header().cluster_id();
-        member_id_ = response.header().member_id();
-    }
+    if (cluster_id_ == 0) cluster_id_ = response.header().cluster_id();
     if (response.header().revision() < revision_seen_) {
         throw RpcError(grpc::Code::kFailedPrecondition,
                        str_cat("it has gone back from revision ", revision_seen_, " to ", response.header().revision(),
@@ -185,17 +182,41 @@ int64_t Source::granted_ttl_s(int64_t lease) {
     return call<Etcd::LeaseResponse>("Lease/LeaseTimeToLive", request).grantedttl();
 }
 
-bool Source::is_read_only() {
-    const auto response = call<wire::AlarmResponse>("Maintenance/Alarm", wire::AlarmRequest());
-    return std::ranges::count(response.alarms(), wire::Alarm::NOSPACE, &wire::Alarm::alarm) > 0;
+std::vector<uint64_t> Source::members() {
+    const auto response = call<wire::MemberListResponse>("Cluster/MemberList", wire::Lease());
+    std::vector<uint64_t> ids;
+    for (const wire::Member& member : response.members()) ids.push_back(member.id());
+    return ids;
 }
 
-void Source::set_read_only(bool read_only) {
+std::vector<Alarm> Source::alarms() {
+    const auto response = call<wire::AlarmResponse>("Maintenance/Alarm", wire::AlarmRequest());
+    return {response.alarms().begin(), response.alarms().end()};
+}
+
+void Source::set_alarm(const Alarm& alarm, bool is_raised) {
     wire::AlarmRequest request;
-    request.set_action(read_only ? wire::AlarmRequest::ACTIVATE : wire::AlarmRequest::DEACTIVATE);
-    request.set_memberid(member_id_);
-    request.set_alarm(wire::Alarm::NOSPACE);
+    request.set_action(is_raised ? wire::AlarmRequest::ACTIVATE : wire::AlarmRequest::DEACTIVATE);
+    request.set_memberid(alarm.memberid());
+    request.set_alarm(alarm.alarm());
     call<wire::AlarmResponse>("Maintenance/Alarm", request);
+}
+
+// No lease has the ID 0, so its revocation passes through etcd's log like any write, but cannot change anything.
+bool Source::refuses_changes() {
+    bool is_refused = false;
+    with_retries([&] {
+        try {
+            wire::HeaderResponse response;
+            client_->start("Lease/LeaseRevoke", wire::Lease());
+            client_->receive(&response);
+        } catch (const RpcError& error) {
+            const std::string_view text = error.what();
+            is_refused = text.ends_with("corrupt cluster");
+            if (!is_refused && !text.ends_with("lease not found")) throw;
+        }
+    });
+    return is_refused;
 }
 
 }  // namespace sandstore::etcd_import

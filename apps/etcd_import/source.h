@@ -12,6 +12,7 @@
 namespace sandstore::etcd_import {
 
 using Etcd = pb::Etcd;
+using Alarm = pb::etcd_wire::Alarm;
 
 struct SourceOptions {
     struct Endpoint {
@@ -45,9 +46,10 @@ class Source {
     std::set<int64_t> leases();
     int64_t granted_ttl_s(int64_t lease);  // 0: it has ended.
 
-    // etcd refuses puts and new leases while it has the NOSPACE alarm.
-    bool is_read_only();
-    void set_read_only(bool read_only);
+    std::vector<uint64_t> members();  // Their IDs.
+    std::vector<Alarm> alarms();
+    void set_alarm(const Alarm& alarm, bool is_raised);
+    bool refuses_changes();  // Whether etcd enforces a CORRUPT alarm. It may list one that it does not enforce.
 
     bool waits_out_outages = false;  // Otherwise a call fails once each endpoint has failed twice.
 
@@ -61,7 +63,6 @@ class Source {
     size_t endpoint_ = 0;
     std::unique_ptr<RpcClient> client_;
     uint64_t cluster_id_ = 0;
-    uint64_t member_id_ = 0;  // The alarm is raised in this member's name.
     int64_t revision_seen_ = 0;
     int64_t page_keys_ = 100;
 };

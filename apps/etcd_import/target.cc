@@ -24,10 +24,7 @@ void demand_accepted(const pb::KeyspaceResult& result) {
         case Refusals::NONE:
             return;
         case Refusals::IN_USE:
-            throw std::runtime_error(str_cat("the keyspace is in use, at revision ", result.revision(),
-                                             result.revision() > kRevisionGap ? ": a switch or a restore has completed"
-                                                                              : ": clients have written to it",
-                                             ". Nothing was changed; see docs/guides/migrating.md"));
+            throw KeyspaceInUse(result);
         case Refusals::OTHER_IMPORT:
             throw std::runtime_error(
                 str_cat("the keyspace holds an unfinished import of another etcd cluster. To discard that copy, run "
@@ -45,6 +42,14 @@ uint64_t random_run() {
 }
 
 }  // namespace
+
+// A switch compacts the keyspace at its first revision.
+KeyspaceInUse::KeyspaceInUse(const pb::KeyspaceResult& refusal)
+    : std::runtime_error(str_cat(
+          "the keyspace is in use, at revision ", refusal.revision(),
+          refusal.revision() > kRevisionGap ? ": a switch or a restore has completed" : ": clients have written to it",
+          ". Nothing was changed; see docs/guides/migrating.md")),
+      copied_revision_max(refusal.compact_revision() - kRevisionGap) {}
 
 std::string printable_key(std::string_view key) {
     constexpr size_t kBytesShown = 200;
@@ -112,6 +117,17 @@ void Target::flush() {
     if (result->keyspace().refusal() == pb::KeyspaceResult::OTHER_IMPORT && !begins) throw Superseded();
     demand_accepted(result->keyspace());
     revision_ = result->keyspace().revision();
+}
+
+bool Target::is_superseded() {
+    try {
+        flush();
+        return false;
+    } catch (const Superseded&) {
+        return true;
+    } catch (const std::runtime_error&) {
+        return false;
+    }
 }
 
 int64_t Target::finish(int64_t revision) {

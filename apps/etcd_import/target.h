@@ -17,6 +17,13 @@ struct Superseded : std::runtime_error {
     Superseded() : std::runtime_error("another run of `sandstore migrate` has taken over") {}
 };
 
+struct KeyspaceInUse : std::runtime_error {
+    explicit KeyspaceInUse(const pb::KeyspaceResult& refusal);
+
+    // If a switch has filled the keyspace, it copied no revision above this one. Not positive: there was no switch.
+    int64_t copied_revision_max;
+};
+
 // Every function throws std::runtime_error. Reads include all earlier changes.
 class Target {
  public:
@@ -28,6 +35,7 @@ class Target {
     void set_lease(int64_t id, int64_t ttl_s);
     void end_lease(int64_t id);
     void flush();                      // Without changes, it checks that this run is still the current one.
+    bool is_superseded();              // Does not throw. False if the cluster does not respond.
     int64_t finish(int64_t revision);  // Admits clients. Returns their first revision, which is at least this one.
 
     Etcd::RangeResponse page(const std::string& from);

@@ -45,9 +45,65 @@ class MigrationTest(EtcdctlTest):
         done = harness.run(self.migration("--switch", *flags), env=harness.clean_environment(**environment))
         self.assertEqual(done.returncode != 0, error is not None, done.stderr)
         self.assertIn(error or "", done.stderr.decode())
+        return done.stderr.decode()
 
 
-class Migration(MigrationTest):
+class SteppedMigrationTest(MigrationTest):
+    def switch_in_steps(self, step, *flags, error=None):
+        """Switches through a relay, which calls `step` before it passes on anything to or from etcd."""
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(harness.PATIENCE_S)
+            switch = concurrent.futures.ThreadPoolExecutor().submit(
+                self.switch, f"--from-etcd=127.0.0.1:{listener.getsockname()[1]}", *flags, error=error)
+            client = listener.accept()[0]
+        with (client, socket.create_connection(("127.0.0.1", self.etcd.port)) as server,
+              contextlib.suppress(ConnectionError)):  # The command exits with unread input.
+            for end in (client, server):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := (sender := select.select([client, server], [], [])[0][0]).recv(1 << 16):
+                step()
+                (server if sender is client else client).sendall(data)
+        return switch.result()
+
+    def alarms(self):
+        return self.source.ok("maintenance/alarm", {}).get("alarms", [])
+
+    def set_alarm(self, alarm, action):
+        self.source.ok("maintenance/alarm", {"memberID": 1, "alarm": alarm, "action": action})
+
+    def disarm(self):
+        for alarm in self.alarms():
+            self.source.ok("maintenance/alarm", {**alarm, "action": "DEACTIVATE"})
+
+    def switch_while_jobs_are_taken(self):
+        """Each step deletes a key in one of etcd's ways, or grants a lease again with another TTL."""
+        source, jobs, steps = self.source, range(1000), itertools.count()
+        for first in jobs[::100]:
+            source.ok("kv/txn", {"success": [{"request_put": {"key": b64(f"{job}")}} for job in jobs[first:][:100]]})
+        source.ok("lease/grant", {"ID": 1, "TTL": 600})
+
+        def take_job():
+            job = next(steps)
+            delete = {"key": b64(f"{jobs[job]}")}
+            if job % 3 == 0:
+                source.post("kv/deleterange", delete)
+            elif job % 3 == 1:
+                source.post("kv/txn", {"success": [{"request_delete_range": delete}]})
+            elif source.post("lease/grant", {"ID": 2, "TTL": 600 + job})[0] != 200:
+                source.post("lease/revoke", {"ID": 2})
+                source.post("lease/grant", {"ID": 2, "TTL": 600 + job})
+
+        self.switch_in_steps(take_job)
+        self.assertNotEqual(source.post("lease/revoke", {"ID": 1})[0], 200)
+        ours, theirs = ([[kv["key"] for kv in side.ok("kv/range", ALL)["kvs"]],
+                         [side.ok("lease/timetolive", {"ID": lease}).get("grantedTTL") for lease in (1, 2)]]
+                        for side in (self.gateway(), source))
+        self.assertTrue(ours == theirs, (set(ours[0]) ^ set(theirs[0]), ours[1], theirs[1]))
+        self.etcd.ctl("alarm", "disarm")
+        source.put("back on etcd", "v")
+
+
+class Migration(SteppedMigrationTest):
     def await_copy_of(self, key):
         self.source.put(key, "")
         wait_until("it is copied", lambda: self.ok({}, "kv", "list", "--table=etcd.keyspace", "--prefix", f"k{key}"))
@@ -87,7 +143,7 @@ class Migration(MigrationTest):
         pool = concurrent.futures.ThreadPoolExecutor()
         writer = pool.submit(self.write_until_refused)
         self.switch()
-        self.assertIn("space exceeded", writer.result(harness.PATIENCE_S))
+        self.assertIn("corrupt cluster", writer.result(harness.PATIENCE_S))
         self.assertEqual(follower.child.wait(harness.PATIENCE_S), 0)
         self.check_copy(self.gateway())
         self.switch(error="a switch or a restore has completed")
@@ -115,6 +171,9 @@ class Migration(MigrationTest):
         self.switch(error="the key has 5000 bytes")
         self.assertIn("being imported", target.request("GET", "/health")[1]["reason"])
         self.source.ok("kv/deleterange", ALL)
+        self.set_alarm("CORRUPT", "ACTIVATE")
+        self.switch(error="has a CORRUPT alarm for member 1")
+        self.set_alarm("CORRUPT", "DEACTIVATE")
         self.source.put("large", bytes(1 << 20))
         self.switch(error="Raise --etcd-api-quota")
         self.source.put("still writable", "v")
@@ -135,18 +194,49 @@ class Migration(MigrationTest):
 
     def test_a_disarmed_alarm_fails_the_switch(self):
         self.start()
-        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        listener.settimeout(harness.PATIENCE_S)
-        switch = concurrent.futures.ThreadPoolExecutor().submit(
-            self.switch, f"--from-etcd=127.0.0.1:{listener.getsockname()[1]}", error="disarmed. Nothing was switched")
-        with (listener.accept()[0] as client, socket.create_connection(("127.0.0.1", self.etcd.port)) as server,
-              contextlib.suppress(ConnectionError)):  # The command exits with unread input.
-            while data := (sender := select.select([client, server], [], [])[0][0]).recv(1 << 16):
-                for alarm in self.source.ok("maintenance/alarm", {}).get("alarms", []):
-                    self.source.ok("maintenance/alarm", {**alarm, "action": "DEACTIVATE"})
-                (server if sender is client else client).sendall(data)
-        switch.result()
+        self.switch_in_steps(self.disarm, error="disarmed. Nothing was switched")
         self.ctl("put", "early", "v", error="being imported")
+
+    def test_deletes_are_copied_or_refused(self):
+        self.start()
+        self.switch_while_jobs_are_taken()
+
+    def test_a_switch_resumes_after_etcd_has_stopped(self):
+        self.start()
+
+        def stop_behind_the_alarm():
+            if self.alarms():
+                self.etcd.kill()
+
+        self.switch_in_steps(stop_behind_the_alarm, error="etcd may still have the alarm")
+        self.source.close()
+        harness.Process.start(self.etcd)  # With an alarm, etcd does not become healthy.
+        wait_until("etcd has kept the alarm", self.alarms)
+        self.assertNotEqual(self.source.post("kv/deleterange", ALL)[0], 200)
+        self.switch()
+
+    def switch_with_late_changes(self, *flags, error=None):
+        """Changes etcd after the last check that precedes the admission of clients."""
+        self.start()
+        self.source.put("job", "v")
+        self.source.ok("lease/grant", {"ID": 7, "TTL": 600})
+        target = self.gateway()
+
+        def change():
+            if target.post("kv/range", ALL)[1].get("kvs") and self.source.get("job"):
+                self.disarm()
+                self.source.ok("kv/deleterange", ALL)
+                self.source.ok("lease/revoke", {"ID": 7})
+
+        report = self.switch_in_steps(change, *flags, error=error)
+        self.assertIn("the delete of job at revision 3, the end of lease 7", report)
+
+    def test_changes_that_pass_the_alarm_are_named(self):
+        self.switch_with_late_changes(error="Sandstore admits clients")
+        self.switch(error="it lacks the delete of job")
+
+    def test_a_rehearsal_names_the_changes_that_it_missed(self):
+        self.switch_with_late_changes("--keep-source-writable")
 
     def test_tls_and_authentication_on_both_sides(self):
         confined = self.start_with_tls(1, ("Allow", f"{KEYS}//app/*"))
@@ -166,6 +256,21 @@ class Migration(MigrationTest):
         self.switch(*flags, **self.root)
         self.etcd.ctl("--user=root:secret", "put", "k", "later")
         self.assertEqual(self.ok(self.root, "kv", "list", "--table=etcd:keys").split(), [b"k", b"v"])
+
+
+class FromEtcd34(SteppedMigrationTest):
+    """This release enforces only the alarm that was raised last."""
+
+    def test_an_alarm_that_etcd_does_not_enforce_is_raised_again(self):
+        self.start()
+
+        def displace_the_alarm():
+            if len(self.alarms()) == 1:
+                self.set_alarm("NOSPACE", "ACTIVATE")
+
+        self.switch_in_steps(displace_the_alarm, error="etcd keeps its alarms")
+        self.set_alarm("NOSPACE", "DEACTIVATE")
+        self.switch_while_jobs_are_taken()
 
 
 if __name__ == "__main__":
