@@ -20,7 +20,10 @@ VERSIONS = {"cmake": "3.25.1-1", "g++": "4:12.2.0-3", "libfuse3-dev": "3.14.0-4"
 MOCKS = {
     "id": 'cat "$SYSTEM/uid"',
     "sudo": 'echo sudo >>"$SYSTEM/calls"; [ ! -e "$SYSTEM/sudo-refuses" ] && exec "$@"',
-    "systemctl": "",
+    # Like the real one, it fails without a running systemd, and for a unit that no installed package has.
+    "systemctl": '''[ -d "$SYSTEM/run/systemd/system" ] && [ "$# $1 $2" = "3 disable --now" ] || exit 1
+        awk -v unit="$3" '{ sub(/-server$/, "", $1) } $1 ".service" == unit { found = 1 } END { exit !found }' \\
+            "$SYSTEM/installed" && echo "disable $3" >>"$SYSTEM/calls"''',
     "dpkg": f'''case $1 in
         --print-architecture) echo amd64 ;;
         --compare-versions) exec {shutil.which("dpkg")} "$@" ;;
@@ -69,7 +72,8 @@ class Setup(unittest.TestCase):
         """Runs the script, and sets `calls` to its changes and `packages` to what it installed."""
         (self.root / "calls").write_text("")
         done = subprocess.run([SETUP, *arguments], capture_output=True, text=True, check=False, env={
-            "PATH": str(self.bin), "SYSTEM": str(self.root), "OS_RELEASE": str(self.root / "os-release"), **variables})
+            "PATH": str(self.bin), "SYSTEM": str(self.root), "OS_RELEASE": str(self.root / "os-release"),
+            "SYSTEM_ROOT": str(self.root), **variables})
         self.output = done.stdout
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         self.calls = (self.root / "calls").read_text().splitlines()
@@ -92,6 +96,13 @@ class Setup(unittest.TestCase):
         self.setup("--long")
         self.assertEqual(self.packages, {"postgresql", "unicode-data", "liblucene8-java", "libnet-domain-tld-perl",
                                          "tzdata", "libacl1-dev", "docker-registry", "qemu-user-static"})
+
+    def test_only_services_that_setup_installed_are_disabled(self):
+        self.system(DEBIAN_12, installed={"haproxy": "1"})
+        (self.root / "run/systemd/system").mkdir(parents=True)
+        self.setup("--long")
+        self.assertEqual(self.calls[2:], [f"disable {name}.service"
+                                          for name in ("etcd", "prometheus", "docker-registry")])
 
     def test_default_clang_replaces_clang_16(self):
         self.system(DEBIAN_13, {"clang-16": None, "lld-16": None, "clang": "1:19.0-63", "lld": "1:19.0-63"})
