@@ -32,6 +32,7 @@ constexpr auto kCommandPaths = [] {
         {"fs sync", kLocalOrMarkedCluster, kNone, kLocalOrMarkedCluster},
         {"fs", kCluster, kCluster, kCluster},
         {"key cluster", kLocal, kNone, kNone},
+        {"key master", kLocal, kNone, kNone},
         {"lock", kCluster, kNone, kNone},
         {"ls", kAny, kAny, kAny},
         {"mv", kAny, kAny, kAny},
