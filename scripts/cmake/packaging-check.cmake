@@ -19,6 +19,7 @@ foreach(library sandstore_messages ${ours})
     target_link_libraries(packaging_check PRIVATE ${theirs})
 endforeach()
 target_link_libraries(packaging_check PRIVATE ${JEMALLOC_LIBRARY})
-# scripts/image-root adds CA certificates only for a program that contains OpenSSL.
+# scripts/image-root adds CA certificates only for a program that contains OpenSSL. ISA-L is written in assembly, so
+# whether it can be linked depends on the architecture.
 target_link_options(packaging_check PRIVATE $<$<BOOL:${needs_openssl}>:-Wl,-u,SSL_new>
-                    $<$<BOOL:${needs_curl}>:-Wl,-u,curl_easy_init>)
+                    $<$<BOOL:${needs_curl}>:-Wl,-u,curl_easy_init> -Wl,-u,ec_encode_data_update,-u,crc32_iscsi)
