@@ -3,7 +3,7 @@
 # builder understands too: no mounts, no heredocs.
 
 # --- What to build: a wrong choice ends the build here, before anything else happens ----------------------------------
-FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS selection
+FROM --platform=${BUILDPLATFORM:-linux} debian:bookworm-slim AS selection
 COPY scripts/build-profile scripts/build-profile.awk scripts/profiles.txt /source/scripts/
 ARG PROFILE
 ARG COMMUNICATOR
@@ -31,7 +31,7 @@ RUN set -- "PROFILE=$PROFILE" "COMMUNICATOR=$COMMUNICATOR" "DISCOVERY=$DISCOVERY
     fi >/environment
 
 # --- Inputs: what changes least comes first, so that a changed source compiles and does nothing more ------------------
-FROM --platform=${BUILDPLATFORM:-linux/amd64} debian:bookworm-slim AS configured
+FROM --platform=${BUILDPLATFORM:-linux} debian:bookworm-slim AS configured
 # The architecture of the image; buildx sets it, the classic builder leaves it empty: that of this machine.
 ARG TARGETARCH
 COPY scripts/jobs scripts/setup /source/scripts/
