@@ -99,7 +99,10 @@ jobs:
           helm registry login "${REGISTRY%/*}" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           scripts/release publish
       - name: Start the published Compose file in an empty directory
+        env:
+          IS_PRIVATE: ${{ github.event.repository.private }}
         run: |
+          [ "$IS_PRIVATE" = true ] || docker logout ghcr.io # The images of a public repository must be public.
           docker image prune --all --force
           mkdir "$RUNNER_TEMP/empty"
           cp build/dist/docker-compose.yaml "$RUNNER_TEMP/empty"
