@@ -18,6 +18,7 @@ namespace sandstore {
 inline constexpr ClusterOrigin kUnrecordedOrigin = 1;
 
 ClusterOrigin origin_of_root(uint64_t birth_time_us);
+BackupSource source_of(ClusterOrigin origin, const pb::BackupHeader& header);
 std::string origin_in_words(ClusterOrigin origin);  // "created 2026-01-31 12:34:56"
 
 class BackupLineages {
@@ -26,6 +27,7 @@ class BackupLineages {
         size_t ends_before = 0;
         std::optional<ClusterOrigin> origin;  // Nothing: none of its manifests can be read.
         std::vector<std::string> ids;         // Oldest first, and never empty.
+        std::string furthest_id;              // Has the latest state. It is the last one, unless a clock was wrong.
     };
 
     // Reads the manifests that the directory's notes do not cover. A backup whose origin cannot be read is counted to
@@ -34,6 +36,7 @@ class BackupLineages {
 
     const std::vector<Lineage>& all() const { return lineages_; }  // In the order of their first backups.
     const LineageNotes::Origins& origins() const { return origins_; }
+    const Lineage& lineage_of(const std::string& backup_id) const { return lineages_[number_of(backup_id) - 1]; }
     size_t number_of(const std::string& backup_id) const;             // Its lineage's position in all(), from 1.
     std::vector<std::string> backups_of(ClusterOrigin origin) const;  // Those known to have it, newest first.
     // Whether several clusters have written the latest backups, and nothing records that one has succeeded the others.

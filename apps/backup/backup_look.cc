@@ -146,8 +146,9 @@ std::string newest_complete_backup(const BackupDirectory& directory, const std::
 }
 
 // Returns those of a lineage's backups that `prune` deletes, oldest first.
-std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, std::vector<std::string> candidates,
+std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, const BackupLineages::Lineage& lineage,
                                             const BackupRetention& retention) {
+    std::vector<std::string> candidates = lineage.ids;
     for (; !candidates.empty() && directory.is_from_the_future(candidates.back()); candidates.pop_back()) {
         backup_says(str_cat("keeping ", candidates.back(),
                             " as well: it is dated in the future; check the clock, or remove it with `backup delete`"));
@@ -156,6 +157,10 @@ std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, st
     const std::string complete = ids.empty() ? "" : newest_complete_backup(directory, candidates);
     if (std::erase(ids, complete) != 0) {
         backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
+    }
+    if (std::erase(ids, lineage.furthest_id) != 0) {
+        backup_says(str_cat("keeping ", lineage.furthest_id,
+                            " as well: it has newer data than the backups that are dated after it; check the clock"));
     }
     return ids;
 }
@@ -296,7 +301,7 @@ int backup_prune(int argc, char** argv) {
     const BackupLineages lineages(*directory);
     std::vector<std::string> ids;
     for (const BackupLineages::Lineage& lineage : lineages.all()) {
-        const std::vector<std::string> expired = expired_in_lineage(*directory, lineage.ids, retention);
+        const std::vector<std::string> expired = expired_in_lineage(*directory, lineage, retention);
         SANDSTORE_CHECK(!std::ranges::binary_search(expired, lineage.ids.back()), "pruning ", lineage.ids.back(),
                         ", the last backup of its lineage");
         ids.insert(ids.end(), expired.begin(), expired.end());

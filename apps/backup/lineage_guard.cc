@@ -1,6 +1,10 @@
 #include "apps/backup/lineage_guard.h"
 
-#include "actors/log/record.h"
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+
 #include "apps/backup/backup_tools.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
@@ -22,18 +26,18 @@ uint64_t index_at_last_recovery(const pb::ClusterStatus& cluster) {
 std::string LineageGuard::admit(ClusterOrigin origin, const pb::BackupHeader& header,
                                 const pb::ClusterStatus& cluster) {
     const std::vector<std::string> ids = directory_.backup_ids();
-    origin_ = origin;
+    source_ = source_of(origin, header);
     if (ids.empty()) return {};
     const std::vector<std::string> own_ids = lineages_.backups_of(origin);
     // Both permissions name the newest backup and so work once: a flag that is left in a timer admits no later cluster.
     if (confirmed_id_ == ids.back() ||
         (own_ids.empty() && directory_.lineage_notes().was_restored(ids.back(), origin))) {
         ended_id_ = ids.back();
-        return {};
+        return check_user();
     }
-    const std::string problem = own_ids.empty() ? describe_stranger() : check_progress(own_ids, header, cluster);
+    const std::string problem = own_ids.empty() ? describe_stranger() : check_progress(own_ids, cluster);
     if (problem.empty()) return {};
-    origin_ = 0;
+    source_ = {};
     return str_cat("cannot back up to ", directory_.path(), ": ", problem,
                    ". To back up this cluster as it is, use another destination, or run this command once with "
                    "--continue-after=",
@@ -45,51 +49,61 @@ std::string LineageGuard::describe_stranger() const {
         return "none of its manifests can be read, so its backups may be those of another cluster with the same ID. "
                "`sandstore backup verify` names the damage";
     }
-    const auto& [id, origin] = *lineages_.origins().rbegin();
-    return str_cat("backup ", id, " is of another cluster with the same ID. That one was ", origin_in_words(origin),
-                   ", and this one was ", origin_in_words(origin_),
+    const auto& [id, source] = *lineages_.origins().rbegin();
+    return str_cat("backup ", id, " is of another cluster with the same ID. That one was ",
+                   origin_in_words(source.origin), ", and this one was ", origin_in_words(source_.origin),
                    ". If the cluster has lost its data, run `sandstore backup restore` first");
 }
 
-std::string LineageGuard::check_progress(const std::vector<std::string>& own_ids, const pb::BackupHeader& header,
-                                         const pb::ClusterStatus& cluster) {
-    std::string error;
-    std::unique_ptr<ManifestReader> manifest;
-    std::string previous_id;
-    for (auto id = own_ids.begin(); id != own_ids.end() && manifest == nullptr; ++id)
-        manifest = directory_.read_manifest(previous_id = *id, &error);
-    if (manifest == nullptr) return {};  // The cluster is the right one, and after such damage it needs a new backup.
-    const pb::BackupHeader& previous = manifest->header();
-    // Each `cluster recover` raises the term by a multiple of kTermsOfALife, which elections do not reach.
-    const uint64_t life = header.term() / kTermsOfALife;
-    const uint64_t previous_life = previous.term() / kTermsOfALife;
-    if (life < previous_life) {
+// An operator who confirms as root would leave files that the timer's user can neither verify nor prune.
+std::string LineageGuard::check_user() const {
+    constexpr uid_t kNobody = 65534;  // NFS maps root to this user.
+    struct stat folder {};
+    if (confirmed_id_.empty() || ::geteuid() != 0 || ::stat((directory_.path() + "/backups").c_str(), &folder) != 0 ||
+        folder.st_uid == 0 || folder.st_uid == kNobody) {
+        return {};
+    }
+    return str_cat("cannot back up to ", directory_.path(), " as root: it belongs to user ", folder.st_uid,
+                   ", who could not read the new files. Run the command with: sudo -u '#", folder.st_uid, "'");
+}
+
+std::string LineageGuard::check_progress(const std::vector<std::string>& own_ids, const pb::ClusterStatus& cluster) {
+    const auto past =
+        std::ranges::find_if(own_ids, [this](const std::string& id) { return !directory_.is_from_the_future(id); });
+    const std::string& last_id = past == own_ids.end() ? own_ids.front() : *past;
+    const std::string& previous_id = lineages_.lineage_of(last_id).furthest_id;
+    const BackupSource& previous = lineages_.origins().at(previous_id);
+    if (source_.life < previous.life) {
         return str_cat("backup ", previous_id,
                        " was made after a `cluster recover` in which these nodes took no part. ",
                        "Point --servers at the recovered cluster");
     }
-    if (life > previous_life) {
-        if (index_at_last_recovery(cluster) < previous.applied_index()) ended_id_ = previous_id;
+    if (source_.life > previous.life) {
+        if (index_at_last_recovery(cluster) < previous.applied_index) ended_id_ = last_id;
         return {};
     }
-    if (header.applied_index() >= previous.applied_index()) return {};
+    if (source_.applied_index >= previous.applied_index) return {};
     // The cluster's log grows, and one day passes this check without ever having regained what it has lost.
-    directory_.lineage_notes().end_lineage_at(previous_id);
-    return str_cat("backup ", previous_id, " is newer than the cluster (log index ", previous.applied_index(),
-                   " against ", header.applied_index(),
+    directory_.lineage_notes().end_lineage_at(last_id);
+    return str_cat("backup ", previous_id, " is newer than the cluster (log index ", previous.applied_index,
+                   " against ", source_.applied_index,
                    "). If the cluster was started from old copies of its disks, restore that backup into a new one");
 }
 
 void LineageGuard::record(const std::string& backup_id) {
-    SANDSTORE_CHECK(origin_ != 0, "backup ", backup_id, " was not admitted to ", directory_.path());
+    SANDSTORE_CHECK(source_.origin != 0, "backup ", backup_id, " was not admitted to ", directory_.path());
     LineageNotes& notes = directory_.lineage_notes();
     if (!ended_id_.empty()) {
         notes.end_lineage_at(ended_id_);
+        // If that backup is dated in the future, the new one would still join the lineage of its predecessor.
+        const std::vector<std::string> ids = directory_.backup_ids();
+        if (const auto next = std::ranges::lower_bound(ids, backup_id); backup_id < ended_id_ && next != ids.begin())
+            notes.end_lineage_at(*std::prev(next));
         backup_says(str_cat("notice: this backup begins a new lineage, because the cluster may lack data that backup ",
                             ended_id_, " has. `backup prune` keeps the earlier lineage; `backup delete` removes it"));
     }
     LineageNotes::Origins origins = lineages_.origins();
-    origins[backup_id] = origin_;
+    origins[backup_id] = source_;
     notes.write_origins(origins);
 }
 

@@ -21,15 +21,15 @@ class LineageGuard {
     void record(const std::string& backup_id);  // Call it for an admitted backup, before its manifest is written.
 
  private:
-    std::string check_progress(const std::vector<std::string>& own_ids, const pb::BackupHeader& header,
-                               const pb::ClusterStatus& cluster);
+    std::string check_progress(const std::vector<std::string>& own_ids, const pb::ClusterStatus& cluster);
+    std::string check_user() const;
     std::string describe_stranger() const;
 
     BackupDirectory& directory_;
     const BackupLineages lineages_;
     const std::string confirmed_id_;
-    ClusterOrigin origin_ = 0;  // 0 until a backup is admitted.
-    std::string ended_id_;      // The backup after which a new lineage begins. Empty: none does.
+    BackupSource source_;   // Its origin is 0 until a backup is admitted.
+    std::string ended_id_;  // The backup after which a new lineage begins. Empty: none does.
 };
 
 }  // namespace sandstore

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view kLineageNotesFolder = "backups/";
 constexpr const char* kOriginsNote = "backups/origins";
-constexpr uint64_t kOriginsNoteBytesMax = uint64_t{64} << 20;  // More than a million backups.
+constexpr uint64_t kOriginsNoteBytesMax = uint64_t{64} << 20;  // About a million backups.
 constexpr std::string_view kEndNoteSuffix = ".end";
 constexpr std::string_view kRestoreNoteInfix = ".restored-";
 
@@ -46,14 +46,17 @@ LineageNotes::Origins LineageNotes::read_origins() const {
     if (!has_origins_ || storage_.read(kOriginsNote, 0, kOriginsNoteBytesMax, &note) != 0) return {};
     std::istringstream lines(without_checksum_line(note.bytes).value_or(""));
     Origins origins;
-    ClusterOrigin origin = 0;
-    for (std::string id; lines >> origin && lines.ignore() && std::getline(lines, id);) origins[id] = origin;
+    BackupSource source;
+    std::string id;
+    while (lines >> source.origin >> source.life >> source.applied_index && lines.ignore() && std::getline(lines, id))
+        origins[id] = source;
     return origins;
 }
 
 void LineageNotes::write_origins(const Origins& origins) {
     std::string text;
-    for (const auto& [id, origin] : origins) str_append(&text, origin, " ", id, "\n");
+    for (const auto& [id, source] : origins)
+        str_append(&text, source.origin, " ", source.life, " ", source.applied_index, " ", id, "\n");
     require_success(storage_.write_note(kOriginsNote, with_checksum_line(text)), storage_, kOriginsNote);
     has_origins_ = true;
 }

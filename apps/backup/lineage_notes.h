@@ -1,6 +1,6 @@
 // What a backup directory records about its lineages (backup_lineages.h), beside the manifests:
 //
-//   backups/origins                  each backup's origin. A cache: the manifest has it too, but behind all its chunks
+//   backups/origins                  each backup's source. A cache: the manifest has it too, behind all its chunks
 //   backups/<id>.end                 the backups up to this one and those after it belong to different lineages
 //   backups/<id>.restored-<origin>   the cluster with that origin was restored from this backup
 //
@@ -20,10 +20,18 @@ namespace sandstore {
 // When a cluster was created, in microseconds: the birth time of its root directory.
 using ClusterOrigin = uint64_t;
 
+// The cluster that a backup was made of, and how far its root log had come. Unlike the backup's ID, the position in the
+// log does not depend on a clock.
+struct BackupSource {
+    ClusterOrigin origin = 0;
+    uint64_t life = 0;  // Rises with each `cluster recover`, after which the log can be shorter.
+    uint64_t applied_index = 0;
+};
+
 // The functions that write throw std::runtime_error. The storage must outlive this object.
 class LineageNotes {
  public:
-    using Origins = std::map<std::string, ClusterOrigin>;  // By backup ID.
+    using Origins = std::map<std::string, BackupSource>;  // By backup ID.
 
     explicit LineageNotes(BackupStorage& storage) : storage_(storage) {}
 

@@ -22,8 +22,14 @@ bool is_backup_without_data(const BackupDirectory& directory, const std::string&
 
 std::string check_newest_backup(const BackupDirectory& directory) {
     const BackupLineages lineages(directory);
-    if (lineages.all().size() == 1) return {};
     const std::string id = directory.backup_ids().back();
+    const std::string& furthest = lineages.lineage_of(id).furthest_id;
+    // A manifest that has lost its header has no log index to compare.
+    if (furthest != id && lineages.origins().contains(id) && lineages.origins().at(id).applied_index != 0) {
+        return str_cat(directory.path(), ": backup ", furthest, " has newer data than ", id,
+                       ", which is dated after it; check the clock, and select a backup with --backup");
+    }
+    if (lineages.all().size() == 1) return {};
     if (lineages.is_newest_ambiguous() || is_backup_without_data(directory, id)) {
         return str_cat(
             directory.path(), ": the newest backup, ", id,

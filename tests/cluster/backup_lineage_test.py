@@ -1,5 +1,6 @@
 """A cluster that has lost data, and returns under its old ID, does not displace the backups that have the data."""
 import json
+import os
 import pathlib
 import shutil
 
@@ -178,6 +179,58 @@ class Lineages(harness.ClusterTest):
         later = self.create()
         self.backup("prune", "--keep=1")
         self.assertEqual(self.lineages(), {newer: 1, later: 2})
+
+    def redate(self, backup_id, new_id):
+        """As if the clock had shown that time."""
+        for path in list(self.vault.glob(f"backups/{backup_id}.*")):
+            path.rename(path.with_name(new_id + path.suffix))
+        (self.vault / "backups/origins").unlink()
+        return new_id
+
+    def test_a_backup_from_the_future_does_not_hide_old_disks(self):
+        self.begin()
+        future = self.redate(self.create(), "29990101T000000.000000Z")
+        self.save_disks("old")
+        self.restart()
+        self.store.fs("mkdir", *(f"/{number}" for number in range(30)))
+        newer = self.create()
+        self.replace_disks("old")
+        self.restart()
+        self.assert_refused(f"backup {newer} is newer than the cluster")
+        self.create(f"--continue-after={future}")
+        later = self.create()
+        self.backup("prune", "--keep=1")
+        self.assertEqual(set(self.lineages()), {newer, later, future})
+
+    def test_a_confirmation_begins_a_lineage_despite_a_backup_from_the_future(self):
+        self.begin()
+        future = self.redate(self.create(), "29990101T000000.000000Z")
+        earlier = self.create()
+        later = self.create(f"--continue-after={future}")
+        self.backup("prune", "--keep=1")
+        self.assertEqual(set(self.lineages()), {earlier, later, future})
+
+    def test_a_slow_clock_does_not_lose_the_newest_data(self):
+        self.begin()
+        self.create()
+        self.store.put("/later", b"later")
+        newest = self.redate(self.create(), "20200101T000000.000000Z")
+        self.backup("restore", "--into=/back", status=1)
+        self.assertIn(f"backup {newest} has newer data", self.said)
+        self.assertEqual(self.backup("prune", "--keep=1"), "")
+        correct = self.create()
+        self.backup("prune", "--keep=1")
+        self.assertEqual(self.lineages(), {correct: 1})
+
+    def test_root_does_not_confirm_in_the_directory_of_another_user(self):
+        if os.geteuid() != 0:
+            self.skipTest("needs root")
+        self.begin()
+        real = self.create()
+        os.chown(self.vault / "backups", 1234, 1234)
+        self.lose_disks()
+        self.assert_refused("sudo -u '#1234'", f"--continue-after={real}")
+        self.assertEqual(self.lineages(), {real: 1})
 
     def test_a_recovered_cluster_continues_and_what_it_has_lost_is_kept(self):
         self.begin(size=3)
