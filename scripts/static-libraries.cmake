@@ -59,6 +59,11 @@ add_link_options(${SANDSTORE_STATIC_LINK_OPTIONS})
 # then inlined across layers, so none of it may meet g++ 12's vectorizer (SANDSTORE_COROUTINE_OPTIONS).
 if(SELECTED_PROFILE STREQUAL "lean")
     set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
+    # With CMake's -flto=auto, the link would start one compiler per CPU, whatever memory is free.
+    list(TRANSFORM CMAKE_CXX_COMPILE_OPTIONS_IPO REPLACE "^-flto=auto$" -flto)
+    execute_process(COMMAND ${PROJECT_SOURCE_DIR}/scripts/jobs OUTPUT_VARIABLE jobs OUTPUT_STRIP_TRAILING_WHITESPACE
+                    COMMAND_ERROR_IS_FATAL ANY)
+    add_link_options($<$<CXX_COMPILER_ID:GNU>:-flto=${jobs}>)
     add_compile_options($<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize>)
     add_link_options("$<$<CXX_COMPILER_ID:GNU>:-fno-tree-vectorize;-fipa-icf>" -ffunction-sections -fdata-sections)
     # The profile is for search, so only the loops over terms and documents are optimized for speed.
