@@ -38,6 +38,8 @@ Task<> EmbeddingJob::end_round(int64_t synced_ms, bool has_changes, EmbeddingPro
     if (shared_.embeddings != nullptr) shared_.embeddings->watch(model_);
     reuse_.forget_if_idle();
     needs_count_ = needs_count_ || has_changes;
+    // A file that finishes during this round is still counted as pending, so it must hold the lag back for this round.
+    int64_t counted_ms = oldest_behind_ms(synced_ms);
     if (needs_count_) co_await count(progress);
     synced_ms_ = synced_ms;
     queued_ms_ = std::max(queued_ms_, progress->embedded_ms);  // That of an earlier job.
@@ -45,17 +47,21 @@ Task<> EmbeddingJob::end_round(int64_t synced_ms, bool has_changes, EmbeddingPro
     if (progress->pending == 0) {
         behind_ms_.clear();
         listed_after_.clear();
-        queued_ms_ = synced_ms;
+        queued_ms_ = counted_ms = synced_ms;
     } else if (files_.waiting() < kWaitingEmbeddingsMin && files_.size() < kQueuedEmbeddingsMax) {
         co_await queue_pending();
     }
     const bool is_idle = files_.waiting() == 0 && progress->pending <= std::ssize(files_.set_aside());
     if (is_idle && progress->partial + progress->truncated > 0 && problem().empty()) co_await queue_refused();
-    progress->embedded_ms = std::min(queued_ms_, synced_ms);
-    for (const auto& file : behind_ms_) progress->embedded_ms = std::min(progress->embedded_ms, file.second);
+    progress->embedded_ms = oldest_behind_ms(std::min(queued_ms_, counted_ms));
     progress->error = problem();
     if (progress->error.empty() && progress->pending > 0) progress->error = files_.failure();
     round_ended_.notify_all();
+}
+
+int64_t EmbeddingJob::oldest_behind_ms(int64_t latest_ms) const {
+    for (const auto& file : behind_ms_) latest_ms = std::min(latest_ms, file.second);
+    return latest_ms;
 }
 
 // After the clock was set back, such times would claim that pending files have their vectors.

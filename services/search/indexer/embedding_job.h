@@ -33,6 +33,7 @@ class EmbeddingJob {
 
     std::string problem() const;
     Task<> count(EmbeddingProgress* progress);
+    int64_t oldest_behind_ms(int64_t latest_ms) const;  // The earliest of `latest_ms` and `behind_ms_`.
     void forget_future_times();
     Task<> queue_pending();
     Task<> queue_refused();
