@@ -146,6 +146,8 @@ COPY --from=build /image/shell/ /
 # Compose files written for that image expect root, which can write to any bind mount, and Bash.
 FROM debian:bookworm-slim AS minio
 COPY --from=build /image/root/usr/ /usr/
+ARG SANDSTORE_COMMIT=unknown
+LABEL org.opencontainers.image.revision="${SANDSTORE_COMMIT}"
 VOLUME /data
 EXPOSE 9000
 ENTRYPOINT ["/usr/local/bin/sandstore"]
