@@ -29,6 +29,7 @@ endif()
 
 include(scripts/cmake/dependencies.cmake)
 include(scripts/cmake/compiler.cmake)
+include(scripts/cmake/compiler-cache.cmake)
 include(scripts/cmake/precompiled-headers.cmake)
 include(scripts/cmake/libraries.cmake)
 include(scripts/cmake/messages.cmake)
@@ -176,9 +177,9 @@ if(PROJECT_IS_TOP_LEVEL AND NOT SANDSTORE_STATIC)
     include(scripts/cmake/install-program.cmake)
 endif()
 # Unoptimized code spends up to half of its compile time on headers. These are the costliest that many folders include.
-sandstore_precompile_headers(sandstore_precompiled COLD <condition_variable> <variant> actors/root/file_state.h
-    apps/common/modules.h client/client.h net/http_stream/http_door.h runtime/event_runtime.h
-    services/access/gatekeeper.h services/objects/object_store.h)
+# A change to one of them recompiles all cold code, so headers that change often do not belong here.
+sandstore_precompile_headers(sandstore_precompiled COLD <condition_variable> <variant> <apps/common/modules.h>
+    <client/client.h> <runtime/event_runtime.h>)
 if(SANDSTORE_STATIC)
     include(scripts/cmake/packaging-check.cmake)
 endif()

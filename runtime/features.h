@@ -1,9 +1,12 @@
-// The table of feature levels: the level from which a Raft log may contain each feature. No other file gives a level
-// as a number. actors/raft/feature_level.h explains how a cluster's level rises.
+// The table of released feature levels: the level from which a Raft log may contain each feature. These rows never
+// change, because old logs replay through them. actors/raft/feature_level.h explains how a cluster's level rises.
 //
-// A new record, operation, or field that changes what an operation does needs a row here, and must not be proposed
-// below that level. Each release adds one level, which all its features share. Released rows never change, because
-// old logs replay through them.
+// A new record, operation, or field that changes what an operation does needs a row, and must not be proposed below
+// that level. Each release adds one level, which all its features share.
+//
+// Most of the program includes this file, so add a new row to runtime/features/AREA.h instead, creating that header if
+// necessary, and keep runtime/features/latest.h at the highest level. Only .cc files may include those headers, so a
+// new row recompiles only its area. No other file gives a level as a number.
 #pragma once
 
 #include <cstdint>
@@ -78,7 +81,5 @@ inline constexpr Level kLastBackup = 14;       // The root group records the tim
 inline constexpr Level kFoldedAccents = 14;    // New search indices have analysis version 3, and vector codes.
 inline constexpr Level kSemanticSearch = 14;   // An attached index can hold passages with their embeddings.
 inline constexpr Level kFileConditions = 14;   // A mutation can depend on the state of its file.
-
-inline constexpr Level kLatest = 14;
 
 }  // namespace sandstore::feature

@@ -17,6 +17,11 @@ add_library(sandstore_test_kit STATIC ${KIT_SOURCES})
 sandstore_unity(sandstore_test_kit test_kit ${KIT_SOURCES})
 target_link_libraries(sandstore_test_kit PUBLIC sandstore_runtime_sim sandstore_runtime_disk GTest::gtest)
 
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/source_path.cc
+     CONTENT "namespace sandstore { const char* source_directory() { return R\"(${PROJECT_SOURCE_DIR})\"; } }\n")
+add_library(sandstore_source_path STATIC ${CMAKE_BINARY_DIR}/generated/source_path.cc)
+set_target_properties(sandstore_source_path PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+
 # The simulated disk: for the simulator and for tests of actors that use the disk.
 add_library(sandstore_sim_disk STATIC sim/sim_disk.cc)
 sandstore_optimize(sandstore_sim_disk)
@@ -159,8 +164,7 @@ add_executable(sim_planted ${SIM_SOURCES})
 target_link_libraries(sim_planted PRIVATE sandstore_planted)
 foreach(binary sim sim_planted)
     sandstore_unity(${binary} sim_app ${SIM_SOURCES})
-    target_compile_definitions(${binary} PRIVATE
-                               SANDSTORE_PLANTED_LIST="${CMAKE_CURRENT_SOURCE_DIR}/sim/planted_faults.txt")
+    target_link_libraries(${binary} PRIVATE sandstore_source_path)
 endforeach()
 # The seeds are fixed, so that an old bug cannot fail an unrelated change. `make test-long` tries fresh ones.
 sandstore_suite(sim_short sim COMMAND $<TARGET_FILE:sim> --seeds 8 --from 1 --jobs 1 --trace-dir sim-traces USES sim)
@@ -223,7 +227,7 @@ else()
         get_filename_component(name ${source} NAME_WE)
         file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/fuzz/${name}.cc @ONLY CONTENT [[
 #define LLVMFuzzerTestOneInput fuzz_@name@
-#include "@source@"
+#include "tests/fuzz/targets/@name@.cc"
 #undef LLVMFuzzerTestOneInput
 ]])
         list(APPEND renamed_targets ${CMAKE_BINARY_DIR}/generated/fuzz/${name}.cc)
@@ -243,8 +247,7 @@ std::span<const sandstore::ReplayedTarget> sandstore::replayed_targets() {
 ]])
     add_executable(fuzz_test fuzz/replay.cc ${renamed_targets} ${CMAKE_BINARY_DIR}/generated/replayed_targets.cc)
     sandstore_unity(fuzz_test fuzz ${renamed_targets})
-    target_compile_definitions(fuzz_test PRIVATE SANDSTORE_FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus")
-    target_link_libraries(fuzz_test PRIVATE ${fuzz_libraries})
+    target_link_libraries(fuzz_test PRIVATE ${fuzz_libraries} sandstore_source_path)
     sandstore_suite(fuzz_test unit COMMAND $<TARGET_FILE:fuzz_test> USES fuzz_test)
     file(GLOB seed_sources CONFIGURE_DEPENDS fuzz/seeds/*.cc)
     add_executable(fuzz_seeds ${seed_sources})

@@ -3,6 +3,7 @@
 #include "actors/directory_bucket/key_listing.h"
 #include "actors/directory_bucket/object_attributes.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/features/latest.h"
 
 namespace sandstore {
 namespace {

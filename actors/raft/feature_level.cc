@@ -1,5 +1,7 @@
 #include "actors/raft/feature_level.h"
 
+#include "runtime/features/latest.h"
+
 #ifndef SANDSTORE_FEATURE_LEVEL
 #define SANDSTORE_FEATURE_LEVEL feature::kLatest
 #endif

@@ -3,7 +3,7 @@
 set(SANDSTORE_STANDARD_HEADERS <algorithm> <array> <charconv> <cstring> <deque> <functional> <map> <memory> <optional>
     <set> <span> <stdexcept> <string> <string_view> <unordered_map> <utility> <vector>)
 set(SANDSTORE_RUNTIME_HEADERS actor check message_of metrics task)
-list(TRANSFORM SANDSTORE_RUNTIME_HEADERS REPLACE ".+" "${PROJECT_SOURCE_DIR}/runtime/\\0.h")
+list(TRANSFORM SANDSTORE_RUNTIME_HEADERS REPLACE ".+" "<runtime/\\0.h>")  # An absolute path would defeat the cache.
 set(SANDSTORE_COMMON_HEADERS ${SANDSTORE_STANDARD_HEADERS} <chrono> <filesystem> <gflags/gflags.h> <json/json.h>
     ${SANDSTORE_RUNTIME_HEADERS})
 
@@ -13,7 +13,7 @@ function(sandstore_remove_stale_header name)
     set(header ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${name}.dir/cmake_pch.hxx.pch)
     if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND EXISTS ${header})
         execute_process(COMMAND ${CMAKE_CXX_COMPILER} -cc1 -std=c++20 -verify-pch -x c++ ${header}
-                        OUTPUT_QUIET ERROR_VARIABLE errors)
+                        WORKING_DIRECTORY ${CMAKE_BINARY_DIR} OUTPUT_QUIET ERROR_VARIABLE errors)
         if(errors MATCHES "has been modified since")
             file(REMOVE ${header})
         endif()

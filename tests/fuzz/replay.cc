@@ -22,6 +22,7 @@
 
 #include "runtime/random.h"
 #include "runtime/text.h"
+#include "tests/kit/source_path.h"
 
 namespace sandstore {
 namespace {
@@ -105,7 +106,8 @@ bool run_corpus(const ReplayedTarget& target, const std::filesystem::path& folde
 
 // With files: these and nothing else.
 bool replay(const ReplayedTarget& target, const std::vector<std::string>& files, uint64_t changes) {
-    if (files.empty()) return run_corpus(target, std::filesystem::path(SANDSTORE_FUZZ_CORPUS) / target.name, changes);
+    const auto corpus = std::filesystem::path(source_directory()) / "tests/fuzz/corpus";
+    if (files.empty()) return run_corpus(target, corpus / target.name, changes);
     return std::ranges::all_of(files, [&](const std::string& file) { return run(target, read_file(file), file); });
 }
 

@@ -10,6 +10,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
+#include "tests/kit/source_path.h"
 #include "tests/sim/app/command_line.h"
 #include "tests/sim/app/many_seeds.h"
 #include "tests/sim/app/planted_list.h"
@@ -115,7 +116,8 @@ int shrink_seed(const SimCommand& command) {
 }
 
 int find_planted(const SimCommand& command) {
-    std::vector<PlantedFault> faults = read_planted_faults(SANDSTORE_PLANTED_LIST);
+    const std::string list = std::string(source_directory()) + "/tests/sim/planted_faults.txt";
+    std::vector<PlantedFault> faults = read_planted_faults(list);
     if (command.action == SimCommand::Action::kPlantedQuick) {
         std::erase_if(faults, [](const PlantedFault& fault) { return fault.speed != PlantedFault::Speed::kQuick; });
     }
