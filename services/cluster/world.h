@@ -9,6 +9,11 @@
 #include "runtime/dispatcher.h"
 #include "runtime/task.h"
 
+namespace sandstore {
+struct OutsideCall;  // net/curl/outside_call.h
+struct ServiceResponse;
+}  // namespace sandstore
+
 namespace sandstore::cluster {
 
 struct World {
@@ -21,6 +26,9 @@ struct World {
     std::function<bool(const std::string& node)> is_connected = {};  // Null: unknown.
     bool is_outside = false;         // In a client's process: it is no peer, and has the ClientActor already.
     std::string mutation_mark = {};  // The `filler` of mutations of tables.
+    // Sends one HTTP request to a service outside the cluster. A failure is in the response. Destroying the task
+    // cancels the call, but the service may still apply it. Null: this front end calls no such service.
+    std::function<Task<ServiceResponse>(OutsideCall call)> send = {};
 
     bool is_down(const std::string& node) const {
         return node != dispatcher.node_id() && is_connected && !is_connected(node);

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "net/curl/blocking_calls.h"
-#include "net/curl/service_client.h"
+#include "net/curl/outside_call.h"
 #include "runtime/json/strict_json.h"
 #include "services/cluster/rows.h"
 #include "services/crypto/cluster_key.h"
@@ -37,13 +37,6 @@ struct Document {
     uint64_t version = 0;  // Of its row. 0: there is none.
 };
 using Documents = std::map<std::string, Document>;
-
-struct OutsideCall {
-    ServiceRequest request;  // Without its views of the next two.
-    std::string body;
-    std::string ca;                               // PEM. Empty: the system's CAs are trusted.
-    std::function<void(OutsideCall*)> sign = {};  // Runs on another thread.
-};
 
 // Tasks throw cluster::Error. The store must outlive this, and this its tasks.
 class Site {
