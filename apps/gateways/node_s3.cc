@@ -13,6 +13,7 @@
 #include "apps/gateways/node_proxies.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
+#include "net/curl/outside_client.h"
 #include "net/http/browsers.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
@@ -78,7 +79,8 @@ s3::World world_of(const NodeDoors& node) {
             .is_connected =
                 [&peers = node.runtime.dispatcher().peers()](const std::string& id) {
                     return !peers.peer(id).id().empty() && peers.rank_for_chunks(id) != PeerTable::Rank::kUnreachable;
-                }};
+                },
+            .send = std::bind_front(&OutsideClient::send, std::make_shared<OutsideClient>(node.runtime.base()))};
 }
 
 s3::StoreOptions store_options() {
@@ -153,8 +155,7 @@ s3::GatewayOptions with_feeds(s3::GatewayOptions options, const NodeDoors& node,
     feed::SiteOptions site{{}, options.incarnation, options.region, parse_size(FLAGS_s3_journal_size).value()};
     if (node.keeper) site.keys.push_back(node.keeper->options().key);
     if (options.root) site.keys.emplace_back(options.root->secret);
-    if (!FLAGS_s3_listen.empty())
-        options.feed = std::make_shared<feed::Service>(node.runtime.base(), store, std::move(site));
+    if (!FLAGS_s3_listen.empty()) options.feed = std::make_shared<feed::Service>(store, std::move(site));
     return options;
 }
 

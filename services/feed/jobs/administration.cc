@@ -3,9 +3,9 @@
 #include "actors/objects/object_headers.h"
 #include "runtime/hex.h"
 #include "services/feed/file_records.h"
-#include "services/feed/jobs/notifications.h"
 #include "services/feed/jobs/remote_bucket.h"
 #include "services/feed/jobs/replication_rule.h"
+#include "services/feed/jobs/webhook_target.h"
 #include "services/s3/protocol/words.h"
 #include "services/status/feed_status.h"
 
@@ -18,7 +18,7 @@ constexpr size_t kGenerationBytes = 6;
 constexpr uint64_t kBandwidthMin = 16 << 10;
 constexpr uint64_t kAdoptionWaitUs = 7'000'000;  // By then the job has the change, or no longer its lease.
 constexpr uint64_t kAdoptionPollUs = 50'000;
-constexpr cluster::ErrorCode kNoSuchFeed{404, "NoSuchFeed"}, kFeedConflict{409, "FeedConflict"};
+constexpr cluster::ErrorCode kNoSuchFeed{404, "NoSuchFeed"};
 
 void require(bool holds, std::string_view otherwise) {
     if (!holds) cluster::fail(s3::kInvalidArgument, otherwise);
@@ -44,15 +44,6 @@ void check_fields(const Json::Value& request) {
             "the bandwidth must be at least 16KiB per second, or 0");
 }
 
-// Returns http[s]://HOST[:PORT].
-std::string origin_in(const std::string& url) {
-    std::string origin = url.substr(0, url.find_first_of("/?#", url.find("//") + 2));
-    require((url.starts_with("http://") || url.starts_with("https://")) && !origin.ends_with('/') &&
-                origin.find_first_of("@ ") == std::string::npos,
-            "the URL must begin with http://HOST or https://HOST, without a user or a password");
-    return origin;
-}
-
 class Administration {
  public:
     Administration(Site& site, const Json::Value& request)
@@ -75,7 +66,9 @@ class Administration {
             cluster::fail(kNoSuchFeed, str_cat("there is no ", is_webhook ? "webhook " : "replication rule ", name_));
         }
         if (action == "list") co_return co_await list();
-        const Task<> changing = is_webhook ? change_webhook(action) : change_rule(action);
+        const Task<> changing =
+            is_webhook ? change_webhook(site_, request_, &stored_, std::bind_front(&Administration::save, this))
+                       : change_rule(action);
         co_await changing;
         co_return Json::Value(Json::objectValue);
     }
@@ -136,48 +129,6 @@ class Administration {
         }
         co_return entries;
     }
-
-    // --- Webhooks
-
-    Task<> change_webhook(std::string action) {
-        Json::Value& target = stored_.json;
-        if (action == "set") {
-            const std::string url = request_["url"].asString();
-            require(url.find(' ') == std::string::npos, "the URL must not contain spaces");
-            origin_in(url);
-            if (stored_.version == 0) begin_generation();
-            target["url"] = url;
-            target["target"] = url.substr(0, url.find('?'));
-            target["ca"] = request_["ca"].asString();
-            target["from_environment"] = request_["from_environment"].asBool();
-            target["cluster"] = site_.cluster();
-            site_.set_secret(request_["secret"].asString(), &target);
-            if (target["from_environment"].asBool()) co_return co_await site_.put(row(kDefinitionRows), stored_);
-            co_return co_await save();
-        }
-        begin_generation();
-        if (action == "remove") {
-            co_await demand_unused();
-            target = Json::Value();
-        }
-        co_await site_.remove_all(str_cat(kAsideRows, name_, "/"));
-        co_await save();
-    }
-
-    Task<> demand_unused() {
-        const Documents configurations = co_await site_.list(kNotificationRows);
-        for (const auto& one : configurations) {
-            if (!targets_in(one.second.json).contains(name_)) continue;
-            const std::string name = one.second.json["bucket"].asString();
-            const s3::BucketPointer bucket = co_await site_.find_bucket(name, one.first);
-            if (!bucket) continue;
-            cluster::fail(kFeedConflict,
-                          str_cat("the bucket ", name, " sends events to ", name_, "; run `sandstore s3 events s3://",
-                                  name, " ", name_, " --delete` first"));
-        }
-    }
-
-    // --- Replication
 
     Task<> change_rule(std::string action) {
         Json::Value& rule = stored_.json;
@@ -281,6 +232,14 @@ class Administration {
 };
 
 }  // namespace
+
+std::string origin_in(const std::string& url) {
+    std::string origin = url.substr(0, url.find_first_of("/?#", url.find("//") + 2));
+    require((url.starts_with("http://") || url.starts_with("https://")) && !origin.ends_with('/') &&
+                origin.find_first_of("@ ") == std::string::npos,
+            "the URL must begin with http://HOST or https://HOST, without a user or a password");
+    return origin;
+}
 
 Task<Json::Value> carry_out(Site& site, Json::Value request) {
     check_fields(request);

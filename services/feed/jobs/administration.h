@@ -6,6 +6,9 @@
 
 namespace sandstore::feed {
 
+inline constexpr cluster::ErrorCode kFeedConflict{409, "FeedConflict"};
+
+std::string origin_in(const std::string& url);                 // Returns http[s]://HOST[:PORT]. Throws cluster::Error.
 Task<Json::Value> carry_out(Site& site, Json::Value request);  // Throws cluster::Error.
 
 }  // namespace sandstore::feed

@@ -82,8 +82,8 @@ class Service::Holder {
     std::optional<Task<>> renewer_;
 };
 
-Service::Service(event_base* loop, s3::ObjectStore& store, SiteOptions options)
-    : site_(loop, store, std::move(options)),
+Service::Service(s3::ObjectStore& store, SiteOptions options)
+    : site_(store, std::move(options)),
       watches_(site_),
       supervisor_(run_job(store.router().world().dispatcher, {"s3_feeds", std::bind_front(&Service::pause, this),
                                                               std::bind_front(&Service::supervise, this)})) {}

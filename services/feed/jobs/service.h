@@ -10,8 +10,8 @@ namespace sandstore::feed {
 
 class Service {
  public:
-    // The loop and the store must outlive it.
-    Service(event_base* loop, s3::ObjectStore& store, SiteOptions options);
+    // The store must outlive it.
+    Service(s3::ObjectStore& store, SiteOptions options);
     ~Service();
 
     Site& site() { return site_; }

@@ -6,7 +6,6 @@
 namespace sandstore::feed {
 namespace {
 
-constexpr size_t kOutsideThreadsMax = 256;
 constexpr const char* kSecretPurpose = "change feed";
 
 }  // namespace
@@ -17,12 +16,8 @@ Json::Value json_in(const pb::TableRow& row) {
     return json.isObject() ? json : Json::Value(Json::objectValue);
 }
 
-Site::Site(event_base* loop, s3::ObjectStore& objects, SiteOptions given)
-    : store(objects),
-      router(objects.router()),
-      options(std::move(given)),
-      rows(router, kFeedTable),
-      calls_(loop, kOutsideThreadsMax) {}
+Site::Site(s3::ObjectStore& objects, SiteOptions given)
+    : store(objects), router(objects.router()), options(std::move(given)), rows(router, kFeedTable) {}
 
 Task<Document> Site::get(std::string key) const {
     const pb::TableRow row = co_await rows.get(std::move(key));
@@ -88,20 +83,6 @@ std::string Site::secret_of(const Json::Value& definition) const {
 
 std::string Site::cluster() const {
     return s3::cluster_header_value(options.incarnation());
-}
-
-Task<ServiceResponse> Site::send(OutsideCall call) {
-    const auto shared = std::make_shared<std::pair<OutsideCall, ServiceResponse>>(std::move(call), ServiceResponse());
-    const BlockingCalls::Call work = [this, shared](const std::function<bool()>& is_cancelled) {
-        OutsideCall& own = shared->first;
-        if (own.sign) own.sign(&own);
-        own.request.body = own.body;
-        own.request.only_ca = own.ca;
-        own.request.is_cancelled = is_cancelled;
-        shared->second = client_.send(own.request);
-    };
-    co_await calls_.run(work);
-    co_return std::move(shared->second);
 }
 
 }  // namespace sandstore::feed

@@ -8,7 +8,6 @@
 //   aside/NAME/NUMBER       an event that a webhook keeps refusing
 #pragma once
 
-#include "net/curl/blocking_calls.h"
 #include "net/curl/outside_call.h"
 #include "runtime/json/strict_json.h"
 #include "services/cluster/rows.h"
@@ -41,7 +40,7 @@ using Documents = std::map<std::string, Document>;
 // Tasks throw cluster::Error. The store must outlive this, and this its tasks.
 class Site {
  public:
-    Site(event_base* loop, s3::ObjectStore& objects, SiteOptions given);
+    Site(s3::ObjectStore& objects, SiteOptions given);
 
     Task<Document> get(std::string key) const;
     Task<Documents> list(std::string prefix) const;  // By the rest of their keys. `prefix` ends with a slash.
@@ -57,16 +56,12 @@ class Site {
     std::string secret_of(const Json::Value& definition) const;
     std::string cluster() const;  // Changes with a restore into a new cluster, and with a forced recovery.
 
-    Task<ServiceResponse> send(OutsideCall call);  // Once. A failure is in the response.
+    Task<ServiceResponse> send(OutsideCall call) const { return router.world().send(std::move(call)); }
 
     s3::ObjectStore& store;
     cluster::Router& router;
     const SiteOptions options;
     const cluster::Rows rows;
-
- private:
-    ServiceClient client_;
-    BlockingCalls calls_;
 };
 
 Json::Value json_in(const pb::TableRow& row);  // An empty object if it is none.

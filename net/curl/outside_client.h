@@ -1,13 +1,14 @@
-// Threads on which coroutines of the event loop wait for outside services (service_client.h).
+// How coroutines of the event loop call outside services: a ServiceClient on a pool of threads. It implements
+// cluster::World::send.
 #pragma once
 
 #include <condition_variable>
 #include <deque>
-#include <functional>
 #include <mutex>
 #include <thread>
 #include <vector>
 
+#include "net/curl/outside_call.h"
 #include "runtime/disk/disk_files.h"
 #include "runtime/task.h"
 
@@ -17,24 +18,22 @@ struct event_base;
 namespace sandstore {
 
 // Threads start as they are needed. The loop must outlive this, and this its tasks.
-class BlockingCalls {
+class OutsideClient {
  public:
-    // It must own all that it uses, must not throw, and should return soon after `is_cancelled` does so with true.
-    using Call = std::function<void(const std::function<bool()>& is_cancelled)>;
+    explicit OutsideClient(event_base* loop);
+    OutsideClient(const OutsideClient&) = delete;
+    ~OutsideClient();
 
-    BlockingCalls(event_base* loop, size_t threads_max);
-    BlockingCalls(const BlockingCalls&) = delete;
-    ~BlockingCalls();
-
-    Task<> run(Call call);  // Destroying the task cancels the call, and does not wait for it.
+    Task<ServiceResponse> send(OutsideCall call);  // Destroying the task cancels the call, and does not wait for it.
 
  private:
     struct Job;
 
     void serve();
+    void run(Job* job);
     void complete_jobs();
 
-    const size_t threads_max_;
+    ServiceClient client_;
     FileDescriptor wake_;
     event* wake_event_;
     std::vector<std::thread> threads_;

@@ -1,4 +1,4 @@
-#include "net/curl/blocking_calls.h"
+#include "net/curl/outside_client.h"
 
 #include <event2/event.h>
 #include <sys/eventfd.h>
@@ -11,21 +11,21 @@
 
 namespace sandstore {
 
-struct BlockingCalls::Job {
-    Call call;
+struct OutsideClient::Job {
+    OutsideCall call;
+    ServiceResponse response;
     std::function<void(bool)> done;
     std::atomic<bool> is_cancelled = false;
 };
 
-BlockingCalls::BlockingCalls(event_base* loop, size_t threads_max)
-    : threads_max_(threads_max), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+OutsideClient::OutsideClient(event_base* loop) : wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     SANDSTORE_CHECK(wake_.open(), "cannot create an eventfd: errno ", errno);
-    const auto on_wake = [](evutil_socket_t, short, void* self) { static_cast<BlockingCalls*>(self)->complete_jobs(); };
+    const auto on_wake = [](evutil_socket_t, short, void* self) { static_cast<OutsideClient*>(self)->complete_jobs(); };
     wake_event_ = event_new(loop, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
     event_add(wake_event_, nullptr);
 }
 
-BlockingCalls::~BlockingCalls() {
+OutsideClient::~OutsideClient() {
     {
         const std::lock_guard lock(mutex_);
         is_stopping_ = true;
@@ -35,13 +35,14 @@ BlockingCalls::~BlockingCalls() {
     event_free(wake_event_);
 }
 
-Task<> BlockingCalls::run(Call call) {
+Task<ServiceResponse> OutsideClient::send(OutsideCall call) {
+    constexpr size_t kThreadsMax = 256;
     const Awaited<bool> ended;
     const auto job = std::make_shared<Job>();
     job->call = std::move(call);
     job->done = ended.callback();
     const ScopeExit cancel([job] { job->is_cancelled = true; });
-    if (threads_.size() < std::min(unfinished_ + 1, threads_max_)) threads_.emplace_back(&BlockingCalls::serve, this);
+    if (threads_.size() < std::min(unfinished_ + 1, kThreadsMax)) threads_.emplace_back(&OutsideClient::serve, this);
     ++unfinished_;
     {
         const std::lock_guard lock(mutex_);
@@ -49,9 +50,19 @@ Task<> BlockingCalls::run(Call call) {
     }
     submitted_.notify_one();
     co_await ended;
+    co_return std::move(job->response);
 }
 
-void BlockingCalls::serve() {
+void OutsideClient::run(Job* job) {
+    OutsideCall& call = job->call;
+    if (call.sign) call.sign(&call);
+    call.request.body = call.body;
+    call.request.only_ca = call.ca;
+    call.request.is_cancelled = [job] { return job->is_cancelled.load(); };
+    job->response = client_.send(call.request);
+}
+
+void OutsideClient::serve() {
     sigset_t signals;
     sigfillset(&signals);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
@@ -61,14 +72,14 @@ void BlockingCalls::serve() {
         std::shared_ptr<Job> job = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
-        if (!job->is_cancelled) job->call([&job] { return job->is_cancelled.load(); });
+        if (!job->is_cancelled) run(job.get());
         lock.lock();
         finished_.push_back(std::move(job));
         if (finished_.size() == 1) eventfd_write(wake_.number(), 1);
     }
 }
 
-void BlockingCalls::complete_jobs() {
+void OutsideClient::complete_jobs() {
     eventfd_t ignored = 0;
     eventfd_read(wake_.number(), &ignored);
     std::unique_lock lock(mutex_);
