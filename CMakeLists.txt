@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 3.25)
 # -DSANDSTORE_<name> settings other than the build options of scripts/profiles.txt. Any other name is refused.
 set(SANDSTORE_OTHER_SETTINGS_LIST SANDSTORE_SANITIZE SANDSTORE_TESTS SANDSTORE_COMMIT SANDSTORE_STATIC SANDSTORE_UNITY
-    SANDSTORE_BUILD SANDSTORE_WERROR)
+    SANDSTORE_BUILD SANDSTORE_WERROR SANDSTORE_SANITIZED_FOLDERS)
 include(scripts/build-profile.cmake)
 include(scripts/cmake/choose-compiler.cmake)
 project(sandstore VERSION 0.5.0 LANGUAGES CXX)
@@ -17,6 +17,7 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG")
 set(SANDSTORE_SANITIZE "" CACHE STRING "Sanitizers to compile with: address,undefined or thread; empty: none")
+set(SANDSTORE_SANITIZED_FOLDERS "" CACHE STRING "Folders to compile with ASan and UBSan, separated by commas")
 set(SANDSTORE_COMMIT "" CACHE STRING "Commit to report; empty: ask git")
 option(SANDSTORE_STATIC "Link programs statically (docs/reference/images.md)" OFF)
 option(SANDSTORE_TESTS "Build the tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
@@ -32,6 +33,7 @@ include(scripts/cmake/compiler.cmake)
 include(scripts/cmake/compiler-cache.cmake)
 include(scripts/cmake/precompiled-headers.cmake)
 include(scripts/cmake/libraries.cmake)
+include(scripts/cmake/sanitized-folders.cmake)
 include(scripts/cmake/messages.cmake)
 
 # --- One library per folder, lowest first (scripts/cmake/libraries.cmake explains the arguments) ----------------------

@@ -17,6 +17,9 @@ PREFIX ?= /usr/local
 # --- The selection: checked before anything runs, whatever the target -------------------------------------------------
 # Variables that are no build options. A name that stands neither here nor in scripts/profiles.txt is refused.
 SETTINGS := SETUP JOBS ARGS COMPOSE DEPLOY SEEDS PREFIX DESTDIR SCANNER BUILD WERROR PART CXX REGISTRY
+ifneq ($(filter test asan,$(MAKECMDGOALS)),)
+    SETTINGS += ONLY REPEAT $(if $(filter asan,$(MAKECMDGOALS)),CHANGED)
+endif
 # The settings of the simulated clouds, which scripts/clouds validates.
 ifneq ($(filter sim-% test-clouds,$(MAKECMDGOALS)),)
     SETTINGS += $(shell grep -ohE '[{][A-Z0-9_]+:-' scripts/deploy/clouds/*.yaml | tr -d '{:-')
@@ -61,6 +64,9 @@ CONFIGURE_PROGRAMS = $(call CONFIGURE,-DSANDSTORE_TESTS=$$( \
     grep -sqx 'SANDSTORE_TESTS:.*=ON' build/$(PRESET)/CMakeCache.txt && echo ON || echo OFF))
 compile = scripts/compile build/$(1)
 COMPILE = $(call compile,$(PRESET))
+# $(call test_only,PRESET,PATTERNS): a `make` that a test runs must not inherit this selection.
+test_only = env -u MAKEFLAGS -u MAKEOVERRIDES -u ONLY -u REPEAT -u CHANGED \
+    scripts/test-only $(1) $(if $(ONLY),$(call quoted,$(ONLY)),$(2)) --repeat=$(call quoted,$(or $(REPEAT),1))
 # $(call needs,FILE,COMMAND): runs the command, or says in a line what is missing.
 needs = [ -e $(1) ] || { echo "make $@: $(1) is not here" >&2; exit 1; }; $(2)
 
@@ -120,12 +126,16 @@ lint: setup ## run clang-tidy, ruff, mypy, shellcheck, ESLint and tsc on the fil
 reference: programs ## regenerate docs/reference/commands.md from the program's help
 	@scripts/reference
 
-test: ## run the quick tests: units, replay, short simulations, and all four interfaces on real processes
+test: ## run the quick tests, or ONLY=SUITE[:CASE]; REPEAT=10 repeats them
 	@scripts/build-profile $(SELECTION)
 	@$(SETUP) --test
 	@$(CONFIGURE)
+ifeq ($(ONLY)$(REPEAT),)
 	@$(COMPILE) quick_tests
 	@JOBS=$(JOBS) scripts/run-tests $(PRESET) -L quick
+else
+	@$(call test_only,$(PRESET),"$$(awk '$$2 == "quick" { print $$1 }' tests/suites.txt)")
+endif
 
 test-all: build ## run the other tests that need no Docker; some need root, PyPI or npm
 	@JOBS=$(JOBS) scripts/run-tests $(PRESET) -LE quick
@@ -208,11 +218,21 @@ test-packages: programs ## test the packages and the production walk-through in 
 	@SANDSTORE_BINARY_DIR=$(CURDIR)/build/$(PRESET) python3 -B tests/containers/walkthrough_test.py
 
 # The README's commands build and run the release program, whatever the preset: they are left to `make test`.
-asan: setup ## run the tests under AddressSanitizer and UndefinedBehaviorSanitizer; ARGS="-L unit" selects suites
+asan: export SANDSTORE_TEST_PATIENCE_S ?= 120
+asan: setup ## test under ASan and UBSan: everything, or with CHANGED=1 the changed folders; takes ONLY and REPEAT
 	@$(SETUP) --fuzz
+ifneq ($(CHANGED),)
+	@folders=$$(scripts/changed folders $(call quoted,$(CHANGED))) && echo "asan: instrumenting $$folders" && \
+	    $(call configure,release,-B build/asan-changed -DSANDSTORE_BUILD=default -DSANDSTORE_SANITIZED_FOLDERS=$$folders)
+	@$(call test_only,asan-changed,"$$(scripts/changed suites $(call quoted,$(CHANGED)))")
+else ifneq ($(ONLY)$(REPEAT),)
+	@$(call configure,asan,-DSANDSTORE_BUILD=$(OPTIMIZED))
+	@$(call test_only,asan,'')
+else
 	@$(call configure,asan,-DSANDSTORE_BUILD=$(OPTIMIZED))
 	@$(call compile,asan)
-	@SANDSTORE_TEST_PATIENCE_S=120 scripts/run-tests asan -E '^cluster_readme$$' $(ARGS)
+	@scripts/run-tests asan -E '^cluster_readme$$' $(ARGS)
+endif
 
 # Disk and I/O threads, the page store, search's workers, the audit log, the mount and parallel transfers.
 THREADED_UNITS := runtime_test net_test search_store_test

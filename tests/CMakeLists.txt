@@ -39,8 +39,7 @@ target_link_libraries(net_http_test PRIVATE sandstore_net_http sandstore_test_ki
 # Left out: those that speak frames through a socket of their own.
 set(frame_tests *bears_our_own_name:*may_not_answer_anything:*more_clients_than_allowed*:*does_not_read*)
 string(APPEND frame_tests :*idle_for_longest*:*find_room_when_clients*)
-sandstore_suite(net_http_test unit COMMAND $<TARGET_FILE:net_http_test> --gtest_filter=-${frame_tests}
-                USES net_http_test)
+sandstore_suite(net_http_test unit COMMAND $<TARGET_FILE:net_http_test> --gtest_filter=-${frame_tests})
 sandstore_test(status_test unit/status unit LINK sandstore_services_status)
 target_sources(status_test PRIVATE unit/net/net_kit.cc)
 sandstore_test(log_test unit/log unit LINK sandstore_actors_log sandstore_sim_disk)
@@ -78,7 +77,7 @@ target_link_libraries(sandstore_sim PUBLIC sandstore_sim_disk sandstore_client s
                       sandstore_services_status sandstore_runtime_pages)
 # Simulations spend much of their time in std::string and the allocator, so they get the same ones as the product.
 target_sources(sandstore_sim INTERFACE $<TARGET_OBJECTS:string_instances>)
-if(NOT SANDSTORE_SANITIZE)
+if(NOT has_sanitizers)
     target_link_libraries(sandstore_sim INTERFACE ${JEMALLOC_LIBRARY})
 endif()
 sandstore_test(sim_test sim/runs sim LINK sandstore_sim)
@@ -89,6 +88,7 @@ sandstore_test(replay_test replay sim LINK sandstore_sim sandstore_services_sear
 # that calls planted(), and the folders that use the bug in actors/state/cow_map.h.
 get_property(libraries GLOBAL PROPERTY SANDSTORE_LIBRARIES)
 list(FILTER libraries INCLUDE REGEX "^sandstore_(actors_.*|services_.*|client|runtime_pages)$")
+list(REMOVE_ITEM libraries ${sanitized_libraries})  # These have the bugs already.
 set(candidates)
 foreach(library ${libraries})
     foreach(target ${library} ${library}_hot)
@@ -167,7 +167,7 @@ foreach(binary sim sim_planted)
     target_link_libraries(${binary} PRIVATE sandstore_source_path)
 endforeach()
 # The seeds are fixed, so that an old bug cannot fail an unrelated change. `make test-long` tries fresh ones.
-sandstore_suite(sim_short sim COMMAND $<TARGET_FILE:sim> --seeds 8 --from 1 --jobs 1 --trace-dir sim-traces USES sim)
+sandstore_suite(sim_short sim COMMAND $<TARGET_FILE:sim> --seeds 8 --from 1 --jobs 1 --trace-dir sim-traces)
 sandstore_suite(sim sim COMMAND $<TARGET_FILE:sim> --seeds 24 --from 9 --jobs 1 --trace-dir sim-traces)
 sandstore_suite(planted_faults sim COMMAND $<TARGET_FILE:sim_planted> --quick --jobs 1 TIMEOUT 1200)
 
@@ -179,7 +179,8 @@ target_link_libraries(scenarios PRIVATE sandstore_sim)
 add_executable(scenarios_planted ${scenario_sources})
 sandstore_unity(scenarios_planted scenarios ${scenario_sources})
 target_link_libraries(scenarios_planted PRIVATE sandstore_planted)
-sandstore_suite(scenarios sim COMMAND $<TARGET_FILE:scenarios> ${CMAKE_CURRENT_SOURCE_DIR}/scenarios USES scenarios)
+sandstore_suite(scenarios sim COMMAND $<TARGET_FILE:scenarios> ${CMAKE_CURRENT_SOURCE_DIR}/scenarios
+                CASES tests/scenarios)
 sandstore_suite(scenarios_protected sim
                 COMMAND $<TARGET_FILE:scenarios_planted> --protected ${CMAKE_CURRENT_SOURCE_DIR}/scenarios)
 
@@ -203,7 +204,7 @@ target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_tes
                                                 sandstore_apps_backup sandstore_apps_trace sandstore_actors_etcd
                                                 sandstore_services_etcd sandstore_services_s3 sandstore_search_query)
 set(fuzz_libraries sandstore_fuzz_kit)
-if(SANDSTORE_SANITIZE)  # AddressSanitizer registers every global, so the linker keeps code that refers to the modules.
+if(has_sanitizers)  # AddressSanitizer registers every global, so the linker keeps code that refers to the modules.
     list(APPEND fuzz_libraries ${default_modules} sandstore_apps_sandstore)
 endif()
 file(GLOB fuzz_targets CONFIGURE_DEPENDS fuzz/targets/*.cc)
@@ -248,7 +249,7 @@ std::span<const sandstore::ReplayedTarget> sandstore::replayed_targets() {
     add_executable(fuzz_test fuzz/replay.cc ${renamed_targets} ${CMAKE_BINARY_DIR}/generated/replayed_targets.cc)
     sandstore_unity(fuzz_test fuzz ${renamed_targets})
     target_link_libraries(fuzz_test PRIVATE ${fuzz_libraries} sandstore_source_path)
-    sandstore_suite(fuzz_test unit COMMAND $<TARGET_FILE:fuzz_test> USES fuzz_test)
+    sandstore_suite(fuzz_test unit COMMAND $<TARGET_FILE:fuzz_test>)
     file(GLOB seed_sources CONFIGURE_DEPENDS fuzz/seeds/*.cc)
     add_executable(fuzz_seeds ${seed_sources})
     sandstore_unity(fuzz_seeds fuzz_seeds ${seed_sources})
@@ -266,13 +267,14 @@ sandstore_script_test(guardrails tidy profiles/guardrails_test.py)
 sandstore_script_test(precompiled tidy profiles/precompiled_test.py)
 sandstore_script_test(tidy_rules tidy docs/tidy_test.py)
 sandstore_script_test(s3_table tidy s3/conformance.py)
-sandstore_script_test(reference tidy docs/reference_test.py)
-sandstore_script_test(help tidy docs/help_test.py)
+sandstore_script_test(reference tidy docs/reference_test.py USES sandstore smoke)
+sandstore_script_test(help tidy docs/help_test.py USES sandstore smoke)
 sandstore_script_test(lint_rules tidy lint/lint_test.py)
 sandstore_script_test(setup tidy setup/setup_test.py)
 sandstore_script_test(jobs tidy setup/jobs_test.py)
 sandstore_script_test(release tidy setup/release_test.py)
 sandstore_script_test(test_report tidy lint/report_test.py)
+sandstore_script_test(short_loop tidy lint/short_loop_test.py)
 
 file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/runtime/*.h
      ${CMAKE_SOURCE_DIR}/net/*.h ${CMAKE_SOURCE_DIR}/actors/*.h ${CMAKE_SOURCE_DIR}/client/*.h
@@ -305,11 +307,12 @@ foreach(name default-etcd static single-node http-etcd minimal memory no-search)
     sandstore_resolve(OTHER ${choice})
     sandstore_programs(_${name} OTHER)
     foreach(binary sandstore smoke)
+        list(APPEND profile_programs ${binary}_${name})
         set_target_properties(${binary}_${name} PROPERTIES OUTPUT_NAME ${binary}
                               RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/profiles/${name})
     endforeach()
 endforeach()
-sandstore_script_test(profiles cluster profiles/profiles_test.py)
+sandstore_script_test(profiles cluster profiles/profiles_test.py USES sandstore smoke ${profile_programs})
 
 # Clusters of real processes on loopback. They need the modules of the default build, with either communicator.
 if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELECTED_TRACE} ${SELECTED_TOOLS}"
@@ -330,8 +333,13 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set_source_files_properties(${CMAKE_SOURCE_DIR}/runtime/version.cc PROPERTIES COMPILE_DEFINITIONS
                                 "SANDSTORE_VERSION=\"99.0.0\";SANDSTORE_COMMIT=\"next\";SANDSTORE_BUILD=\"next\"")
     target_link_libraries(sandstore_next PRIVATE sandstore_main ${selected_modules})
-    sandstore_script_test(trace_command sim replay/trace_command_test.py)
-    add_dependencies(quick_tests cluster_load)
+    sandstore_script_test(trace_command sim replay/trace_command_test.py USES sandstore)
+    set(cluster_chaos_uses chaos_check chaos_load)
+    set(cluster_paged_uses scale_load)
+    set(cluster_readme_uses sim scenarios)
+    set(cluster_rolling_uses sandstore_next)
+    set(library_uses all)
+    set(s3_cluster_uses chaos_check chaos_load)
     sandstore_process_test(library library/library_test.py)
     # Programs that were written against the releases' client library, unchanged: their sources are in the fixtures.
     foreach(program f1eee8d/load fd27732/load fd27732/row_load 584177c6/example 584177c6/checks)
@@ -343,6 +351,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         add_executable(${release}_${name} ${unpacked}/programs/${name}.cc)
         target_link_libraries(${release}_${name} PRIVATE sandstore_communicator_${communicator} sandstore_apps_common)
         add_dependencies(quick_tests ${release}_${name})
+        list(APPEND compat_uses ${release}_${name})
     endforeach()
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
@@ -386,7 +395,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_offsite s3/offsite_test.py)
         sandstore_process_test(s3_model s3/model_test.py)
         sandstore_process_test(s3_requests s3/requests_test.py)
-        sandstore_suite(workers "cluster;processes" COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers)
+        sandstore_suite(workers "cluster;processes" COMMAND ${CMAKE_SOURCE_DIR}/scripts/test-workers
+                        USES sandstore CASES workers/tests)
     endif()
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
@@ -405,7 +415,7 @@ sandstore_script_test(monitoring unit monitoring/monitoring_test.py)
 
 # The files that the container image is made from; the image itself is tested in tests/containers/.
 sandstore_script_test(image_files tidy images/image_files_test.py)
-sandstore_script_test(installed_notices tidy images/installed_notices_test.py)
+sandstore_script_test(installed_notices tidy images/installed_notices_test.py USES sandstore smoke)
 
 # The simulated clouds' settings and link model; the containers are tested in tests/containers/.
 sandstore_script_test(clouds_settings unit clouds/settings_test.py)

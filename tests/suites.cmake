@@ -8,12 +8,18 @@ foreach(line ${suite_lines})
 endforeach()
 
 add_custom_target(quick_tests DEPENDS sandstore smoke)  # What `make test` builds.
+file(WRITE ${CMAKE_BINARY_DIR}/suites.tsv "")  # For scripts/test-only.
 
-# sandstore_suite(<name> <labels> COMMAND <word>... [USES <target>...] [ENVIRONMENT <setting>...] [TIMEOUT <seconds>]):
-# one ctest entry. The command is a program or a unittest script. USES names the programs that it runs, besides
-# sandstore and smoke.
+# sandstore_suite(<name> <labels> COMMAND <word>... [USES <target>...] [CASES <path>] [ENVIRONMENT <setting>...]
+# [TIMEOUT <seconds>]): one ctest entry. The command is a program or a unittest script. USES names the programs that it
+# runs, besides the command. CASES is the script or folder that has its cases.
 function(sandstore_suite name labels)
-    cmake_parse_arguments(ARG "" "TIMEOUT" "COMMAND;USES;ENVIRONMENT" TIMEOUT 900 ${ARGN})
+    cmake_parse_arguments(ARG "" "TIMEOUT;CASES" "COMMAND;USES;ENVIRONMENT" TIMEOUT 900 ${ARGN})
+    if(ARG_COMMAND MATCHES "TARGET_FILE:([a-z0-9_]+)")
+        list(APPEND ARG_USES ${CMAKE_MATCH_1})
+    endif()
+    list(JOIN ARG_USES " " targets)
+    file(APPEND ${CMAKE_BINARY_DIR}/suites.tsv "${name}\t${targets}\t${ARG_CASES}\n")
     if(NOT DEFINED suite_${name})
         set(suite_${name} all 10 5)
     endif()
@@ -21,15 +27,16 @@ function(sandstore_suite name labels)
     if(tier STREQUAL "quick")
         list(APPEND labels quick)
         add_dependencies(quick_tests sandstore ${ARG_USES})
+        list(APPEND ARG_ENVIRONMENT SANDSTORE_TEST_STATIC=)  # So the gate tests the dynamic program too.
     endif()
-    # A slot is a quarter of a core (scripts/run-tests). Instrumented programs are slower, so they take a whole core.
-    math(EXPR slots "(4 * ${cpu_s} + ${wall_s} / 2) / ${wall_s}")
-    if(SANDSTORE_SANITIZE OR slots GREATER 4)
-        set(slots 4)
+    # A slot is an eighth of a core (scripts/run-tests). Instrumented programs are slower, so they take a whole core.
+    math(EXPR slots "(8 * ${cpu_s} + ${wall_s} / 2) / ${wall_s}")
+    if(has_sanitizers OR slots GREATER 8)
+        set(slots 8)
     elseif(slots LESS 1)
         set(slots 1)
     endif()
-    if(SANDSTORE_SANITIZE OR SANDSTORE_BUILD STREQUAL "dev")
+    if(has_sanitizers OR SANDSTORE_BUILD STREQUAL "dev")
         math(EXPR ARG_TIMEOUT "4 * ${ARG_TIMEOUT}")
     endif()
     list(APPEND ARG_ENVIRONMENT SANDSTORE_SOURCE_DIR=${CMAKE_SOURCE_DIR} SANDSTORE_BINARY_DIR=${CMAKE_BINARY_DIR}
@@ -47,16 +54,20 @@ function(sandstore_test name folder labels)
     add_executable(${name} ${sources})
     sandstore_unity(${name} ${name} ${sources})
     target_link_libraries(${name} PRIVATE ${ARG_LINK} sandstore_test_kit GTest::gtest GTest::gtest_main)
-    sandstore_suite(${name} ${labels} COMMAND $<TARGET_FILE:${name}> USES ${name})
+    if(SANDSTORE_SANITIZED_FOLDERS)  # The linker takes the test's copies of templates and inline functions.
+        target_compile_options(${name} PRIVATE ${SANDSTORE_FOLDER_SANITIZERS})
+    endif()
+    sandstore_suite(${name} ${labels} COMMAND $<TARGET_FILE:${name}> CASES tests/${folder})
 endfunction()
 
 # sandstore_script_test(<name> <labels> <script> ...): a unittest script as one suite; the rest as in sandstore_suite.
 function(sandstore_script_test name labels script)
-    sandstore_suite(${name} "${labels}" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+    sandstore_suite(${name} "${labels}" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} CASES tests/${script} ${ARGN})
 endfunction()
 
 # sandstore_process_test(<name> <script>): a script that runs clusters, on ports and in folders of its own. Most suites
-# of the gateways test protocols rather than storage, and finish sooner with their clusters in memory.
+# of the gateways test protocols rather than storage, and finish sooner with their clusters in memory. The variable
+# <name>_uses names further programs that it runs.
 function(sandstore_process_test name script)
     set(environment)
     if(script MATCHES "^(s3|search|console)/" AND NOT name MATCHES "^(s3_operations|search_documents)$")
@@ -66,5 +77,6 @@ function(sandstore_process_test name script)
     if(name MATCHES "^(s3_(operations|protocol|data|cluster)|cluster_(durability|tls|transfer|coding)|search_queries)$")
         list(APPEND environment SANDSTORE_TEST_IO_THREADS=2)
     endif()
-    sandstore_script_test(${name} "cluster;processes" ${script} ENVIRONMENT ${environment} ${ARGN})
+    sandstore_script_test(${name} "cluster;processes" ${script} ENVIRONMENT ${environment}
+                          USES sandstore smoke cluster_load ${${name}_uses} ${ARGN})
 endfunction()

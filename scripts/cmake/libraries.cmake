@@ -63,6 +63,7 @@ function(sandstore_library folder)
     if(folder MATCHES "^(services/|apps/|net/grpc|net/http_stream|runtime/async)")
         set_property(TARGET ${targets} APPEND PROPERTY COMPILE_OPTIONS ${SANDSTORE_COROUTINE_OPTIONS})
     endif()
+    sandstore_sanitize_folder(${folder} ${targets})
     set_property(GLOBAL APPEND PROPERTY SANDSTORE_LIBRARIES ${target})
 endfunction()
 
@@ -88,13 +89,19 @@ endfunction()
 
 # sandstore_hot_objects(<variable> <target>...): the optimized units of the libraries that the targets use. A program
 # lists them as its first sources, because the linker keeps the first copy of a template or an inline function, and
-# otherwise that would be a copy from cold code.
+# otherwise that would be a copy from cold code. For the same reason, instrumented units precede them.
 function(sandstore_hot_objects variable)
     sandstore_with_dependencies(libraries ${ARGN})
     set(objects $<TARGET_OBJECTS:string_instances>)
     foreach(library ${libraries})
         get_target_property(hot ${library} SANDSTORE_HOT_TARGET)
-        if(hot)
+        if(library IN_LIST sanitized_libraries)
+            foreach(target ${library} ${library}_hot)
+                if(TARGET ${target})
+                    list(PREPEND objects "$<FILTER:$<TARGET_OBJECTS:${target}>,INCLUDE,/${target}.dir/Unity/>")
+                endif()
+            endforeach()
+        elseif(hot)
             list(APPEND objects "$<FILTER:$<TARGET_OBJECTS:${hot}>,INCLUDE,/Unity/|_hot_[0-9]>")
         endif()
     endforeach()

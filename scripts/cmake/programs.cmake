@@ -9,6 +9,7 @@ function(sandstore_module name kind)
     add_library(sandstore_${name} ${kind} ${sources})
     target_link_libraries(sandstore_${name} PUBLIC ${used})
     target_compile_options(sandstore_${name} PRIVATE ${SANDSTORE_COLD_OPTIONS})
+    sandstore_sanitize_folder(apps/modules sandstore_${name})
 endfunction()
 
 # The linker takes these defaults only for a program that has no TLS flags of its own.
@@ -60,6 +61,7 @@ foreach(folder sandstore smoke)  # Compiled once for the programs of all profile
     add_library(${folder}_main OBJECT ${PROJECT_SOURCE_DIR}/apps/${folder}/main.cc)
     target_link_libraries(${folder}_main PUBLIC sandstore_apps_${folder})
     target_compile_options(${folder}_main PRIVATE ${SANDSTORE_COLD_OPTIONS})
+    sandstore_sanitize_folder(apps/${folder} ${folder}_main)
 endforeach()
 
 add_library(string_instances OBJECT ${modules_folder}/string_instances.cc)
@@ -98,7 +100,7 @@ std::vector<std::pair<std::string, std::string>> build_modules() {
     sandstore_hot_objects(hot_objects sandstore_main ${modules})
     add_executable(sandstore${suffix} ${hot_objects} $<TARGET_OBJECTS:build_facts${suffix}>)
     target_link_libraries(sandstore${suffix} PRIVATE sandstore_main ${modules})
-    if(NOT SANDSTORE_SANITIZE)
+    if(NOT has_sanitizers)
         target_link_libraries(sandstore${suffix} PRIVATE ${JEMALLOC_LIBRARY})
     endif()
 

@@ -20,7 +20,8 @@ import urllib.request
 
 SOURCE_DIR = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BINARY_DIR = os.environ.get("SANDSTORE_BINARY_DIR", os.path.join(SOURCE_DIR, "build", "release"))
-SANDSTORE = os.path.join(BINARY_DIR, "sandstore")
+# The static program (scripts/static-program) is the one that is shipped, and starts three times as fast.
+SANDSTORE = os.path.join(BINARY_DIR, "image/sandstore" if os.environ.get("SANDSTORE_TEST_STATIC") else "sandstore")
 SMOKE = os.path.join(BINARY_DIR, "smoke")
 LOAD = os.path.join(BINARY_DIR, "tests", "cluster_load")
 
@@ -32,7 +33,7 @@ IDLE_MAX_S = 30  # A node closes a connection that has been idle for a minute.
 long_running = unittest.skipUnless(os.environ.get("SANDSTORE_TEST_LONG"), "runs with SANDSTORE_TEST_LONG=1")
 
 # A program with a sanitizer keeps what it has freed for a while, and borders around all it has: it is larger.
-SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "tsan", "fuzz")
+SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "asan-changed", "tsan", "fuzz")
 
 
 def clean_environment(**extra):

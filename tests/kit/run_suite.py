@@ -4,7 +4,9 @@
     run_suite.py RESULTS PROGRAM [ARGUMENT...]       GoogleTest, pytest, or a program that counts as one case
 
 The cases go to RESULTS.xml in JUnit's format, which GoogleTest and pytest write themselves, and the CPU seconds to
-RESULTS.cpu. A sanitizer's report from any process fails the suite, because a cluster can hide the loss of a node."""
+RESULTS.cpu. A sanitizer's report from any process fails the suite, because a cluster can hide the loss of a node.
+SANDSTORE_TEST_CASES is a JSON object that limits the suites it names to the cases that match a list of globs."""
+import json
 import os
 import runpy
 import shutil
@@ -44,7 +46,8 @@ class RecordedResult(unittest.TextTestResult):
             self.record(test, "failure")
 
 
-def run_script(results, command):
+def run_script(results, command, cases):
+    unittest.defaultTestLoader.testNamePatterns = cases
     unittest.TextTestRunner.resultclass = RecordedResult
     sys.argv = command
     sys.path[0] = os.path.dirname(command[0])
@@ -58,13 +61,21 @@ def run_script(results, command):
     return 0
 
 
-def run_program(results, command):
+def run_program(results, command, cases):
     environment = {**os.environ, "GTEST_OUTPUT": f"xml:{results}.xml", "PYTEST_ADDOPTS": f"--junitxml='{results}.xml'"}
+    if cases:
+        environment["GTEST_FILTER"] = ":".join(cases)
+        environment["PYTEST_ADDOPTS"] += f" -k '{' or '.join(case.strip('*') for case in cases)}'"
+        if (folder := Path(command[-1])).is_dir():  # Each file is a case.
+            command[-1:] = sorted({path for case in cases for path in folder.glob("*.txt") if path.match(case)})
+            if len(command) == 1:
+                return f"no case matches {', '.join(cases)}"
     status = subprocess.call(command, env=environment)
     return status if status >= 0 else f"{command[0]} was ended by signal {-status}"
 
 
 def main(results, *command):
+    cases = json.loads(os.environ.pop("SANDSTORE_TEST_CASES", "{}")).get(Path(results).name)
     Path(results).parent.mkdir(parents=True, exist_ok=True)
     Path(f"{results}.xml").unlink(missing_ok=True)
     # Reports and suppressions need the names of functions, and Debian's clang comes without a symbolizer.
@@ -73,7 +84,11 @@ def main(results, *command):
     suppressions = f"suppressions='{Path(__file__).resolve().with_name('tsan_suppressions.txt')}'"
     for name, own in (("ASAN_OPTIONS", ""), ("TSAN_OPTIONS", suppressions), ("UBSAN_OPTIONS", "")):
         os.environ[name] = f"{common}:{own}:{os.environ.get(name, '')}"
-    status = (run_script if command[0].endswith(".py") else run_program)(results, list(command))
+    is_script = command[0].endswith(".py")
+    status = (run_script if is_script else run_program)(results, list(command), cases)
+    recorded = Path(f"{results}.xml")
+    if cases and (b"<testcase" not in recorded.read_bytes() if recorded.exists() else is_script):
+        status = f"no case matches {', '.join(cases)}"
     Path(f"{results}.cpu").write_text(f"{sum(os.times()[:4]):.1f}\n")
     for report in Path(results).parent.glob(f"{Path(results).name}.sanitizer.*"):
         text = report.read_text(errors="replace")
