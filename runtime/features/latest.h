@@ -5,6 +5,6 @@
 
 namespace sandstore::feature {
 
-inline constexpr Level kLatest = 14;
+inline constexpr Level kLatest = 15;
 
 }  // namespace sandstore::feature

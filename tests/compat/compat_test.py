@@ -468,10 +468,10 @@ class Programs(CompatTest):
 
 
 class FeatureLevels(CompatTest):
-    """runtime/features.h against the rows that surface.txt has recorded of the releases."""
+    """The feature table against the rows that surface.txt has recorded of the releases."""
 
     def setUp(self):
-        self.header = pathlib.Path(SOURCE_DIR, "runtime/features.h").read_text()
+        self.header = surface_sources.feature_headers(SOURCE_DIR)
         rows = (row.split("=") for row in surface.read_record()[surface_sources.FEATURES])
         self.released = {name: int(level) for name, level in rows}
         self.last = max(self.released.values())

@@ -53,12 +53,18 @@ def wire_fields(proto):
             yield ".".join(filter(None, scopes)), f"{name}={number}{suffix}"
 
 
+def feature_headers(tree):
+    """Returns the text of the feature table. Releases up to 0.5 have all of it in runtime/features.h."""
+    runtime = pathlib.Path(tree, "runtime")
+    return text_of([runtime / "features.h", *runtime.glob("features/*.h")])
+
+
 def feature_rows(header):
-    """Returns the level of each row of runtime/features.h by its name, and kLatest."""
+    """Returns the level of each row of feature_headers() by its name, and kLatest."""
     text = without_comments(header)
     rows = {name: int(level) for name, level in re.findall(r"\bLevel (k\w+) = (\d+);", text)}
     unread = set(re.findall(r"\bk[A-Z]\w*", text)) - rows.keys()
-    assert not unread, f"runtime/features.h must give these levels as numbers: {sorted(unread)}"
+    assert not unread, f"the feature table must give these levels as numbers: {sorted(unread)}"
     latest = rows.pop("kLatest")
     return rows, latest
 
@@ -72,7 +78,7 @@ def add_sources(surface, tree):
         surface[f"names in client/{name}"].update(declared_names((tree / "client" / name).read_text()))
     for message, entry in wire_fields(text_of(tree.glob("messages/*.proto"))):
         surface["wire protocol"].add(f"{message}.{entry}")
-    rows, _ = feature_rows((tree / "runtime/features.h").read_text())
+    rows, _ = feature_rows(feature_headers(tree))
     surface[FEATURES].update(f"{name}={level}" for name, level in rows.items())
     workers = text_of(tree.glob("workers/sandstore_workers/**/*.py"))
     job_record = re.search(r"^class JobRecord\b.*\n(?:(?: .*)?\n)*", workers, re.MULTILINE)[0]

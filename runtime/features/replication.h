@@ -1,0 +1,11 @@
+// The feature levels of replication to a second site. runtime/features.h explains the levels and this folder.
+#pragma once
+
+#include "runtime/features.h"
+
+namespace sandstore::feature {
+
+inline constexpr Level kSourceGuard = 15;    // A subscription can keep its directory from being removed.
+inline constexpr Level kFileOwnership = 15;  // A put can restore modes and owners, and journals record their changes.
+
+}  // namespace sandstore::feature
