@@ -1,4 +1,4 @@
-// scripts/lint copies this folder into its build directory and installs the packages there.
+// scripts/lint copies this folder into the build cache and installs the packages there.
 import js from "@eslint/js";
 
 const PARSES_HTML = "/^(innerHTML|outerHTML|insertAdjacentHTML|srcdoc|setHTMLUnsafe|createContextualFragment)$/";

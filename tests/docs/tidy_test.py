@@ -1,11 +1,18 @@
 """scripts/tidy finds include cycles between folders, and links to missing pages and headings."""
 import importlib.machinery
 import importlib.util
+import os
 import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
 import types
 import unittest
 
-loader = importlib.machinery.SourceFileLoader("tidy", str(pathlib.Path(__file__).parents[2] / "scripts" / "tidy"))
+SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / "scripts"
+sys.path.insert(0, str(SCRIPTS))
+loader = importlib.machinery.SourceFileLoader("tidy", str(SCRIPTS / "tidy"))
 tidy = importlib.util.module_from_spec(importlib.util.spec_from_loader("tidy", loader))
 loader.exec_module(tidy)
 
@@ -23,6 +30,42 @@ class FolderCycles(unittest.TestCase):
         files["apps/c/c.cc"] = '#include "apps/a/a.h"\n'
         found = findings(tidy.folder_cycles, files)
         self.assertEqual([place[:2] for place in found], [("apps/a/a.cc", 1), ("apps/b/b.h", 2), ("apps/c/c.cc", 1)])
+
+
+class FeatureHeaders(unittest.TestCase):
+    def test_only_sources_may_include_them(self):
+        text = '#include "runtime/features.h"\n#include "runtime/features/area.h"\n'
+        found = findings(tidy.feature_headers, {"actors/a/a.h": text, "actors/a/a.cc": text})
+        self.assertEqual([place[:2] for place in found], [("actors/a/a.h", 2)])
+
+    def test_their_folder_is_part_of_runtime(self):
+        files = {"runtime/features/area.h": '#include "runtime/features.h"\n',
+                 "runtime/user.cc": '#include "runtime/features/area.h"\n'}
+        self.assertEqual(findings(tidy.folder_cycles, files), [])
+
+
+class CachedResults(unittest.TestCase):
+    def test_only_a_clean_file_with_the_same_content_and_rules_is_skipped(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "clang-format-14").write_text('#!/bin/sh\necho version 14.0\necho "$@" >>"$0.log"\n')
+        (folder / "clang-format-14").chmod(0o755)
+
+        def check_new_clone(text, style="# A style.\n"):
+            """Returns the exit status, and whether clang-format got the file."""
+            clone = pathlib.Path(tempfile.mkdtemp(dir=folder))
+            (clone / "scripts").mkdir()
+            for name in ("tidy", "build_cache.py"):
+                shutil.copy(SCRIPTS / name, clone / "scripts")
+            (clone / "file.cc").write_text(text)
+            (clone / ".clang-format").write_text(style)
+            (log := folder / "clang-format-14.log").write_text("")
+            status = subprocess.call([clone / "scripts/tidy"], stdout=subprocess.DEVNULL, env={
+                **os.environ, "XDG_CACHE_HOME": str(folder), "PATH": f"{folder}:{os.environ['PATH']}"})
+            return status, "file.cc" in log.read_text()
+
+        self.assertEqual([check_new_clone("int a;\n") for _ in range(2)], [(0, True), (0, False)])
+        self.assertEqual([check_new_clone("absl::Time a;\n") for _ in range(2)], [(1, True), (1, True)])
+        self.assertEqual(check_new_clone("int a;\n", "# Another style.\n"), (0, True))
 
 
 class ClassFiles(unittest.TestCase):

@@ -1,14 +1,20 @@
 """scripts/lint, with the project's configuration and the real linters, on small trees of its own."""
 import contextlib
 import io
+import os
 import runpy
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 SOURCE_DIR = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(SOURCE_DIR / "scripts"))
+import build_cache
+
+SCRIPTS = ["scripts/lint", "scripts/lint_inputs.py", "scripts/build_cache.py", "scripts/python-environment"]
 
 NULL_AS_ZERO = "int* nothing() {\n    return 0;\n}\n"
 UNUSED_IMPORT = "import os\n"
@@ -36,21 +42,26 @@ class LintTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.root / "scripts").mkdir()
-        for name in (".clang-tidy", "ruff.toml", "mypy.ini", "scripts/lint", "scripts/lint-requirements.txt"):
+        for name in (".clang-tidy", "ruff.toml", "mypy.ini", "scripts/lint-requirements.txt", *SCRIPTS):
             shutil.copy(SOURCE_DIR / name, self.root / name)
         shutil.copytree(SOURCE_DIR / "scripts/lint-javascript", self.root / "scripts/lint-javascript")
         self.exempt()
+        # The linters come from the machine's cache, but no results do.
+        cache = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (cache / "sandstore-build").mkdir()
+        (cache / "sandstore-build/tools").symlink_to(build_cache.root() / "tools")
+        self.environment = {**os.environ, "XDG_CACHE_HOME": str(cache)}
 
     def write(self, name, content):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
         (self.root / name).write_text(content)
 
     def exempt(self, *names):
-        own = ["scripts/lint", "scripts/lint-javascript/eslint.config.mjs"]
+        own = [*SCRIPTS, "scripts/lint-javascript/eslint.config.mjs"]
         self.write("scripts/lint-exempt.txt", "\n".join(["# A comment.", *own, *names]) + "\n")
 
     def lint(self, status, *paths):
-        done = subprocess.run([self.root / "scripts/lint", "--venv", SOURCE_DIR / "build/lint/venv", *paths],
+        done = subprocess.run([self.root / "scripts/lint", *paths], env=self.environment,
                               cwd=self.root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         self.assertEqual(done.returncode, status, done.stdout)
         return done.stdout
@@ -117,6 +128,59 @@ class LintTest(unittest.TestCase):
         self.assertIn("clang-tidy 1", self.lint(0, "--since=HEAD"))
         self.write("runtime/low.h", "#pragma once\nconstexpr int kLow = 2;\n")
         self.assertIn("apps/user.cc", self.lint(1, "--since=HEAD"))
+
+    def test_another_clone_checks_a_file_again_only_after_a_change_to_what_it_uses(self):
+        # A file that is used indirectly, its content, and content that causes a finding in its user.
+        used = [("runtime/low.h", "using Value = int;\n", "using Value = int*;\n"),
+                ("scripts/low.py", "VALUE = 1\n", "VALUE = ''\n"),
+                ("scripts/low.sh", "value=1\n", "other=1\n"),
+                ("services/low.js", "export const value = 1;\n", "export const value = '';\n")]
+        between = {"runtime/high.h": '#include "low.h"\n', "scripts/high.py": "from low import VALUE as VALUE\n",
+                   "scripts/high.sh": ". scripts/low.sh\n"}
+        users = {"apps/user.cc": '#include "runtime/high.h"\nValue zero() {\n    return 0;\n}\n',
+                 "bench/user.py": "import high\n\nprint(high.VALUE + 1)\n",
+                 "scripts/user.sh": '#!/bin/sh\n. scripts/high.sh\necho "$value"\n',
+                 "services/user.js": 'import { value } from "./low.js";\nexport const twice = 2 * value;\n'}
+        for name, content, *_ in (*used, *between.items(), *users.items(), ("apps/other.cc", "int other;\n")):
+            self.write(name, content)
+        self.exempt(*between, *(name for name, _, _ in used))
+        self.assertIn("clang-tidy 2, ruff 1, mypy 1, shellcheck 1, eslint 1, tsc 1", self.lint(0))
+        self.root = shutil.copytree(self.root, Path(self.enterContext(tempfile.TemporaryDirectory()), "clone"))
+        self.assertIn("clang-tidy 0, ruff 1, mypy 0, shellcheck 0, eslint 0, tsc 0", self.lint(0))
+        for name, _, content in used:
+            self.write(name, content)
+        output = self.lint(1)
+        self.assertIn("clang-tidy 1,", output)
+        for name in users:
+            self.assertIn(name, output)
+
+    def test_findings_are_not_cached_and_new_rules_apply_to_clean_files(self):
+        self.write("apps/new.cc", NULL_AS_ZERO)
+        self.write(".clang-tidy", "Checks: '-*,misc-misplaced-const'\n")
+        self.lint(0)
+        shutil.copy(SOURCE_DIR / ".clang-tidy", self.root)
+        for _ in range(2):
+            self.assertIn("modernize-use-nullptr", self.lint(1))
+
+    def test_generated_and_system_headers_count_as_inputs(self):
+        self.environment["CPLUS_INCLUDE_PATH"] = self.enterContext(tempfile.TemporaryDirectory())
+        self.write("apps/user.cc", "#include <value.h>\nValue zero() {\n    return 0;\n}\n")
+        for folder in (self.environment["CPLUS_INCLUDE_PATH"], "build/lint/cmake/generated"):
+            self.write(f"{folder}/value.h", "using Value = int;\n")
+            self.lint(0)
+            self.write(f"{folder}/value.h", "using Value = int*;\n")
+            self.assertIn("modernize-use-nullptr", self.lint(1))
+
+    def test_file_that_is_edited_during_the_run_is_not_recorded_as_clean(self):
+        self.write("build/shellcheck", f"""#!/bin/sh
+            [ "$1" = --version ] || [ -z "$EDIT" ] || echo '#!/bin/sh' >new.sh
+            exec {shutil.which("shellcheck")} "$@"
+        """)
+        (self.root / "build/shellcheck").chmod(0o755)
+        for edit, status in (("yes", 0), ("", 1)):
+            self.environment.update(PATH=f"{self.root}/build:{os.environ['PATH']}", EDIT=edit)
+            self.write("new.sh", UNQUOTED)
+            self.lint(status)
 
     def test_paths_limit_the_check(self):
         self.write("scripts/faulty.sh", UNQUOTED)
