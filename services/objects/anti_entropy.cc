@@ -1,6 +1,7 @@
 #include "services/objects/anti_entropy.h"
 
 #include "actors/objects/object_keys.h"
+#include "runtime/check.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
 
@@ -219,6 +220,9 @@ Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::s
 }
 
 Task<> give_up(Router& router, pb::Group group, std::string node, std::set<std::string> damaged) {
+    SANDSTORE_CHECK(
+        group.replicas_size() == 3 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) == 1,
+        "dropping the replica of group ", group.id(), " on ", node, " without two others");
     const std::string other = group.replicas(group.replicas(0).node() == node ? 1 : 0).node();
     const uint64_t aside = co_await put_own_rows_aside(router, group, node, other, damaged);
     Message request;

@@ -2,6 +2,7 @@
 
 #include "actors/objects/object_keys.h"
 #include "runtime/async/scope_exit.h"
+#include "runtime/check.h"
 #include "runtime/features.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
@@ -245,6 +246,9 @@ Task<> Buckets::make_places(const Bucket& bucket) {
 }
 
 Task<> Buckets::remove_places(const Bucket& bucket) {
+    // A bucket without a version never had a row.
+    SANDSTORE_CHECK(bucket.settings.deleted() || bucket.version == 0, "removing the data of the live bucket ",
+                    bucket.table());
     Message table;
     table->mutable_mutation()->mutable_remove_table()->set_name(bucket.table());
     co_await router_.ask_root(std::move(table), pb::STATUS_ENOENT);

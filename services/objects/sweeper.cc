@@ -2,6 +2,7 @@
 
 #include "actors/objects/stored_blob.h"
 #include "runtime/async/job_runner.h"
+#include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/features.h"
 #include "runtime/metrics.h"
@@ -68,6 +69,7 @@ class Sweep {
         if (is_upload) {
             step.set_abort_upload(object.sequence());
         } else {
+            SANDSTORE_CHECK(!bucket_->is_directory(), "a lifecycle rule would delete the file ", entry.key());
             pb::ChangeObject::Delete& remove = *step.mutable_remove();
             remove.set_if_hidden(!entry.latest() || object.marker());
             remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
@@ -82,6 +84,7 @@ class Sweep {
 
     // One that is reserved becomes garbage first, and waits as all garbage does: its writer may have a write under way.
     Task<> reclaim(const pb::ObjectEntry& entry) {
+        SANDSTORE_CHECK(entry.has_loose(), "reclaiming a blob of ", entry.key(), " that is not listed as unused");
         const bool is_reserved = entry.loose().reserved();
         const uint64_t delay_us = is_reserved ? store_.options().abandon_delay_us : store_.options().reclaim_delay_us;
         if (store_.router().wall_us() < entry.loose().since_us() + delay_us) co_return;
