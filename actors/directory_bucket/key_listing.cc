@@ -6,12 +6,23 @@
 #include "actors/directory_bucket/pruning.h"
 #include "actors/fs/prefetch.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/text/utf8.h"
 
 namespace sandstore {
 namespace {
 
 constexpr size_t kListingStepsMax = 4096;  // Of one response: they keep the turn short.
 constexpr size_t kListedBytesPerStep = 256;
+constexpr int kSkippedPerResponseMax = 256;
+
+// Returns why a directory entry has no key, or an empty string.
+std::string_view why_skipped(const Inode& inode, std::string_view name, size_t path_bytes) {
+    if (inode.kind == InodeKind::kSymbolicLink) return "it is a symbolic link";
+    if (!inode.is_file() && !inode.is_directory()) return "it is a special file";
+    if (!is_served_name(name)) return is_utf8(name) ? "its name is reserved" : "its name is not UTF-8";
+    // A directory needs room for its slash.
+    return path_bytes + (inode.is_directory() ? 1 : 0) > kObjectKeyBytesMax ? "its path is longer than 1024 bytes" : "";
+}
 
 class KeyWalk {
  public:
@@ -61,16 +72,27 @@ class KeyWalk {
             const std::string& name = at.key().name;
             std::string key = path + name;
             if (!step_to(key)) return false;
-            if (!is_served_name(name) || key.size() > kObjectKeyBytesMax) continue;
             const auto read_ahead = [&] {
                 prefetch_entries(tree_.files(), directory, name, 1 + list_.limit() - result_->entries_size(), 0);
             };
+            if (list_.with_skipped())
+                note_if_skipped(with_read_ahead([&] { return inodes_.at(at.value()); }, read_ahead), name, key);
+            if (!is_served_name(name) || key.size() > kObjectKeyBytesMax) continue;
             const InodeKind kind = with_read_ahead([&] { return inodes_.at(at.value()).kind; }, read_ahead);
             if (kind == InodeKind::kDirectory) deferred.push_back({name + '/', at.value()});
             if (kind == InodeKind::kFile &&
                 !with_read_ahead([&] { return add(directory, at.value(), std::move(key)); }, read_ahead))
                 return false;
         }
+    }
+
+    void note_if_skipped(const Inode& inode, std::string_view name, const std::string& path) {
+        const std::string_view reason = why_skipped(inode, name, path.size());
+        if (reason.empty() || inode.is_apart()) return;
+        pb::ObjectsRead::Skipped& skipped = *result_->add_skipped();
+        skipped.set_path(path);
+        skipped.set_reason(std::string(reason));
+        skipped.set_has_data(inode.is_file() || inode.is_directory());
     }
 
     // Returns the directories whose names sort before `first`, but not all of whose keys do.
@@ -99,7 +121,9 @@ class KeyWalk {
     // All keys before `key` have been listed.
     bool step_to(const std::string& key) {
         if (!key.starts_with(list_.prefix())) return false;
-        if (++steps_ <= kListingStepsMax && static_cast<uint32_t>(result_->entries_size()) < list_.limit()) return true;
+        if (++steps_ <= kListingStepsMax && static_cast<uint32_t>(result_->entries_size()) < list_.limit() &&
+            result_->skipped_size() < kSkippedPerResponseMax)
+            return true;
         result_->set_next(row_of(key));
         return false;
     }

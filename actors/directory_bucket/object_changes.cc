@@ -1,8 +1,10 @@
 #include "actors/directory_bucket/object_changes.h"
 
 #include "actors/directory_bucket/object_attributes.h"
+#include "actors/directory_bucket/ownership.h"
 #include "actors/directory_bucket/pruning.h"
 #include "actors/directory_bucket/served_tree.h"
+#include "actors/directory_bucket/source_guard.h"
 #include "actors/fs/moved_files.h"
 #include "actors/objects/object_keys.h"
 
@@ -102,6 +104,31 @@ class FileObjectChange {
         files_.inodes_.edit(id)->touch(when_.time_us);
     }
 
+    // An inode that stays is changed only by a new value. Otherwise a client that sends all headers back with another
+    // Content-Type would undo a later chmod.
+    void choose_ownership(const Attributes& attributes, uint64_t kept_inode) {
+        if (!request_.restores_ownership()) return;
+        const auto header = attributes.find(std::string(kHeaderAttributes) + kOwnershipHeader);
+        if (header == attributes.end()) return;
+        const std::string* stored = kept_inode == 0 ? nullptr : files_.attributes_.find(kept_inode, header->first);
+        if (stored == nullptr || *stored != header->second) ownership_ = parse_ownership(header->second);
+    }
+
+    // An inherited ACL could admit users whom the original did not.
+    void restore_owner(uint64_t id, const ModeAndOwner& wanted) {
+        if (place_.inode == 0) files_.attributes_.remove(id, AttributeTable::kAccessAcl);
+        set_mode_and_owner(id, wanted, &files_.inodes_, &files_.attributes_);
+    }
+
+    void restore_ownership(uint64_t id) {
+        if (!ownership_) return;
+        restore_owner(id, ownership_->file);
+        auto edit = files_.inodes_.edit(id);
+        if (edit->modify_time_us != ownership_->modify_time_us) edit->modify_time_rest_ns = 0;
+        edit->modify_time_us = ownership_->modify_time_us;
+        ++edit->change_time_us;  // Other content may have had this time, so the file must not count as is_as_uploaded.
+    }
+
     // The change time stays, because an ETag may be derived from it.
     Outcome amend(const pb::ChangeObject::Amend& wanted) {
         if (!exists_) return pb::STATUS_ENOENT;
@@ -119,7 +146,7 @@ class FileObjectChange {
         return {};
     }
 
-    // The file keeps its inode, content and modification time, whatever was written since the gateway read it.
+    // The file keeps its inode and content, whatever was written since the gateway read it.
     Outcome replace_metadata(const pb::ChangeObject::Put& put) {
         if (!exists_) return pb::STATUS_ENOENT;
         if (Outcome outcome = tree_.may_write(place_.directory, place_.inode); !outcome.ok()) return outcome;
@@ -132,7 +159,9 @@ class FileObjectChange {
             if (const std::string* digests = files_.attributes_.find(place_.inode, name)) attributes[name] = *digests;
         }
         if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
+        choose_ownership(attributes, place_.inode);
         replace_attributes(place_.inode, attributes);
+        restore_ownership(place_.inode);
         files_.fill_attributes(place_.inode, result_->mutable_attributes());
         pb::ObjectVersion& changed = *result_->mutable_object()->mutable_leased();
         describe_file(files_, place_.inode, ObjectDetail::kFull, &changed);
@@ -155,6 +184,7 @@ class FileObjectChange {
         if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
         if (Outcome outcome = check_content(object.size()); !outcome.ok()) return outcome;
 
+        choose_ownership(attributes, place_.wants_directory ? place_.inode : 0);
         tree_.choose_owner(place_.directory, &when_);
         uint64_t id = 0;
         if (Outcome outcome = make_directories(&id); !outcome.ok()) return outcome;
@@ -163,6 +193,7 @@ class FileObjectChange {
             add_content(id, object.size());
         }
         replace_attributes(id, attributes);
+        restore_ownership(id);
         // An HTTP date cannot tell two contents of one second apart, so the file must not count as is_as_uploaded.
         if (exists_ && when_.level >= feature::kFileIdentity &&
             current_.modified_us() / 1'000'000 == when_.time_us / 1'000'000)
@@ -194,8 +225,12 @@ class FileObjectChange {
         make.mutable_at()->set_path(step_.key().substr(0, step_.key().rfind('/')));
         make.set_mode(kAccessBits);
         if (Outcome outcome = files_.make_missing_directories(make, when_, innermost); !outcome.ok()) return outcome;
-        for (uint64_t id = *innermost; id != place_.directory; id = files_.inodes_.at(id).parent)
+        size_t height = place_.wants_directory ? 0 : 1;  // Above the object.
+        for (uint64_t id = *innermost; id != place_.directory; id = files_.inodes_.at(id).parent, ++height) {
+            if (ownership_ && height > 0 && height <= ownership_->directories.size())
+                restore_owner(id, ownership_->directories[height - 1]);
             files_.attributes_.set(id, AttributeTable::kImplicitDirectory, implicit_mark(files_.inodes_.at(id)));
+        }
         return {};
     }
 
@@ -261,6 +296,8 @@ class FileObjectChange {
             if (request_.has_pruning()) prune_parents(true);
             return {};
         }
+        if (Outcome guard = check_unguarded(files_, &files_.journal_, place_.inode, when_, result_); !guard.ok())
+            return guard;
         if (step_.remove().moved()) {
             MovedFiles(&files_).remove(place_.directory, place_.names.back(), place_.inode, when_);
             // The file may need its directory again. The client has that pruned when it is sure.
@@ -275,7 +312,8 @@ class FileObjectChange {
     // Detaches the whole chain of empty directories at once: one by one, the cost would be quadratic in its length.
     void prune_parents(bool stays) {
         const auto [top, depth] = find_pruned(tree_, request_, place_, stays);
-        if (top != 0) files_.remove_for_good(files_.inodes_.at(top).parent, place_.names[depth], top, when_);
+        if (top != 0 && guarding_rule(files_, &files_.journal_, top, when_).empty())
+            files_.remove_for_good(files_.inodes_.at(top).parent, place_.names[depth], top, when_);
     }
 
     const pb::ChangeFileObject& request_;
@@ -288,6 +326,7 @@ class FileObjectChange {
     ServedTree::Place place_;
     bool exists_ = false;
     pb::ObjectVersion current_;
+    std::optional<FileOwnership> ownership_;  // That a put restores.
     pb::At blob_at_;
     Namespace::Located blob_;  // Points into `blob_at_`.
 };

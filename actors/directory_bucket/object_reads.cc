@@ -2,6 +2,7 @@
 
 #include "actors/directory_bucket/key_listing.h"
 #include "actors/directory_bucket/object_attributes.h"
+#include "actors/directory_bucket/ownership.h"
 #include "actors/objects/object_keys.h"
 #include "runtime/features/latest.h"
 
@@ -51,6 +52,8 @@ Outcome read_file_objects(const Namespace& files, const pb::ReadFileObjects& que
     if (Outcome outcome = tree.may_read(place.directory, place.inode); !outcome.ok()) return outcome;
     describe_file(files, place.inode, ObjectDetail::kFull, result->mutable_object());
     add_change_times(tree, place, result->mutable_object()->mutable_file());
+    if (read.get().with_ownership())
+        result->mutable_object()->mutable_file()->set_ownership(encode_ownership(ownership_at(tree, place)));
     if (!read.get().without_data()) add_inline_content(files, result->mutable_object());
     return {};
 }

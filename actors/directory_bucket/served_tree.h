@@ -7,6 +7,7 @@
 //   EINVAL    the key cannot be a path               ENOENT   there is no such object
 //   ENOTDIR   another kind of file is in the way     EEXIST   a condition does not hold
 //   ENXIO     the bucket's directory was removed     E2BIG    the metadata does not fit
+//   EBUSY     a replication rule guards the directory
 #pragma once
 
 #include <string_view>

@@ -76,6 +76,19 @@ uint32_t PosixAcl::mode() const {
     return static_cast<uint32_t>(find(kOwner)->rights << 6 | group->rights << 3 | find(kOther)->rights);
 }
 
+// A named user then counts as a member of the owning group or as another user, and a named group as other users.
+uint32_t PosixAcl::mode_without_list() const {
+    const Entry* mask = find(kMask);
+    const uint32_t most = mask == nullptr ? kAllRights : mask->rights;
+    uint32_t group = find(kOwningGroup)->rights & most;
+    uint32_t other = find(kOther)->rights;
+    for (const Entry& entry : entries_) {
+        if (entry.tag == kUser) group &= entry.rights;
+        if (entry.tag == kUser || entry.tag == kGroup) other &= entry.rights & most;
+    }
+    return (mode() & 0700) | group << 3 | other;
+}
+
 void PosixAcl::set_mode(uint32_t mode) {
     find(kOwner)->rights = mode >> 6 & kAllRights;
     group_class().rights = mode >> 3 & kAllRights;

@@ -21,6 +21,8 @@ class PosixAcl {
     bool is_extended() const;
     uint32_t mode() const;         // The permission bits that stand for it: 0777 at most.
     void set_mode(uint32_t mode);  // As chmod(2) changes it.
+    // The permission bits that, without the list, grant no user more than the list does.
+    uint32_t mode_without_list() const;
     // What an inode gets that is made with this mode under this default list, and what is left of the mode.
     uint32_t restrict_to(uint32_t mode);
     // Whether somebody who is not the owner has all these rights (read 4, write 2, search 1), as acl(5) decides it.

@@ -1,6 +1,7 @@
 // The entries of a JournalStore. Numbers in keys have 8 bytes, the highest first.
 //
 //   'd' DIRECTORY NAME      a subscription of that directory           empty
+//   'g' DIRECTORY NAME      that subscription has a guard              the rule's name
 //   'n' KIND SLOT           a guess at the name of an inode            the name
 //   'n' 'u' SLOT            a directory whose name a removal lacks     its inode
 //   'p' INODE               a file that a mount has not closed         a number, a number and the writer

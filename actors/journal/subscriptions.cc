@@ -35,7 +35,20 @@ void trim(JournalStore* store, uint64_t position, pb::Subscription* subscription
     while (!splits.empty() && splits[0].position() <= position) splits.erase(splits.begin());
 }
 
+void set_guard(JournalStore* store, const std::string& rule, pb::Subscription* subscription) {
+    if (rule == subscription->guard()) return;
+    subscription->set_guard(rule);
+    if (!subscription->has_directory()) return;
+    std::string key = str_cat("g", big_endian(subscription->directory().inode()), subscription->name());
+    if (rule.empty()) {
+        store->entries.erase(key);
+    } else {
+        set_entry(store, std::move(key), rule);
+    }
+}
+
 void end_subscription(JournalStore* store, pb::Subscription subscription) {
+    set_guard(store, "", &subscription);
     trim(store, subscription.last(), &subscription);
     store->entries.erase(str_cat(kSubscriptionKeys, subscription.name()));
     store->entries.erase(keys_of_directory(subscription.directory().inode()) + subscription.name());
@@ -66,6 +79,7 @@ pb::Subscription new_subscription(const JournalStore& store, const pb::ChangeJou
     made.set_last(clock_us);
     made.set_trimmed(clock_us);
     made.clear_bytes();
+    made.clear_guard();
     made.set_life(store.checked_life);
     return made;
 }
@@ -93,6 +107,14 @@ std::optional<pb::Subscription> find_subscription(const JournalStore& store, std
 
 void save_subscription(JournalStore* store, const pb::Subscription& subscription) {
     set_entry(store, str_cat(kSubscriptionKeys, subscription.name()), subscription.SerializeAsString());
+}
+
+std::vector<Guard> guards_of(const JournalStore& store, uint64_t directory) {
+    const std::string prefix = directory == 0 ? "g" : "g" + big_endian(directory);
+    std::vector<Guard> guards;
+    for (auto at = store.entries.lower_bound(prefix); at.valid() && at.key().text.starts_with(prefix); at.next())
+        guards.push_back({from_big_endian(at.key().text.substr(1, sizeof(uint64_t))), at.value().text});
+    return guards;
 }
 
 // --- Recording
@@ -162,7 +184,8 @@ void begin_life(JournalStore* store, uint64_t life) {
 Outcome change(JournalStore* store, const pb::ChangeJournal& request, uint64_t clock_us, pb::JournalPage* page) {
     const std::string& name = request.name();
     if (name.empty() || name.size() > kSubscriptionNameBytesMax || name.find('\0') != std::string::npos ||
-        request.subscribe().ByteSizeLong() > kSubscriptionBytesMax)
+        request.subscribe().ByteSizeLong() > kSubscriptionBytesMax ||
+        request.guard().size() > kSubscriptionNameBytesMax)
         return {pb::STATUS_EINVAL, "invalid subscription"};
     std::optional<pb::Subscription> found = find_subscription(*store, name);
     if (!found && request.has_subscribe()) {
@@ -175,6 +198,7 @@ Outcome change(JournalStore* store, const pb::ChangeJournal& request, uint64_t c
         end_subscription(store, *found);
         return {};
     }
+    if (request.has_guard()) set_guard(store, request.guard(), &*found);
     if (request.has_subscribe()) found->set_bytes_max(request.subscribe().bytes_max());
     trim(store, planted("journal-trims-unread-records") ? found->last() : request.acknowledge().position(), &*found);
     found->set_acknowledged_gaps(std::clamp(request.acknowledge().gaps(), found->acknowledged_gaps(), found->gaps()));

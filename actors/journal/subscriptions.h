@@ -17,6 +17,12 @@ std::string keys_of_directory(uint64_t inode);  // For keys_after(), which then 
 std::optional<pb::Subscription> find_subscription(const JournalStore& store, std::string_view name);
 void save_subscription(JournalStore* store, const pb::Subscription& subscription);
 
+struct Guard {
+    uint64_t directory = 0;
+    std::string rule;
+};
+std::vector<Guard> guards_of(const JournalStore& store, uint64_t directory);  // 0: of all directories.
+
 // Appends the record if the subscription exists and wants it. It never fails: a full queue drops its oldest records.
 void append(JournalStore* store, std::string_view name, const pb::JournalRecord& record, uint64_t clock_us);
 // Sets the record's size, ETag and headers.

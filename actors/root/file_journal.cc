@@ -3,17 +3,22 @@
 #include "actors/directory_bucket/object_attributes.h"
 #include "actors/directory_bucket/object_changes.h"
 #include "actors/directory_bucket/served_tree.h"
+#include "actors/directory_bucket/source_guard.h"
 #include "actors/fs/file_events.h"
 #include "actors/fs/prefetch.h"
 #include "actors/journal/subscriptions.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/features/replication.h"
 #include "runtime/hex.h"
+#include "runtime/text.h"
 
 namespace sandstore {
 namespace {
 
 constexpr size_t kStoredNumberBytes = sizeof(uint64_t);
-constexpr uint64_t kTreeRecordsMax = 256;  // For the files of one directory, in all its subscriptions together.
+constexpr uint64_t kTreeRecordsMax = 256;     // For the files of one directory, in all its subscriptions together.
+constexpr size_t kUnclosedStepsMax = 16'384;  // Files and directories that one read examines.
+constexpr std::string_view kReplicationReaders = "replication/";
 
 std::string unclosed_key(uint64_t inode) {
     return "p" + big_endian(inode);
@@ -24,6 +29,10 @@ std::string due_key(std::string_view unclosed, uint64_t inode) {
     return "q" + std::string(unclosed.substr(0, kStoredNumberBytes)) + big_endian(inode);
 }
 
+uint64_t latest_due_us(std::string_view unclosed) {
+    return from_big_endian(unclosed.substr(kStoredNumberBytes, kStoredNumberBytes));
+}
+
 pb::JournalRecord record_in(const FileEvent& event) {
     pb::JournalRecord record;
     record.ParseFromString(event.record);
@@ -32,6 +41,14 @@ pb::JournalRecord record_in(const FileEvent& event) {
 
 const pb::ChangeFileObject& object_change_in(const pb::Mutation& mutation) {
     return mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
+}
+
+// Differs after every change that a replica must follow.
+std::string ownership_state(const Namespace& files, uint64_t id) {
+    const Inode inode = files.inodes().at(id);
+    const std::string* acl = files.attributes().find(id, AttributeTable::kAccessAcl);
+    return str_cat(uint32_t{inode.mode}, ":", inode.uid, ":", inode.gid, ":",
+                   inode.is_file() ? inode.modify_time_us : 0, ":", acl == nullptr ? "" : *acl);
 }
 
 }  // namespace
@@ -50,6 +67,21 @@ Outcome FileJournal::change(const pb::ChangeJournal& request, pb::JournalPage* p
     return outcome;
 }
 
+Outcome FileJournal::check_guards(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
+    if (store_.empty() || when.level < feature::kSourceGuard) return {};
+    Namespace::Located removed;
+    if (mutation.has_remove_directory() || mutation.has_remove_tree()) {
+        const pb::At& at = mutation.has_remove_tree() ? mutation.remove_tree().at() : mutation.remove_directory().at();
+        if (!files_.locate(at, &removed).ok()) return {};
+    } else if (const pb::Rename& rename = mutation.rename(); mutation.has_rename() && !rename.exchange()) {
+        Namespace::Located moved;
+        if (!files_.locate(rename.from(), &moved).ok() || !files_.locate(rename.to(), &removed).ok() ||
+            moved.inode == removed.inode || !files_.check_rename(moved, removed, rename).ok())
+            return {};
+    }
+    return check_unguarded(files_, &store_, removed.inode, when, result);
+}
+
 void FileJournal::record(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
     const std::vector<FileEvent> events = std::exchange(files_.events_, {});
     if (store_.empty()) return;
@@ -64,6 +96,7 @@ void FileJournal::record(const pb::Mutation& mutation, const Occasion& when, pb:
         record_events(events, !is_whole && files_.open_files_.is_client(when.session), is_object);
         if (result == nullptr) return;
         record_attributes(mutation, *result);
+        if (noted_inode_ != 0 && std::ranges::count(events, noted_inode_, &FileEvent::inode) == 0) record_ownership();
         for (const uint64_t inode : mutation.keep_files().finished()) finish(inode);
         if (!events.empty() && !is_whole && is_unclosed(result->attributes().inode()))
             result->mutable_attributes()->set_awaits_close(true);
@@ -171,7 +204,90 @@ void FileJournal::append(const FileEvent& event, pb::JournalRecord record, const
     for (const std::string& name : readers) journal::append(&store_, name, record, files_.clock_us_);
 }
 
+// --- Modes and owners
+
+// Returns the inode whose ownership_state() may change without a write, or 0.
+uint64_t FileJournal::ownership_target(const pb::Mutation& mutation) const {
+    if (changes_file_object(mutation)) {
+        const pb::ChangeFileObject& object = object_change_in(mutation);
+        if (!object.restores_ownership() || !object.change().key().ends_with('/')) return 0;
+        ServedTree tree(files_, nullptr);
+        ServedTree::Place place;
+        return tree.open(object.directory()).ok() && tree.find(object.change().key(), &place).ok() ? place.inode : 0;
+    }
+    const pb::At* at = nullptr;
+    if (mutation.has_set_attributes()) at = &mutation.set_attributes().at();
+    if (mutation.has_change_range()) at = &mutation.change_range().at();
+    if (mutation.has_commit_extents() && mutation.commit_extents().extents().empty())
+        at = &mutation.commit_extents().at();
+    if (mutation.set_extended_attribute().name() == AttributeTable::kAccessAcl)
+        at = &mutation.set_extended_attribute().at();
+    uint64_t inode = 0;
+    return at != nullptr && files_.locate_existing(*at, &inode).ok() ? inode : 0;
+}
+
+void FileJournal::note_ownership(const pb::Mutation& mutation, const Occasion& when) {
+    if (store_.empty() || when.level < feature::kFileOwnership) return;
+    noted_inode_ = ownership_target(mutation);
+    if (noted_inode_ != 0) noted_ownership_ = ownership_state(files_, noted_inode_);
+}
+
+// The replica of each file below a directory carries that directory's mode and owner.
+void FileJournal::record_ownership() {
+    const Inode inode = files_.inodes_.at(noted_inode_);
+    if (noted_inode_ == kRootInode || inode.is_apart() || (!inode.is_file() && !inode.is_directory())) return;
+    if (ownership_state(files_, noted_inode_) == noted_ownership_ || is_unclosed(noted_inode_)) return;
+    pb::JournalRecord record;
+    record.set_kind(inode.is_file() ? pb::JournalRecord::METADATA_CHANGED : pb::JournalRecord::TREE_ADDED);
+    record.set_time_us(time_us_);
+    if (inode.is_directory()) {
+        record.mutable_tree()->set_inode(noted_inode_);
+        record.mutable_tree()->set_birth_time_us(inode.birth_time_us);
+    }
+    for (const FileEvent& event : FileEvents(&files_).events_of(noted_inode_, record)) {
+        Names readers = readers_of(event);
+        std::erase_if(readers, [](const std::string& name) { return !name.starts_with(kReplicationReaders); });
+        if (!readers.empty()) append(event, record_in(event), readers);
+    }
+}
+
 // --- Files that are open for writing
+
+// Also true once the steps are used up.
+bool FileJournal::may_be_below(const Namespace& files, uint64_t file, uint64_t top, size_t* steps) {
+    const auto leads_to_top = [&](uint64_t directory) {
+        for (; ++*steps <= kUnclosedStepsMax && directory != top; directory = files.inodes_.at(directory).parent) {
+            if (directory == kRootInode || files.inodes_.at(directory).is_apart()) return false;
+        }
+        return true;
+    };
+    if (++*steps > kUnclosedStepsMax) return true;
+    const Inode* found = files.inodes_.find(file);
+    if (found == nullptr || !found->is_file() || found->links == 0) return false;
+    if (found->home != 0) return leads_to_top(found->home);
+    for (uint64_t at = files.usage_.first_home(file).directory; at != 0;
+         at = files.usage_.first_home(file, at + 1).directory) {
+        if (leads_to_top(at)) return true;
+    }
+    return false;
+}
+
+void FileJournal::read(const Namespace& files, const pb::ReadJournal& query, pb::JournalPage* page) {
+    journal::read(files.journal_, query, page);
+    if (!query.with_open_files() || !page->subscription().has_directory()) return;
+    page->set_clock_us(files.clock_us_);
+    size_t steps = 0;
+    for (auto at = files.journal_.entries.lower_bound(std::string_view("p"));
+         steps <= kUnclosedStepsMax && at.valid() && at.key().text.starts_with('p'); at.next()) {
+        const uint64_t file = from_big_endian(at.key().text.substr(1));
+        if (!may_be_below(files, file, page->subscription().directory().inode(), &steps)) continue;
+        // No file's latest possible due time is before the first due time.
+        const uint64_t latest_us = steps > kUnclosedStepsMax ? due_us(files) : latest_due_us(at.value().text);
+        const uint64_t since_us = std::max(latest_us, kUnclosedMaxUs + 1) - kUnclosedMaxUs;
+        if (page->open_files() == 0 || since_us < page->open_since_us()) page->set_open_since_us(since_us);
+        page->set_open_files(page->open_files() + 1);
+    }
+}
 
 bool FileJournal::is_unclosed(uint64_t inode) const {
     return journal::find_entry(store_, unclosed_key(inode)) != nullptr;
@@ -181,7 +297,7 @@ void FileJournal::await_close(uint64_t inode) {
     if (!FileEvents(&files_).is_subscribed(inode)) return;
     uint64_t latest_us = files_.clock_us_ + kUnclosedMaxUs;
     if (const std::string* earlier = journal::find_entry(store_, unclosed_key(inode))) {
-        latest_us = from_big_endian(earlier->substr(kStoredNumberBytes, kStoredNumberBytes));
+        latest_us = latest_due_us(*earlier);
         store_.entries.erase(due_key(*earlier, inode));
     }
     std::string unclosed =

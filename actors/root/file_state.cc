@@ -206,10 +206,12 @@ Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, p
         if (is_checked(mutation) || mutation.storage_access() == pb::STORAGE_ACCESS_GUARDED) return pb::STATUS_EPERM;
         return BlobRegistry(&namespace_, &grants_, when, result).apply(mutation.change_blobs());
     }
+    FileJournal changes(&namespace_);
+    changes.note_ownership(mutation, when);
     const Outcome outcome =
         mutation.has_delegation() ? perform_for_mount(mutation, when, result) : perform_checked(mutation, when, result);
     if (outcome.ok()) note_mount(mutation, namespace_, &grants_);
-    FileJournal(&namespace_).record(mutation, when, outcome.ok() ? result : nullptr);
+    changes.record(mutation, when, outcome.ok() ? result : nullptr);
     return outcome;
 }
 
@@ -254,6 +256,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
     if (mutation.has_condition()) {  // After the permissions, because the outcome reveals attributes.
         if (Outcome outcome = check_condition(mutation, namespace_); !outcome.ok()) return outcome;
     }
+    if (Outcome guard = FileJournal(&namespace_).check_guards(mutation, when, result); !guard.ok()) return guard;
     switch (mutation.operation_case()) {
         case pb::Mutation::kMakeDirectory:
             return namespace_.make_directory(mutation.make_directory(), when, result);
@@ -412,7 +415,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 outcome = read_file_objects(namespace_, query.read_file_objects(), result->mutable_objects());
                 break;
             case pb::Query::kReadJournal:
-                journal::read(namespace_.journal_, query.read_journal(), result->mutable_journal());
+                FileJournal::read(namespace_, query.read_journal(), result->mutable_journal());
                 break;
             case pb::Query::kListGroups:
                 outcome = groups_.list(query.list_groups(), result);

@@ -17,6 +17,7 @@
 #include "actors/root/grant_table.h"
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
+#include "runtime/features/replication.h"
 #include "runtime/names.h"
 
 namespace sandstore {
@@ -399,6 +400,11 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    const pb::ChangeFileObject& object =
+        mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
+    if (object.restores_ownership()) return feature::kFileOwnership;
+    if (mutation.change_journal().has_guard() || !mutation.change_journal().subscribe().guard().empty())
+        return feature::kSourceGuard;
     if (mutation.has_condition()) return feature::kFileConditions;
     if (std::ranges::any_of(mutation.commit_extents().extents(), &pb::Extent::has_new_stripe))
         return feature::kCodedWrites;
@@ -407,8 +413,6 @@ uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.commit_extents().deferred().fenced()) return feature::kFencedCreates;
     if (mutation.has_clone_range()) return feature::kCloneRange;
     if (mutation.has_evict_mount() || mutation.keep_files().has_description()) return feature::kMountRegistry;
-    const pb::ChangeFileObject& object =
-        mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
     if (mutation.has_change_journal() || !mutation.keep_files().finished().empty() || object.change().has_origin() ||
         mutation.change_object().has_origin() || mutation.take_rows().journal_rows() != 0)
         return feature::kJournal;

@@ -147,8 +147,10 @@ std::string SessionedState::apply_in_session(const pb::Mutation& mutation, const
     }
     pb::MutationResult result;
     const Outcome outcome = perform(mutation, when, &result);
+    // An Outcome has only static text, so an operation leaves a message with values in its result.
+    const std::string message = result.status().code() == outcome.code ? result.status().message() : "";
     if (!outcome.ok()) result.Clear();
-    fill_status(outcome, result.mutable_status());
+    fill_status(message.empty() ? outcome : Outcome(outcome.code, message), result.mutable_status());
     result.set_clock_us(clock_us_);
     bytes = result.SerializeAsString();
     // Sentences differ between versions, and the hash must not: what is remembered says why by its code alone.

@@ -1,5 +1,8 @@
 #include "services/objects/directory_store.h"
 
+#include "actors/objects/file_ownership.h"
+#include "runtime/check.h"
+#include "runtime/features/replication.h"
 #include "runtime/text.h"
 #include "services/objects/change_origin.h"
 #include "services/objects/shared_blob.h"
@@ -32,6 +35,8 @@ pb::ObjectRefusal refusal_for(const pb::Status& status) {
             fail({409, "BucketDirectoryMissing"},
                  "The bucket's directory was removed. Restore it from the trash, or delete the bucket and create it "
                  "again.");
+        case pb::STATUS_EBUSY:
+            fail({409, "OperationAborted"}, str_cat("Cannot change the object: ", status.message(), "."));
         case pb::STATUS_E2BIG:
             fail({400, "MetadataTooLarge"},
                  "An object in a directory bucket may have at most 126 metadata entries, with names of at most 236 "
@@ -200,10 +205,13 @@ Task<pb::ChangeFileObject> DirectoryStore::authorize(BucketPointer bucket, pb::C
     bool prunes = step.has_remove() && step.key().find('/') != std::string::npos;
     if (prunes) prunes = co_await has_level(feature::kFileIdentity);
     if (prunes) co_await learn_served_directories();
+    bool has_ownership = std::ranges::count(step.put().object().headers(), kOwnershipHeader, &pb::NamedValue::name) > 0;
+    if (has_ownership) has_ownership = co_await has_level(feature::kFileOwnership);
     co_await add_origin(*this, bucket, &step);
     co_await bucket.confirm(step.key());
     bucket = co_await store_.buckets().renew(bucket);
     auto change = request_for<pb::ChangeFileObject>(bucket->settings.directory(), writer_of(bucket));
+    change.set_restores_ownership(has_ownership && (!change.has_caller() || change.caller().unchecked()));
     if (prunes) *change.mutable_pruning() = pruning_;
     *change.mutable_change() = std::move(step);
     co_return change;
@@ -277,6 +285,8 @@ Task<pb::ObjectChanged> DirectoryStore::join_blobs(BucketPointer bucket, const p
 
 // No row names the blobs of a file, so they become garbage. The put is done, so no permission is checked again.
 Task<> DirectoryStore::release_sources(BucketPointer bucket, const pb::ChangeObject& step) {
+    SANDSTORE_CHECK(bucket->is_directory() && step.has_put(), "releasing blobs that a row of ", bucket->table(),
+                    " may name");
     bucket.set_guard({});
     pb::ChangeObject release;
     if (const uint64_t upload = step.put().object().upload(); upload != 0) {

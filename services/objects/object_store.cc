@@ -11,6 +11,8 @@ namespace {
 
 constexpr int kAttempts = 8;  // Of a writer and a deletion that keep getting in each other's way.
 constexpr uint64_t kRetentionDayUs = 86'400'000'000;
+// A listing `with_skipped` ends at about this many such names, even if it has fewer entries than its limit.
+constexpr int kSkippedPerListing = 1000;
 constexpr uint64_t kPutsPerMeasure = 251;
 constexpr uint64_t kRepairEveryUs = 10'000'000;  // At most.
 
@@ -229,7 +231,9 @@ Task<pb::ObjectsRead> ObjectStore::list(BucketPointer bucket, std::string from, 
         all.set_next(part.next());
         if (all.entries().empty()) all.mutable_entries()->Swap(part.mutable_entries());
         for (pb::ObjectEntry& entry : *part.mutable_entries()) *all.add_entries() = std::move(entry);
-    } while (!all.next().empty() && static_cast<uint32_t>(all.entries_size()) < list.limit());
+        all.mutable_skipped()->MergeFrom(part.skipped());
+    } while (!all.next().empty() && all.skipped_size() < kSkippedPerListing &&
+             static_cast<uint32_t>(all.entries_size()) < list.limit());
     co_await bucket.confirm();
     co_return all;
 }

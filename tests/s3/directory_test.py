@@ -314,6 +314,31 @@ class Permissions(authorization_test.WithUsers):
         self.expect("403 AccessDenied", bob.ask("DELETE", f"{self.bucket}/sticky"))
         self.expect("403 AccessDenied", ada.serve("mine", f"{self.top}/ada"))
 
+    def test_only_an_administrator_restores_modes_and_owners(self):
+        value, replicas = "1000000000000000/4640:7:8/750:9:10", f"{self.bucket}-replicas"
+        header = {"x_amz_meta_sandstore_file": value}
+        self.s3.put(replicas)
+        self.s3.put(f"{replicas}/migrated/file", "content", **header)
+        self.s3.put(f"{self.bucket}/put/file", LONG[:9000], **header)
+        self.s3.put(f"{self.bucket}/copied/file", x_amz_copy_source=f"{replicas}/migrated/file")
+        key = f"{self.bucket}/parts/file"
+        self.expect("200", self.s3.complete(key, *self.s3.begin_upload(key, [b"part"], **header)))
+        environment = harness.clean_environment(
+            AWS_ACCESS_KEY_ID=self.s3.key, AWS_SECRET_ACCESS_KEY=self.s3.secret, AWS_EC2_METADATA_DISABLED="true",
+            AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.s3.port}", SANDSTORE_SERVERS=self.nodes.servers(), **self.root)
+        done = harness.run([harness.SANDSTORE, "migrate", f"--from=s3://{replicas}", f"--to=s3://{self.bucket}",
+                            f"--from-endpoint-url=http://127.0.0.1:{self.s3.port}", f"--from-access-key={self.s3.key}",
+                            f"--from-secret-key={self.s3.secret}"], env=environment)
+        self.assertEqual(done.returncode, 0, done.stderr.decode())
+        for name in "put", "copied", "parts", "migrated":
+            self.assertRegex(self.fs("ls", "-l", self.top), rf"drwxr-x---.* 9 +10 .*{name}")
+            self.assertRegex(self.fs("ls", "-l", f"{self.top}/{name}/file"), r"-rw-r-----.* 7 +8 ")
+            headers = self.s3.ok("HEAD", f"{self.bucket}/{name}/file").headers
+            self.assertEqual((headers["x-amz-meta-sandstore-file"], headers["last-modified"]),
+                             (value, "Sun, 09 Sep 2001 01:46:40 GMT"))
+        self.user(1001).put(f"{self.bucket}/own", "content", **header)
+        self.assertRegex(self.fs("ls", "-l", f"{self.top}/own"), r"-rw-r--r--.* 1001 +1001 ")
+
     def test_exports_and_policies_must_both_allow_a_request(self):
         key, arn = f"{self.bucket}/file", f"arn:aws:s3:::{self.bucket}"
         self.user(1001).put(key, "content")
