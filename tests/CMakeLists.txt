@@ -137,6 +137,9 @@ target_sources(sandstore_planted INTERFACE $<TARGET_OBJECTS:string_instances>)
 # Gateways of objects on simulated nodes, with faults of their own to find.
 sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_feed)
 
+# Webhooks on simulated nodes, with a failing receiver and an operator.
+sandstore_test(sim_webhooks_test sim/webhooks sim LINK sandstore_sim sandstore_services_feed_jobs)
+
 # Two mounts under a model of the kernel's caches.
 sandstore_test(sim_mounts_test sim/mounts sim LINK sandstore_planted)
 

@@ -1,4 +1,5 @@
 // Buckets, and their settings (protocol/settings.h).
+#include "services/feed/jobs/notifications.h"
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
@@ -144,7 +145,7 @@ Task<> head_bucket(Call& call) {
 }
 
 Task<> delete_bucket(Call& call) {
-    co_await call.store.delete_bucket(call.bucket);
+    co_await feed::delete_notifying_bucket(call.store, call.bucket);
     co_await call.answer(kNoContent);
 }
 

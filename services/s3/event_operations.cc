@@ -16,14 +16,13 @@ feed::Service& feeds_of(const Call& call) {
     return *call.options.feed;
 }
 
-Json::Value listening_rule(const Request& request) {
-    Json::Value rule;
-    feed::add_event_name(request.parameter("events"), &rule);
+feed::EventFilter listening_filter(const Request& request) {
+    std::vector<std::string> events{std::string(request.parameter("events"))};
     for (const auto& [name, value] : request.repeated_parameters) {
-        if (name == "events") feed::add_event_name(value, &rule);
+        if (name == "events") events.push_back(value);
     }
-    for (const char* name : {"prefix", "suffix"}) rule[name] = std::string(request.parameter(name));
-    return rule;
+    std::ranges::for_each(events, feed::check_event_name);
+    return {std::move(events), request.parameter("prefix"), request.parameter("suffix")};
 }
 
 // Whether a listing would show the file to the caller. A directory that is gone counts only if it was `listable`. The
@@ -71,7 +70,7 @@ Task<> listen_for_events(Call& call) {
     const uint64_t ping_us = std::max(1U, call.request.count("ping", kPingDefaultS, kPingMaxS)) * kSecondUs;
     if (call.bucket->is_directory()) call.file_caller(false);  // It throws without an export.
     co_await feeds_of(call).site().demand_level();
-    feed::Listener listener(feeds_of(call).watches(), call.bucket, listening_rule(call.request));
+    feed::Listener listener(feeds_of(call).watches(), call.bucket, listening_filter(call.request));
     co_await listener.start();
     co_await call.begin_event_stream();
     std::set<std::string> listable;

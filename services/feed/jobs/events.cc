@@ -72,9 +72,14 @@ Json::Value object_json(const Change& record, bool is_file) {
     return object;
 }
 
+TextPattern key_pattern(std::string_view text) {
+    std::string error;
+    return TextPattern::parse(text, {.variables = false}, &error).value();
+}
+
 }  // namespace
 
-void add_event_name(std::string_view name, Json::Value* rule) {
+void check_event_name(std::string_view name) {
     constexpr std::pair<std::string_view, std::string_view> kFamilies[] = {
         {"s3:ObjectCreated:",
          "* Put Post Copy CompleteMultipartUpload PutTagging DeleteTagging PutRetention PutLegalHold"},
@@ -89,20 +94,34 @@ void add_event_name(std::string_view name, Json::Value* rule) {
         cluster::fail(s3::kInvalidArgument, str_cat("The event ", percent_encode(name, ":*"), " is not supported. Use ",
                                                     "s3:ObjectCreated:*, s3:ObjectRemoved:*, or one of their events."));
     }
-    (*rule)["events"].append(std::string(name));
 }
 
-bool is_selected_by(const Json::Value& rule, const Change& record) {
-    const auto names_it = [name = event_name(record)](const Json::Value& event) {
-        const std::string_view wanted = event.asCString();
+EventFilter::EventFilter(std::vector<std::string> events, std::string_view prefix, std::string_view suffix)
+    : events_(std::move(events)),
+      texts_(str_cat(prefix, "*"), str_cat("*", suffix)),
+      prefix_(key_pattern(texts_.first)),
+      suffix_(key_pattern(texts_.second)) {}
+
+bool EventFilter::selects(const Change& record, size_t* steps) const {
+    const auto names_it = [name = event_name(record)](std::string_view wanted) {
         return wanted.ends_with('*') ? name.starts_with(wanted.substr(0, wanted.size() - 1)) : name == wanted;
     };
-    const std::string& key = record.key();
-    const std::string prefix = rule["prefix"].asString();
+    *steps += events_.size();
+    if (std::ranges::none_of(events_, names_it)) return false;
     // The removal of a tree stands for any key below it.
-    const bool may_match = record.has_tree() ? key.starts_with(prefix) || prefix.starts_with(key)
-                                             : key.starts_with(prefix) && key.ends_with(rule["suffix"].asString());
-    return may_match && std::any_of(rule["events"].begin(), rule["events"].end(), names_it);
+    if (record.has_tree()) return prefix_.can_match_prefix(record.key());
+    return prefix_.matches(record.key(), {}, steps) && suffix_.matches(record.key(), {}, steps);
+}
+
+bool EventMatcher::selects(std::span<const EventFilter> any_of, const Change& record) {
+    return std::ranges::any_of(any_of, [&](const EventFilter& filter) { return filter.selects(record, &steps_); });
+}
+
+bool EventMatcher::ends_turn() {
+    constexpr size_t kStepsPerTurn = 200'000;
+    if (steps_ < kStepsPerTurn) return false;
+    steps_ = 0;
+    return true;
 }
 
 Json::Value event_json(const Change& record, const pb::Bucket& bucket, const std::string& region) {

@@ -2,7 +2,6 @@
 
 #include "runtime/hex.h"
 #include "services/feed/file_records.h"
-#include "services/feed/jobs/events.h"
 
 namespace sandstore::feed {
 namespace {
@@ -37,26 +36,28 @@ struct Watch {
         };
         while (std::ranges::none_of(listeners, has_room)) co_await taken.wait(Deadline(site.router));
         for (Listener* listener : listeners) {
-            if (listener->has_lost_ || !is_selected_by(listener->rule_, record)) continue;
+            if (listener->has_lost_ || !matcher.selects({&listener->filter_, 1}, record)) continue;
             listener->has_lost_ =
                 listener->memory_.bytes() > kListenerBytesMax || !listener->memory_.try_grow(queued_bytes(record));
             if (!listener->has_lost_) listener->records_.push_back(record);
             listener->changed_.notify_all();
         }
+        if (matcher.ends_turn()) co_await site.router.sleep(0);
     }
 
     Site& site;
     const Feed feed;
     std::set<Listener*> listeners;
+    EventMatcher matcher;
     Mutex starting;
     ConditionVariable taken;
     std::optional<JournalReader> reader;
 };
 
-Listener::Listener(Watches& watches, const s3::BucketPointer& bucket, Json::Value rule)
+Listener::Listener(Watches& watches, const s3::BucketPointer& bucket, EventFilter filter)
     : watches_(watches),
       bucket_id_(bucket->settings.id()),
-      rule_(std::move(rule)),
+      filter_(std::move(filter)),
       watch_(watches.by_bucket_id_[bucket_id_].lock()) {
     if (!watch_) watches.by_bucket_id_[bucket_id_] = watch_ = std::make_shared<Watch>(watches.site_, *bucket);
     watch_->listeners.insert(this);

@@ -2,6 +2,7 @@
 // share a subscription, which ends with the last one. Nothing is kept for a client that reconnects.
 #pragma once
 
+#include "services/feed/jobs/events.h"
 #include "services/feed/jobs/site.h"
 
 namespace sandstore::feed {
@@ -22,8 +23,8 @@ class Watches {
 
 class Listener {
  public:
-    // `rule` is as in events.h. `watches` must outlive this.
-    Listener(Watches& watches, const s3::BucketPointer& bucket, Json::Value rule);
+    // `watches` must outlive this.
+    Listener(Watches& watches, const s3::BucketPointer& bucket, EventFilter filter);
     Listener(const Listener&) = delete;
     ~Listener();
 
@@ -36,7 +37,7 @@ class Listener {
 
     Watches& watches_;
     const std::string bucket_id_;
-    const Json::Value rule_;
+    const EventFilter filter_;
     std::shared_ptr<Watch> watch_;
     std::deque<pb::JournalRecord> records_;
     MemoryReservation memory_{MemoryUse::kS3Requests};

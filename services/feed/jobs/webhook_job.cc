@@ -4,19 +4,35 @@
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/file_records.h"
-#include "services/feed/jobs/events.h"
 #include "services/feed/jobs/job.h"
-#include "services/feed/jobs/notifications.h"
+#include "services/feed/jobs/waiting_events.h"
+#include "services/feed/jobs/webhook_target.h"
 
 namespace sandstore::feed {
 namespace {
 
+struct WebhookProgress {
+    explicit WebhookProgress(const Json::Value& stored)
+        : gaps(stored["gaps"].asUInt64()), gap_us(stored["gap_us"].asUInt64()) {}
+    void write_to(Json::Value* stored) const {
+        (*stored)["gaps"] = gaps;
+        (*stored)["gap_us"] = gap_us;
+    }
+
+    uint64_t gaps;    // Since the last `clear`.
+    uint64_t gap_us;  // The wall clock at the latest one.
+};
+
 class WebhookJob final : public Job {
  public:
-    explicit WebhookJob(const JobContext& context) : context_(context), site_(context.site) {}
+    explicit WebhookJob(const JobContext& context)
+        : context_(context),
+          site_(context.site),
+          target_(WebhookTarget::parse(context.definition)),
+          progress_(context.progress) {}
 
     void describe(pb::FeedStatus* status) override {
-        const Json::Value& progress = context_.progress;
+        progress_.write_to(&context_.progress);
         std::string error = error_.empty() ? deliveries_.failure() : error_;
         for (const auto& [row, reader] : sources_) {
             status->set_lag_us(std::max(status->lag_us(), reader->lag_us()));
@@ -27,8 +43,7 @@ class WebhookJob final : public Job {
         status->set_state(is_stopped_ ? "stopped" : error.empty() ? "following" : "failing");
         status->set_error(error);
         status->set_set_aside(stored_);
-        if (site_.router.wall_us() < progress["gap_us"].asUInt64() + kGapShownUs)
-            status->set_gaps(progress["gaps"].asUInt64());
+        if (site_.router.wall_us() < progress_.gap_us + kGapShownUs) status->set_gaps(progress_.gaps);
     }
 
  private:
@@ -51,6 +66,7 @@ class WebhookJob final : public Job {
         co_await context_.lease.wait_until_held();
         for (bool has_begun = false;;) {
             try {
+                co_await count_stored_gaps();
                 if (!has_begun) co_await begin();
                 has_begun = true;
                 co_await find_sources();
@@ -65,7 +81,7 @@ class WebhookJob final : public Job {
     // A restored copy of a cluster must not call the webhooks of the original.
     Task<> begin() {
         is_stopped_ = true;
-        if (context_.definition["cluster"] != site_.cluster())
+        if (target_.cluster != site_.cluster())
             throw std::runtime_error("the cluster was restored or recovered; set the webhook again to continue");
         const std::string token = site_.secret_of(context_.definition);
         is_stopped_ = false;
@@ -79,6 +95,8 @@ class WebhookJob final : public Job {
             last_row_ = from_big_endian(from_hex(row.key().substr(aside_rows().size())).value_or(""));
         }
         stored_ = rows.size();
+        // An earlier job may still remove a row that it has delivered, so its numbers are not used again.
+        last_row_ = std::max(last_row_, site_.router.wall_us());
     }
 
     // Reads the configurations that have changed, and one more in rotation to find those of deleted buckets.
@@ -96,45 +114,43 @@ class WebhookJob final : public Job {
     }
 
     Task<> check_source(std::string row) {
-        const Document configuration = co_await site_.get(row);
-        if (!targets_in(configuration.json).contains(context_.name)) {
+        const std::string bucket_id = row.substr(row.find('/') + 1);
+        const NotificationRules rules = co_await read_notifications(site_, bucket_id);
+        const std::set<std::string> targets = rules.targets();
+        if (!targets.contains(context_.name)) {
             sources_.erase(row);
             co_return;
         }
-        const s3::BucketPointer bucket =
-            co_await site_.find_bucket(configuration.json["bucket"].asString(), row.substr(row.find('/') + 1));
+        const s3::BucketPointer bucket = co_await site_.find_bucket(rules.bucket, bucket_id);
         if (!bucket) {
             // A directory outlives its bucket.
             s3::Bucket deleted;
-            deleted.settings.set_id(row.substr(row.find('/') + 1));
+            deleted.settings.set_id(bucket_id);
             deleted.settings.mutable_directory();
-            const std::set<std::string> targets = targets_in(configuration.json);
             co_await site_.rows.remove(row);
             for (const std::string& target : targets)
                 co_await unsubscribe(site_.router, webhook_feed(site_, deleted, target));
         } else if (!sources_.contains(row)) {
             JournalReader::Consumer consumer{std::bind_front(&WebhookJob::take, this, bucket),
-                                             std::bind_front(&WebhookJob::is_named_in, this, row)};
+                                             std::bind_front(&WebhookJob::is_named_in, this, bucket_id)};
             sources_[row] = std::make_unique<JournalReader>(site_.router, webhook_feed(site_, *bucket, context_.name),
                                                             std::move(consumer));
         }
     }
 
-    Task<bool> is_named_in(std::string row) {
-        const Document configuration = co_await site_.get(std::move(row));
-        co_return targets_in(configuration.json).contains(context_.name);
+    Task<bool> is_named_in(std::string bucket_id) {
+        const NotificationRules rules = co_await read_notifications(site_, std::move(bucket_id));
+        co_return rules.targets().contains(context_.name);
     }
 
     Task<> take(s3::BucketPointer bucket, Batch batch) {
         if (batch.has_gap) co_await note_gap(bucket->settings.name());
-        // It is read after the records, so it has every rule that was there when they were written.
-        const Document configuration = co_await site_.get(kNotificationRows + bucket->settings.id());
-        const Json::Value& rules = configuration.json["rules"];
+        // They are read after the records, so no new rule is missing. For removed ones, see waiting_events.h.
+        const NotificationRules rules = co_await read_notifications(site_, bucket->settings.id());
+        const std::vector<EventFilter> filters = rules.of_target(context_.name);
         const auto visit = [&](const pb::JournalRecord& record) -> Task<> {
-            const auto selects = [&](const Json::Value& rule) {
-                return rule["target"] == context_.name && is_selected_by(rule, record);
-            };
-            if (std::none_of(rules.begin(), rules.end(), selects)) co_return;
+            if (matcher_.ends_turn()) co_await site_.router.sleep(0);
+            if (!matcher_.selects(filters, record)) co_return;
             while (held_ >= kHeldEventsMax + stored_) co_await deliveries_.wait_for_attempt(Deadline(site_.router));
             Json::Value body;
             body["Key"] = str_cat(bucket->settings.name(), "/", record.key());
@@ -159,12 +175,22 @@ class WebhookJob final : public Job {
             co_await deliveries_.wait_for_attempt(Deadline(site_.router));
     }
 
+    Task<> count_stored_gaps() {
+        const std::string prefix = gap_rows_of(context_.name);
+        const Documents gaps = co_await site_.list(prefix);
+        for (const auto& gap : gaps) {
+            co_await note_gap(gap.first);
+            const Document removal{Json::Value(), gap.second.version};
+            co_await site_.put(prefix + gap.first, removal);
+        }
+    }
+
     Task<> note_gap(const std::string& bucket) {
         site_.router.world().dispatcher.logger().write(LogLevel::kWarning, site_.router.wall_us(), "s3",
                                                        "Events were lost before they reached a webhook",
                                                        {{"webhook", context_.name}, {"bucket", bucket}});
-        context_.progress["gaps"] = context_.progress["gaps"].asUInt64() + 1;
-        context_.progress["gap_us"] = site_.router.wall_us();
+        ++progress_.gaps;
+        progress_.gap_us = site_.router.wall_us();
         return context_.save();
     }
 
@@ -178,12 +204,9 @@ class WebhookJob final : public Job {
         if (!events_.contains(key)) co_return;
         std::list<Event>& events = events_.at(key);
         co_await context_.lease.wait_until_held();
-        OutsideCall call{{.method = "POST",
-                          .url = context_.definition["url"].asString(),
-                          .headers = headers_,
-                          .timeout_ms = kDeliveryTimeoutMs},
+        OutsideCall call{{.method = "POST", .url = target_.url, .headers = headers_, .timeout_ms = kDeliveryTimeoutMs},
                          events.front().body,
-                         context_.definition["ca"].asString()};
+                         target_.ca};
         const ServiceResponse response = co_await site_.send(std::move(call));
         if (response.code == 0) throw Outage("the webhook is not responding: " + response.error);
         if (response.code / 100 != 2) {
@@ -195,6 +218,7 @@ class WebhookJob final : public Job {
             throw std::runtime_error(why);
         }
         if (!events.front().row.empty()) {
+            SANDSTORE_CHECK(stored_ > 0 && events.front().row.starts_with(aside_rows()), "row ", events.front().row);
             co_await site_.rows.remove(events.front().row);
             --stored_;
         }
@@ -223,6 +247,9 @@ class WebhookJob final : public Job {
 
     const JobContext context_;
     Site& site_;
+    const WebhookTarget target_;
+    WebhookProgress progress_;
+    EventMatcher matcher_;
     ServiceHeaders headers_;
     std::map<std::string, std::list<Event>> events_;  // By BUCKET/KEY.
     size_t held_ = 0;
