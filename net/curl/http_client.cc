@@ -36,6 +36,7 @@ struct Transfer {
     std::string response_body;
     uint64_t response_bytes_max = 0;
     bool too_large = false;
+    bool has_all_cas = true;
     char error[CURL_ERROR_SIZE] = "";
     std::unique_ptr<curl_slist, ListFree> headers;
     std::unique_ptr<CURL, EasyFree> easy;  // Ends first: it points to the rest.
@@ -119,6 +120,7 @@ void set_https(CURL* easy, const HttpClientOptions& options) {
         curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
     } else if (const std::string system = system_ca_file(); !system.empty()) {
         curl_easy_setopt(easy, CURLOPT_CAINFO, system.c_str());
+        curl_easy_setopt(easy, CURLOPT_CAPATH, nullptr);  // With it, each connection would parse the file again.
     }
     if (options.certificate_file.empty()) return;
     set_pem_file(easy, CURLOPT_SSLCERT, CURLOPT_SSLCERT_BLOB, options.certificate_file);
@@ -145,6 +147,7 @@ std::unique_ptr<Transfer> make_transfer(const Message& message, const HttpClient
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer.get());
     set_limits(easy, request.timeout_ms());
     set_https(easy, options);
+    transfer->has_all_cas = !options.authority_file.empty();
     set_method(easy, request, *transfer);
     if (!request.content_type().empty()) {
         const std::string header = str_cat("Content-Type: ", request.content_type());
@@ -258,10 +261,20 @@ class HttpClient::Engine {
             CURL* easy = done->easy_handle;
             curl_multi_remove_handle(multi_.get(), easy);
             const auto found = transfers_.find(easy);
+            if (result == CURLE_PEER_FAILED_VERIFICATION && retry_with_all_cas(*found->second)) continue;
             const std::unique_ptr<Transfer> transfer = std::move(found->second);
             transfers_.erase(found);
             answer(*transfer, result);
         }
+    }
+
+    // The CA may be only in the system's directory, or newer than libcurl's cache. Nothing was sent yet.
+    bool retry_with_all_cas(Transfer& transfer) {
+        if (std::exchange(transfer.has_all_cas, true)) return false;
+        const std::string directory = system_ca_directory();
+        if (!directory.empty()) curl_easy_setopt(transfer.easy.get(), CURLOPT_CAPATH, directory.c_str());
+        curl_easy_setopt(transfer.easy.get(), CURLOPT_CA_CACHE_TIMEOUT, 0L);
+        return curl_multi_add_handle(multi_.get(), transfer.easy.get()) == CURLM_OK;
     }
 
     void answer(Transfer& transfer, CURLcode result) {

@@ -6,7 +6,9 @@
 #include <cctype>
 #include <chrono>
 #include <cstdlib>
+#include <filesystem>
 #include <stdexcept>
+#include <utility>
 
 #include "net/curl/trust_store.h"
 #include "runtime/input_text.h"
@@ -22,6 +24,7 @@ constexpr long kConnectionLifetimeS = 300;  // A busy connection would otherwise
 constexpr long kServiceBufferBytes = 512 << 10;
 constexpr int kCancelPollMs = 100;
 constexpr size_t kResponseHeaderBytesMax = 256 << 10;
+constexpr size_t kRememberedOriginsMax = 1024;
 
 bool is_loopback_url(std::string_view url) {
     url.remove_prefix(std::min(url.size(), url.find("//") + 2));
@@ -182,6 +185,9 @@ class ServiceExchange {
         const std::string_view line(data, bytes);
         if (line.starts_with("HTTP/")) {
             self.response_.headers.clear();  // Those of a proxy's tunnel, or of a 100 Continue.
+            // After a server's failure, a new connection may reach another server of that name.
+            if (line.substr(line.find(' ') + 1).starts_with('5'))
+                curl_easy_setopt(self.easy_, CURLOPT_FORBID_REUSE, 1L);
         } else if (const size_t colon = line.find(':'); colon != std::string_view::npos) {
             std::string name(line.substr(0, colon));
             for (char& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
@@ -200,18 +206,21 @@ class ServiceExchange {
     char error_[CURL_ERROR_SIZE] = "";
 };
 
-void set_trusted_cas(CURL* easy, std::string* ca_text) {
+// Parsing the system's bundle takes up to 100 ms. libcurl keeps the result, but only if the bundle is its sole source of
+// CAs. So a request trusts either the bundle, or `ca_text` and the directory, of which it reads only what it needs.
+void set_trusted_cas(CURL* easy, bool uses_bundle, std::string* ca_text) {
     const std::string file = system_ca_file();
     const std::string directory = system_ca_directory();
+    const auto set = [easy](CURLoption option, const std::string& path) {
+        curl_easy_setopt(easy, option, path.empty() ? nullptr : path.c_str());
+    };
     curl_easy_setopt(easy, CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
-    for (const CURLoption option : {CURLOPT_CAINFO, CURLOPT_PROXY_CAINFO})
-        curl_easy_setopt(easy, option, file.empty() ? nullptr : file.c_str());
-    for (const CURLoption option : {CURLOPT_CAPATH, CURLOPT_PROXY_CAPATH})
-        curl_easy_setopt(easy, option, directory.empty() ? nullptr : directory.c_str());
-    if (ca_text->empty()) return;
-    curl_blob blob{ca_text->data(), ca_text->size(), CURL_BLOB_NOCOPY};  // It takes the place of the file.
-    for (const CURLoption option : {CURLOPT_CAINFO_BLOB, CURLOPT_PROXY_CAINFO_BLOB})
-        curl_easy_setopt(easy, option, &blob);
+    set(CURLOPT_CAINFO, uses_bundle ? file : "");
+    set(CURLOPT_CAPATH, uses_bundle ? "" : directory);
+    set(CURLOPT_PROXY_CAINFO, file);
+    set(CURLOPT_PROXY_CAPATH, directory);
+    curl_blob blob{ca_text->data(), ca_text->size(), CURL_BLOB_NOCOPY};
+    if (!uses_bundle && !ca_text->empty()) curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
 }
 
 }  // namespace
@@ -220,6 +229,7 @@ struct ServiceClient::Session {
     std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi{curl_multi_init(),
                                                         curl_multi_cleanup};  // Owns the connections.
     std::unique_ptr<CURL, void (*)(CURL*)> easy{curl_easy_init(), curl_easy_cleanup};
+    std::filesystem::file_time_type bundle_time;  // Of the system's CAs, which `multi` caches.
 };
 
 ServiceClient::ServiceClient(const std::string& ca_file) {
@@ -230,25 +240,49 @@ ServiceClient::ServiceClient(const std::string& ca_file) {
     if (ca_text_.find("CERTIFICATE-----") == std::string::npos)
         throw std::runtime_error(str_cat(
             ca_file, " is not a readable PEM certificate file: ", error.empty() ? "no certificate found" : error));
-    // Each connection parses a whole bundle, but reads from a directory only what it needs.
-    if (system_ca_directory().empty() || std::getenv("SSL_CERT_FILE") != nullptr)
-        str_append(&ca_text_, "\n", read_pem_file(system_ca_file(), &error).value_or(""));
+    proxy_ca_text_ = str_cat(ca_text_, "\n", read_pem_file(system_ca_file(), &error).value_or(""));
 }
 
 ServiceClient::~ServiceClient() = default;
 
+// Nothing is sent to a server that is not trusted, so the second attempt repeats no request.
 ServiceResponse ServiceClient::send(const ServiceRequest& request) {
+    if (!request.url.starts_with("https:") || !request.only_ca.empty() || system_ca_file().empty())
+        return attempt(request, false);
+    if (ca_text_.empty() && system_ca_directory().empty()) return attempt(request, true);
+    const std::string origin = request.url.substr(0, request.url.find_first_of("/?", request.url.find("//") + 2));
+    std::unique_lock lock(mutex_);
+    const auto known = uses_bundle_.find(origin);
+    const bool uses_bundle =
+        known == uses_bundle_.end() ? ca_text_.empty() && std::getenv("SSL_CERT_FILE") != nullptr : known->second;
+    lock.unlock();
+    ServiceResponse first = attempt(request, uses_bundle);
+    if (first.failure != Failure::kUntrusted) return first;
+    ServiceResponse second = attempt(request, !uses_bundle);
+    if (second.failure == Failure::kUntrusted) return first;
+    lock.lock();
+    if (uses_bundle_.size() == kRememberedOriginsMax) uses_bundle_.clear();
+    uses_bundle_[origin] = !uses_bundle;
+    return second;
+}
+
+ServiceResponse ServiceClient::attempt(const ServiceRequest& request, bool uses_bundle) {
     std::unique_lock lock(mutex_);
     if (idle_.empty()) idle_.push_back(std::make_unique<Session>());
     std::unique_ptr<Session> session = std::move(idle_.back());
     idle_.pop_back();
     lock.unlock();
+    if (uses_bundle) {
+        std::error_code ignored;
+        const auto time = std::filesystem::last_write_time(system_ca_file(), ignored);
+        if (std::exchange(session->bundle_time, time) != time) session->multi.reset(curl_multi_init());
+    }
     if (!session->multi || !session->easy) return {0, Failure::kUnreachable, "cannot initialize libcurl"};
-    set_trusted_cas(session->easy.get(), &ca_text_);
+    set_trusted_cas(session->easy.get(), uses_bundle, &ca_text_);
+    curl_blob proxy_cas{proxy_ca_text_.data(), proxy_ca_text_.size(), CURL_BLOB_NOCOPY};
+    if (!proxy_ca_text_.empty()) curl_easy_setopt(session->easy.get(), CURLOPT_PROXY_CAINFO_BLOB, &proxy_cas);
     ServiceResponse response = ServiceExchange(request, session->easy.get()).run(session->multi.get());
     curl_easy_reset(session->easy.get());
-    // After a server's failure, a new connection may reach another server of that name.
-    if (response.code == 0 || response.code >= 500) return response;
     lock.lock();
     idle_.push_back(std::move(session));
     return response;

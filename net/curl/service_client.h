@@ -55,8 +55,13 @@ class ServiceClient {
  private:
     struct Session;
 
+    ServiceResponse attempt(const ServiceRequest& request, bool uses_bundle);
+
     std::string ca_text_;
-    std::mutex mutex_;
+    std::string proxy_ca_text_;  // The same, followed by the system's bundle.
+
+    std::mutex mutex_;                            // For all below.
+    std::map<std::string, bool> uses_bundle_;     // By origin, where the first choice of CAs was wrong.
     std::vector<std::unique_ptr<Session>> idle_;  // At most one for each thread that has sent concurrently.
 };
 

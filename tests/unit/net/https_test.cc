@@ -1,5 +1,6 @@
 // HttpClient over TLS: whom it believes, and what it shows.
 #include <gtest/gtest.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <signal.h>
@@ -10,8 +11,10 @@
 #include <thread>
 
 #include "net/curl/http_client.h"
+#include "net/curl/service_client.h"
 #include "net/listener.h"
 #include "net/tls/openssl_objects.h"
+#include "runtime/input_text.h"
 #include "runtime/message_of.h"
 #include "services/crypto/certificates.h"
 #include "tests/unit/net/net_kit.h"
@@ -130,6 +133,61 @@ TEST_F(Https, believes_what_its_authority_signed_and_nothing_else) {
     EXPECT_EQ(ask(server, {.authority_file = path("ca.crt")}), "hello");
     EXPECT_NE(ask(server, {.authority_file = path("other-ca.crt")}).find("SSL certificate problem"), std::string::npos);
     EXPECT_NE(ask(server, {}).find("SSL certificate problem"), std::string::npos) << "the machine does not know it";
+}
+
+// The system's bundle has another CA, and its directory is empty. The server closes each connection.
+class SystemCas : public Https {
+ protected:
+    SystemCas() {
+        std::filesystem::create_directory(path("hashed"));
+        std::string error;
+        EXPECT_EQ(write_certificate(path("unrelated"), make_authority("Other", {time(nullptr), 1}, &error).value()),
+                  "");
+        set_bundle("unrelated.crt", 0);
+        setenv("SSL_CERT_FILE", path("bundle").c_str(), 1);
+        setenv("SSL_CERT_DIR", path("hashed").c_str(), 1);
+    }
+    ~SystemCas() override {
+        for (const char* name : {"SSL_CERT_FILE", "SSL_CERT_DIR"}) unsetenv(name);
+    }
+
+    void set_bundle(const std::string& name, int changed_s) const {
+        std::filesystem::copy_file(path(name), path("bundle"), std::filesystem::copy_options::overwrite_existing);
+        std::filesystem::last_write_time(path("bundle"), start_ + std::chrono::seconds(changed_s));
+    }
+
+ private:
+    const std::filesystem::file_time_type start_ = std::filesystem::file_time_type::clock::now();
+};
+
+TEST_F(SystemCas, the_bundle_is_parsed_again_only_when_its_time_changes) {
+    const SecureServer server("127.0.0.1", path("server")), expired("127.0.0.1", path("old"));
+    ServiceClient client;
+    set_bundle("ca.crt", 1);
+    EXPECT_EQ(client.send({.url = server.url()}).body, "hello");
+    set_bundle("unrelated.crt", 1);
+    EXPECT_EQ(client.send({.url = expired.url()}).failure, ServiceResponse::Failure::kUntrusted);
+    const SecureServer second("127.0.0.1", path("server")), third("127.0.0.1", path("server"));  // No TLS resumption.
+    EXPECT_EQ(client.send({.url = second.url()}).body, "hello");
+    std::string error;
+    const std::string unrelated = read_pem_file(path("unrelated.crt"), &error).value();
+    EXPECT_EQ(client.send({.url = second.url(), .only_ca = unrelated}).failure, ServiceResponse::Failure::kUntrusted);
+    set_bundle("unrelated.crt", 2);
+    EXPECT_EQ(client.send({.url = third.url()}).failure, ServiceResponse::Failure::kUntrusted);
+}
+
+TEST_F(SystemCas, a_ca_is_trusted_in_any_one_source) {
+    const SecureServer server("127.0.0.1", path("server"));
+    EXPECT_EQ(ServiceClient(path("ca.crt")).send({.url = server.url()}).body, "hello");
+    set_bundle("ca.crt", 1);
+    EXPECT_EQ(ServiceClient(path("unrelated.crt")).send({.url = server.url()}).body, "hello");
+    EXPECT_EQ(ask(server, {}), "hello");
+    set_bundle("unrelated.crt", 2);
+    const std::unique_ptr<BIO, OpensslFree<BIO_free>> file(BIO_new_file(path("ca.crt").c_str(), "r"));
+    const std::unique_ptr<X509, OpensslFree<X509_free>> ca(PEM_read_bio_X509(file.get(), nullptr, nullptr, nullptr));
+    std::filesystem::copy_file(path("ca.crt"), path(str_format("hashed/%08lx.0", X509_subject_name_hash(ca.get()))));
+    EXPECT_EQ(ServiceClient().send({.url = server.url()}).body, "hello");
+    EXPECT_EQ(ask(server, {}), "hello");
 }
 
 TEST_F(Https, wants_a_certificate_for_the_address_that_it_calls) {
