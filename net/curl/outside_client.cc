@@ -55,7 +55,12 @@ Task<ServiceResponse> OutsideClient::send(OutsideCall call) {
 
 void OutsideClient::run(Job* job) {
     OutsideCall& call = job->call;
-    if (call.sign) call.sign(&call);
+    try {
+        if (call.sign) call.sign(&call);
+    } catch (const std::exception& error) {
+        job->response = {0, ServiceResponse::Failure::kInvalidRequest, error.what()};
+        return;
+    }
     call.request.body = call.body;
     call.request.only_ca = call.ca;
     call.request.is_cancelled = [job] { return job->is_cancelled.load(); };

@@ -48,7 +48,6 @@ class ConsoleApi {
     const Options options;
     std::map<std::string, size_t> in_flight;  // Requests by user, or by address without one.
     uint64_t requests = 0;
-    Errands errands;  // Cleanup that outlives its request.
 
  private:
     static Task<> dispatch(Call& call);

@@ -4,50 +4,17 @@
 // between are moved by inode, in the node's own name.
 #include <algorithm>
 
-#include "actors/fs/limits.h"
 #include "net/http/http_words.h"
 #include "services/console/conditions.h"
 #include "services/console/file_privileges.h"
 #include "services/console/handlers.h"
+#include "services/objects/file_version.h"
 #include "services/s3/protocol/byte_range.h"
 
 namespace sandstore::console {
 namespace {
 
-constexpr uint64_t kRenewEveryUs = kLeaseUs / 4;
 constexpr uint64_t kRecheckEveryUs = 1'000'000;  // File modes, during a download. Identities are checked at each piece.
-
-Task<> end_file_lease(cluster::Router& router, uint64_t id) {
-    Message request;
-    request->mutable_mutation()->mutable_end_lease()->set_lease_id(id);
-    co_await router.ask_group(pb::Group::default_instance(), std::move(request));
-}
-
-// A lease that is lost all the same makes the next read or the publication fail.
-Task<> keep_renewing(cluster::Router& router, uint64_t id) {
-    while (true) {
-        co_await router.world().sleep(kRenewEveryUs);
-        Message request;
-        request->mutable_mutation()->mutable_lease_file()->set_lease_id(id);
-        co_await router.ask_group(pb::Group::default_instance(), std::move(request));
-    }
-}
-
-// Keeps a lease alive however slow the client is, and ends it on destruction, which discards an unpublished upload.
-class HeldLease {
- public:
-    HeldLease(Call& call, uint64_t id) : call_(call), id_(id), renewing_(keep_renewing(call.router, id)) {}
-    HeldLease(const HeldLease&) = delete;
-    ~HeldLease() {
-        if (id_ != 0) call_.api.errands.add(end_file_lease(call_.router, id_));
-    }
-    void note_published() { id_ = 0; }
-
- private:
-    Call& call_;
-    uint64_t id_;
-    const Task<> renewing_;
-};
 
 Task<Message> ask_lease(Call& call, const std::string& path, bool is_upload) {
     Message request;
@@ -72,7 +39,7 @@ std::string file_etag(const pb::Attributes& attributes, uint64_t content) {
 struct OpenFile {
     pb::Attributes attributes;
     uint64_t content = 0;
-    std::optional<HeldLease> lease;
+    std::optional<s3::FileLease> lease;
 };
 
 // Without a lease, for example on a full disk, the download fails only if the file is replaced during it.
@@ -81,7 +48,8 @@ Task<> try_to_lease(Call& call, const std::string& path, OpenFile* file) {
         const Message reply = co_await ask_lease(call, path, false);
         file->attributes = reply->mutation_result().attributes();
         file->content = reply->mutation_result().content();
-        if (const uint64_t id = reply->mutation_result().lease_id(); id != 0) file->lease.emplace(call, id);
+        if (const uint64_t id = reply->mutation_result().lease_id(); id != 0)
+            file->lease.emplace(call.api.gateway.store(), id);
     } catch (const cluster::Error& error) {
         if (error.code.http < 500 && error.code.name != "EBUSY") throw;
     }
@@ -319,7 +287,7 @@ Task<> upload_file(Call& call) {
     if (call.flag("parents")) co_await make_parents(call, path);
     const Message leased = co_await ask_lease(call, path, true);
     const uint64_t lease_id = leased->mutation_result().lease_id();
-    HeldLease lease(call, lease_id);
+    s3::FileLease lease(call.api.gateway.store(), lease_id);  // Its end discards an unpublished upload.
     if (is_exclusive) co_await demand_absent(call, path);
     co_await store_body(call, leased->mutation_result().attributes().inode());
     std::optional<pb::FileCondition> condition;

@@ -11,20 +11,27 @@ namespace sandstore::s3 {
 
 inline constexpr ErrorCode kObjectChanged{503, "ObjectChanged"};
 
-// Renews a lease from DirectoryStore::lease(), and ends it on destruction. The store must outlive it.
+// Renews the lease of a file that is read or uploaded, and ends it on destruction. The store must outlive it.
 class FileLease {
  public:
     FileLease(ObjectStore& store, uint64_t id) : store_(store), id_(id), renewing_(keep_renewing()) {}
     FileLease(const FileLease&) = delete;
     FileLease& operator=(const FileLease&) = delete;
-    ~FileLease() { store_.directories().end_lease_later(id_); }
+    ~FileLease() {
+        if (id_ != 0) store_.directories().end_lease_later(id_);
+    }
+
+    void note_published() {
+        renewing_.reset();
+        id_ = 0;
+    }  // That has ended the lease.
 
  private:
     Task<> keep_renewing();
 
     ObjectStore& store_;
-    const uint64_t id_;
-    Task<> renewing_;
+    uint64_t id_;
+    std::optional<Task<>> renewing_;
 };
 
 class FileVersion {

@@ -71,7 +71,7 @@ Task<> MetadataCache::fetch(std::string name, Json::Value provider, std::shared_
     while (true) {
         std::string failure;
         try {
-            entry->metadata = co_await fetch_metadata(loop_, provider);
+            entry->metadata = co_await fetch_metadata(outside_, provider);
             entry->fresh_until_us = dispatcher_.now_us() + kMetadataFreshUs;
         } catch (const std::runtime_error& error) {
             failure = error.what();

@@ -27,9 +27,9 @@ class MetadataCache {
         std::vector<std::function<void(bool)>> waiters;
     };
 
-    // All three must outlive this.
-    MetadataCache(event_base* loop, Dispatcher& dispatcher, DirectoryCache& identities)
-        : loop_(loop), dispatcher_(dispatcher), identities_(identities) {}
+    // All four must outlive this.
+    MetadataCache(event_base* loop, OutsideClient& outside, Dispatcher& dispatcher, DirectoryCache& identities)
+        : loop_(loop), outside_(outside), dispatcher_(dispatcher), identities_(identities) {}
 
     // `provider` has the current fields of the record `name`. `token` may be null, or needs a key that verifies it.
     Task<std::shared_ptr<const Entry>> get(std::string name, Json::Value provider, const Jwt* token);
@@ -40,6 +40,7 @@ class MetadataCache {
     void report(const std::string& name, bool is_failing);
 
     event_base* const loop_;
+    OutsideClient& outside_;
     Dispatcher& dispatcher_;
     DirectoryCache& identities_;
     std::map<std::string, std::shared_ptr<Entry>> entries_;

@@ -1,12 +1,11 @@
-// The HTTP requests to an OpenID Connect provider. Each call runs on a thread of its own, so callers bound their
-// number. Destroying a task waits for its thread, which takes up to 100 ms.
+// The HTTP requests to an OpenID Connect provider. Callers bound their number.
 #pragma once
 
 #include <json/value.h>
 
 #include <string>
 
-#include "net/event_handle.h"
+#include "net/curl/outside_client.h"
 #include "runtime/task.h"
 #include "services/access/identity_providers.h"
 #include "services/oidc/jwt.h"
@@ -22,10 +21,10 @@ struct ProviderMetadata {
 };
 
 // `provider` has the fields of its record. Both throw std::runtime_error with the cause.
-Task<ProviderMetadata> fetch_metadata(event_base* loop, Json::Value provider);
+Task<ProviderMetadata> fetch_metadata(OutsideClient& outside, Json::Value provider);
 // Returns the ID token for an authorization code. `secret` is empty for a public client.
-Task<std::string> redeem_code(event_base* loop, Json::Value provider, ProviderMetadata metadata, std::string secret,
-                              LoginAttempt attempt, std::string code);
+Task<std::string> redeem_code(OutsideClient& outside, Json::Value provider, ProviderMetadata metadata,
+                              std::string secret, LoginAttempt attempt, std::string code);
 
 // Returns the provider's login page for this attempt.
 std::string login_url(const Json::Value& provider, const ProviderMetadata& metadata, const LoginAttempt& attempt);

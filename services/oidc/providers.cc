@@ -82,10 +82,10 @@ std::string apply_rules(const Directory& directory, const Json::Value& provider,
 class Providers final : public IdentityProviders {
  public:
     Providers(event_base* loop, Gatekeeper& keeper)
-        : loop_(loop),
+        : outside_(loop),
           keeper_(keeper),
           directory_(keeper.cache().directory()),
-          metadata_(loop, keeper.dispatcher(), keeper.cache()) {}
+          metadata_(loop, outside_, keeper.dispatcher(), keeper.cache()) {}
 
     Task<WebIdentity> verify(std::string text) override {
         std::string error;
@@ -264,7 +264,7 @@ class Providers final : public IdentityProviders {
             keeper_.options().key.open_secret(attempt.provider, "", service.record.sealed).value_or("");
         std::string text, error;
         try {
-            text = co_await redeem_code(loop_, provider, service.metadata, secret, attempt, code);
+            text = co_await redeem_code(outside_, provider, service.metadata, secret, attempt, code);
         } catch (const std::runtime_error& failure) {
             co_return refused(pb::STATUS_EPERM, str_cat("the provider did not confirm the login: ", failure.what()));
         }
@@ -275,7 +275,7 @@ class Providers final : public IdentityProviders {
         co_return co_await verify_at(attempt.provider, *token);
     }
 
-    event_base* const loop_;
+    OutsideClient outside_;  // Its own threads, so that slow webhooks cannot delay a login.
     Gatekeeper& keeper_;
     const Directory& directory_;
     MetadataCache metadata_;
