@@ -6,7 +6,7 @@
 #include <cstdio>
 
 #include "apps/common/files.h"
-#include "apps/s3/retry.h"
+#include "apps/operator/http_request.h"
 #include "apps/terminal/units.h"
 #include "net/http/http_words.h"
 #include "runtime/one_line.h"
@@ -20,7 +20,6 @@ DEFINE_string(retry_for, "15m", "how long to repeat a failing request once the S
 namespace sandstore::s3 {
 namespace {
 
-constexpr int kDetoursMax = 5;  // Redirects and changes of region in a row.
 constexpr int kSilentFailuresMax = 7;
 constexpr uint64_t kRetryForMaxS = 86'400;
 
@@ -43,11 +42,10 @@ std::string why_of(const Reply& reply) {
 Request request_on(const BucketRoute& route, const std::string& bucket, const std::string& key, const Ask& ask) {
     Request request;
     request.method = ask.method;
-    request.path = route.has_bucket_in_host ? "/" : str_cat("/", url_encode(bucket), key.empty() ? "" : "/");
-    request.path += url_encode(key, true);
+    request.path = route.path_of(bucket, key);
     request.query = ask.query;
     request.headers = ask.headers;
-    request.headers["host"] = route.server.authority;
+    request.headers["host"] = route.host();
     return request;
 }
 
@@ -67,7 +65,6 @@ Endpoint::Endpoint(Options options)
     if (!server || server->target != "/" || url().ends_with('/')) {
         throw std::invalid_argument("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT]");
     }
-    server_ = *server;
 }
 
 Endpoint::~Endpoint() = default;
@@ -80,7 +77,7 @@ AwsKeys Endpoint::current_keys() const {
 BucketRoute Endpoint::route_of(const std::string& bucket) const {
     const std::lock_guard lock(mutex_);
     const auto found = routes_.find(bucket);
-    return found == routes_.end() ? BucketRoute{server_, options_.who.region} : found->second;
+    return found == routes_.end() ? BucketRoute{url(), options_.who.region} : found->second;
 }
 
 // Sets `keys` to those that it has signed with.
@@ -91,7 +88,7 @@ Reply Endpoint::attempt(Request request, std::string_view body, const BucketRout
         return {0, {}, why.what()};  // Their source can have an outage too.
     }
     if (!keys->session_token.empty()) request.headers["x-amz-security-token"] = keys->session_token;
-    const std::string origin = route.server.origin();
+    const std::string& origin = route.origin;
     const std::string target = sign(&request, body, {keys->access_key, keys->secret, route.region}, wall_us());
     if (keys->access_key.empty()) request.headers.erase("authorization");
     // These operations may send their 200 before they know how they end.
@@ -120,8 +117,7 @@ bool Endpoint::wait_after(const Reply& failure, Retries* retries) {
     if (retries->failures() == kSilentFailuresMax && !has_reported_outage_.exchange(true))
         std::fprintf(stderr, "sandstore: %s; retrying for up to %s\n", one_line(why_of(failure)).c_str(),
                      FLAGS_retry_for.c_str());
-    const uint64_t asked_s = whole_number(value_in(failure.headers, "retry-after")).value_or(0);
-    return retries->wait(std::chrono::seconds(std::min(asked_s, kRetryForMaxS)), interrupted);
+    return retries->wait(std::chrono::seconds(retry_after_s(failure)), interrupted);
 }
 
 Reply Endpoint::call(const std::string& bucket, const std::string& key, const Ask& ask) {
@@ -151,7 +147,7 @@ Reply Endpoint::call(const std::string& bucket, const std::string& key, const As
         } else if (options_.credentials && may_blame_keys(reply) && !std::exchange(has_renewed, true)) {
             options_.credentials->discard(keys);
         } else if (wait_after(reply, &retries)) {
-            route = {server_, route.region};  // The redirect may have been temporary.
+            route = {url(), route.region};  // The redirect may have been temporary.
             detours = 1;
             has_renewed = false;
         } else {
@@ -166,7 +162,7 @@ std::string Endpoint::presigned(const std::string& bucket, const std::string& ke
     const AwsKeys keys = current_keys();
     Request request = request_on(route, bucket, key, ask);
     if (!keys.session_token.empty()) request.query["X-Amz-Security-Token"] = keys.session_token;
-    return route.server.origin() + presign(request, expires_s, {keys.access_key, keys.secret, route.region}, wall_us());
+    return route.origin + presign(request, expires_s, {keys.access_key, keys.secret, route.region}, wall_us());
 }
 
 }  // namespace sandstore::s3

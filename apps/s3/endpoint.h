@@ -10,9 +10,9 @@
 #include <stdexcept>
 
 #include "apps/s3/aws_credentials.h"
-#include "apps/s3/bucket_route.h"
 #include "net/curl/retry_policy.h"
 #include "net/curl/service_client.h"
+#include "services/s3/protocol/bucket_route.h"
 #include "services/s3/protocol/signature.h"
 #include "services/s3/protocol/xml.h"
 
@@ -31,14 +31,6 @@ struct Ask {
     Fields headers = {};
     std::string_view body = {};
     std::function<void()> before_attempt = {};  // May throw, to stop a request that has become unsafe or useless.
-};
-
-struct Reply {
-    int code = 0;    // 0: there was none, and the body says why.
-    Fields headers;  // Names in lower case.
-    std::string body;
-
-    Element xml(std::string_view root) const { return Element::parse(body, root); }
 };
 
 bool is_from_sandstore(const Fields& response_headers);
@@ -68,7 +60,6 @@ class Endpoint {
     bool wait_after(const Reply& failure, Retries* retries);
 
     Options options_;
-    HttpUrl server_;
     ServiceClient client_;
     RetryPolicy policy_;
     std::atomic<bool> has_reported_outage_ = false;

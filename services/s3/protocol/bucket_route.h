@@ -4,18 +4,20 @@
 #include <optional>
 #include <string>
 
-#include "apps/operator/http_request.h"
+#include "services/s3/protocol/reply.h"
 
 namespace sandstore::s3 {
 
-struct Reply;
+inline constexpr int kDetoursMax = 5;  // Redirects and changes of region in a row.
 
 struct BucketRoute {
     // Returns the route that a refusal of a request for `path` recommends, or nothing if it names no other. A route
     // never changes from HTTPS to HTTP.
     std::optional<BucketRoute> after(const Reply& refusal, const std::string& bucket, const std::string& path) const;
+    std::string host() const { return origin.substr(origin.find("//") + 2); }      // For the Host header.
+    std::string path_of(const std::string& bucket, const std::string& key) const;  // The key may be empty.
 
-    HttpUrl server;
+    std::string origin;  // http[s]://HOST[:PORT]
     std::string region;
     bool has_bucket_in_host = false;
 };

@@ -1,4 +1,4 @@
-#include "apps/s3/retry.h"
+#include "services/s3/protocol/reply.h"
 
 #include "services/objects/errors.h"
 #include "services/s3/protocol/words.h"
@@ -10,6 +10,7 @@ constexpr int kRequestTimedOut = 408;
 constexpr int kTooManyRequests = 429;
 constexpr int kBadGateway = 502;
 constexpr int kGatewayTimeout = 504;
+constexpr uint64_t kRetryAfterMaxS = 60;
 
 }  // namespace
 
@@ -49,6 +50,10 @@ bool may_blame_keys(const Reply& reply) {
     return reply.body.empty() ||
            is_among("ExpiredToken InvalidAccessKeyId InvalidToken InvalidTokenId TokenRefreshRequired",
                     error_in(reply)["Code"].text);
+}
+
+uint64_t retry_after_s(const Reply& reply) {
+    return std::min(whole_number(value_in(reply.headers, "retry-after")).value_or(0), kRetryAfterMaxS);
 }
 
 }  // namespace sandstore::s3

@@ -1,6 +1,6 @@
-#include "apps/s3/bucket_route.h"
+#include "services/s3/protocol/bucket_route.h"
 
-#include "apps/s3/retry.h"
+#include "runtime/text.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -25,27 +25,31 @@ std::optional<BucketRoute> BucketRoute::after(const Reply& refusal, const std::s
     const Element error = error_in(refusal);
     BucketRoute next = *this;
     if (std::string named = region_named_by(refusal, error); !named.empty()) next.region = std::move(named);
-    const char* scheme = server.is_secure ? "https://" : "http://";
+    const char* scheme = origin.starts_with("https:") ? "https://" : "http://";
     std::string url(is_redirect ? value_in(refusal.headers, "location") : "");
     const bool has_location = !url.empty();
-    const bool is_aws = server.authority == "s3.amazonaws.com" ||
-                        server.authority == str_cat("s3.", region, ".amazonaws.com") ||
-                        (is_redirect && server.authority.ends_with(".amazonaws.com"));
+    const bool is_aws = host() == "s3.amazonaws.com" || host() == str_cat("s3.", region, ".amazonaws.com") ||
+                        (is_redirect && host().ends_with(".amazonaws.com"));
     if (!has_location && is_aws && !region_named_by(refusal, error).empty() && (is_redirect || next.region != region)) {
         url = str_cat(scheme, "s3.", next.region, ".amazonaws.com");  // The response to a HEAD request names no host.
-    } else if (const std::string& host = error["Endpoint"].text; !has_location && is_redirect && !host.empty()) {
-        url = scheme + host;
+    } else if (const std::string& named = error["Endpoint"].text; !has_location && is_redirect && !named.empty()) {
+        url = scheme + named;
     }
     if (!url.empty()) {
-        std::string problem;
-        const std::optional<HttpUrl> named = HttpUrl::parse(url.substr(0, url.find('?')), &problem);
-        if (!named || (server.is_secure && !named->is_secure)) return std::nullopt;
-        next.server = *named;
-        if (!has_location || named->target != path)
-            next.has_bucket_in_host = named->authority.starts_with(bucket + ".");
+        url = url.substr(0, url.find('?'));
+        if (!url.starts_with(scheme) && !url.starts_with("https://")) return std::nullopt;
+        next.origin = url.substr(0, url.find('/', url.find("//") + 2));
+        if (next.host().empty() || next.host().find_first_of("@# ") != std::string::npos) return std::nullopt;
+        if (url == next.origin) url += "/";
+        if (!has_location || url != next.origin + path) next.has_bucket_in_host = next.host().starts_with(bucket + ".");
     }
-    if (next.region == region && next.server.origin() == server.origin()) return std::nullopt;
+    if (next.region == region && next.origin == origin) return std::nullopt;
     return next;
+}
+
+std::string BucketRoute::path_of(const std::string& bucket, const std::string& key) const {
+    return (has_bucket_in_host ? "/" : str_cat("/", url_encode(bucket), key.empty() ? "" : "/")) +
+           url_encode(key, true);
 }
 
 }  // namespace sandstore::s3
