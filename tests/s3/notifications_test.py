@@ -53,6 +53,25 @@ class WithUsers(authorization_test.WithUsers):
         self.site.do("events", f"s3://{self.bucket}", self.bucket, "--delete")
         self.site.do("webhook", "rm", self.bucket)
 
+    def test_filters_take_wildcards_and_a_deleted_bucket_sends_its_last_events(self):
+        self.s3.put("brief")
+        self.site.do("events", "s3://brief", self.bucket, "--prefix=*/?/", "--suffix=*.jpg")
+        watched = listen(self.site.s3, "brief", prefix="*/?/", suffix="*.jpg")
+        keys = "in/ab/c.jpg", "in/a/c.jpg.txt", "in/deep/ä/c.jpg"
+        for key in keys:
+            self.s3.put(f"brief/{key}")
+        self.assertEqual(next(watched)["s3"]["object"]["key"], keys[-1])
+        self.hook.status = lambda _: 503
+        self.s3.ok("DELETE", f"brief/{keys[-1]}")
+        self.expect("409 BucketNotEmpty", self.s3.ask("DELETE", "brief"))
+        for key in keys[:-1]:
+            self.s3.ok("DELETE", f"brief/{key}")
+        self.hook.status = lambda _: 200
+        self.s3.ok("DELETE", "brief")
+        self.assertEqual(list(self.hook.arrivals), [f"brief/{keys[-1]}"])
+        self.assertEqual(self.hook.history(f"brief/{keys[-1]}", 0), [("Put", 0), ("Delete", 0)])
+        self.assertEqual(self.site.feed(self.bucket, "webhook")["gaps"], 0)
+
     def test_only_administrators_name_targets(self):
         _, owner = self.new_user("owner", statement("Allow", "s3:*", "*"))
         for words in ("webhook", "set", "own", self.hook.url), ("replicate", "status"):
