@@ -18,7 +18,7 @@ class FileJournal {
 
     // ENXIO for a subscription of a directory that is gone or cannot be served.
     Outcome change(const pb::ChangeJournal& request, pb::JournalPage* page);
-    // If there are too many unclosed files to examine, the page counts one for the rest, with their earliest possible time.
+    // Unclosed files that are too many to examine count as one, with their earliest possible time.
     static void read(const Namespace& files, const pb::ReadJournal& query, pb::JournalPage* page);
     // EBUSY if the mutation would remove a guarded directory (actors/directory_bucket/source_guard.h).
     Outcome check_guards(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);
