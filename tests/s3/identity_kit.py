@@ -73,6 +73,7 @@ class ProviderHandler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         provider, (path, _, query) = self.server, self.path.partition("?")
         provider.requests.append(path)
+        provider.authorization = self.headers["Authorization"]
         provider.responds.wait()
         if provider.is_down:
             self.reply(503, {})

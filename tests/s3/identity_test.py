@@ -267,6 +267,14 @@ class Providers(IdentityTest):
         self.assume().get("photos/a")
         self.assertEqual(self.provider.requests, [])
 
+    def test_the_token_file_authenticates_the_node(self):
+        self.begin_with_provider()
+        path = pathlib.Path(self.nodes.folder, "token")
+        path.write_text((token := self.provider.token()) + "\n")
+        self.do("provider", "set", "sso", f"--token-file={path}")
+        self.assume().get("photos/a")
+        self.assertEqual(self.provider.authorization, f"Bearer {token}")
+
     def test_an_outage_of_the_provider_locks_out_nobody_who_has_a_key(self):
         self.begin_with_provider()
         provider, member, cookie = self.provider, self.assume(), self.log_in()
