@@ -1,6 +1,7 @@
 // Delivers the events of all buckets that name one target: at least once, and for each key in order. The events of a
 // key that the target keeps refusing move from the journal to rows of their own, so that the journal can be trimmed.
 #include "runtime/async/job_runner.h"
+#include "runtime/check.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/file_records.h"

@@ -1,5 +1,6 @@
 #include "services/feed/jobs/webhook_target.h"
 
+#include "runtime/check.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/administration.h"
