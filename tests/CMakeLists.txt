@@ -112,6 +112,7 @@ foreach(source ${candidates})
     file(STRINGS ${source} uses REGEX "planted\\(")
     if(uses AND source MATCHES "/services/search/")
         list(APPEND planted_search_units ${unit})
+    elseif(uses AND source MATCHES "/services/feed/jobs/")  # Only sim_replication_test has these.
     elseif(uses OR source MATCHES "/actors/(state|fs|root)/[^/]*$")
         list(APPEND planted_units ${unit})
     endif()
@@ -154,6 +155,14 @@ if(NOT libraries_have_injected_bugs)
         target_sources(sim_search_test PRIVATE ${sources_of_${unit}})
     endforeach()
 endif()
+
+# Replication between two sites, with a failing link and an operator who makes mistakes.
+sandstore_test(sim_replication_test sim/replication sim LINK sandstore_sim sandstore_services_feed_jobs)
+sandstore_hot_objects(hot_objects sandstore_sim)
+file(GLOB planted_sources ${PROJECT_SOURCE_DIR}/services/feed/jobs/*.cc)
+sandstore_unity(sim_replication_test planted_feed_jobs ${planted_sources})
+target_sources(sim_replication_test PRIVATE ${planted_sources} ${hot_objects})
+target_compile_definitions(sim_replication_test PRIVATE SANDSTORE_PLANTED_FAULTS)
 
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
@@ -396,6 +405,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_cloud s3/cloud_test.py)
         sandstore_process_test(s3_notifications s3/notifications_test.py)
         sandstore_process_test(s3_replication s3/replication_test.py)
+        sandstore_process_test(s3_switch s3/switch_test.py)
         sandstore_process_test(s3_offsite s3/offsite_test.py)
         sandstore_process_test(s3_model s3/model_test.py)
         sandstore_process_test(s3_requests s3/requests_test.py)

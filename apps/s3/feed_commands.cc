@@ -22,7 +22,11 @@ DEFINE_string(target_region, "", "region of the target; empty: us-east-1, or the
 DEFINE_string(target_ca, "", "PEM file of the CA that the nodes trust for the target; empty: their system's CAs");
 DEFINE_string(bandwidth, "", "bytes per second to send at most, such as 10MiB; 0: no limit");
 DEFINE_bool(feed_delete, false, "also delete the replicas of objects that are deleted from now on");
-DEFINE_string(feed_wait, "", "with status: wait up to this long, such as 10m, until all changes have arrived");
+DEFINE_string(delete_delay, "", "how long a delete waits after all earlier changes have arrived; a new rule has 10s");
+DEFINE_string(delete_limit, "", "deletes per hour that need no confirmation; 0: derived from the size of the source");
+DEFINE_bool(overwrite_newer, false, "with add or resync: also replace the objects that are newer at the target now");
+DEFINE_string(feed_wait, "",
+              "with status: compare the sites, and wait up to this long, such as 10m, until all has arrived");
 DEFINE_bool(feed_json, false, "print the list as JSON");
 DEFINE_string(event_names, "put,delete", "comma-separated: put, delete, or names such as s3:ObjectCreated:Copy");
 DEFINE_string(event_prefix, "", "only for keys that begin with this");
@@ -33,6 +37,13 @@ namespace sandstore::s3 {
 namespace {
 
 constexpr auto kFeedPoll = std::chrono::milliseconds(200);
+constexpr std::pair<const char*, const char*> kRuleCounts[] = {
+    {"open_files", "open files have writes that have not arrived"},
+    {"pending_deletes", "deletes are pending"},
+    {"held_deletes",
+     "deletes are held as a mass deletion: see `replicate diff`, then run `replicate confirm` or `keep`"},
+    {"extra", "extra objects are only at the target: see `replicate diff`, and `replicate prune`"},
+    {"skipped", "links, special files or invalid names are skipped: see `replicate diff`"}};
 
 Json::Value feed_request(const char* kind, const std::string& action, const Arguments& given) {
     Json::Value request;
@@ -75,6 +86,9 @@ void print_feeds(const Json::Value& feeds, bool are_rules) {
         if (!text("error").empty()) str_append(&notes, text("name"), ": ", text("error"), "\n");
         if (feed["gaps"].asUInt64() != 0)
             str_append(&notes, text("name"), are_rules ? ": scanning for missed changes\n" : ": events were lost\n");
+        for (const auto& [count, meaning] : kRuleCounts) {
+            if (feed[count].asUInt64() != 0) str_append(&notes, text("name"), ": ", text(count), " ", meaning, "\n");
+        }
         for (auto at = feed["failures"].begin(); feed["failures"].size() > 1 && at != feed["failures"].end(); ++at)
             str_append(&notes, "  ", one_line(at.name()), ": ", one_line(at->asString()), "\n");
     }
@@ -111,12 +125,43 @@ void manage_events(Endpoint& endpoint, const Arguments& given) {
     add_event_rule(bucket, {arn, event_names(FLAGS_event_names), FLAGS_event_prefix, FLAGS_event_suffix});
 }
 
+// Only a scan finds what others have changed at the target.
+void request_scans(Endpoint& endpoint, const Json::Value& rules) {
+    for (const Json::Value& rule : rules) {
+        const bool can_verify = rule.isMember("verified_at_ms");  // Release 0.5 cannot.
+        if (can_verify) call_feeds(endpoint, feed_request("replication", "verify", {"", rule["name"].asString()}));
+    }
+}
+
+void show_differences(Endpoint& endpoint, Json::Value request) {
+    std::map<std::string, uint64_t> counts;
+    do {
+        const Json::Value page = call_feeds(endpoint, request);
+        counts["equal"] += page["equal"].asUInt64();
+        for (const Json::Value& entry : page["differences"]) {
+            const std::string kind = entry["kind"].asString(), detail = entry["detail"].asString();
+            const std::string text = one_line(entry["key"].asString() + (detail.empty() ? "" : "  (" + detail + ")"));
+            std::puts((FLAGS_feed_json ? json_line(entry) : str_format("%-11s", kind.c_str()) + text).c_str());
+            ++counts[kind];
+        }
+        request["after"] = page["after"];
+    } while (!request["after"].isNull());
+    std::string summary;
+    for (const auto& [kind, count] : counts) str_append(&summary, summary.empty() ? "" : ", ", count, " ", kind);
+    std::fflush(stdout);
+    if (counts.size() > 1 + counts.count("skipped")) throw std::runtime_error("the sites differ: " + summary);
+    if (!FLAGS_feed_json) std::puts(summary.c_str());
+}
+
 void show_replication(Endpoint& endpoint, const Json::Value& request) {
     const std::optional<uint64_t> wait_us = FLAGS_feed_wait.empty() ? 0 : parse_duration_us(FLAGS_feed_wait);
     if (!wait_us) throw std::invalid_argument("--wait needs a duration such as 10m");
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::microseconds(*wait_us);
+    if (*wait_us != 0) request_scans(endpoint, call_feeds(endpoint, request));
     for (;; std::this_thread::sleep_for(kFeedPoll)) {
         const Json::Value rules = call_feeds(endpoint, request);
+        if (rules.empty() && !FLAGS_feed_wait.empty())
+            throw std::runtime_error(endpoint.url() + " has no replication rule, so nothing is replicated");
         const auto behind =
             std::find_if(rules.begin(), rules.end(), [](const Json::Value& rule) { return !rule["in_sync"].asBool(); });
         const bool is_done = behind == rules.end() || FLAGS_feed_wait.empty();
@@ -133,17 +178,24 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
     const std::string& action = given[0];
     const bool lists = is_among("status ls", action), takes_settings = is_among("add set", action);
     if (lists ? given.size() > 2
-              : given.size() != (action == "add"                                  ? 4U
-                                 : is_among("set pause resume resync rm", action) ? 2U
-                                                                                  : 0U))
+              : given.size() != (action == "add"                                                          ? 4U
+                                 : is_among("set pause resume resync rm diff confirm keep prune", action) ? 2U
+                                                                                                          : 0U))
         throw std::invalid_argument(
-            "expected add NAME SOURCE URL, status [NAME], or set, pause, resume, resync or rm with a NAME");
+            "expected add NAME SOURCE URL, status [NAME], or diff, set, pause, resume, resync, confirm, keep, prune or "
+            "rm with a NAME");
     const bool sets_delete = flag_source("delete") != "default";
-    if ((!takes_settings && (sets_delete || flag_source("bandwidth") == "command line")) ||
-        (!lists && !FLAGS_feed_wait.empty()))
-        throw std::invalid_argument("--delete and --bandwidth are for add and set, and --wait is for status");
+    const bool has_settings = sets_delete || flag_source("bandwidth") == "command line" ||
+                              !FLAGS_delete_delay.empty() || !FLAGS_delete_limit.empty();
+    if ((!takes_settings && has_settings) || (!lists && !FLAGS_feed_wait.empty()))
+        throw std::invalid_argument(
+            "--delete, its options and --bandwidth are for add and set, and --wait is for status");
+    if (FLAGS_overwrite_newer && !is_among("add resync", action))
+        throw std::invalid_argument("--overwrite-newer is for add and resync");
     Json::Value request = feed_request("replication", action, given);
     if (lists) return show_replication(endpoint, request);
+    if (action == "diff") return show_differences(endpoint, request);
+    if (FLAGS_overwrite_newer) request["overwrite_newer"] = true;
     if (action == "add") {
         request["source"] = given[2];
         request["url"] = given[3];
@@ -159,7 +211,18 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
         if (!rate) throw std::invalid_argument("--bandwidth needs a size such as 10MiB, or 0");
         request["bandwidth"] = *rate;
     }
-    call_feeds(endpoint, request);
+    if (!FLAGS_delete_delay.empty()) {
+        const std::optional<uint64_t> delay_us = parse_duration_us(FLAGS_delete_delay);
+        if (!delay_us) throw std::invalid_argument("--delete-delay needs a duration such as 24h");
+        request["delete_delay_ms"] = *delay_us / 1000;
+    }
+    if (!FLAGS_delete_limit.empty()) {
+        const std::optional<uint64_t> limit = whole_number(FLAGS_delete_limit);
+        if (!limit) throw std::invalid_argument("--delete-limit needs a number of objects, or 0");
+        request["delete_limit"] = *limit;
+    }
+    const Json::Value response = call_feeds(endpoint, request);
+    if (action == "confirm") std::printf("confirmed %s deletes\n", response["confirmed"].asString().c_str());
 }
 
 }  // namespace
@@ -191,15 +254,22 @@ int events_command(int argc, char** argv) {
 }
 
 int replicate_command(int argc, char** argv) {
-    const CommandSpec spec{
-        .name = "s3 replicate",
-        .summary = "Replicate s3://BUCKET[/PREFIX] or :/DIRECTORY continuously to http[s]://HOST/BUCKET[/PREFIX].",
-        .usage = "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | set|pause|resume|resync|rm NAME [flags]",
-        .groups = {{"Options", {"delete=feed_delete", "bandwidth", "wait=feed_wait", "json=feed_json"}},
-                   {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
-        .positionals_min = 1,
-        .positionals_max = 4,
-        .positionals_name = "add, status, set, pause, resume, resync or rm"};
+    CommandSpec spec{.name = "s3 replicate",
+                     .summary =
+                         "Replicate s3://BUCKET[/PREFIX] or :/DIRECTORY continuously to "
+                         "http[s]://HOST/BUCKET[/PREFIX]. `diff` compares the sites, `confirm` carries out pending "
+                         "deletes, `keep` cancels them, and `prune` deletes extra objects.",
+                     .usage =
+                         "sandstore s3 replicate add NAME SOURCE URL | status [NAME] | "
+                         "diff|set|pause|resume|resync|confirm|keep|prune|rm NAME [flags]",
+                     .groups = {{"Options",
+                                 {"delete=feed_delete", "delete_delay", "delete_limit", "overwrite_newer", "bandwidth",
+                                  "wait=feed_wait", "json=feed_json"}},
+                                {"Target", {"target_access_key", "target_secret_key", "target_region", "target_ca"}}},
+                     .positionals_min = 1,
+                     .positionals_max = 4,
+                     .positionals_name = "add, status, diff, set, pause, resume, resync, confirm, keep, prune or rm"};
+    spec.command_line_only = {"delete_delay", "delete_limit", "overwrite_newer"};
     return run_command(spec, argc, argv, manage_replication);
 }
 

@@ -80,14 +80,26 @@ int make(int argc, char** argv) {
     });
 }
 
+// Tries that before any object is deleted, because a bucket may be protected. Returns whether it is gone.
+bool remove_if_empty(const Place& place) {
+    try {
+        place.call({"DELETE"});
+        return true;
+    } catch (const Refused& refused) {
+        if (std::string_view(refused.what()).starts_with("BucketIsReplicated")) throw;
+    }
+    return false;
+}
+
 int remove_bucket(int argc, char** argv) {
     const CommandSpec spec =
         spec_of("s3 rb", "Remove an empty bucket.", "sandstore s3 rb s3://BUCKET [flags]", {"force=s3_force"});
     return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
         const Place place = bucket_place(given[0], endpoint);
-        if (FLAGS_s3_force && !place.serves_directory()) remove_all(place);
+        const bool is_removed = FLAGS_s3_force && remove_if_empty(place);
+        if (FLAGS_s3_force && !is_removed && !place.serves_directory()) remove_all(place);
         try {
-            place.call({"DELETE"});
+            if (!is_removed) place.call({"DELETE"});
         } catch (const Refused& refused) {
             // Some services keep a bucket that has uploads. These may belong to other clients, so they are aborted
             // only when nothing else keeps the bucket.

@@ -193,7 +193,8 @@ Task<> complete_keys(cluster::Router& router, Batch* batch, pb::ChangeJournal::A
                 (*found->add_names() = unknown).set_name(names[0]);
         }
         for (std::string& key : keys) {
-            if (is_served_key(key)) batch->records.emplace_back(record).set_key(std::move(key));
+            auto& records = is_served_key(key) ? batch->records : batch->unserved;
+            records.emplace_back(record).set_key(std::move(key));
         }
     }
 }

@@ -1,5 +1,7 @@
 #include "services/feed/journal_client.h"
 
+#include <deque>
+
 namespace sandstore::feed {
 namespace {
 
@@ -12,9 +14,16 @@ Task<FeedSummary> ask_every_group(cluster::Router& router, Feed feed, Message re
         const pb::Subscription& found = page.subscription();
         summary.is_intact = summary.is_intact && page.has_subscription() && !found.rewound();
         summary.backlog += found.last() - found.trimmed() + (found.gaps() != found.acknowledged_gaps() ? 1 : 0);
+        summary.open_files += page.open_files();
         row = page.range().to();
     } while (!row.empty() && !only_row);
     co_return summary;
+}
+
+Message summary_query(const Feed& feed) {
+    Message request = journal_query(feed, 0, 0);
+    request->mutable_query()->mutable_read_journal()->set_with_open_files(feed.table.empty());
+    return request;
 }
 
 }  // namespace
@@ -98,8 +107,42 @@ Task<> unsubscribe(cluster::Router& router, Feed feed) {
 }
 
 Task<FeedSummary> summarize(cluster::Router& router, Feed feed) {
-    Message request = journal_query(feed, 0, 0);
+    Message request = summary_query(feed);
     return ask_every_group(router, std::move(feed), std::move(request));
+}
+
+Task<bool> await_acknowledged(cluster::Router& router, Feed feed, bool awaits_open_files) {
+    constexpr uint64_t kFirstPauseUs = 100'000, kLongestPauseUs = 1'000'000;
+    std::deque<pb::JournalPage> ends;  // Of the ranges, in their order.
+    const auto next_row = [&ends] { return ends.empty() ? "" : ends.back().range().to(); };
+    const auto has_reached = [](const pb::Subscription& now, const pb::Subscription& end) {
+        return now.trimmed() >= end.last() && now.acknowledged_gaps() == now.gaps();
+    };
+    bool was_empty = true;
+    Backoff backoff(Deadline(router), kFirstPauseUs, kLongestPauseUs);
+    std::optional<uint64_t> began_us;
+    for (bool is_listed = false; !is_listed || !ends.empty();) {
+        const std::string row = is_listed ? ends.front().range().from() : next_row();
+        pb::JournalPage page = co_await ask_journal(router, feed, row, summary_query(feed));
+        if (!page.has_subscription() || page.subscription().rewound())
+            cluster::fail(cluster::kUnavailable, "the source was restored or recovered");
+        began_us = began_us.value_or(page.clock_us());
+        if (!is_listed && (!awaits_open_files || page.open_files() == 0 || page.open_since_us() > began_us)) {
+            was_empty = was_empty && has_reached(page.subscription(), page.subscription());
+            ends.push_back(std::move(page));
+            is_listed = next_row().empty();
+            if (is_listed && was_empty) break;
+        } else if (is_listed && page.range().SerializeAsString() != ends.front().range().SerializeAsString()) {
+            ends.clear();  // A split or a merge has moved records.
+            is_listed = false;
+        } else if (is_listed && has_reached(page.subscription(), ends.front().subscription())) {
+            ends.pop_front();
+        } else {
+            was_empty = false;
+            co_await backoff.pause();
+        }
+    }
+    co_return was_empty;
 }
 
 Task<FeedSummary> verify(cluster::Router& router, Feed feed, std::optional<std::string> row) {

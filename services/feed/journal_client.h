@@ -17,8 +17,9 @@ struct Feed {
 };
 
 struct FeedSummary {
-    bool is_intact = true;  // Every group has the subscription, and none was rewound.
-    uint64_t backlog = 0;   // Records that are not acknowledged. A split can count some twice.
+    bool is_intact = true;    // Every group has the subscription, and none was rewound.
+    uint64_t backlog = 0;     // Records that are not acknowledged. A split can count some twice.
+    uint64_t open_files = 0;  // From summarize(): files whose writes are not recorded yet.
 };
 
 // A bucket without a name or a table, through which the ObjectStore reads a directory.
@@ -34,7 +35,10 @@ Task<pb::JournalPage> ask_journal(cluster::Router& router, const Feed& feed, std
 Task<FeedSummary> subscribe(cluster::Router& router, Feed feed);
 Task<> unsubscribe(cluster::Router& router, Feed feed);  // A missing source is no failure.
 Task<FeedSummary> summarize(cluster::Router& router, Feed feed);
-// The same through the logs, which makes a group notice its forced recovery. With a `row`, only for that row's group.
+// Waits until all changes from before the call are acknowledged, if wanted also the writes to files that are still open.
+// Returns whether they already were.
+Task<bool> await_acknowledged(cluster::Router& router, Feed feed, bool awaits_open_files);
+// As summarize(), but through the logs, which makes a group notice its forced recovery. With a `row`, only for that row's group.
 Task<FeedSummary> verify(cluster::Router& router, Feed feed, std::optional<std::string> row = std::nullopt);
 
 }  // namespace sandstore::feed

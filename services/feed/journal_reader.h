@@ -12,8 +12,9 @@ using Receipt = std::shared_ptr<void>;
 
 struct Batch {
     std::vector<pb::JournalRecord> records;
-    bool has_gap = false;     // Changes before these are lost.
-    bool is_rewound = false;  // See pb::Subscription.
+    std::vector<pb::JournalRecord> unserved;  // Of paths that cannot be keys.
+    bool has_gap = false;                     // Changes before these are lost.
+    bool is_rewound = false;                  // See pb::Subscription.
     Receipt receipt;
 };
 

@@ -145,6 +145,7 @@ Task<> head_bucket(Call& call) {
 }
 
 Task<> delete_bucket(Call& call) {
+    co_await demand_removable(call);
     co_await feed::delete_notifying_bucket(call.store, call.bucket);
     co_await call.answer(kNoContent);
 }

@@ -61,6 +61,7 @@ Task<> get_bucket_notification(Call& call);
 Task<> put_bucket_notification(Call& call);
 Task<> listen_for_events(Call& call);
 Task<> administer_feeds(Call& call);
+Task<> demand_removable(Call& call);         // The bucket is not the source of a rule that deletes.
 Task<> name_replication_places(Call& call);  // A part of ListObjects, with which another cluster detects loops.
 
 // batch_operations.cc

@@ -19,9 +19,10 @@ void add_problems_of_feed(const pb::FeedStatus& feed, std::vector<Problem>* prob
     const std::string listing = is_webhook ? "`sandstore s3 webhook ls`" : "`sandstore s3 replicate status`";
     if (feed.state() == "stopped") {
         add("feed_stopped", " has stopped: " + one_line(feed.error()),
-            is_webhook ? "Run `sandstore s3 webhook set`."
-                       : "The target is left as it is. Copy back what the source lacks, and then run `sandstore s3 "
-                         "replicate resync`, or remove the rule.");
+            is_webhook
+                ? "Run `sandstore s3 webhook set`."
+                : "The target is left as it is. Compare the sites with `sandstore s3 replicate diff`, and then run "
+                  "`sandstore s3 replicate resync`, which keeps newer objects, or remove the rule.");
     } else if (feed.state() == "failing") {
         add("feed_behind", " is failing: " + one_line(feed.error()),
             "Fix the cause; it retries automatically. See " + listing + ".");
@@ -29,11 +30,16 @@ void add_problems_of_feed(const pb::FeedStatus& feed, std::vector<Problem>* prob
         add("feed_behind", str_cat(" is ", feed.state(), ", and ", feed.lag_us() / kMinuteUs, " minutes behind"),
             "Check the target and the bandwidth. See " + listing + ".");
     }
+    if (feed.held_deletes() != 0) {
+        add("feed_deletes_held", str_cat(" holds a mass deletion of ", feed.held_deletes(), " replicas"),
+            str_cat("`sandstore s3 replicate diff ", feed.name(), "` lists them. Run `sandstore s3 replicate confirm ",
+                    feed.name(), "` to delete them, or `sandstore s3 replicate keep ", feed.name(), "` to keep them."));
+    }
     if (feed.gaps() == 0) return;
     add("feed_gap", " has missed changes",
         is_webhook ? "Have the receiver list its buckets again, and then run `sandstore s3 webhook clear`. A "
                      "larger --s3-journal-size outlasts longer outages."
-                   : "A scan of the source and the target repairs this automatically.");
+                   : "A scan copies them automatically. It reports missed deletions as extra objects.");
 }
 
 }  // namespace
@@ -48,6 +54,8 @@ Json::Value feed_json(const pb::FeedStatus& feed) {
     json["backlog"] = feed.backlog();
     json["set_aside"] = feed.set_aside();
     json["gaps"] = feed.gaps();
+    json["pending_deletes"] = feed.pending_deletes();
+    json["held_deletes"] = feed.held_deletes();
     return json;
 }
 
@@ -72,6 +80,7 @@ void relay_feed_problems(const Json::Value& stored, pb::JobHealth* report) {
     feed.set_state(stored["state"].asString());
     feed.set_error(stored["error"].asString());
     feed.set_lag_us(stored["lag_ms"].asUInt64() * 1000);
+    feed.set_held_deletes(stored["held_deletes"].asUInt64());
     feed.set_gaps(stored["gaps"].asUInt64());
     std::vector<Problem> problems;
     add_problems_of_feed(feed, &problems);

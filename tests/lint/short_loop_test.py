@@ -84,7 +84,8 @@ class ShortLoop(unittest.TestCase):
         self.assertIn("no case matches", self.make("test ONLY=script:typo", passes=False))
 
     def test_sanitizing_the_changed_folder_finds_a_use_after_free(self):
-        self.shell("git init -q && git add one two tests && git -c user.name=a -c user.email=a@example.com commit -qm a")
+        self.shell("git init -q && git add one two tests")
+        self.shell("git -c user.name=a -c user.email=a@example.com commit -qm a")
         self.assertIn("no C++ file has changed", self.make("asan CHANGED=1", passes=False))
         (self.clone / "one/run.cc").write_text("int run() { int* p = new int(0); delete p; return *p * 0; }\n")
         self.assertRegex(self.make("asan CHANGED=1", passes=False), r"(?s)instrumenting one\n.*heap-use-after-free")

@@ -21,7 +21,7 @@ class TwoSites(S3Test):
             site.s3.put("photos")
 
     def add(self, *flags, source="s3://photos"):
-        self.a.do("replicate", "add", "offsite", source, *self.b.as_target("photos"), *flags)
+        self.a.do("replicate", "add", "offsite", source, *self.b.as_target("photos"), "--delete-delay=1s", *flags)
 
     def write(self, site, **objects):
         for key, body in objects.items():
@@ -30,6 +30,12 @@ class TwoSites(S3Test):
     def replicas(self):
         self.a.await_feed("offsite", in_sync=True)
         return self.b.contents("photos")
+
+    def diff(self, site=None, name="offsite"):
+        done = (site or self.a).attempt("replicate", "diff", name, "--json")
+        kinds = {entry["key"]: entry["kind"] for entry in map(json.loads, done.stdout.splitlines())}
+        self.assertEqual(done.returncode, int(bool(set(kinds.values()) - {"skipped"})), done.stderr)
+        return kinds
 
     def test_objects_arrive_within_the_bandwidth_and_only_own_replicas_are_deleted(self):
         large = os.urandom(9 * MIB)
@@ -61,6 +67,9 @@ class TwoSites(S3Test):
         overflow = [{"put": f"{number:0500}", "data": ""} for number in range(30)]
         self.expect("200", self.a.s3.batch("photos", {"delete": "missed"}, {"delete": "a +ü/../b"}, *overflow))
         self.second.nodes[0].start()
+        self.replicas()
+        self.assertLessEqual({"missed": "extra", "foreign": "extra"}.items(), self.diff().items())
+        self.a.do("replicate", "prune", "offsite")
         self.assertEqual(self.replicas(), {**self.a.contents("photos"), "foreign": b"theirs"})
 
         self.b.do("rb", "--force", "s3://photos")
@@ -94,7 +103,11 @@ class TwoSites(S3Test):
         fs("mv", "/d/again/b", "/d/again/n")
         files = {"again/n": b"b", "clone/b": b"b", "c": b"new"}
         self.assertEqual(self.replicas().keys(), files.keys())
+        self.assertIn(b"replicate rm offsite", self.first.sandstore("rm", "-r", ":/d").stderr)
+        self.assertEqual(self.diff(), {})
+        self.a.do("replicate", "set", "offsite", "--delete=false")
         fs("rm", "-r", "/d")
+        self.a.do("replicate", "set", "offsite", "--delete")
         fs("mkdir", "/d")
         self.first.put("/d/f", b"f")
         wait_until("the rule stops", lambda: "feed_stopped" in problems_of(self.first.nodes[0]))
@@ -119,6 +132,9 @@ class TwoSites(S3Test):
         self.assertEqual(self.replicas(), {"old": b"2", "new": b"3"})
         self.assertEqual(self.first.sandstore("fsck").returncode, 0)
         self.a.do("replicate", "pause", "offsite")
+        self.assertIn("replicate rm offsite", self.a.attempt("rb", "--force", "s3://photos").stderr)
+        self.assertEqual(self.diff(), {})
+        self.a.do("replicate", "set", "offsite", "--delete=false")
         self.a.do("rb", "--force", "s3://photos")
         self.assertEqual(self.first.sandstore("backup", "restore", backup, "--bucket=photos").returncode, 0)
         self.assertIn("restored", self.a.attempt("replicate", "resume", "offsite").stderr)
@@ -129,7 +145,10 @@ class TwoSites(S3Test):
         self.a.do("replicate", "set", "offsite", "--delete")
         self.a.await_feed("offsite", state="stopped")
         self.assertEqual(self.b.contents("photos"), {"old": b"2", "new": b"3"})
+        self.assertEqual(self.diff(), {"old": "newer", "new": "extra"})
         self.a.do("replicate", "resync", "offsite")
+        self.assertIn("--overwrite-newer", self.a.await_feed("offsite", set_aside=1)["error"])
+        self.a.do("replicate", "resync", "offsite", "--overwrite-newer")
         self.expect("200", self.a.s3.batch("photos", *({"put": f"{number:0500}", "data": ""} for number in range(30))))
         self.assertEqual(self.replicas(), {**self.a.contents("photos"), "new": b"3"})
 
@@ -161,7 +180,41 @@ class TwoSites(S3Test):
         self.a.await_feed("offsite", set_aside=2, gaps=0, backlog=0)
         self.assertEqual([self.b.s3.get(f"photos/{key}").body for key in ("old", "new")], [b"2", b"3"])
 
-    def test_the_switch_to_the_second_site_and_back(self):
+    def test_a_mass_deletion_is_held_until_it_is_confirmed(self):
+        self.assertIn("no replication rule", self.a.attempt("replicate", "status", "--wait=1m").stderr)
+        keys = [f"{number:03}" for number in range(300)]
+        self.write(self.a, **dict.fromkeys(keys, b"1"))
+        self.add("--delete")
+        self.replicas()
+        self.write(self.b, **{"299": None})
+        self.assertEqual(self.diff(), {"299": "missing"})
+        self.a.do("replicate", "status", "--wait=1m")
+        self.assertEqual(self.b.keys("photos"), keys)
+        self.expect("200", self.a.s3.batch("photos", *({"delete": key} for key in keys[:100])))
+        self.a.await_feed("offsite", held_deletes=100, in_sync=False)
+        wait_until("health shows it", lambda: "feed_deletes_held" in problems_of(self.first.nodes[0]))
+        self.assertEqual(self.diff(), dict.fromkeys(keys[:100], "deleting"))
+        self.a.do("replicate", "confirm", "offsite")
+        self.assertEqual(list(self.replicas()), keys[100:])
+
+    def test_equal_data_is_not_sent_again_and_skipped_names_are_counted(self):
+        files = {"sub/parts": os.urandom(9 * MIB), "sub/whole": os.urandom(4 * MIB)}
+        self.first.fs("mkdir", "-p", "/d/sub")
+        for name, content in files.items():
+            self.first.put(f"/d/{name}", content)
+            self.b.s3.put(f"photos/{name}", content, x_amz_meta_copied_by="hand")
+        self.add("--delete", "--bandwidth=16KiB", source=":/d")  # Sending either file would take minutes.
+        self.replicas()
+        self.assertEqual(self.b.s3.get("photos/sub/whole").headers["x-amz-meta-copied-by"], "hand")
+        self.first.fs("mv", "/d/sub", "/d/new")
+        self.assertTrue(self.replicas() == {name.replace("sub", "new"): content for name, content in files.items()})
+        self.first.fs("ln", "-s", "new", "/d/link")
+        self.assertIn("1 links", self.a.do("replicate", "status", "--wait=1m"))
+        self.first.fs("mv", "/d/new/whole", os.fsdecode(b"/d/caf\xe9"))
+        self.a.await_feed("offsite", set_aside=1, skipped=2, in_sync=False)
+        self.assertEqual(sorted(self.diff().values()), ["extra", "missing", "skipped"])
+
+    def test_the_switch_that_release_0_5_described_still_works(self):
         back = ("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--delete")
         self.write(self.a, same=b"1", changed=b"1", deleted=b"1")
         self.assertIn("NoSuchBucket", self.a.attempt(*back[:4], *self.b.as_target("missing")).stderr)

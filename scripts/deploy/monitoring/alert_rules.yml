@@ -442,6 +442,15 @@ groups:
           summary: "The etcd keyspace uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, puts fail with NOSPACE. Delete keys and compact, or raise --etcd-api-quota."
           runbook: docs/operations/troubleshooting.md#the-etcd-keyspace-is-nearly-full
+      - alert: SandstoreDeletesHeld
+        expr: max by (job, name) (sandstore_feed_held_deletes{job="sandstore"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replication rule {{ $labels.name }} holds a mass deletion"
+          description: "`sandstore s3 replicate diff` lists the objects. Then run `confirm` or `keep`."
+          runbook: docs/operations/troubleshooting.md#a-webhook-or-a-second-site-is-behind
       - alert: SandstoreFeedBehind
         expr: max by (job, kind, name) (sandstore_feed_lag_seconds{job="sandstore"}) > 900
         for: 5m

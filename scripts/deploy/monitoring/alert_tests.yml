@@ -708,6 +708,21 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreVersionsMixed", alertstate="firing"}) or vector(0)
         eval_time: 520m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreDeletesHeld
+    interval: 1m
+    input_series:
+      - series: 'sandstore_feed_held_deletes{job="sandstore", instance="node-1", kind="replication", name="b"}'
+        values: '0x9 300x9 0x9'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreDeletesHeld", alertstate="firing"}) or vector(0)
+        eval_time: 5m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreDeletesHeld", alertstate="firing"}) or vector(0)
+        eval_time: 15m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreDeletesHeld", alertstate="firing"}) or vector(0)
+        eval_time: 25m
+        exp_samples: [{labels: '{}', value: 0}]
   - name: SandstoreFeedBehind
     interval: 1m
     input_series:

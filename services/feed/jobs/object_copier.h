@@ -1,57 +1,43 @@
-// Makes one key of the target equal to the source as it is now.
-//
-// Each replica has a stamp in its metadata: the rule, the rule's generation, a fingerprint of the source object,
-// its time and size, and a mark (rule_history.h).
-//
-// The target is read before the source and written on condition that it is unchanged, so a late
-// request of an earlier holder of the job cannot undo a later one.
+// Decides what may be done to one key of the target, and does it. Tasks throw std::runtime_error, also for a key that
+// is left as it is because the target's object is newer.
 #pragma once
 
-#include "services/feed/jobs/job.h"
-#include "services/feed/jobs/remote_bucket.h"
-#include "services/feed/jobs/rule_history.h"
+#include "services/feed/jobs/pending_deletes.h"
+#include "services/feed/jobs/replica_writer.h"
+#include "services/feed/jobs/site_comparer.h"
 
 namespace sandstore::feed {
 
-inline constexpr uint64_t kSmallReplicaBytes = 256 << 10;
-
-// Why a key is compared. The stronger the evidence, the more may be done to its replica.
-struct Evidence {
-    bool may_have_changed = false;  // The journal has a record or a gap. Otherwise a newer replica is not replaced.
-    bool is_recorded = false;       // Otherwise the source is verified before a replica is replaced or deleted.
-    // If the source lacks the key, this generation's replica is deleted; with the second, that of any generation.
-    bool may_be_deleted = false;
-    bool was_deleted = false;
-};
-
 class ObjectCopier {
  public:
-    // Both must outlive it.
-    ObjectCopier(const JobContext& context, RemoteBucket& target);
+    // All must outlive it.
+    ObjectCopier(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes);
 
-    // Keys are relative to the rule's prefixes. Tasks throw std::runtime_error.
-    // Returns false, and does nothing, if the object has to be copied and is larger than `bytes_max`.
-    Task<bool> sync(std::string key, Evidence evidence, uint64_t bytes_max);
-    Task<std::optional<pb::ObjectVersion>> read_source(std::string key, bool with_data);
+    // Makes the target's object equal to the source's. Returns false, and does nothing, if that means reading or
+    // copying more than `bytes_max`.
+    Task<bool> update(std::string key, const SourceObject& object, const std::optional<Replica>& replica,
+                      Evidence evidence, uint64_t bytes_max);
+    // For an object that the source lacks: records a pending delete if the evidence allows that.
+    Task<> note_absence(const Replica& replica, Evidence evidence);
+    // Carries out that version of the key's pending delete, or drops it if either side has changed since.
+    Task<> delete_if_due(std::string key, const KeyState& state, uint64_t version);
+
     RuleHistory& history() { return history_; }
 
  private:
+    bool is_from_lost_history(const Replica& replica, const Evidence& evidence) const;
+    void demand_older(const SourceObject& object, const Replica& replica, const ObjectDifference& difference,
+                      const Evidence& evidence) const;
+    Task<bool> may_delete(const Replica& replica, Evidence::Removal removal);
     Task<> verify_source(std::string key);
-    Task<> copy(std::string key, pb::ObjectVersion object, Fields condition);
-    Task<> copy_in_parts(RemoteRequest create, const pb::ObjectVersion& object, Fields condition);
-    Task<ServiceResponse> send_bytes(RemoteRequest request, const pb::ObjectVersion& object, uint64_t offset,
-                                     uint64_t length);
-    Task<ServiceResponse> write(RemoteRequest request);
 
-    const JobContext& context_;
-    Site& site_;
-    RemoteBucket& target_;
-    const s3::BucketPointer source_;
-    const std::string prefix_;
+    const RunningRule running_;
+    const ReplicationRule& rule_;
     const std::string rule_id_;
-    const std::string generation_;
+    SiteComparer& comparer_;
+    PendingDeletes& deletes_;
     RuleHistory history_;
-    Semaphore buffers_;  // Bytes of large objects.
+    ReplicaWriter writer_;
 };
 
 }  // namespace sandstore::feed

@@ -13,7 +13,6 @@ namespace {
 constexpr uint64_t kRemoteResponseBytesMax = 4 << 20;
 constexpr uint64_t kRemoteReadSilenceMs = 15'000;
 constexpr size_t kRemoteErrorBytesMax = 300;
-constexpr size_t kStampMd5Bytes = 4;
 constexpr size_t kOvertakingBytesMax = 64 << 10;
 constexpr int kTargetIsFull = 507;
 
@@ -43,53 +42,58 @@ RemoteRefusal::RemoteRefusal(const ServiceResponse& response)
     if (region.empty()) region = remote_error_in(response)["Region"].text;
 }
 
-RemoteBucket::RemoteBucket(Site& site, const Json::Value& rule)
+RemoteBucket::RemoteBucket(Site& site, const ReplicationRule& rule)
     : site_(site),
       rule_(rule),
-      prefix_(rule["target_prefix"].asString()),
-      credential_{rule["access_key"].asString(), site.secret_of(rule), rule["region"].asString()} {}
+      prefix_(rule.target_prefix),
+      credential_{rule.access_key, site.decrypt(rule.secret, rule.url), rule.region} {}
+
+std::string RemoteBucket::path_of(const std::optional<std::string>& key) const {
+    return str_cat("/", s3::url_encode(rule_.target_bucket), key ? "/" + s3::url_encode(prefix_ + *key, true) : "");
+}
+
+// Small objects overtake large ones, whose later parts wait that much longer.
+Task<> RemoteBucket::wait_for_link(uint64_t bytes) {
+    if (rule_.bandwidth == 0 || bytes == 0) co_return;
+    const bool is_small = bytes <= kOvertakingBytesMax;
+    const uint64_t now_us = site_.router.now_us(), needed_us = bytes * s3::kSecondUs / rule_.bandwidth;
+    const uint64_t start_us = std::max(is_small ? small_free_us_ : link_free_us_, now_us);
+    if (is_small) small_free_us_ = start_us + needed_us;
+    link_free_us_ = std::max(link_free_us_, now_us) + needed_us;
+    co_await site_.router.sleep(start_us - now_us);
+}
 
 Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
-    const uint64_t rate = rule_["bandwidth"].asUInt64(), now_us = site_.router.now_us();
-    if (rate != 0 && request.method == "PUT") {
-        // Small objects overtake large ones, whose later parts wait that much longer.
-        const bool is_small = request.body.size() <= kOvertakingBytesMax;
-        const uint64_t needed_us = request.body.size() * s3::kSecondUs / rate;
-        const uint64_t start_us = std::max(is_small ? small_free_us_ : link_free_us_, now_us);
-        if (is_small) small_free_us_ = start_us + needed_us;
-        link_free_us_ = std::max(link_free_us_, now_us) + needed_us;
-        co_await site_.router.sleep(start_us - now_us);
-    }
+    if (request.method == "PUT") co_await wait_for_link(request.body.size());
+    const bool is_copy = request.headers.contains(kCopySourceHeader);
     const auto is_condition = [](const auto& header) { return header.first.starts_with("if-"); };
     if (!knows_conditions_) std::erase_if(request.headers, is_condition);
-    const std::string origin = rule_["url"].asString();
+    const std::string origin = rule_.url;
     s3::Request head;
     head.method = request.method;
-    head.path = "/" + s3::url_encode(rule_["target_bucket"].asString());
-    if (request.key) head.path += "/" + s3::url_encode(prefix_ + *request.key, true);
+    head.path = path_of(request.key);
     head.query = request.query;
     head.headers = request.headers;
     head.headers["host"] = origin.substr(origin.find("//") + 2);
     OutsideCall call{{.method = request.method,
                       .url = origin,
                       .response_bytes_max = kRemoteResponseBytesMax,
-                      .sent_bytes_per_s = rate},
+                      .sent_bytes_per_s = rule_.bandwidth},
                      std::move(request.body),
-                     rule_["ca"].asString()};
+                     rule_.ca};
     if (head.is_read()) call.request.silence_ms = kRemoteReadSilenceMs;
-    call.sign = [head, who = credential_, wall_us = site_.router.wall_us()](OutsideCall* own) mutable {
-        if (head.method == "PUT") {
+    call.sign = [head, is_copy, who = credential_, wall_us = site_.router.wall_us()](OutsideCall* own) mutable {
+        if (head.method == "PUT" && !is_copy) {
             const std::string md5 = s3::Hash().add(own->body).finish();
             head.headers["content-md5"] = base64_encode(md5);
-            if (head.headers.contains(kStampHeader))
-                head.headers[kStampHeader] += "-" + to_hex(md5.substr(0, kStampMd5Bytes));
+            if (head.headers.contains(kStampHeader)) head.headers[kStampHeader] += Stamp::md5_suffix(to_hex(md5));
         }
         own->request.url += s3::sign(&head, own->body, who, wall_us);
         own->request.headers = std::move(head.headers);
     };
     ServiceResponse response = co_await site_.send(std::move(call));
     if (response.code == 0) throw Outage(str_cat(origin, " is not responding: ", response.error));
-    if (response.code == s3::kNotImplemented.http && std::ranges::any_of(request.headers, is_condition))
+    if (response.code == s3::kNotImplemented.http && !is_copy && std::ranges::any_of(request.headers, is_condition))
         knows_conditions_ = false;
     if (response.code == kTargetIsFull) throw Outage(refusal_text(response));
     if (response.code == s3::kNoSuchBucket.http && response.body.find(">NoSuchBucket<") != std::string::npos)
@@ -108,18 +112,52 @@ Task<RemoteBucket::Page> RemoteBucket::list(std::string below, std::string after
         {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "256"}, {"prefix", prefix_ + below}}};
     if (!after.empty()) request.query["start-after"] = prefix_ + after;
     Page page;
-    do {
+    while (page.objects.empty()) {
         const ServiceResponse response = co_await call(request);
         const s3::Element listing = s3::Element::parse(response.body, "ListBucketResult");
         for (const s3::Element* object : listing.all("Contents")) {
             const std::string& text = (*object)["Key"].text;
             const std::string key = listing["EncodingType"].text == "url" ? s3::form_decode(text) : text;
-            if (key.starts_with(prefix_ + below) && key != prefix_) page.keys.push_back(key.substr(prefix_.size()));
+            if (!key.starts_with(prefix_ + below) || key <= prefix_ + after) continue;
+            page.objects[key.substr(prefix_.size())] = {s3::whole_number((*object)["Size"].text).value_or(0),
+                                                        lower_case(s3::unquoted((*object)["ETag"].text)),
+                                                        s3::parse_xml_time((*object)["LastModified"].text).value_or(0)};
         }
-        page.has_more = listing["IsTruncated"].is_true();
-        if (page.has_more) request.query["continuation-token"] = listing.needed("NextContinuationToken").text;
-    } while (page.has_more && page.keys.empty());
+        if (!listing["IsTruncated"].is_true()) co_return page;
+        request.query["continuation-token"] = listing.needed("NextContinuationToken").text;
+    }
+    page.last = page.objects.rbegin()->first;
     co_return page;
+}
+
+Task<std::optional<Replica>> RemoteBucket::head(std::string key) {
+    const RemoteRequest request{"HEAD", key};
+    ServiceResponse response = co_await call(request);
+    if (response.code == s3::kNoSuchKey.http) co_return std::nullopt;
+    co_return Replica(std::move(key), std::move(response.headers));
+}
+
+Task<std::string> RemoteBucket::read(const Replica& replica, uint64_t offset, uint64_t length) {
+    RemoteRequest request{"GET", replica.key};
+    request.headers["if-match"] = replica.header("etag");
+    request.headers["range"] = str_cat("bytes=", offset, "-", offset + length - 1);
+    co_await wait_for_link(length);
+    ServiceResponse response = co_await call(std::move(request));
+    co_return std::move(response.body);
+}
+
+Task<std::string> RemoteBucket::tags(std::string key) {
+    const RemoteRequest request{"GET", std::move(key), {{"tagging", ""}}};
+    std::string tagging;
+    try {
+        const ServiceResponse response = co_await call(request);
+        const s3::Element document = s3::Element::parse(response.body, "Tagging");
+        for (const s3::Element* tag : document["TagSet"].all("Tag"))
+            append_tag(&tagging, (*tag)["Key"].text, (*tag)["Value"].text);
+    } catch (const RemoteRefusal& refusal) {  // The key need not be allowed to read tags.
+        if (refusal.code != s3::kAccessDenied.http && refusal.code != s3::kNotImplemented.http) throw;
+    }
+    co_return tagging;
 }
 
 Task<> RemoteBucket::abort_uploads(std::string key) {
@@ -138,10 +176,13 @@ Task<> RemoteBucket::abort_uploads(std::string key) {
 }
 
 Task<std::string> RemoteBucket::probe() {
-    const RemoteRequest request{
-        "GET", std::nullopt, {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix_}}, {{kPlacesHeader, "1"}}};
+    const RemoteRequest request{"GET",
+                                std::nullopt,
+                                {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix_}},
+                                {{kPlacesHeader, rule_.place}}};
     const ServiceResponse response = co_await call(request);
     if (response.body.find("ListBucketResult") == std::string::npos) throw Outage("the target is not an S3 service");
+    complete_us_ = s3::whole_number(value_in(response.headers, kCompleteHeader)).value_or(0);
     co_return std::string(value_in(response.headers, kPlacesHeader));
 }
 

@@ -1,6 +1,8 @@
 // The target of a replication rule: a prefix of a bucket in any S3 service, addressed by path. It does not retry.
 #pragma once
 
+#include "services/feed/jobs/replica.h"
+#include "services/feed/jobs/replication_state.h"
 #include "services/feed/jobs/site.h"
 #include "services/s3/protocol/signature.h"
 #include "services/s3/protocol/xml.h"
@@ -14,9 +16,15 @@ struct RemoteRefusal : std::runtime_error {
     std::string region;  // That the service expects. Empty: it names none.
 };
 
-// Marks a replica. A PUT appends the start of its body's MD5, which is computed outside the event loop.
-inline constexpr const char* kStampHeader = "x-amz-meta-sandstore-replica";
+inline constexpr const char* kCopySourceHeader = "x-amz-copy-source";
 
+struct ListedObject {
+    uint64_t size = 0;
+    std::string etag;
+    uint64_t modified_us = 0;
+};
+
+// An upload appends the start of its body's MD5 to the stamp, because that is computed outside the event loop.
 struct RemoteRequest {
     std::string method;
     std::optional<std::string> key;  // Below the prefix. Nothing: the bucket itself.
@@ -29,31 +37,39 @@ struct RemoteRequest {
 class RemoteBucket {
  public:
     struct Page {
-        std::vector<std::string> keys;
-        bool has_more = false;
+        std::map<std::string, ListedObject> objects;
+        std::optional<std::string> last;  // Nothing: no more follow.
     };
 
-    RemoteBucket(Site& site, const Json::Value& rule);  // Throws cluster::Error if the secret is unreadable.
+    RemoteBucket(Site& site, const ReplicationRule& rule);  // Throws cluster::Error if the secret is unreadable.
 
     // Within the rule's bandwidth. A 404 to HEAD or DELETE is no failure. Conditions are dropped for a service that
     // does not implement them.
     Task<ServiceResponse> call(RemoteRequest request);
     Task<Page> list(std::string below, std::string after);
+    Task<std::optional<Replica>> head(std::string key);
+    Task<std::string> read(const Replica& replica, uint64_t offset, uint64_t length);
+    Task<std::string> tags(std::string key);  // As in kTaggingHeader.
+    std::string path_of(const std::optional<std::string>& key) const;
     Task<> abort_uploads(std::string key);  // As far as the service allows it.
     // Checks that the bucket can be listed, and returns its kPlacesHeader (replication_rule.h).
     Task<std::string> probe();
+    uint64_t complete_us() const { return complete_us_; }  // The kCompleteHeader of the last probe, or 0.
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.
     bool take_was_missing() { return std::exchange(was_missing_, false); }
 
  private:
+    Task<> wait_for_link(uint64_t bytes);
+
     Site& site_;
-    const Json::Value rule_;
+    const ReplicationRule rule_;
     const std::string prefix_;
     const s3::Credential credential_;
     uint64_t small_free_us_ = 0;
     bool was_missing_ = false;
     bool knows_conditions_ = true;
     uint64_t link_free_us_ = 0;
+    uint64_t complete_us_ = 0;
 };
 
 }  // namespace sandstore::feed

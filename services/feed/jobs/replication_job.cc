@@ -9,38 +9,73 @@ namespace {
 class ReplicationJob final : public Job {
  public:
     explicit ReplicationJob(const JobContext& context)
-        : context_(context), site_(context.site), rule_(context_.definition) {}
+        : context_(context),
+          site_(context.site),
+          rule_(read_state<ReplicationRule>(context.definition)),
+          progress_(read_state<RuleProgress>(context.progress)) {}
+    ~ReplicationJob() override { write_state(progress_, &context_.progress); }
 
     void describe(pb::FeedStatus* status) override {
         status->set_error(!stop_reason_.empty()    ? stop_reason_
                           : !source_error_.empty() ? source_error_
                                                    : target_error_);
-        if (replicator_) return replicator_->describe(status);
-        const uint64_t now_us = site_.router.wall_us();
-        status->set_lag_us(now_us - std::min(now_us, context_.progress.get("synced_us", rule_["since_us"]).asUInt64()));
-        status->set_state(rule_["paused"].asBool()  ? "paused"
-                          : !stop_reason_.empty()   ? "stopped"
-                          : status->error().empty() ? "starting"
-                                                    : "failing");
+        replicator_ ? replicator_->describe(status) : describe_idle(status);
+        status->set_pending_deletes(progress_.deletes.pending);
+        status->set_held_deletes(progress_.deletes.is_held ? progress_.deletes.pending : 0);
+        write_state(progress_, &context_.progress);
     }
 
  private:
     static constexpr uint64_t kCheckEveryUs = 1'000'000;
     static constexpr uint64_t kProbeEveryUs = 30'000'000;
 
+    void describe_idle(pb::FeedStatus* status) const {
+        const uint64_t now_us = site_.router.wall_us();
+        status->set_lag_us(now_us - std::min(now_us, progress_.synced_us.value_or(rule_.since_us)));
+        status->set_state(rule_.is_paused           ? "paused"
+                          : !stop_reason_.empty()   ? "stopped"
+                          : status->error().empty() ? "starting"
+                                                    : "failing");
+    }
+
+    void forget_deletes() {
+        progress_.deletes = {.clock_us = progress_.deletes.clock_us, .confirmed_us = progress_.deletes.confirmed_us};
+        progress_.found.extra_directories = {kAnyDirectory};
+        if (progress_.scan) progress_.scan->prunes = false;
+        if (progress_.next_scan) progress_.next_scan->prunes = false;
+    }
+
+    Task<> stop() {
+        replicator_.reset();
+        forget_deletes();
+        progress_.places = "";  // A stopped rule leads nowhere, so a rule in the other direction can run.
+        co_await site_.remove_all(delete_rows_of(context_.name));
+    }
+
+    Task<> run(RemoteBucket& target) {
+        if (!replicator_ && target_error_.empty()) {
+            co_await site_.remove_all(delete_rows_of(context_.name), delete_rows_of(context_.name, rule_));
+            const bool is_in_doubt = co_await may_be_rolled_back(site_, progress_);
+            replicator_.emplace(RunningRule{context_, site_, rule_, progress_, target}, is_in_doubt);
+        }
+        const Document requests = co_await site_.get(request_row_of(context_.name, rule_));
+        if (replicator_) replicator_->follow(read_state<RuleRequests>(requests.json));
+        // The rule may be older than the feature level.
+        if (rule_.deletes && !is_guarded_) is_guarded_ = co_await guard_source(site_, rule_, context_.name);
+    }
+
     Task<> keep_running() {
-        while (!rule_["paused"].asBool()) {
+        progress_.finished_request = progress_.finished_request.value_or(0);
+        if (progress_.deletes_since_us != rule_.deletes_since_us) forget_deletes();
+        while (!rule_.is_paused) {
             co_await context_.lease.wait_until_held();
             try {
-                if (!target_) target_.emplace(site_, rule_);
                 stop_reason_ = co_await why_source_is_unsafe();
-                source_error_.clear();
+                if (stop_reason_.empty() && !target_) target_.emplace(site_, rule_);
                 if (stop_reason_.empty()) co_await check_target();
-                if (!stop_reason_.empty()) replicator_.reset();
-                if (stop_reason_.empty() && target_error_.empty() && !replicator_) {
-                    const bool is_in_doubt = co_await may_be_rolled_back(site_, context_.progress);
-                    replicator_.emplace(context_, *target_, is_in_doubt);
-                }
+                const Task<> next = stop_reason_.empty() ? run(target_.value()) : stop();
+                co_await next;
+                source_error_.clear();
             } catch (const std::exception& error) {
                 source_error_ = error.what();
             }
@@ -52,7 +87,7 @@ class ReplicationJob final : public Job {
         const bool exists = co_await source_exists(site_, rule_);
         if (!exists) co_return "its source was deleted, moved or recreated";
         is_rewound_ =
-            is_rewound_ || rule_["cluster"] != site_.cluster() || (replicator_ && replicator_->has_lost_source());
+            is_rewound_ || rule_.cluster != site_.cluster() || (replicator_ && replicator_->has_lost_source());
         if (!is_rewound_ && !replicator_ && target_error_.empty()) {
             const FeedSummary summary = co_await verify(site_.router, replication_feed(site_, rule_));
             is_rewound_ = !summary.is_intact;
@@ -67,8 +102,7 @@ class ReplicationJob final : public Job {
             probed_us_ = site_.router.now_us();
             target_error_.clear();
             if (closes_loop(rule_, places)) stop_reason_ = kLoopRefusal;
-            // A stopped rule leads nowhere, so the rest of its loop can continue.
-            context_.progress["places"] = stop_reason_.empty() ? places : "";
+            progress_.places = places;
         } catch (const std::exception& error) {
             target_error_ = error.what();
         }
@@ -76,11 +110,13 @@ class ReplicationJob final : public Job {
 
     const JobContext context_;
     Site& site_;
-    const Json::Value& rule_;
+    const ReplicationRule rule_;
+    RuleProgress progress_;
     std::string stop_reason_;
     std::string source_error_;
     std::string target_error_;
     bool is_rewound_ = false;
+    bool is_guarded_ = false;
     uint64_t probed_us_ = 0;
     std::optional<RemoteBucket> target_;
     std::optional<Replicator> replicator_;

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/replication_rule.h"
 
 #include "runtime/crc32c.h"
+#include "runtime/features/replication.h"
 #include "runtime/text.h"
 #include "services/feed/file_records.h"
 #include "services/s3/protocol/words.h"
@@ -21,8 +22,8 @@ Task<std::string> place_of(Site& site, s3::BucketPointer bucket, std::string pre
 
 }  // namespace
 
-Task<> bind_source(Site& site, Json::Value* rule) {
-    const std::string source = (*rule)["source"].asString();
+Task<> bind_source(Site& site, ReplicationRule* rule) {
+    const std::string source = rule->source;
     s3::BucketPointer bucket;
     std::string prefix;
     if (source.starts_with(":/")) {
@@ -39,37 +40,37 @@ Task<> bind_source(Site& site, Json::Value* rule) {
         cluster::fail(s3::kInvalidArgument, "to replicate a part of a directory bucket, name its directory as :/PATH");
     if (prefix.size() > kObjectKeyBytesMax) cluster::fail(s3::kInvalidArgument, "the prefix is longer than 1024 bytes");
     const std::string place = co_await place_of(site, bucket, prefix);
-    (*rule)["place"] = place;
+    rule->place = place;
     if (bucket->is_directory()) {
         const std::string path = co_await site.store.directories().path_of(bucket);
-        (*rule)["path"] = s3::url_encode(path, true);  // It need not be UTF-8.
+        rule->path = s3::url_encode(path, true);  // It need not be UTF-8.
     }
-    (*rule)["prefix"] = prefix;
-    (*rule)["bucket"] = bucket->settings.name();
-    (*rule)["bucket_id"] = bucket->settings.id();
-    (*rule)["inode"] = bucket->settings.directory().inode();
-    (*rule)["birth_time_us"] = bucket->settings.directory().birth_time_us();
+    rule->prefix = prefix;
+    rule->bucket = bucket->settings.name();
+    rule->bucket_id = bucket->settings.id();
+    rule->inode = bucket->settings.directory().inode();
+    rule->birth_time_us = bucket->settings.directory().birth_time_us();
 }
 
-s3::BucketPointer source_of(const Json::Value& rule) {
+s3::BucketPointer source_of(const ReplicationRule& rule) {
     auto bucket = std::make_shared<s3::Bucket>();
-    bucket->settings.set_name(rule["bucket"].asString());
-    bucket->settings.set_id(rule["bucket_id"].asString());
-    if (rule["inode"].asUInt64() != 0) {
-        bucket->settings.mutable_directory()->set_inode(rule["inode"].asUInt64());
-        bucket->settings.mutable_directory()->set_birth_time_us(rule["birth_time_us"].asUInt64());
+    bucket->settings.set_name(rule.bucket);
+    bucket->settings.set_id(rule.bucket_id);
+    if (rule.inode != 0) {
+        bucket->settings.mutable_directory()->set_inode(rule.inode);
+        bucket->settings.mutable_directory()->set_birth_time_us(rule.birth_time_us);
     }
     return bucket;
 }
 
-Task<bool> source_exists(Site& site, const Json::Value& rule) {
+Task<bool> source_exists(Site& site, const ReplicationRule& rule) {
     s3::BucketPointer source = source_of(rule);
     if (!source->settings.name().empty())
         source = co_await site.find_bucket(source->settings.name(), source->settings.id());
     if (!source || !source->is_directory()) co_return static_cast<bool>(source);
     Message request;
     // By its path: a directory that was moved aside, as before a restore, is no longer the source.
-    request->mutable_query()->mutable_stat()->mutable_at()->set_path(s3::url_decode(rule["path"].asString()));
+    request->mutable_query()->mutable_stat()->mutable_at()->set_path(s3::url_decode(rule.path));
     const Message reply = co_await site.router.ask_group(pb::Group::default_instance(), std::move(request));
     const auto& found = reply->query_result().attributes();
     const pb::BucketDirectory& bound = source->settings.directory();
@@ -77,8 +78,8 @@ Task<bool> source_exists(Site& site, const Json::Value& rule) {
 }
 
 // This node's own uptime usually decides, so the others are rarely asked.
-Task<bool> may_be_rolled_back(Site& site, const Json::Value& progress) {
-    const uint64_t renewed_us = progress["renewed_ms"].asUInt64() * 1000;
+Task<bool> may_be_rolled_back(Site& site, const RuleProgress& progress) {
+    const uint64_t renewed_us = progress.renewed_ms * 1000;
     if (renewed_us == 0) co_return false;
     const auto was_running = [&](const pb::NodeStatus& node) {
         return node.up() && renewed_us + node.uptime_us() > site.router.wall_us();
@@ -89,32 +90,78 @@ Task<bool> may_be_rolled_back(Site& site, const Json::Value& progress) {
     co_return std::ranges::none_of(all.nodes(), was_running);
 }
 
-Feed replication_feed(const Site& site, const Json::Value& rule) {
-    Feed feed(*source_of(rule), "replication/" + rule["generation"].asString(), 0, site.options.journal_bytes);
-    feed.terms.set_prefix(rule["prefix"].asString());
+Feed replication_feed(const Site& site, const ReplicationRule& rule) {
+    Feed feed(*source_of(rule), "replication/" + rule.generation, 0, site.options.journal_bytes);
+    feed.terms.set_prefix(rule.prefix);
     feed.terms.set_keys_only(true);
     return feed;
 }
 
-Task<std::string> places_of(Site& site, s3::BucketPointer bucket, std::string prefix) {
+bool is_replicated(const ReplicationRule& rule, std::string_view key) {
+    return !key.empty() && (!rule.is_directory() || !key.ends_with('/'));
+}
+
+std::string directory_of_key(const std::string& key) {
+    return key.substr(0, key.rfind('/') + 1);
+}
+
+std::string request_row_of(const std::string& name, const ReplicationRule& rule) {
+    return str_cat(kRequestRows, name, "/", rule.generation);
+}
+
+RuleProgress progress_in(const Document& lease, const ReplicationRule& rule) {
+    return lease.json["generation"] == rule.generation ? read_state<RuleProgress>(lease.json["progress"])
+                                                       : RuleProgress();
+}
+
+Task<bool> guard_source(Site& site, const ReplicationRule& rule, std::string name) {
+    if (!rule.is_directory()) co_return true;
+    const bool has_guards = co_await site.store.directories().has_level(feature::kSourceGuard);
+    if (!has_guards) co_return false;
+    pb::ChangeJournal change;
+    change.set_guard(std::move(name));
+    const Feed feed = replication_feed(site, rule);
+    co_await ask_journal(site.router, feed, "", journal_mutation(feed, change));
+    co_return true;
+}
+
+Task<> demand_no_deleting_rule(Site& site, s3::BucketPointer bucket) {
+    constexpr cluster::ErrorCode kBucketIsReplicated{409, "BucketIsReplicated"};
+    const Documents rules = co_await site.list(str_cat(kDefinitionRows, kReplication, "/"));
+    for (const auto& [name, definition] : rules) {
+        const auto rule = read_state<ReplicationRule>(definition.json);
+        if (!rule.deletes || rule.bucket_id != bucket->settings.id()) continue;
+        cluster::fail(kBucketIsReplicated,
+                      str_cat("cannot remove the bucket ", rule.bucket, ": the replication rule ", name,
+                              " would delete its replicas too. Run `sandstore s3 replicate rm ", name,
+                              "` first, which leaves them."));
+    }
+}
+
+Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, std::string caller) {
     const std::string own = co_await place_of(site, std::move(bucket), std::move(prefix));
     const Documents rules = co_await site.list(str_cat(kDefinitionRows, kReplication, "/"));
     Documents leases = co_await site.list(str_cat(kLeaseRows, kReplication, "/"));
+    ServiceHeaders headers;
     std::set<std::string> others;
-    for (const auto& [name, rule] : rules) {
-        if (rule.json["paused"].asBool() || !closes_loop(rule.json, own)) continue;
-        const std::string further = leases[name].json["progress"].get("places", rule.json["places"]).asString();
+    for (const auto& [name, definition] : rules) {
+        const auto rule = read_state<ReplicationRule>(definition.json);
+        const RuleProgress progress = progress_in(leases[name], rule);
+        if (rule.place == own && rule.places.substr(0, rule.places.find(',')) == caller)
+            headers[kCompleteHeader] = str_cat(std::max(rule.complete_us, progress.complete_us));
+        if (rule.is_paused || !closes_loop(rule, own)) continue;
+        const std::string further = progress.places.value_or(rule.places);
         for (const std::string_view place : s3::list_in(further, ",")) others.emplace(place);
     }
-    std::string places = own;
+    std::string& places = headers[kPlacesHeader] = own;
     for (const std::string& place : others) {
         if (places.size() + place.size() < kPlacesBytesMax) str_append(&places, ",", s3::url_encode(place));
     }
-    co_return places;
+    co_return headers;
 }
 
-bool closes_loop(const Json::Value& rule, std::string_view target_places) {
-    const std::string own = rule["place"].asString();
+bool closes_loop(const ReplicationRule& rule, std::string_view target_places) {
+    const std::string& own = rule.place;
     return std::ranges::any_of(s3::list_in(target_places, ","), [&own](std::string_view place) {
         return own.starts_with(place) || place.starts_with(own);
     });

@@ -1,270 +1,226 @@
 #include "services/feed/jobs/replicator.h"
 
-#include "runtime/async/scope_exit.h"
-#include "runtime/text/escape_utf8.h"
+#include "runtime/planted.h"
 #include "services/feed/jobs/replication_rule.h"
 
 namespace sandstore::feed {
 namespace {
 
-constexpr ItemQueue::Options kSmallCopies{.slots = 32, .longest_retry_us = 60'000'000};
-constexpr ItemQueue::Options kLargeCopies{.slots = 4, .longest_retry_us = 60'000'000};
-constexpr size_t kWantedKeysMax = 8192;
-constexpr size_t kScannedAheadMax = 128;  // Live changes wait behind so many keys of a scan.
-constexpr size_t kKeysSetAsideMax = 10'000;
-constexpr size_t kListedFailuresMax = 10;
-constexpr uint64_t kFullScanEveryUs = 86'400'000'000;
-constexpr uint64_t kScanRetryUs = 1'000'000;
+constexpr uint64_t kRoundRetryUs = 1'000'000;
+constexpr uint64_t kSettlePauseUs = 500'000;
+constexpr int kArrivalRoundsMax = 8;
+constexpr uint64_t kPausePerSweepTime = 4;
+
+bool is_removal(const pb::JournalRecord& record) {
+    return record.kind() == pb::JournalRecord::REMOVED || record.kind() == pb::JournalRecord::MARKER_ADDED ||
+           record.kind() == pb::JournalRecord::TREE_REMOVED;
+}
+
+bool is_of_tree(const pb::JournalRecord& record) {
+    return record.kind() == pb::JournalRecord::TREE_ADDED || record.kind() == pb::JournalRecord::TREE_REMOVED;
+}
+
+bool are_one_rename(const pb::JournalRecord& one, const pb::JournalRecord& next) {
+    return one.time_us() == next.time_us() && is_removal(one) != is_removal(next) &&
+           is_of_tree(one) == is_of_tree(next) && one.key() != next.key();
+}
 
 }  // namespace
 
-Replicator::Replicator(const JobContext& context, RemoteBucket& target, bool may_be_rolled_back)
-    : context_(context),
-      site_(context.site),
-      progress_(context.progress),
-      target_(target),
-      source_(source_of(context.definition)),
-      prefix_(context.definition["prefix"].asString()),
-      deletes_(context.definition["delete"].asBool()),
-      copier_(context, target),
-      small_(site_.router, kSmallCopies, std::bind_front(&Replicator::sync, this, false)),
-      large_(site_.router, kLargeCopies, std::bind_front(&Replicator::sync, this, true)),
-      reader_(site_.router, replication_feed(site_, context.definition),
+Replicator::Replicator(const RunningRule& running, bool may_be_rolled_back)
+    : running_(running),
+      router_(running.site.router),
+      progress_(running.progress),
+      comparer_(running.site, running.rule, running.target),
+      deletes_(running, comparer_),
+      copier_(running, comparer_, deletes_),
+      keys_(running, comparer_, copier_),
+      scanner_(running, comparer_, keys_, std::bind_front(&Replicator::note_news, this)),
+      reader_(router_, replication_feed(running.site, running.rule),
               {std::bind_front(&Replicator::take, this), std::bind_front(&Replicator::note_lost_source, this)}) {
+    if (!progress_.scanned_us && !progress_.scan) {
+        progress_.found = {};
+        scanner_.request_full(false);
+    }
+    if (progress_.scanned_us && progress_.verified_us == 0) scanner_.request_quick();  // After an upgrade.
     // The keys that an earlier job had set aside are no longer in the journal.
-    if (progress_["has_set_aside"].asBool()) request_scan(progress_["has_changes_aside"].asBool());
-    if (may_be_rolled_back) request_scan(false);
-    if (may_be_rolled_back || progress_["has_set_aside"].asBool()) progress_["next_scan"]["checks_target"] = true;
-    if (!progress_.isMember("scanned_us") && !progress_.isMember("scan")) request_scan(false);
-    for (const bool of_trees : {false, true}) scanners_.push_back(keep_scanning(of_trees));
+    if (progress_.has_set_aside || may_be_rolled_back) scanner_.request_full(progress_.has_changes_aside);
+    if (std::exchange(progress_.deletes_since_us, running.rule.deletes_since_us) != running.rule.deletes_since_us) {
+        progress_.found.extra_directories = {kAnyDirectory};
+        scanner_.request_full(false);
+    }
+    loops_.push_back(repeat(&Replicator::list_tree, &tree_error_));
+    loops_.push_back(repeat(&Replicator::settle, &settle_error_));
+}
+
+void Replicator::follow(const RuleRequests& requests) {
+    scanner_.follow(requests);
+    if (deletes_.confirm(requests.confirmed_us)) note_news();
 }
 
 void Replicator::describe(pb::FeedStatus* status) {
-    if (target_.take_was_missing()) request_scan(false);
-    if (set_aside() + dropped_ == 0) progress_["has_set_aside"] = progress_["has_changes_aside"] = false;
-    const Json::Value scan = progress_.get("scan", {}), next = progress_.get("next_scan", {});
-    const uint64_t now_us = site_.router.wall_us();
+    if (running_.target.take_was_missing()) scanner_.request_full(false);
+    const uint64_t now_us = router_.wall_us();
+    keys_.tick();
+    deletes_.clock_us();
     copier_.history().note_renewal(now_us);
-    const uint64_t since_us =
-        std::min({now_us, scan.get("since_us", now_us).asUInt64(), next.get("since_us", now_us).asUInt64()});
     for (const std::string& error :
-         {small_.outage(), large_.outage(), reader_.failure(), scan_error_, small_.failure(), large_.failure()}) {
+         {keys_.outage(), reader_.failure(), scanner_.error(), tree_error_, settle_error_, keys_.failure()}) {
         if (status->error().empty()) status->set_error(error);
     }
-    const bool is_behind = scan.isMember("since_us") || next.isMember("since_us");
-    status->set_set_aside(set_aside() + dropped_);
-    status->set_state(!status->error().empty() ? "failing" : is_behind ? "scanning" : "following");
-    status->set_lag_us(std::max(reader_.lag_us(), now_us - since_us));
-    status->set_backlog(std::max(reader_.backlog(), wanted_.size() - std::min(wanted_.size(), set_aside())));
-    status->set_gaps(scan["has_gap"].asBool() || next["has_gap"].asBool() || reader_.has_gap_ahead() ? 1 : 0);
-    progress_["synced_us"] = now_us - status->lag_us();
-    Json::Value& failures = progress_["failures"] = Json::objectValue;
-    for (const ItemQueue* queue : {&small_, &large_}) {
-        for (auto at = queue->set_aside().begin();
-             at != queue->set_aside().end() && failures.size() < kListedFailuresMax; ++at)
-            failures[escape_invalid_utf8(prefix_ + at->first)] = escape_invalid_utf8(at->second);
+    if (status->error().empty() && progress_.found.omitted != 0) {
+        status->set_error(str_cat(progress_.found.omitted,
+                                  " files or directories have names that cannot be keys; "
+                                  "`sandstore s3 replicate diff ",
+                                  running_.job.name, "` lists them"));
+    }
+    status->set_set_aside(keys_.set_aside() + progress_.found.omitted);
+    status->set_state(!status->error().empty() ? "failing" : scanner_.is_busy() ? "scanning" : "following");
+    status->set_lag_us(
+        std::max(reader_.lag_us(), now_us - std::min(now_us, scanner_.behind_since_us().value_or(now_us))));
+    status->set_backlog(std::max(reader_.backlog(), keys_.backlog()));
+    status->set_gaps(scanner_.has_gap() || reader_.has_gap_ahead() ? 1 : 0);
+    progress_.synced_us = now_us - status->lag_us();
+}
+
+void Replicator::note_news() {
+    settle_us_ = 0;
+    news_.notify_all();
+}
+
+Task<> Replicator::repeat(Task<> (Replicator::*round)(), std::string* error) {
+    while (true) {
+        try {
+            co_await (this->*round)();
+            error->clear();
+            continue;
+        } catch (const std::exception& failure) {
+            *error = failure.what();
+        }
+        co_await router_.sleep(kRoundRetryUs);
+        note_news();
     }
 }
 
 // --- Changes
 
 Task<bool> Replicator::note_lost_source() {
-    has_lost_source_ = true;
+    keys_.stop();
     co_return false;
 }
 
 Task<> Replicator::take(Batch batch) {
-    has_lost_source_ = has_lost_source_ || batch.is_rewound;
-    if (has_lost_source_) throw std::runtime_error("the source was restored or recovered");
+    if (batch.is_rewound) keys_.stop();
+    if (has_lost_source()) throw std::runtime_error("the source was restored or recovered");
+    const bool changes_omitted = progress_.found.omitted == 0 ? !batch.unserved.empty()
+                                                              : std::ranges::any_of(batch.unserved, is_removal) ||
+                                                                    std::ranges::any_of(batch.records, is_of_tree);
+    if (changes_omitted) scanner_.request_quick();
     if (batch.has_gap) {
-        request_scan(true);
-        co_await context_.save();
+        progress_.found.extra_directories = {kAnyDirectory};
+        scanner_.request_full(true);
     }
-    co_await wait_for_room(kWantedKeysMax);
-    for (const pb::JournalRecord& record : batch.records) {
-        const pb::JournalRecord::Kind kind = record.kind();
-        const bool is_removal = kind == pb::JournalRecord::REMOVED || kind == pb::JournalRecord::MARKER_ADDED;
-        if (kind == pb::JournalRecord::TREE_ADDED || (kind == pb::JournalRecord::TREE_REMOVED && deletes_)) {
-            trees_.push_back({record.key(), kind == pb::JournalRecord::TREE_REMOVED, batch.receipt});
-            has_scans_.notify_all();
-            if (kind == pb::JournalRecord::TREE_REMOVED) want_removed(record.key(), batch.receipt);
-        } else {
-            want(record.key().substr(prefix_.size()), {true, true, false, is_removal && deletes_}, batch.receipt);
-        }
-    }
-}
-
-void Replicator::want(const std::string& key, Evidence evidence, const Receipt& receipt) {
-    if (key.empty() || (source_->is_directory() && key.ends_with('/'))) return;
-    Wanted& wanted = wanted_[key];
-    wanted.evidence.may_have_changed |= evidence.may_have_changed;
-    wanted.evidence.is_recorded |= evidence.is_recorded;
-    wanted.evidence.may_be_deleted |= evidence.may_be_deleted;
-    wanted.evidence.was_deleted |= evidence.was_deleted;
-    wanted.receipts.push_back(receipt);
-    ++receipts_;
-    (large_.contains(key) ? large_ : small_).add(key);
-}
-
-// A copy that is in progress may reach the target only after the scan of the removed tree has listed it.
-void Replicator::want_removed(const std::string& below, const Receipt& receipt) {
-    for (auto at = wanted_.lower_bound(below); at != wanted_.end() && at->first.starts_with(below); ++at) {
-        const Wanted& wanted = at->second;
-        if (!wanted.evidence.was_deleted || wanted.receipts.empty() || wanted.receipts.back() != receipt)
-            want(at->first, {.may_have_changed = true, .was_deleted = true}, receipt);
-    }
-}
-
-Task<> Replicator::wait_for_room(size_t keys_max) {
-    while (small_.size() - small_.set_aside().size() >= keys_max ||
-           receipts_ + trees_.size() >= kWantedKeysMax + keys_max)
-        co_await advanced_.wait(Deadline(site_.router));
-}
-
-// --- Keys
-
-Task<> Replicator::sync(bool is_large, std::string key) {
-    const ScopeExit notify([this] { advanced_.notify_all(); });
-    if (!wanted_.contains(key)) co_return;
-    if (!is_large && large_.contains(key)) co_return large_.add(key);
-    Wanted& wanted = wanted_.at(key);
-    const size_t covered = wanted.receipts.size();
-    std::exception_ptr failure;
-    try {
-        const bool is_done = co_await try_to_sync(key, wanted.evidence, is_large);
-        if (!is_done) co_return large_.add(key);
-    } catch (const Outage&) {
-        throw;
-    } catch (const std::exception&) {
-        if (!(is_large ? large_ : small_).is_set_aside(key)) throw;
-        failure = std::current_exception();
-    }
-    if (failure && covered != 0) {
-        progress_["has_set_aside"] = true;
-        if (wanted.evidence.may_have_changed) progress_["has_changes_aside"] = true;
-        co_await context_.save();
-    }
-    wanted.receipts.erase(wanted.receipts.begin(), wanted.receipts.begin() + static_cast<ptrdiff_t>(covered));
-    receipts_ -= covered;
-    if (failure && set_aside() <= kKeysSetAsideMax) std::rethrow_exception(failure);
-    if (failure) ++dropped_;
-    if (wanted.receipts.empty()) wanted_.erase(key);
-}
-
-// A refusal is the key's own only if the target still serves other requests.
-Task<bool> Replicator::try_to_sync(std::string key, Evidence evidence, bool is_large) {
-    if (has_lost_source_) throw Outage("the source was restored or recovered");
-    std::exception_ptr refused;
-    try {
-        const uint64_t bytes_max = is_large ? UINT64_MAX : kSmallReplicaBytes;
-        co_return co_await copier_.sync(std::move(key), evidence, bytes_max);
-    } catch (const RemoteRefusal&) {
-        refused = std::current_exception();
-    }
-    try {
-        co_await target_.probe();
-    } catch (const RemoteRefusal& refusal) {
-        throw Outage(refusal.what());
-    }
-    std::rethrow_exception(refused);
-}
-
-// --- Scans
-
-// A scan in progress is not restarted, so that it ends however often one is asked for.
-void Replicator::request_scan(bool has_gap) {
-    Json::Value& scan = progress_["next_scan"];
-    if (!scan.isMember("since_us")) scan["since_us"] = progress_.get("synced_us", site_.router.wall_us());
-    if (has_gap) scan["has_gap"] = true;
-    has_scans_.notify_all();
-}
-
-Task<> Replicator::keep_scanning(bool of_trees) {
-    while (true) {
-        const uint64_t due_us = progress_.get("scanned_us", 0).asUInt64() + kFullScanEveryUs,
-                       now_us = site_.router.wall_us();
-        if (of_trees ? trees_.empty()
-                     : !progress_.isMember("scan") && !progress_.isMember("next_scan") && now_us < due_us) {
-            const Deadline until(site_.router, of_trees ? Deadline::kNever : due_us - now_us);
-            co_await has_scans_.wait(until);
+    if (batch.has_gap || changes_omitted) co_await running_.job.save();
+    co_await keys_.wait_for_room(KeyQueue::kKeysMax);
+    while (trees_.size() >= KeyQueue::kKeysMax) co_await keys_.wait_for_progress();
+    const std::vector<pb::JournalRecord>& records = batch.records;
+    for (size_t at = 0; at < records.size(); ++at) {
+        if (!running_.rule.is_directory() || at + 1 == records.size() ||
+            !are_one_rename(records[at], records[at + 1])) {
+            take_record(records[at], nullptr, batch);
             continue;
         }
-        try {
-            const Task<> scanning = of_trees ? scan_tree() : scan_all();
-            co_await scanning;
-            continue;
-        } catch (const std::exception& error) {
-            scan_error_ = error.what();
-        }
-        co_await site_.router.sleep(kScanRetryUs);
+        const size_t old_name = is_removal(records[at]) ? at : at + 1, new_name = 2 * at + 1 - old_name;
+        take_record(records[new_name], &records[old_name], batch);
+        take_record(records[old_name], &records[new_name], batch);
+        ++at;
     }
+    note_news();
 }
 
-Task<> Replicator::scan_tree() {
+void Replicator::take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch) {
+    const ReplicationRule& rule = running_.rule;
+    Evidence evidence{.may_have_changed = true, .is_recorded = !is_of_tree(record)};
+    if (is_removal(record)) {
+        // If the new name cannot be a key, the replica under the old one is all that the target has.
+        const bool is_hidden = std::ranges::any_of(batch.unserved, std::bind_front(are_one_rename, std::cref(record)));
+        if (is_hidden) progress_.found.extra_directories = {kAnyDirectory};
+        if (rule.deletes && record.time_us() >= rule.deletes_since_us && !is_hidden)
+            evidence.removal = is_of_tree(record) ? Evidence::Removal::kWithTree : Evidence::Removal::kRecorded;
+        evidence.is_move = other_half != nullptr;
+    } else if (other_half != nullptr) {
+        evidence.moved_from = other_half->key();
+    }
+    if (!is_of_tree(record)) return keys_.add(record.key().substr(rule.prefix.size()), evidence, batch.receipt);
+    if (is_removal(record) && evidence.removal == Evidence::Removal::kNone) return;
+    trees_.push_back({record.key(), evidence, batch.receipt, keys_.reserve()});
+    // A copy that is in progress may reach the target only after the removed tree has been listed there.
+    if (is_removal(record)) keys_.add_again(record.key(), evidence, batch.receipt);
+}
+
+Task<> Replicator::list_tree() {
+    while (trees_.empty()) co_await news_.wait(Deadline(router_));
     const Tree& tree = trees_.front();
-    const Evidence evidence{.may_have_changed = true, .was_deleted = tree.is_removed};
-    for (std::optional<std::string> after = ""; after;)
-        after = co_await scan_page(tree.is_removed, tree.below, *after, evidence, tree.receipt);
-    trees_.pop_front();
-    advanced_.notify_all();
-}
-
-// The stored position advances as the pages before it are done.
-Task<> Replicator::scan_all() {
-    if (!progress_.isMember("scan")) {
-        progress_["scan"] = progress_.get("next_scan", Json::objectValue);
-        progress_.removeMember("next_scan");
-        if (std::exchange(dropped_, 0) != 0 && progress_["has_changes_aside"].asBool())
-            progress_["scan"]["has_gap"] = true;
-    }
-    Json::Value& scan = progress_["scan"];
-    const bool of_target = scan["of_target"].asBool(), has_gap = scan["has_gap"].asBool();
-    const Evidence evidence{.may_have_changed = has_gap, .may_be_deleted = of_target && has_gap && deletes_};
-    std::deque<std::pair<std::weak_ptr<void>, std::string>> pages;
-    for (std::optional<std::string> after = scan["after"].asString(); after || !pages.empty();) {
-        if (after) {
-            const Receipt receipt = std::make_shared<bool>();
-            const std::string before = *after;
-            after = co_await scan_page(of_target, "", before, evidence, receipt);
-            while (!pages.empty() && pages.back().first.expired()) pages.pop_back();
-            pages.emplace_back(receipt, before);
+    for (std::optional<std::string> after = ""; after;) {
+        ListedPage page;
+        if (tree.evidence.removal == Evidence::Removal::kNone) {
+            page = co_await comparer_.list_source(tree.below, *after);
         } else {
-            co_await advanced_.wait(Deadline(site_.router));
+            const RemoteBucket::Page remote = co_await running_.target.list(tree.below, *after);
+            for (const auto& object : remote.objects) page.keys[object.first].target = object.second;
+            page.last = remote.last;
         }
-        while (!pages.empty() && pages.front().first.expired()) pages.pop_front();
-        scan["after"] = pages.empty() ? after.value_or("") : pages.front().second;
+        tree_error_.clear();
+        if (std::ranges::any_of(page.skipped, &pb::ObjectsRead::Skipped::has_data)) {
+            scanner_.request_quick();
+            progress_.deletes.is_held |= !tree.evidence.moved_from.empty();  // The new paths may be too long.
+            co_await running_.job.save();
+        }
+        for (const auto& key : page.keys) {
+            Evidence evidence = tree.evidence;
+            if (!evidence.moved_from.empty()) evidence.moved_from += key.first.substr(tree.below.size());
+            co_await keys_.add_slowly(*tree.place, key.first, evidence, tree.receipt);
+        }
+        after = page.last;
     }
-    if ((has_gap || scan["checks_target"].asBool()) && deletes_ && !of_target) {
-        scan["of_target"] = true;
-        co_return;
-    }
-    progress_.removeMember("scan");
-    progress_["scanned_us"] = site_.router.wall_us();
+    trees_.pop_front();
 }
 
-Task<std::optional<std::string>> Replicator::scan_page(bool of_target, std::string below, std::string after,
-                                                       Evidence evidence, Receipt receipt) {
-    RemoteBucket::Page page;
-    if (of_target) {
-        page = co_await target_.list(below, after);
-    } else {
-        s3::ObjectStore::List listing;
-        listing.set_prefix(prefix_ + below);
-        listing.set_limit(journal::kPageRecords);
-        const std::string from = after.empty() ? "" : behind_home(row_of(prefix_ + after));
-        const pb::ObjectsRead found = co_await site_.store.list(source_, from, listing);
-        for (const pb::ObjectEntry& entry : found.entries()) page.keys.push_back(entry.key().substr(prefix_.size()));
-        page.has_more = !found.next().empty();
+// --- Deletes
+
+// A file may be renamed again before it is copied, and then only the later change carries its data. So this continues
+// until the journal is empty or, if the source never rests, for a number of rounds that each cover one more rename.
+Task<> Replicator::await_arrival() {
+    const Feed feed = replication_feed(running_.site, running_.rule);
+    for (int round = 0; round < kArrivalRoundsMax && !planted("replicas-change-in-any-order"); ++round) {
+        const bool was_empty = co_await await_acknowledged(router_, feed, round == 0);
+        settle_error_.clear();
+        if (!scanner_.behind_since_us() && (was_empty || progress_.deletes.pending == 0)) break;
+        while (scanner_.behind_since_us()) co_await news_.wait(Deadline(router_));
     }
-    scan_error_.clear();
-    for (const std::string& key : page.keys) {
-        std::optional<pb::ObjectVersion> object;
-        if (of_target) object = co_await copier_.read_source(key, false);
-        co_await wait_for_room(kScannedAheadMax);
-        if (!object) want(key, evidence, receipt);
-    }
-    if (!page.has_more) co_return std::nullopt;
-    co_return page.keys.back();
+}
+
+Task<> Replicator::settle() {
+    while (deletes_.clock_us() < settle_us_)
+        co_await news_.wait(Deadline(router_, settle_us_ - progress_.deletes.clock_us));
+    co_await router_.sleep(kSettlePauseUs);
+    settle_us_ = Deadline::kNever;
+    // Without a count, the rounds that a delete needs are left out, and the sweep only counts.
+    const uint64_t arrived_us = progress_.deletes.pending == 0 ? 0 : deletes_.clock_us(), wall_us = router_.wall_us();
+    co_await await_arrival();
+    if (keys_.set_aside() == 0) progress_.complete_us = wall_us;
+
+    const uint64_t began_us = router_.now_us(), confirmed_us = progress_.deletes.confirmed_us;
+    const Receipt receipt = std::make_shared<bool>();
+    const KeySink sink = std::bind_front(&KeyQueue::add_slowly, &keys_, 0);
+    const uint64_t due_us = co_await deletes_.sweep(arrived_us, sink, receipt);
+    settle_us_ = std::min(settle_us_, due_us);
+    const uint64_t counted = progress_.deletes.pending;
+    while (receipt.use_count() > 1) co_await keys_.wait_for_progress();
+    // Many deletes that wait must not keep the source busy.
+    const Deadline pause(router_,
+                         progress_.deletes.pending < counted ? 0 : kPausePerSweepTime * (router_.now_us() - began_us));
+    while (!pause.has_passed() && confirmed_us == progress_.deletes.confirmed_us) co_await news_.wait(pause);
 }
 
 }  // namespace sandstore::feed

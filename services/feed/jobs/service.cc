@@ -166,6 +166,7 @@ void Service::report() {
             status.lag_us() / 1'000'000);
         set("sandstore_feed_backlog", "Changes that have not arrived.", status.backlog());
         set("sandstore_feed_set_aside", "Objects or events that keep failing.", status.set_aside());
+        set("sandstore_feed_held_deletes", "Deletes of replicas that wait for a confirmation.", status.held_deletes());
         set("sandstore_feed_gaps", "Losses of changes that are recent or not yet repaired.", status.gaps());
     }
     dispatcher.send(pb::ACTOR_STATUS, std::move(message));

@@ -6,6 +6,7 @@
 namespace sandstore::feed {
 namespace {
 
+constexpr uint32_t kRemovedRowsPerPage = 250;
 constexpr const char* kSecretPurpose = "change feed";
 
 }  // namespace
@@ -40,12 +41,36 @@ Task<> Site::put(std::string key, Document document) const {
     if (changed.refused()) cluster::fail(cluster::kOverloaded, "Another request has changed this setting. Try again.");
 }
 
-Task<> Site::remove_all(std::string prefix) const {
-    pb::ChangeRows request;
-    pb::KeyRange& range = *request.add_changes()->mutable_remove();
-    range.set_from(prefix);
-    range.set_to(behind_prefix(prefix));
-    co_await rows.change(std::move(request));
+Task<Documents> Site::list_page(std::string prefix, std::string after, uint32_t limit) const {
+    Message query;
+    pb::ReadRows& wanted = *query->mutable_query()->mutable_read_rows();
+    wanted.mutable_range()->set_from(prefix + after + '\0');
+    wanted.mutable_range()->set_to(behind_prefix(prefix));
+    wanted.set_limit(limit);
+    Documents documents;
+    try {
+        const Message reply = co_await router.ask_table(kFeedTable, prefix, std::move(query));
+        for (const pb::TableRow& row : reply->query_result().rows().rows())
+            documents[row.key().substr(prefix.size())] = {json_in(row), row.version()};
+    } catch (const cluster::Error& error) {
+        if (error.code != cluster::kNoSuchTable) throw;
+    }
+    co_return documents;
+}
+
+Task<> Site::remove_all(std::string prefix, std::string kept_prefix) const {
+    Documents page = co_await list_page(prefix, "", kRemovedRowsPerPage);
+    while (!page.empty()) {
+        pb::ChangeRows request;
+        std::string after;
+        for (const auto& row : page) {
+            const bool is_kept = !kept_prefix.empty() && (prefix + row.first).starts_with(kept_prefix);
+            after = is_kept ? behind_prefix(kept_prefix).substr(prefix.size()) : row.first;
+            if (!is_kept) cluster::add_removal(&request, prefix + row.first);
+        }
+        if (!request.changes().empty()) co_await rows.change(std::move(request));
+        page = co_await list_page(prefix, after, kRemovedRowsPerPage);
+    }
 }
 
 Task<> Site::demand_level() const {
@@ -68,15 +93,21 @@ Task<s3::BucketPointer> Site::find_bucket(std::string name, std::string id) cons
 }
 
 void Site::set_secret(const std::string& secret, Json::Value* definition) const {
-    if (options.keys.empty()) cluster::fail(s3::kInvalidRequest, "this node has no key to encrypt the secret with");
-    (*definition)["secret"] = options.keys.at(0).seal_secret({kSecretPurpose, secret}, (*definition)["url"].asString());
+    (*definition)["secret"] = encrypt(secret, (*definition)["url"].asString());
 }
 
 std::string Site::secret_of(const Json::Value& definition) const {
+    return decrypt(definition["secret"].asString(), definition["url"].asString());
+}
+
+std::string Site::encrypt(const std::string& secret, const std::string& url) const {
+    if (options.keys.empty()) cluster::fail(s3::kInvalidRequest, "this node has no key to encrypt the secret with");
+    return options.keys.at(0).seal_secret({kSecretPurpose, secret}, url);
+}
+
+std::string Site::decrypt(const std::string& encrypted, const std::string& url) const {
     for (const ClusterKey& key : options.keys) {
-        if (auto secret =
-                key.open_secret(kSecretPurpose, definition["url"].asString(), definition["secret"].asString()))
-            return *secret;
+        if (auto secret = key.open_secret(kSecretPurpose, url, encrypted)) return *secret;
     }
     cluster::fail(s3::kInvalidRequest, "its secret was encrypted with another cluster key or root key; set it again");
 }

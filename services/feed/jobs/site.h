@@ -6,6 +6,8 @@
 //   lease/KIND/NAME         the state of its job, and that job's lease
 //   notify/BUCKET_ID        a bucket's notification configuration
 //   aside/NAME/NUMBER       an event that a webhook keeps refusing
+//   delete/NAME/...         a rule's pending delete (replication_state.h)
+//   request/NAME/...        the scans and confirmations that commands have asked of a rule
 #pragma once
 
 #include "net/curl/outside_call.h"
@@ -23,6 +25,8 @@ inline constexpr const char* kDefinitionRows = "define/";
 inline constexpr const char* kLeaseRows = "lease/";
 inline constexpr const char* kNotificationRows = "notify/";
 inline constexpr const char* kAsideRows = "aside/";
+inline constexpr const char* kDeleteRows = "delete/";
+inline constexpr const char* kRequestRows = "request/";
 
 struct SiteOptions {
     std::vector<ClusterKey> keys;  // The first one encrypts secrets, and any decrypts them.
@@ -44,14 +48,17 @@ class Site {
 
     Task<Document> get(std::string key) const;
     Task<Documents> list(std::string prefix) const;  // By the rest of their keys. `prefix` ends with a slash.
+    Task<Documents> list_page(std::string prefix, std::string after, uint32_t limit) const;  // Empty only at the end.
     // Compare-and-swap on the document's version. A null value removes the row. Throws kOverloaded after a conflict.
     Task<> put(std::string key, Document document) const;
-    Task<> remove_all(std::string prefix) const;
+    Task<> remove_all(std::string prefix, std::string kept_prefix = "") const;
     Task<> demand_level() const;  // That has journals.
     // Returns null if that bucket was deleted, even if another one has its name.
     Task<s3::BucketPointer> find_bucket(std::string name, std::string id) const;
 
     // The secret opens only together with the definition's URL.
+    std::string encrypt(const std::string& secret, const std::string& url) const;
+    std::string decrypt(const std::string& encrypted, const std::string& url) const;
     void set_secret(const std::string& secret, Json::Value* definition) const;
     std::string secret_of(const Json::Value& definition) const;
     std::string cluster() const;  // Changes with a restore into a new cluster, and with a forced recovery.

@@ -1,0 +1,155 @@
+#include "services/feed/jobs/pending_deletes.h"
+
+#include "runtime/planted.h"
+
+namespace sandstore::feed {
+namespace {
+
+constexpr uint32_t kDeletesPerPage = 64;
+constexpr uint64_t kRecentDeletesUs = 3'600'000'000;
+// A deletion is held from these numbers of objects on, if it takes all, half, a tenth, or any share of the source.
+constexpr uint64_t kAllDeletedMin = 3, kHalfDeletedMin = 10, kTenthDeletedMin = 100, kAnyDeletedMin = 10'000;
+constexpr uint64_t kTenths = 10;
+
+}  // namespace
+
+std::string delete_rows_of(const std::string& name) {
+    return str_cat(kDeleteRows, name, "/");
+}
+
+std::string delete_rows_of(const std::string& name, const ReplicationRule& rule) {
+    return str_cat(delete_rows_of(name), rule.generation, "-", rule.deletes_since_us, "/");
+}
+
+PendingDeletes::PendingDeletes(const RunningRule& running, SiteComparer& comparer)
+    : running_(running),
+      state_(running.progress.deletes),
+      comparer_(comparer),
+      rows_(delete_rows_of(running.job.name, running.rule)),
+      ticked_us_(running.site.router.now_us()) {}
+
+uint64_t PendingDeletes::clock_us() {
+    const uint64_t now_us = running_.site.router.now_us();
+    return state_.clock_us += now_us - std::exchange(ticked_us_, now_us);
+}
+
+Task<> PendingDeletes::add(const Replica& replica, bool is_move) {
+    Json::Value json;
+    write_state(PendingDelete{.etag = replica.etag,
+                              .stamp = std::string(replica.header(kStampHeader)),
+                              .is_move = is_move,
+                              .noted_us = clock_us()},
+                &json);
+    pb::ChangeRows request;
+    cluster::add_put(&request, rows_ + replica.key, json_line(json));
+    co_await running_.site.rows.change(std::move(request));
+    ++state_.pending;
+}
+
+bool PendingDeletes::confirm(uint64_t noted_before_us) {
+    if (noted_before_us <= state_.confirmed_us) return false;
+    state_.confirmed_us = noted_before_us;
+    state_.is_held = false;
+    state_.recent = objects_min_ = 0;
+    return true;
+}
+
+uint64_t PendingDeletes::due_us(const PendingDelete& pending) const {
+    if (!pending.ordered_us) return Deadline::kNever;
+    if (is_confirmed(pending) || planted("delete-without-delay")) return 0;
+    return state_.is_held ? Deadline::kNever : *pending.ordered_us + running_.rule.delete_delay_us;
+}
+
+Task<> PendingDeletes::review(const Documents& page, uint64_t arrived_us, Tally* tally) {
+    std::list<Task<std::optional<SourceObject>>> reads;
+    for (const auto& row : page) reads.push_back(comparer_.read_source(row.first));
+    pb::ChangeRows request;
+    for (const auto& row : page) {
+        const std::optional<SourceObject> object = co_await reads.front();
+        reads.pop_front();
+        auto pending = read_state<PendingDelete>(row.second.json);
+        if (!object) ++tally->pending;
+        if (!object && !is_confirmed(pending)) ++(pending.is_move ? tally->moved : tally->deleted);
+        if (!object && (pending.ordered_us || pending.noted_us >= arrived_us)) continue;
+        pending.ordered_us = clock_us();
+        Json::Value json = row.second.json;
+        write_state(pending, &json);
+        const std::string key = rows_ + row.first;
+        cluster::add_condition(&request, key, row.second.version);
+        object ? cluster::add_removal(&request, key) : cluster::add_put(&request, key, json_line(json));
+    }
+    if (!request.changes().empty()) co_await running_.site.rows.change(std::move(request));
+}
+
+// It lists only as much of the source as the number of deletes calls for.
+Task<bool> PendingDeletes::is_mass_deletion(Tally tally) {
+    const uint64_t deleted = state_.recent + tally.deleted;
+    if (running_.rule.delete_limit != 0) co_return deleted > running_.rule.delete_limit;
+    if (deleted >= kAnyDeletedMin) co_return true;
+    if (tally.moved == 0 && deleted * kTenths <= objects_min_) co_return false;
+    uint64_t left = 0;
+    for (std::optional<std::string> after = ""; after && left <= 2 * kTenths * deleted + tally.moved;) {
+        const ListedPage page = co_await comparer_.list_source("", *after);
+        left += page.keys.size();
+        after = page.last;
+    }
+    objects_min_ = left + deleted;
+    // Files that were renamed and then deleted look moved. Those that still exist may have been renamed twice.
+    const uint64_t lost = deleted + tally.moved - std::min(tally.moved, 2 * left);
+    co_return (tally.deleted + tally.moved >= kAllDeletedMin && left == 0) ||
+        (lost >= kHalfDeletedMin && lost >= left) || (lost >= kTenthDeletedMin && lost * kTenths > left + lost);
+}
+
+Task<uint64_t> PendingDeletes::sweep(uint64_t arrived_us, KeySink sink, Receipt receipt) {
+    if (clock_us() > state_.recent_since_us + kRecentDeletesUs) {
+        state_.recent_since_us = clock_us();
+        state_.recent = objects_min_ = 0;
+    }
+    Tally tally;
+    const uint64_t counted_us = clock_us(), confirmed_us = state_.confirmed_us;
+    Documents page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
+    while (!page.empty()) {
+        co_await review(page, arrived_us, &tally);
+        page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
+    }
+    // A hold lasts however many objects are added later.
+    bool is_held = tally.deleted + tally.moved != 0 && !planted("mass-deletion-not-held");
+    if (is_held && !state_.is_held) is_held = co_await is_mass_deletion(tally);
+    if (confirmed_us != state_.confirmed_us) co_return 0;
+    state_.is_held = is_held;
+    state_.pending = tally.pending;
+
+    uint64_t next_us = Deadline::kNever;
+    page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
+    while (!page.empty()) {
+        for (const auto& row : page) {
+            const auto pending = read_state<PendingDelete>(row.second.json);
+            next_us = std::min(next_us, pending.ordered_us ? due_us(pending) : 0);
+            const Evidence evidence{.due_delete = row.second.version};
+            if (due_us(pending) <= counted_us) co_await sink(row.first, evidence, receipt);
+        }
+        page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
+    }
+    co_return next_us;
+}
+
+Task<std::optional<PendingDelete>> PendingDeletes::find_due(std::string key, uint64_t version) {
+    const Document row = co_await running_.site.get(rows_ + key);
+    const auto pending = read_state<PendingDelete>(row.json);
+    if (row.version != version || due_us(pending) > clock_us()) co_return std::nullopt;
+    co_return pending;
+}
+
+void PendingDeletes::count_deleted(const PendingDelete& pending) {
+    if (!pending.is_move && !is_confirmed(pending)) ++state_.recent;
+}
+
+Task<> PendingDeletes::drop(std::string key, uint64_t version) {
+    pb::ChangeRows request;
+    cluster::add_condition(&request, rows_ + key, version);
+    cluster::add_removal(&request, rows_ + key);
+    const pb::RowsChanged changed = co_await running_.site.rows.change(std::move(request));
+    state_.pending -= std::min(state_.pending, changed.removed());
+}
+
+}  // namespace sandstore::feed

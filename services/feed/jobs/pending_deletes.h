@@ -1,0 +1,50 @@
+// The deletes that a replication rule has yet to carry out. They are rows of the table, so they can wait for days
+// without holding the journal back. A delete is due when all earlier changes have arrived and the rule's delay has
+// passed since. Too many at once are held until the operator confirms them. Tasks throw std::runtime_error.
+#pragma once
+
+#include "services/feed/jobs/running_rule.h"
+#include "services/feed/jobs/site_comparer.h"
+
+namespace sandstore::feed {
+
+class PendingDeletes {
+ public:
+    // Both must outlive it.
+    PendingDeletes(const RunningRule& running, SiteComparer& comparer);
+
+    uint64_t clock_us();  // The rule's clock. It also updates the progress.
+    Task<> add(const Replica& replica, bool is_move);
+    bool confirm(uint64_t noted_before_us);  // Returns whether that is news.
+
+    // Call when all changes from before `arrived_us` have arrived. Drops the deletes of keys that have returned, counts
+    // the others, and passes those that are due to `sink`. Returns when the next one is due, or Deadline::kNever.
+    Task<uint64_t> sweep(uint64_t arrived_us, KeySink sink, Receipt receipt);
+    Task<std::optional<PendingDelete>> find_due(std::string key, uint64_t version);
+    void count_deleted(const PendingDelete& pending);
+    Task<> drop(std::string key, uint64_t version);
+
+ private:
+    struct Tally {
+        uint64_t pending = 0;
+        uint64_t deleted = 0;  // These two are not confirmed.
+        uint64_t moved = 0;
+    };
+
+    bool is_confirmed(const PendingDelete& pending) const { return pending.noted_us < state_.confirmed_us; }
+    uint64_t due_us(const PendingDelete& pending) const;
+    Task<> review(const Documents& page, uint64_t arrived_us, Tally* tally);
+    Task<bool> is_mass_deletion(Tally tally);
+
+    const RunningRule running_;
+    DeleteProgress& state_;
+    SiteComparer& comparer_;
+    const std::string rows_;
+    uint64_t ticked_us_;
+    uint64_t objects_min_ = 0;  // That the source had before the recent deletions.
+};
+
+std::string delete_rows_of(const std::string& name);  // The prefix of all, also stale ones.
+std::string delete_rows_of(const std::string& name, const ReplicationRule& rule);  // A key follows it.
+
+}  // namespace sandstore::feed

@@ -1,0 +1,74 @@
+// An object of the target, and the stamp in its metadata that makes it a rule's replica.
+#pragma once
+
+#include "net/curl/service_client.h"
+#include "services/objects/object_store.h"
+#include "services/s3/protocol/signature.h"
+
+namespace sandstore::feed {
+
+inline constexpr const char* kStampHeader = "x-amz-meta-sandstore-replica";
+inline constexpr const char* kTaggingHeader = "x-amz-tagging";
+inline constexpr uint64_t kReplicaPartBytes = 8 << 20;  // A larger object is sent in parts.
+
+// RULE-GENERATION-FINGERPRINT[.KEY_HASH]-CHANGED_US-SIZE-MARK[-START_OF_MD5]
+struct Stamp {
+    // A client that rewrites or copies a replica may keep its metadata, so a stamp that does not fit the object's key,
+    // size and MD5 gives an empty one. `md5` is empty if it is unknown.
+    static Stamp parse(std::string_view text, std::string_view key, uint64_t size, std::string_view md5);
+    static std::string md5_suffix(std::string_view md5);
+    std::string text(std::string_view key, uint64_t size) const;  // Without that suffix.
+
+    std::string rule;  // rule_id_of(). Empty: the object is no replica.
+    std::string generation;
+    std::string fingerprint;
+    uint64_t changed_us = 0;  // Of the source object.
+    uint64_t mark = 0;        // See rule_history.h.
+};
+
+// What is known of an object's data without reading it.
+struct DataTraits {
+    bool may_equal(const DataTraits& other) const {
+        if (size != other.size) return false;
+        if (!md5.empty() && !other.md5.empty()) return md5 == other.md5;
+        return !file_time_us || !other.file_time_us || file_time_us == other.file_time_us;
+    }
+
+    uint64_t size = 0;
+    std::string md5;                       // In hex. Empty: unknown.
+    std::optional<uint64_t> file_time_us;  // The modification time of a file, which a rename keeps.
+};
+
+struct Replica {
+    Replica(std::string own_key, ServiceHeaders head);  // From the response to HeadObject.
+
+    std::string_view header(std::string_view name) const;
+
+    std::string key;
+    Fields headers;
+    std::string etag;  // In lower case, without quotes.
+    DataTraits data;
+    Stamp stamp;
+    uint64_t written_us = 0;  // In whole seconds.
+};
+
+struct SourceObject {
+    SourceObject(std::string_view key, pb::ObjectVersion read);
+
+    std::string fingerprint(std::string_view etag) const;  // Of that ETag, the size and `headers`.
+    std::string fingerprint() const;
+    uint64_t changed_us() const;
+
+    pb::ObjectVersion version;
+    Fields headers;         // Those that a replica gets, with its tags, but without these two:
+    Stamp stamp;            // It has one if it is itself a replica.
+    std::string ownership;  // See actors/objects/file_ownership.h.
+    DataTraits data;
+};
+
+std::string rule_id_of(std::string_view rule_name);
+std::string md5_in(std::string_view etag);  // Empty if the ETag cannot be one.
+uint64_t part_bytes_for(uint64_t object_bytes);
+void append_tag(std::string* tagging, std::string_view name, std::string_view value);
+
+}  // namespace sandstore::feed

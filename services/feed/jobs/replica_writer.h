@@ -1,0 +1,39 @@
+// Writes and deletes replicas, while the job holds its lease, and on condition that the target's object is unchanged.
+// Tasks throw std::runtime_error.
+#pragma once
+
+#include "services/feed/jobs/rule_history.h"
+#include "services/feed/jobs/running_rule.h"
+
+namespace sandstore::feed {
+
+inline constexpr uint64_t kSmallReplicaBytes = 256 << 10;
+
+class ReplicaWriter {
+ public:
+    ReplicaWriter(const RunningRule& running, const RuleHistory& history);
+
+    Task<> upload(std::string key, SourceObject object, const std::optional<Replica>& replaced);
+    // Has the target copy the data from `equal`, which may be the replaced object, and adds `kept_headers`. Uploads the
+    // data if the target cannot copy.
+    Task<> copy_there(std::string key, SourceObject object, const std::optional<Replica>& replaced,
+                      const Replica& equal, Fields kept_headers);
+    Task<> remove(const Replica& replica);
+
+ private:
+    // Stores one part, and returns its ETag.
+    using PartWriter = std::function<Task<std::string>(RemoteRequest request, uint64_t offset, uint64_t length)>;
+
+    RemoteRequest request_for(const std::string& key, const SourceObject& object) const;
+    Task<> write_in_parts(RemoteRequest create, uint64_t size, Fields condition, PartWriter write_part);
+    Task<std::string> send_bytes(const SourceObject* object, RemoteRequest request, uint64_t offset, uint64_t length);
+    Task<std::string> copy_bytes(const Replica* equal, RemoteRequest request, uint64_t offset, uint64_t length);
+    Task<ServiceResponse> write(RemoteRequest request);
+
+    const RunningRule running_;
+    const RuleHistory& history_;
+    const s3::BucketPointer source_;
+    Semaphore buffers_;  // Bytes of large objects.
+};
+
+}  // namespace sandstore::feed

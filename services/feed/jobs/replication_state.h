@@ -1,0 +1,129 @@
+// What the table s3.feed stores about a replication rule. Each type is read once from its JSON object and written back
+// into the same object, so members that a later release has added stay.
+#pragma once
+
+#include <json/json.h>
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace sandstore::feed {
+
+inline constexpr uint64_t kDefaultDeleteDelayUs = 10'000'000;
+
+// The row define/replication/NAME. Only commands change it. Times are by the wall clock.
+struct ReplicationRule {
+    std::string source;  // s3://BUCKET[/PREFIX] or :/DIRECTORY, and what that was when this generation began:
+    std::string bucket;
+    std::string bucket_id;
+    std::string prefix;
+    std::string path;  // URL-encoded.
+    uint64_t inode = 0;
+    uint64_t birth_time_us = 0;
+    std::string cluster;
+    std::string place;  // See replication_rule.h.
+
+    std::string target;  // The URL, and its parts:
+    std::string url;
+    std::string target_bucket;
+    std::string target_prefix;
+    std::string places;
+    std::string access_key;
+    std::string secret;  // Encrypted.
+    std::string region = "us-east-1";
+    std::string ca;
+
+    std::string generation;  // `add` and `resync` begin a new one, with a new subscription and no progress.
+    uint64_t since_us = 0;
+    uint64_t overwrites_until_us = 0;  // What the target had by then is replaced even if it is newer.
+    uint64_t complete_us = 0;          // As in RuleProgress, when it was paused.
+    bool is_paused = false;
+    uint64_t bandwidth = 0;  // Bytes per second. 0: no limit.
+
+    bool deletes = false;
+    uint64_t deletes_since_us = 0;  // Earlier deletions do not count. A change drops all pending deletes.
+    uint64_t delete_delay_us = kDefaultDeleteDelayUs;
+    uint64_t delete_limit = 0;  // Per hour, without a confirmation. 0: derived from the size of the source.
+
+    bool is_directory() const { return inode != 0; }
+};
+
+// The row request/NAME/GENERATION: what commands ask of the running job.
+struct RuleRequests {
+    uint64_t scan = 0;          // The number of the last requested scan,
+    uint64_t prune = 0;         // and of the last one that is to delete extra objects.
+    uint64_t confirmed_us = 0;  // Deletes that were noted before this time of the rule's clock are confirmed.
+};
+
+struct ScanFindings {
+    uint64_t extra = 0;    // Objects that only the target has, other than pending deletes.
+    uint64_t skipped = 0;  // Names of a directory that cannot be objects,
+    uint64_t omitted = 0;  // and the regular files and directories among them.
+    // The directories that have extra objects, each with a final slash, or kAnyDirectory.
+    std::vector<std::string> extra_directories = {};
+};
+inline constexpr const char* kAnyDirectory = "*";
+
+struct RuleScan {
+    std::optional<uint64_t> since_us;  // Changes may be missing from then on. Nothing: it is only a check.
+    bool has_gap = false;              // The journal has lost changes.
+    bool is_quick = false;             // It trusts the listings, except for objects written since the last scan.
+    bool prunes = false;
+    uint64_t request = 0;  // See RuleRequests.
+    uint64_t started_us = 0;
+    std::string after;  // All keys up to this one are done.
+    ScanFindings found;
+};
+
+// Times are by the rule's clock, which runs only while the rule does. So a wrong wall clock shortens no delay.
+struct DeleteProgress {
+    uint64_t clock_us = 0;
+    uint64_t pending = 0;
+    bool is_held = false;
+    uint64_t confirmed_us = 0;
+    uint64_t recent = 0;  // Replicas deleted without a confirmation since the next.
+    uint64_t recent_since_us = 0;
+};
+
+// The member `progress` of the row lease/replication/NAME. Only the job changes it.
+struct RuleProgress {
+    std::optional<RuleScan> scan;
+    std::optional<RuleScan> next_scan;
+    std::optional<uint64_t> scanned_us;        // The end of the last scan that was not quick.
+    uint64_t verified_us = 0;                  // The start of the last finished scan,
+    std::optional<uint64_t> finished_request;  // its number (nothing: an earlier release runs the job),
+    ScanFindings found = {.extra_directories = {kAnyDirectory}};  // and its result.
+
+    std::optional<uint64_t> synced_us;  // The lag counts from here.
+    uint64_t complete_us = 0;           // Every object that was last changed before this time has reached the target.
+    bool has_set_aside = false;
+    bool has_changes_aside = false;               // Some of these keys came from the journal.
+    std::map<std::string, std::string> failures;  // The first of them, with their errors.
+    std::optional<std::string> places;            // Of the last probe.
+
+    uint64_t renewed_ms = 0;  // See rule_history.h.
+    std::vector<std::vector<uint64_t>> pauses;
+
+    uint64_t deletes_since_us = 0;  // Of the rule, as last seen.
+    DeleteProgress deletes;
+};
+
+// The row delete/NAME/GENERATION-DELETES_SINCE_US/KEY. Times are by the rule's clock.
+struct PendingDelete {
+    std::string etag;  // Of the object that is meant.
+    std::string stamp;
+    bool is_move = false;  // The source has renamed the file.
+    uint64_t noted_us = 0;
+    std::optional<uint64_t> ordered_us = {};  // When all earlier changes had arrived.
+};
+
+// For ReplicationRule, RuleRequests, RuleProgress and PendingDelete. A missing member keeps its default.
+template <typename State>
+State read_state(const Json::Value& json);
+template <typename State>
+void write_state(State state, Json::Value* json);
+
+}  // namespace sandstore::feed

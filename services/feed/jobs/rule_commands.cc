@@ -1,0 +1,185 @@
+#include "services/feed/jobs/rule_commands.h"
+
+#include "runtime/hex.h"
+#include "services/feed/jobs/administration.h"
+#include "services/feed/jobs/pending_deletes.h"
+#include "services/feed/jobs/replication_rule.h"
+#include "services/feed/jobs/rule_report.h"
+#include "services/s3/protocol/words.h"
+
+namespace sandstore::feed {
+namespace {
+
+constexpr size_t kRuleGenerationBytes = 6;
+
+class RuleCommand {
+ public:
+    RuleCommand(Site& site, const Json::Value& request, Document* stored)
+        : site_(site),
+          request_(request),
+          name_(request["name"].asString()),
+          action_(request["action"].asString()),
+          stored_(*stored),
+          before_(read_state<ReplicationRule>(stored->json)),
+          rule_(before_) {}
+
+    Task<> remove(const std::function<Task<>()>& save) {
+        co_await guard_source(site_, before_, "");  // First, or a failure could leave a guard without a rule.
+        stored_.json = Json::Value();
+        co_await save();
+        co_await end_generation();
+        co_await site_.remove_all(delete_rows_of(name_));
+    }
+
+    Task<> change(const Documents& all, const std::function<Task<>()>& save) {
+        if (action_ == "add") name_ends(all);
+        const bool is_new = stored_.version == 0;
+        const bool begins = is_new || action_ == "resync" || request_["overwrite_newer"].asBool();
+        take_settings();
+        if (action_ == "pause") co_await note_completeness();
+        if (action_ == "resume") co_await demand_same_source();
+        if (begins) co_await bind_source(site_, &rule_);
+        const bool has_new_access =
+            request_.isMember("secret") || request_.isMember("access_key") || request_.isMember("region");
+        if (begins || action_ == "resume" || has_new_access) co_await check_target();
+        if (begins) co_await begin_generation();
+        write_state(rule_, &stored_.json);
+        co_await save();
+        if (begins && !is_new) co_await end_generation();
+        const std::string guard = rule_.deletes ? name_ : "";
+        co_await guard_source(site_, rule_, guard);
+    }
+
+    Task<Json::Value> ask_job() {
+        Document row = co_await site_.get(request_row_of(name_, rule_));
+        const Document lease = co_await site_.get(str_cat(kLeaseRows, kReplication, "/", name_));
+        auto requests = read_state<RuleRequests>(row.json);
+        const RuleProgress progress = progress_in(lease, rule_);
+        Json::Value response(Json::objectValue);
+        if (s3::is_among("confirm prune", action_) && (rule_.is_paused || lease.json["status"]["state"] == "stopped"))
+            cluster::fail(kFeedConflict, str_cat("the rule ", name_, " is paused or stopped, so it deletes nothing"));
+        // A client that keeps asking must not keep the rule scanning.
+        if (action_ == "verify" && requests.scan > progress.finished_request.value_or(0)) co_return response;
+        if (action_ == "confirm") {
+            requests.confirmed_us = progress.deletes.clock_us;
+            response["confirmed"] = progress.deletes.pending;
+        } else {
+            requests.scan = std::max(requests.scan, progress.finished_request.value_or(0)) + 1;
+            if (action_ == "prune") requests.prune = requests.scan;
+        }
+        write_state(requests, &row.json);
+        co_await site_.put(request_row_of(name_, rule_), row);
+        co_return response;
+    }
+
+ private:
+    void take_settings() {
+        rule_.access_key = request_.get("access_key", rule_.access_key).asString();
+        rule_.region = request_.get("region", rule_.region).asString();
+        rule_.ca = request_.get("ca", rule_.ca).asString();
+        rule_.bandwidth = request_.get("bandwidth", rule_.bandwidth).asUInt64();
+        rule_.deletes = request_.get("delete", rule_.deletes).asBool();
+        rule_.delete_delay_us = request_.get("delete_delay_ms", rule_.delete_delay_us / 1000).asUInt64() * 1000;
+        rule_.delete_limit = request_.get("delete_limit", rule_.delete_limit).asUInt64();
+        if (request_.isMember("secret")) rule_.secret = site_.encrypt(request_["secret"].asString(), rule_.url);
+        if (s3::is_among("pause resume resync", action_)) rule_.is_paused = action_ == "pause";
+        if (action_ == "keep" || rule_.deletes != before_.deletes) rule_.deletes_since_us = site_.router.wall_us();
+    }
+
+    // Adding the same rule again only updates its settings, so scripts and retries can repeat it.
+    void name_ends(const Documents& all) {
+        const std::string url = request_["url"].asString(), origin = origin_in(url);
+        std::string_view rest = s3::trimmed(std::string_view(url).substr(origin.size()), "/");
+        const std::string source = request_["source"].asString(), target = str_cat(origin, "/", rest);
+        require(!rest.empty() && rest.find('?') == std::string_view::npos,
+                "the target must be http[s]://HOST[:PORT]/BUCKET[/PREFIX]");
+        require(!request_["access_key"].asString().empty() && !request_["secret"].asString().empty(),
+                "the target needs an access key and a secret key (--target-access-key, --target-secret-key)");
+        for (const auto& [name, definition] : all) {
+            const auto other = read_state<ReplicationRule>(definition.json);
+            const std::string taken = other.target + "/";
+            if (name == name_ ? other.source != source || other.target != target
+                              : taken.starts_with(target + "/") || target.starts_with(taken))
+                cluster::fail(kFeedConflict,
+                              str_cat("the rule ", name, " already replicates ", other.source, " to ", taken));
+        }
+        rule_.source = source;
+        rule_.target = target;
+        rule_.url = origin;
+        rule_.target_bucket = s3::take_until(&rest, "/");
+        rule_.target_prefix = str_cat(rest, rest.empty() ? "" : "/");
+    }
+
+    Task<> check_target() {
+        for (bool may_change_region = !request_.isMember("region");; may_change_region = false) {
+            try {
+                RemoteBucket target(site_, rule_);
+                rule_.places = co_await target.probe();
+                break;
+            } catch (const std::runtime_error& error) {
+                const auto* refusal = dynamic_cast<const RemoteRefusal*>(&error);
+                require(may_change_region && refusal != nullptr && !refusal->region.empty(),
+                        str_cat("cannot list ", rule_.target, ": ", error.what()));
+                if (refusal != nullptr) rule_.region = s3::url_encode(refusal->region);
+            }
+        }
+        if (closes_loop(rule_, rule_.places) && !rule_.is_paused) cluster::fail(kFeedConflict, kLoopRefusal);
+    }
+
+    Task<> note_completeness() {
+        const uint64_t now_us = site_.router.wall_us();
+        const Json::Value status = co_await rule_status(site_, name_, stored_);
+        if (status["in_sync"].asBool()) rule_.complete_us = now_us;
+    }
+
+    Task<> demand_same_source() {
+        const bool exists = co_await source_exists(site_, rule_);
+        FeedSummary summary{.is_intact = false};
+        if (exists) summary = co_await verify(site_.router, replication_feed(site_, rule_));
+        if (summary.is_intact && rule_.cluster == site_.cluster()) co_return;
+        cluster::fail(
+            kFeedConflict,
+            str_cat("the source was deleted, moved, recreated or restored. Compare the sites with `sandstore s3 "
+                    "replicate diff ",
+                    name_, "`, and continue with `sandstore s3 replicate resync ", name_, "`"));
+    }
+
+    Task<> begin_generation() {
+        rule_.generation = to_hex(site_.router.world().random(kRuleGenerationBytes));
+        rule_.cluster = site_.cluster();
+        rule_.since_us = site_.router.wall_us();
+        rule_.overwrites_until_us = request_["overwrite_newer"].asBool() ? rule_.since_us : 0;
+        rule_.deletes_since_us = rule_.complete_us = 0;
+        const Feed feed = replication_feed(site_, rule_);
+        const FeedSummary summary = co_await subscribe(site_.router, feed);
+        if (summary.is_intact) co_return;
+        co_await unsubscribe(site_.router, feed);
+        cluster::fail(cluster::kOverloaded, "two key ranges of the source were merged meanwhile; try again");
+    }
+
+    Task<> end_generation() {
+        co_await unsubscribe(site_.router, replication_feed(site_, before_));
+        co_await site_.rows.remove(request_row_of(name_, before_));
+    }
+
+    Site& site_;
+    const Json::Value& request_;
+    const std::string name_;
+    const std::string action_;
+    Document& stored_;
+    const ReplicationRule before_;
+    ReplicationRule rule_;
+};
+
+}  // namespace
+
+Task<Json::Value> change_rule(Site& site, const Json::Value& request, const Documents& all, Document* stored,
+                              std::function<Task<>()> save) {
+    RuleCommand command(site, request, stored);
+    if (s3::is_among("verify confirm prune", request["action"].asString())) co_return co_await command.ask_job();
+    const Task<> changing = request["action"] == "remove" ? command.remove(save) : command.change(all, save);
+    co_await changing;
+    co_return Json::Value(Json::objectValue);
+}
+
+}  // namespace sandstore::feed

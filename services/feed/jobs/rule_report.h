@@ -1,0 +1,14 @@
+// What `replicate status` and `replicate diff` show of a rule. They change nothing, and work while it is paused or
+// stopped. Tasks throw cluster::Error.
+#pragma once
+
+#include "services/feed/jobs/site.h"
+
+namespace sandstore::feed {
+
+Task<Json::Value> rule_status(Site& site, std::string name, Document definition);
+// Compares a page of the keys after `after`. Returns `equal`, `differences` (key, kind, detail) and, unless it has
+// reached the end, the next `after`, URL-encoded.
+Task<Json::Value> rule_differences(Site& site, std::string name, Document definition, std::string after);
+
+}  // namespace sandstore::feed

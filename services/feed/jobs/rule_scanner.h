@@ -1,0 +1,42 @@
+// The scans of a running replication rule, which find what the journal does not name. One runs at the start, after a gap
+// or a possible rollback, on request, and once a day. It queues the source's keys and counts extra objects. Only a scan
+// that the operator has asked to prune leads to deletes.
+#pragma once
+
+#include "services/feed/jobs/key_queue.h"
+
+namespace sandstore::feed {
+
+class RuleScanner {
+ public:
+    // All must outlive it. `on_end` is called after each scan.
+    RuleScanner(const RunningRule& running, SiteComparer& comparer, KeyQueue& keys, std::function<void()> on_end);
+
+    // A scan in progress is not restarted, so that it ends however often one is requested.
+    void request_full(bool has_gap);  // Changes may be missing until it ends.
+    RuleScan& request_quick();
+    void follow(const RuleRequests& requests);
+
+    std::optional<uint64_t> behind_since_us() const;
+    bool is_busy() const;  // Other than with the daily scan.
+    bool has_gap() const;
+    const std::string& error() const { return error_; }
+
+ private:
+    Task<> keep_scanning();
+    Task<> scan_all();
+    Task<bool> scan_page(RuleScan* scan, Receipt receipt);  // Returns whether more follow.
+    Task<std::vector<std::string>> extra_keys(const ListedPage& page, std::string after);
+    bool may_differ(const ListedPage::Pair& pair) const;
+
+    const RunningRule running_;
+    RuleProgress& progress_;
+    SiteComparer& comparer_;
+    KeyQueue& keys_;
+    const std::function<void()> on_end_;
+    std::string error_;
+    ConditionVariable requested_;
+    Task<> runner_ = keep_scanning();
+};
+
+}  // namespace sandstore::feed

@@ -1,0 +1,220 @@
+#include "services/feed/jobs/site_comparer.h"
+
+#include "actors/objects/file_ownership.h"
+#include "actors/objects/object_headers.h"
+#include "runtime/hex.h"
+#include "services/feed/jobs/replication_rule.h"
+#include "services/objects/blobs.h"
+#include "services/objects/file_version.h"
+#include "services/policy/request_context.h"
+#include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/words.h"
+
+namespace sandstore::feed {
+namespace {
+
+constexpr size_t kComparedBytesPerTurn = 1 << 20;
+
+std::set<std::string_view> tags_in(std::string_view tagging) {
+    const std::vector<std::string_view> tags = s3::list_in(tagging, "&");
+    return {tags.begin(), tags.end()};
+}
+
+}  // namespace
+
+SiteComparer::SiteComparer(Site& site, const ReplicationRule& rule, RemoteBucket& target)
+    : site_(site), rule_(rule), target_(target), source_(source_of(rule)) {}
+
+// --- Listings
+
+Task<ListedPage> SiteComparer::list_source(std::string below, std::string after) {
+    s3::ObjectStore::List listing;
+    listing.set_prefix(rule_.prefix + below);
+    listing.set_limit(journal::kPageRecords);
+    listing.set_with_skipped(rule_.is_directory());
+    ListedPage page;
+    pb::ObjectsRead found;
+    found.set_next(after.empty() ? "" : behind_home(row_of(rule_.prefix + after)));
+    do {
+        found = co_await site_.store.list(source_, found.next(), listing);
+        page.skipped.insert(page.skipped.end(), found.skipped().begin(), found.skipped().end());
+    } while (found.entries().empty() && !found.next().empty());
+    for (const pb::ObjectEntry& entry : found.entries()) {
+        const std::string key = entry.key().substr(rule_.prefix.size());
+        const pb::ObjectVersion& object = entry.object();
+        if (is_replicated(rule_, key)) page.keys[key].source = {object.size(), etag_of(object), object.modified_us()};
+        if (!found.next().empty()) page.last = key;
+    }
+    co_return page;
+}
+
+Task<ListedPage> SiteComparer::list_both(std::string after) {
+    const RemoteBucket::Page remote = co_await target_.list("", after);
+    ListedPage page = co_await list_source("", after);
+    if (remote.last && (!page.last || remote.last < page.last)) page.last = remote.last;
+    for (const auto& [key, object] : remote.objects) {
+        if (is_replicated(rule_, key)) page.keys[key].target = object;
+    }
+    if (page.last) page.keys.erase(page.keys.upper_bound(*page.last), page.keys.end());
+    std::erase_if(page.skipped, [&](const pb::ObjectsRead::Skipped& name) {
+        return name.path() <= after || (page.last && name.path() > page.last);
+    });
+    co_return page;
+}
+
+// --- Objects
+
+Task<std::optional<SourceObject>> SiteComparer::read_source(std::string key) {
+    pb::ReadObjects query;
+    query.set_key(key);
+    query.mutable_get()->set_with_ownership(true);
+    try {
+        const Task<pb::ObjectsRead> reading =
+            rule_.is_directory()
+                ? site_.store.directories().read(source_->settings.directory(), std::nullopt, query, nullptr)
+                : site_.store.get(*source_, rule_.prefix + key, kCurrentVersion, true);
+        pb::ObjectsRead found = co_await reading;
+        if (found.refusal() == pb::REFUSAL_NONE && !found.object().marker())
+            co_return SourceObject(key, std::move(*found.mutable_object()));
+    } catch (const cluster::Error& error) {
+        if (error.code.name != "InvalidObjectName") throw;  // A key of the target that cannot be a path.
+    }
+    co_return std::nullopt;
+}
+
+Task<KeyState> SiteComparer::read_both(std::string key) {
+    KeyState state;
+    state.replica = co_await target_.head(key);
+    state.object = co_await read_source(key);
+    co_return state;
+}
+
+Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const Replica& replica,
+                                             uint64_t read_bytes_max) {
+    ObjectDifference difference;
+    const std::string_view ownership = replica.header(kOwnershipHeader);
+    if (replica.stamp.fingerprint != object.fingerprint()) {
+        if (object.stamp.fingerprint == object.fingerprint(replica.etag) && !object.version.has_file())
+            co_return difference;  // The target has the original of the source's object.
+        std::optional<bool> is_same = co_await has_same_data(object, replica, 0);
+        difference.has_read_data = !is_same.has_value();
+        if (difference.has_read_data) is_same = co_await has_same_data(object, replica, read_bytes_max);
+        if (is_same == true) {
+            co_await compare_metadata(object, replica, &difference);
+        } else {
+            difference.kind = is_same.has_value() ? ObjectDifference::Kind::kData : ObjectDifference::Kind::kUnknown;
+        }
+    }
+    // An original file needs no header: it has its owner already.
+    const bool may_be_original = ownership.empty() && !object.stamp.rule.empty() &&
+                                 (!object.version.has_file() || object.version.file().is_as_uploaded());
+    if (!object.ownership.empty() && ownership != object.ownership && !may_be_original) {
+        difference.kind = std::max(difference.kind, ObjectDifference::Kind::kMetadata);
+    }
+    if (difference.kind == ObjectDifference::Kind::kNone || replica.stamp.generation == rule_.generation)
+        co_return difference;
+    // A replica is as old as its original, and a restored file as old as its modification time.
+    const uint64_t source_us = object.data.file_time_us.value_or(
+        object.stamp.rule.empty() ? object.version.modified_us() : object.stamp.changed_us);
+    if (replica.stamp.rule.empty()) {
+        difference.is_target_newer = co_await is_written_after(replica, source_us);
+    } else {
+        const uint64_t target_us = replica.data.file_time_us.value_or(replica.stamp.changed_us);
+        const bool is_doubtful = target_us == source_us && difference.kind != ObjectDifference::Kind::kMetadata;
+        difference.is_target_newer = target_us > source_us || is_doubtful;
+    }
+    co_return difference;
+}
+
+// Last-Modified has whole seconds, but most listings have milliseconds.
+Task<bool> SiteComparer::is_written_after(const Replica& replica, uint64_t time_us) {
+    if (replica.written_us != s3::whole_seconds(time_us)) co_return replica.written_us > time_us;
+    const RemoteBucket::Page page = co_await target_.list(replica.key, "");
+    const auto listed = page.objects.find(replica.key);
+    co_return listed == page.objects.end() || listed->second.modified_us > time_us;
+}
+
+Task<> SiteComparer::compare_metadata(const SourceObject& object, const Replica& replica,
+                                      ObjectDifference* difference) {
+    const auto note = [difference](bool differs, bool is_lost) {
+        if (differs) difference->kind = ObjectDifference::Kind::kMetadata;
+        if (differs && is_lost) difference->loses_metadata = true;
+    };
+    // Services and copy tools make up content types.
+    for (const auto& [name, value] : object.headers) {
+        if (name != kTaggingHeader)
+            note(replica.header(name) != value, replica.headers.contains(name) && name != "content-type");
+    }
+    for (const auto& [name, value] : replica.headers) {
+        if (is_stored_header(name) && name != kStampHeader && name != kOwnershipHeader && name != "content-type")
+            note(!object.headers.contains(name), false);
+    }
+    if (replica.stamp.generation == rule_.generation) co_return note(true, false);  // Its stamp is outdated.
+    const std::string_view wanted = value_in(object.headers, kTaggingHeader);
+    std::string tagging;
+    if (!wanted.empty() || replica.headers.contains("x-amz-tagging-count"))
+        tagging = co_await target_.tags(replica.key);
+    note(tags_in(tagging) != tags_in(wanted), !tagging.empty());
+}
+
+// --- Data
+
+Task<std::optional<bool>> SiteComparer::has_same_data(const SourceObject& object, const Replica& replica,
+                                                      uint64_t read_bytes_max) {
+    const uint64_t size = object.data.size;
+    if (size != replica.data.size) co_return false;
+    if (size == 0 || etag_of(object.version) == replica.etag) co_return true;
+    if (!object.data.md5.empty() && !replica.data.md5.empty()) co_return false;
+    if (object.stamp.fingerprint == object.fingerprint(replica.etag)) co_return true;
+    if (size > read_bytes_max) co_return std::nullopt;
+    try {
+        const bool has_our_parts =
+            size > kReplicaPartBytes && replica.etag.ends_with(str_cat("-", (size - 1) / part_bytes_for(size) + 1));
+        if (has_our_parts || !md5_in(replica.etag).empty()) {
+            const std::string etag = co_await compute_etag(object, has_our_parts);
+            if (etag == replica.etag) co_return true;
+            if (!replica.data.md5.empty() || replica.stamp.generation == rule_.generation) co_return false;
+        }
+        const bool is_same = co_await has_same_bytes(object, replica);
+        co_return is_same;
+    } catch (const cluster::Error& error) {
+        if (error.code != s3::kObjectChanged) throw;
+    }
+    co_return false;
+}
+
+Task<std::string> SiteComparer::compute_etag(const SourceObject& object, bool in_parts) {
+    const uint64_t size = object.data.size, part_bytes = in_parts ? part_bytes_for(size) : size;
+    s3::Hash part, whole;
+    uint64_t parts = 0;
+    for (uint64_t offset = 0; offset < size; offset += part_bytes, ++parts) {
+        s3::BlobReader reader(site_.store, source_, object.version, offset, std::min(part_bytes, size - offset));
+        while (!reader.is_done()) {
+            const s3::BlobReader::Piece piece = co_await reader.next();
+            const Payload bytes = piece.bytes.flat();
+            for (size_t at = 0; at < bytes.size(); at += kComparedBytesPerTurn) {
+                part.add(bytes.flat_view().substr(at, kComparedBytesPerTurn));
+                co_await site_.router.sleep(0);
+            }
+        }
+        if (in_parts) whole.add(part.finish());
+    }
+    co_return in_parts ? str_cat(to_hex(whole.finish()), "-", parts) : to_hex(part.finish());
+}
+
+Task<bool> SiteComparer::has_same_bytes(const SourceObject& object, const Replica& replica) {
+    uint64_t offset = 0;
+    for (s3::BlobReader reader(site_.store, source_, object.version, 0, object.data.size); !reader.is_done();) {
+        const s3::BlobReader::Piece piece = co_await reader.next();
+        const Payload bytes = piece.bytes.flat();
+        for (size_t at = 0; at < bytes.size(); at += kComparedBytesPerTurn) {
+            const std::string_view ours = bytes.flat_view().substr(at, kComparedBytesPerTurn);
+            const std::string theirs = co_await target_.read(replica, offset, ours.size());
+            if (theirs != ours) co_return false;
+            offset += ours.size();
+        }
+    }
+    co_return true;
+}
+
+}  // namespace sandstore::feed

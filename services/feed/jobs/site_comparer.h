@@ -1,0 +1,65 @@
+// Compares the source of a replication rule with its target, and changes neither. Keys are relative to the rule's
+// prefixes. Tasks throw std::runtime_error.
+#pragma once
+
+#include "services/feed/jobs/remote_bucket.h"
+
+namespace sandstore::feed {
+
+// One key. The target is read before the source, so a write on condition that the replica is unchanged cannot undo a
+// later write, however late it arrives.
+struct KeyState {
+    std::optional<Replica> replica;
+    std::optional<SourceObject> object;
+};
+
+struct ObjectDifference {
+    enum class Kind : uint8_t { kNone, kMetadata, kData, kUnknown };
+
+    Kind kind = Kind::kNone;
+    bool is_target_newer = false;  // By the times of the objects. Never for a replica of this generation.
+    bool loses_metadata = false;   // The target has another value for some of the source's metadata.
+    bool has_read_data = false;
+};
+
+// The keys in a range, from both listings.
+struct ListedPage {
+    struct Pair {
+        std::optional<ListedObject> source;
+        std::optional<ListedObject> target;
+    };
+
+    std::map<std::string, Pair> keys;
+    std::vector<pb::ObjectsRead::Skipped> skipped;
+    std::optional<std::string> last;  // Of the range. Nothing: it reaches the end.
+};
+
+class SiteComparer {
+ public:
+    // All must outlive it.
+    SiteComparer(Site& site, const ReplicationRule& rule, RemoteBucket& target);
+
+    Task<ListedPage> list_source(std::string below, std::string after);
+    Task<ListedPage> list_both(std::string after);
+
+    Task<std::optional<SourceObject>> read_source(std::string key);
+    Task<KeyState> read_both(std::string key);
+    // These read the data if nothing else decides. The result is unknown if that is more than `read_bytes_max`.
+    Task<ObjectDifference> compare(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
+    Task<std::optional<bool>> has_same_data(const SourceObject& object, const Replica& replica,
+                                            uint64_t read_bytes_max);
+    // Whether the target's object was written after `time_us`, as exactly as the target tells.
+    Task<bool> is_written_after(const Replica& replica, uint64_t time_us);
+
+ private:
+    Task<std::string> compute_etag(const SourceObject& object, bool in_parts);
+    Task<bool> has_same_bytes(const SourceObject& object, const Replica& replica);
+    Task<> compare_metadata(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
+
+    Site& site_;
+    const ReplicationRule& rule_;
+    RemoteBucket& target_;
+    const s3::BucketPointer source_;
+};
+
+}  // namespace sandstore::feed

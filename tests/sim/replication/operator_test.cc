@@ -1,0 +1,135 @@
+// Users, faults and an operator act in any order, while TwoSites checks each change that a rule makes.
+// SANDSTORE_REPLICATION_SEEDS sets the number of runs, and SANDSTORE_REPLICATION_FROM the first seed.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+
+#include "tests/sim/replication/two_sites.h"
+
+namespace sandstore::feed {
+namespace {
+
+class OperatorRun {
+ public:
+    explicit OperatorRun(uint64_t seed)
+        : sites_(seed, {.of_directory = seed % 2 == 0, .journal_bytes = seed % 3 == 0 ? 500 : journal::kDefaultBytes}) {
+    }
+
+    // Returns the first violation with the steps that led to it, or an empty string.
+    std::string run() {
+        for (uint64_t left = 4 + draw(16); left > 0; --left) sites_.put("a", new_key());
+        backup_ = sites_.back_up();
+        command("add", "a", R"({"delete": true})");
+        sites_.pass(draw(5));
+        for (int step = 0; step < 40 && sites_.violation.empty(); ++step) {
+            const uint64_t kind = draw(20);
+            kind < 10 ? use("a") : kind < 15 ? operate() : disturb();
+        }
+        if (sites_.violation.empty()) converge();
+        return sites_.violation.empty() ? "" : str_cat(sites_.violation, ", after", steps_);
+    }
+
+ private:
+    uint64_t draw(uint64_t count) { return sites_.dice.below(count); }
+    void log(const auto&... words) { str_append(&steps_, " ", words..., ";"); }
+    std::string new_key() { return str_cat("d", draw(3), "/", ++names_); }
+    void command(const std::string& action, const std::string& rule = "a", const std::string& json = "{}") {
+        const bool has_failed = sites_.command(action, rule, json).isNull();
+        log(action, " ", rule, json == "{}" ? "" : json, has_failed ? " fails" : "");
+    }
+    void await_sync(const std::string& rule) { log("wait ", rule, sites_.await_sync(rule, 20) ? "" : " fails"); }
+
+    // A rename always gives a new name.
+    void use(const std::string& site) {
+        const TwoSites::Objects objects = sites_.objects(site);
+        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 21 : 12);
+        const std::string key =
+            kind < 4 ? new_key() : std::next(objects.begin(), static_cast<int>(draw(objects.size())))->first;
+        const std::string directory = key.substr(0, key.find('/') + 1);
+        if (kind < 12) {
+            log(kind < 8 ? "put " : "delete ", site, " ", key);
+            kind < 8 ? sites_.put(site, key) : sites_.remove(site, key);
+        } else if (kind < 20) {
+            const std::string from = kind < 16 ? key : directory;
+            const std::string to = kind < 16 ? str_cat(directory, ++names_) : str_cat("m", ++names_, "/");
+            log("rename ", from, " ", to);
+            sites_.rename(from, to);
+        } else {
+            log("empty");
+            for (const auto& object : objects) sites_.remove(site, object.first);
+        }
+    }
+
+    void disturb() {
+        const uint64_t kind = draw(5);
+        log(kind == 0 ? "crash" : kind == 1 ? "link" : "pass");
+        if (kind == 0) return sites_.crash_a_node();
+        if (kind > 1) return sites_.pass(draw(15));
+        sites_.link = {.upload_us = draw(2) == 0 ? 10'000U : 30'000'000U, .fault_percent = draw(3) * 15};
+    }
+
+    void operate() {
+        const uint64_t kind = draw(16);
+        constexpr const char* kPlain[] = {"pause", "resume", "resume", "resync", "confirm", "keep", "remove"};
+        if (kind < std::size(kPlain)) return command(kPlain[kind]);
+        if (kind < 10)
+            return command(kind == 7 ? "set" : "add", "a",
+                           draw(4) == 0 ? R"({"delete": false})" : R"({"delete": true})");
+        if (kind < 12) return await_sync("a");
+        if (kind < 14) return switch_over_and_back();
+        log(kind == 14 ? "backup" : "restore");
+        if (kind == 14) return static_cast<void>(backup_ = sites_.back_up());
+        sites_.restore(draw(3) == 0 ? TwoSites::Objects() : backup_);
+        sites_.pass(draw(15));
+        if (draw(2) == 0) command("resync");
+    }
+
+    // The manual's steps, each of which may be left out or repeated.
+    void switch_over_and_back() {
+        const std::function<void()> steps[] = {[this] { await_sync("a"); },
+                                               [this] { command("pause"); },
+                                               [this] {
+                                                   sites_.pass(4);  // The applications move.
+                                                   for (int count = 0; count < 3; ++count) use("b");
+                                               },
+                                               [this] { command("add", "b"); },
+                                               [this] { command("prune", "b"); },
+                                               [this] { await_sync("b"); },
+                                               [this] { command("remove", "b"); },
+                                               [this] { command("resume"); }};
+        for (const auto& step : steps) {
+            for (uint64_t times = draw(5) == 0 ? 2 * draw(2) : 1; times > 0; --times) step();
+            if (draw(10) == 0) command("resume");
+        }
+        sites_.pass(4);
+    }
+
+    void converge() {
+        sites_.link = {};
+        sites_.pass(5);
+        command("remove", "b");
+        command("add", "a", R"({"overwrite_newer": true})");
+        command("resume");
+        const bool is_synced = sites_.await_sync("a", 100);
+        sites_.check(is_synced, "it does not converge: " + json_line(sites_.command("list")));
+    }
+
+    TwoSites sites_;
+    TwoSites::Objects backup_;
+    uint64_t names_ = 0;
+    std::string steps_;
+};
+
+uint64_t setting(const char* name, uint64_t otherwise) {
+    const char* given = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): there is one thread.
+    return given == nullptr ? otherwise : std::stoul(given);
+}
+
+TEST(SimReplication, no_order_of_commands_and_faults_erases_the_second_site) {
+    const uint64_t first = setting("SANDSTORE_REPLICATION_FROM", 1);
+    for (uint64_t seed = first; seed < first + setting("SANDSTORE_REPLICATION_SEEDS", 6); ++seed)
+        EXPECT_EQ(OperatorRun(seed).run(), "") << "seed " << seed;
+}
+
+}  // namespace
+}  // namespace sandstore::feed

@@ -1,0 +1,187 @@
+// One ordinary mistake or accident each, for a bucket and a directory, and the injected bug that it must find.
+#include <gtest/gtest.h>
+
+#include "runtime/planted.h"
+#include "services/feed/jobs/replication_state.h"
+#include "tests/sim/replication/two_sites.h"
+
+namespace sandstore::feed {
+namespace {
+
+using Story = void (*)(TwoSites&);
+
+// Site a begins with d/1, d/2 and e/3, which have been replicated by a rule that deletes.
+std::string tell(Story story, TwoSites::Options options) {
+    TwoSites sites(1, options);
+    for (const char* key : {"d/1", "d/2", "e/3"}) sites.put("a", key);
+    sites.command("add", "a", R"({"delete": true})");
+    sites.check(sites.await_sync("a", 30), "the first copy does not end");
+    story(sites);
+    return sites.violation;
+}
+
+void expect_story(const char* bug, Story story, uint64_t journal_bytes = journal::kDefaultBytes) {
+    for (const bool of_directory : {false, true})
+        EXPECT_EQ(tell(story, {of_directory, journal_bytes}), "") << "directory " << of_directory;
+    if (bug == nullptr) return;
+    planted_fault = bug;
+    EXPECT_NE(tell(story, {true, journal_bytes}), "") << bug << " was not found";
+    planted_fault.clear();
+}
+
+void expect_keys(TwoSites& sites, const std::string& keys, const std::string& site = "b") {
+    sites.check(sites.keys(site) == keys, str_cat("site ", site, " has ", sites.keys(site), " instead of ", keys));
+}
+
+void expect_synced(TwoSites& sites, const std::string& keys) {
+    const bool is_synced = sites.await_sync("a", 200);
+    sites.check(is_synced, "not in sync: " + json_line(sites.command("list")));
+    expect_keys(sites, keys);
+}
+
+void expect_count(TwoSites& sites, const char* name, uint64_t count) {
+    const Json::Value status = sites.command("list")[0];
+    sites.check(status[name].asUInt64() == count, str_cat(name, " is not ", count, ": ", json_line(status)));
+}
+
+TEST(SimReplication, a_delete_waits_for_renames_behind_a_slow_link) {
+    expect_story("replicas-change-in-any-order", [](TwoSites& sites) {
+        sites.link.slow_prefix = "slow";
+        sites.rename("d/", "between/");
+        sites.rename("between/", "slow/");
+        expect_synced(sites, "e/3 slow/1 slow/2");
+    });
+}
+
+TEST(SimReplication, a_replacement_waits_for_the_rotated_file) {
+    expect_story("replicas-change-in-any-order", [](TwoSites& sites) {
+        sites.link.slow_prefix = "d/old";
+        sites.rename("d/1", "d/old");
+        sites.rename("d/2", "d/1");
+        sites.put("a", "d/2");
+        expect_synced(sites, "d/1 d/2 d/old e/3");
+    });
+}
+
+TEST(SimReplication, a_refused_name_holds_only_its_own_old_replica) {
+    expect_story("replicas-change-in-any-order", [](TwoSites& sites) {
+        sites.link.refused_prefix = "bad";
+        sites.rename("d/1", "bad");
+        sites.remove("a", "d/2");
+        sites.pass(30);
+        expect_keys(sites, "d/1 e/3");
+    });
+}
+
+TEST(SimReplication, a_longer_delay_outlasts_a_crash) {
+    expect_story("delete-without-delay", [](TwoSites& sites) {
+        sites.command("set", "a", R"({"delete_delay_ms": 60000})");
+        sites.remove("a", "d/1");
+        sites.crash_a_node();
+        sites.check(!sites.await_sync("a", 30), "in sync with a pending delete");
+        expect_keys(sites, "d/1 d/2 e/3");
+        expect_synced(sites, "d/2 e/3");
+    });
+}
+
+TEST(SimReplication, a_mass_deletion_waits_for_a_confirmation) {
+    expect_story("mass-deletion-not-held", [](TwoSites& sites) {
+        sites.command("pause");
+        for (const char* key : {"d/1", "d/2", "e/3"}) sites.remove("a", key);
+        sites.command("confirm");  // It must not cover what the operator has not seen.
+        sites.command("resume");
+        sites.pass(5);
+        sites.put("a", "d/2");
+        sites.crash_a_node();
+        sites.pass(25);
+        expect_count(sites, "held_deletes", 2);
+        expect_keys(sites, "d/1 d/2 e/3");
+        sites.command("confirm");
+        expect_synced(sites, "d/2");
+    });
+}
+
+TEST(SimReplication, kept_replicas_outlast_their_directory) {
+    expect_story("tree-delete-reaches-into-the-past", [](TwoSites& sites) {
+        sites.remove("a", "d/1");
+        sites.command("keep");
+        expect_synced(sites, "d/1 d/2 e/3");
+        sites.remove("a", "d/2");
+        sites.put("a", "d/4");
+        sites.rename("d/", "f/");
+        sites.rename("e/", "g/");
+        sites.check(sites.await_sync("a", 60) && sites.objects("b").contains("d/1"), "the kept replica is gone");
+        sites.check(!sites.objects("b").contains("e/3"), "another directory stays");
+    });
+}
+
+TEST(SimReplication, a_scan_reports_extra_objects_and_only_prune_deletes_them) {
+    const Story story = [](TwoSites& sites) {
+        sites.command("pause");
+        sites.remove("a", "d/1");
+        for (int round = 0; round < 20; ++round) sites.put("a", "e/3");
+        sites.put("b", "theirs");
+        sites.remove("b", "d/2");
+        sites.command("resume");
+        expect_synced(sites, "d/1 d/2 e/3 theirs");
+        expect_count(sites, "extra", 2);
+        sites.command("prune");
+        expect_synced(sites, "d/2 e/3 theirs");
+        expect_count(sites, "extra", 1);
+    };
+    expect_story("scans-delete", story, 500);
+}
+
+TEST(SimReplication, a_restored_source_replaces_nothing_newer_without_the_flag) {
+    expect_story("replication-overwrites-newer", [](TwoSites& sites) {
+        const TwoSites::Objects backup = sites.back_up();
+        sites.put("a", "d/1");
+        sites.put("a", "new");
+        expect_synced(sites, "d/1 d/2 e/3 new");
+        sites.put("b", "d/2");
+        sites.restore(backup);
+        sites.pass(20);
+        expect_count(sites, "pending_deletes", 0);
+        sites.command("resync");
+        sites.pass(10);
+        expect_count(sites, "set_aside", 2);
+        sites.command("resync", "a", R"({"overwrite_newer": true})");
+        expect_synced(sites, "d/1 d/2 e/3 new");
+    });
+}
+
+TEST(SimReplication, switching_back_copies_only_differences) {
+    expect_story("prune-deletes-the-last-copy", [](TwoSites& sites) {
+        sites.command("pause");
+        sites.pass(1);
+        sites.put("a", "unsent");
+        sites.put("b", "d/1");
+        sites.put("b", "added");
+        sites.remove("b", "d/2");
+        sites.uploads = 0;
+        sites.command("add", "b");
+        sites.command("prune", "b");
+        sites.check(sites.await_sync("b", 60), "the way back does not end");
+        sites.command("remove", "b");
+        sites.command("resume");
+        expect_synced(sites, "added d/1 e/3 unsent");
+        sites.check(sites.uploads == 3, str_cat(sites.uploads, " uploads"));
+        sites.remove("a", "added");
+        expect_synced(sites, "d/1 e/3 unsent");
+    });
+}
+
+TEST(ReplicationState, unknown_members_stay_and_missing_ones_have_defaults) {
+    std::string error;
+    Json::Value json =
+        parse_json(R"({"later": 1, "scan": {"after": "k", "later": 2}, "pauses": [[1, 2]]})", &error).value();
+    const auto progress = read_state<RuleProgress>(json);
+    EXPECT_EQ(progress.scan.value().after, "k");
+    EXPECT_EQ(progress.pauses.at(0).at(1), 2U);
+    write_state(progress, &json);
+    EXPECT_EQ(json["later"].asInt() + json["scan"]["later"].asInt(), 3);
+    EXPECT_FALSE(json.isMember("next_scan") || json.isMember("scanned_us"));
+}
+
+}  // namespace
+}  // namespace sandstore::feed
