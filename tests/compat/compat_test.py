@@ -12,6 +12,7 @@ import tempfile
 
 import make_backup_lineages
 import make_grants
+import make_held_deletes
 import make_identities
 import make_journals
 import make_mirror
@@ -340,6 +341,17 @@ class StoredData(CompatTest):
                 site.do("webhook", "set", "app", hook.url)
                 for bucket in make_journals.BUCKETS:
                     self.assertEqual(hook.history(f"{bucket}/key", 2), [("Put", 4), ("Delete", 0)])
+
+    def test_state_with_held_deletes_opens(self):
+        cluster = self.cluster_from(make_held_deletes.NAME, make_held_deletes.VARIANT, 1, s3=True)
+        site = make_held_deletes.start_behind(self.enterContext(site_data.Proxy()), cluster)
+        self.assertIn(b"replicate rm rule", cluster.sandstore("rm", "-r", ":/files").stderr)
+        site.do("replicate", "resume", "rule")
+        site.await_feed("rule", state="following", held_deletes=3)
+        self.assertEqual(site.keys("replicas"), make_held_deletes.KEYS)
+        site.do("replicate", "confirm", "rule")
+        site.await_feed("rule", in_sync=True)
+        self.assertEqual(site.keys("replicas"), [])
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:
