@@ -419,8 +419,6 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)
     endforeach()
-    # It runs `make run`, which may relink the programs.
-    set_tests_properties(cluster_readme PROPERTIES RUN_SERIAL ON)
     set_tests_properties(cluster_demo cluster_smoke PROPERTIES RUN_SERIAL ON)  # They time start-up and shutdown.
 endif()
 
