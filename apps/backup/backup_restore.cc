@@ -140,6 +140,11 @@ int finish_restore(RestoreJob& job, const RestoreSelection& selection, const pb:
     if (const ClientStatus status = job.finish(header, root); !status.ok()) {
         return failed_or_interrupted(status.message.empty() ? status.text() : status.message);
     }
+    if (selection.all_tables && header.identities().empty()) {
+        backup_says("notice: the backup has no users, access keys, user policies or identity providers");
+    } else if (selection.all_tables && !(selection.files && FLAGS_restore_identities)) {
+        backup_says("notice: users, keys and policies are not restored; --only=identities restores them");
+    }
     if (!selection.files) return restore_exit_status(job);
     const uint64_t kept_files = job.target()->kept_files();
     const std::string kept = kept_files == 0 ? "" : str_cat(" (", kept_files, " already restored)");
@@ -453,7 +458,8 @@ int backup_restore(int argc, char** argv) {
     spec.notes =
         "Restores everything into a cluster without user data, or with --table, --bucket, --index or --into next to\n"
         "existing data. Nothing is overwritten. Files and buckets appear, and indices open, only when they are\n"
-        "complete. Lifecycle rules are disabled. Run an interrupted restore again to resume it. With -, a tar stream\n"
+        "complete. Lifecycle rules are disabled, and webhooks and replication rules are stopped.\n"
+        "Run an interrupted restore again to resume it. With -, a tar stream\n"
         "is read from standard input. From a damaged backup, everything intact is restored and the rest is named.\n"
         "Exit status: 0 success, 1 failure, data lost to damage, or an index that lacks a shard, 2 usage error.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);

@@ -54,7 +54,7 @@ ClientStatus bind_restored_directory(Client& client, bool has_files, pb::Bucket*
         backup_says(notice + "its directory had been removed before the backup, so it has no objects");
     } else if (!found.ok()) {
         backup_says(str_cat(notice, "its directory ", one_line(path), " is missing; restore the files with --into, ",
-                            "move that directory into place, delete the bucket and restore it again"));
+                            "move that directory into place, delete the empty bucket and restore it again"));
     } else if (!has_files) {
         backup_says(
             str_cat(notice, "it serves the current files of ", one_line(path), "; restore earlier ones with --into"));

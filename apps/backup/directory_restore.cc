@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/objects/feed_table.h"
 #include "actors/objects/object_keys.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
@@ -133,7 +134,7 @@ ClientStatus DirectoryRestore::restore_table(const pb::BackupEntry& table, Resto
     Payload previous;
     uint64_t lost_bytes = 0;
     const auto end_gap = [&](const Payload& next) {
-        if (lost_bytes == 0) return;
+        if (lost_bytes == 0 || (name == kFeedTable && !job.restores_rules())) return;
         const std::string what =
             is_index ? "documents"
                      : str_cat("rows between ", edge_of(name, previous, true), " and ", edge_of(name, next, false));

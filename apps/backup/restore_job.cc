@@ -6,6 +6,7 @@
 #include <set>
 
 #include "actors/objects/bucket_name.h"
+#include "actors/objects/feed_table.h"
 #include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
 #include "apps/backup/backup_tools.h"
@@ -49,6 +50,10 @@ std::string interrupted_restore_advice(const TableRestore& restore, const std::s
                    one_line(restore.foreign_backup()), ", or discard it with ", drop_command(table));
 }
 
+std::string bucket_id_in(const std::string& table) {
+    return table.substr(table.rfind('.') + 1);
+}
+
 std::string new_bucket_id() {
     std::random_device random;
     return str_format("%08x%08x", random(), random());
@@ -89,7 +94,10 @@ ClientStatus RestoreJob::plan(const std::vector<std::string>& tables) {
     }
     if (ClientStatus status = plan_search(tables); !status.ok()) return status;
     if (ClientStatus status = plan_files(); !status.ok()) return status;
-    if (ClientStatus status = check_conflicts(); !status.ok()) return status;
+    if (ClientStatus status = check_conflicts(); !status.ok()) {
+        if (selection_.files || !selection_.all_tables || !has_name(tables, kFeedTable)) return status;
+        nothing_missing_ = status;
+    }
     return prepare();
 }
 
@@ -121,6 +129,7 @@ ClientStatus RestoreJob::check_selection(const std::vector<std::string>& tables)
 
 bool RestoreJob::is_selected(const std::string& source) const {
     if (source == kBucketsTable) return false;  // Its rows are restored one by one, with their buckets.
+    if (source == kFeedTable) return false;     // See finish_rules().
     if (is_search_table(source)) return false;  // See plan_search().
     return selection_.all_tables || has_name(selection_.tables, source) ||
            has_name(selection_.buckets, bucket_of_table(source));
@@ -139,10 +148,14 @@ ClientStatus RestoreJob::plan_table(const std::string& source) {
     is_resumed_ |= *state == RestoreState::kBegun;
     if (*state != RestoreState::kInUse) {
         items_[source] = std::move(item);
-    } else if (!is_object_table(source)) {  // The cluster's own diagnostic tables are not user data.
+    } else if (is_object_table(source)) {
+        backup_says(str_cat("notice: the diagnostic table ", source, " is not restored: the cluster has its own"));
+    } else if (is_service_table(source)) {  // Its service reads no table of another name.
+        conflicts_["table " + item.table] = str_cat("restore it into a new cluster, or discard its current rows with ",
+                                                    drop_command(item.table), " first");
+    } else {
         conflicts_["table " + item.table] =
-            str_cat("restore it under another name with --table=", source,
-                    " --as=NAME, or discard its current rows with ", drop_command(item.table), " first");
+            str_cat("restore it under another name with --table=", source, " --as=NAME");
     }
     return {};
 }
@@ -158,7 +171,7 @@ ClientStatus RestoreJob::plan_bucket(const std::string& source) {
         if (*state != RestoreState::kAbsent && *state != RestoreState::kBegun) {
             conflicts_["bucket " + item.bucket] =
                 str_cat("restore it under another name with --bucket=", bucket_of_table(source),
-                        " --as=NAME, or delete it first");
+                        " --as=NAME, and copy back what you need");
             return {};
         }
         if (*state == RestoreState::kBegun) {
@@ -227,7 +240,12 @@ ClientStatus RestoreJob::plan_search(const std::vector<std::string>& tables) {
         if (*state != IndexRestore::State::kInUse) continue;
         search_entries_.erase(entry);
         conflicts_["index " + one_line(target)] =
-            str_cat("restore it under another name with --index=", one_line(source), " --as=NAME, or delete it first");
+            str_cat("restore it under another name with --index=", one_line(source), " --as=NAME");
+    }
+    if (!selection_.indices.empty() && has_name(tables, kSearchMetadataEntry)) {
+        backup_says(
+            "notice: --index restores no templates, scripts, pipelines, lifecycle policies or cluster settings; "
+            "--only=indices does");
     }
     if (!selection_.all_indices || selection_.all_tables || indices_ != nullptr) return {};
     return ClientStatus(pb::STATUS_ENOENT, str_cat("backup ", backup_id_, " has no search indices or templates"));
@@ -307,6 +325,7 @@ ClientStatus RestoreJob::prepare() {
 
 bool RestoreJob::wants_table(const std::string& name) const {
     if (is_search_table(name)) return search_entries_.contains(name);
+    if (name == kFeedTable) return restores_rules() || selection_.files;
     if (name == kBucketsTable) {
         return std::ranges::any_of(items_, [](const auto& entry) { return !entry.second.bucket.empty(); });
     }
@@ -316,8 +335,8 @@ bool RestoreJob::wants_table(const std::string& name) const {
 
 ClientStatus RestoreJob::begin_table(const std::string& name) {
     current_.reset();
-    current_search_entry_ = is_search_table(name) ? name : "";
-    if (name == kBucketsTable || is_search_table(name)) return {};
+    current_name_ = name;
+    if (name == kBucketsTable || name == kFeedTable || is_search_table(name)) return {};
     Item& item = items_.at(name);
     if (item.is_begun) return ClientStatus(pb::STATUS_CORRUPTED, "this table appears twice");
     current_.emplace(client_, item.table, mark_of(name, item.table));
@@ -326,7 +345,8 @@ ClientStatus RestoreJob::begin_table(const std::string& name) {
 }
 
 ClientStatus RestoreJob::add_rows(std::string_view piece) {
-    if (!current_search_entry_.empty()) return indices_->add(current_search_entry_, piece);
+    if (is_search_table(current_name_)) return indices_->add(current_name_, piece);
+    if (current_name_ == kFeedTable) return rules_.add(piece);
     return current_ ? current_->add(piece, &rows_) : read_settings(piece);
 }
 
@@ -402,6 +422,23 @@ ClientStatus RestoreJob::finish(const pb::BackupHeader& header, const pb::Backup
     return status;
 }
 
+ClientStatus RestoreJob::finish_rules() {
+    if (!restores_rules()) {
+        rules_.report_directory_rules(selection_.path);
+        return {};
+    }
+    RuleRestore::Scope scope;
+    scope.is_everything = selection_.all_tables;
+    for (const auto& [source, item] : items_) {
+        if (item.settings) scope.restored[bucket_id_in(source)] = {item.bucket, bucket_id_in(item.table)};
+    }
+    for (const auto& [name, record] : cluster_buckets_) {
+        if (!record.settings.deleted()) scope.existing_ids.insert(record.settings.id());
+    }
+    const ClientStatus status = failure_of("table", kFeedTable, rules_.merge(scope));
+    return !status.ok() || rules_.has_added() ? status : nothing_missing_;
+}
+
 // Fails with ESTALE if the files must be staged again.
 ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
     size_t tables = 0;
@@ -418,6 +455,8 @@ ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
         has_published = true;
     }
     if (has_published) await_bucket_caches(client_);
+    // The tables still have their markers, so a run that is interrupted here can be resumed.
+    if (ClientStatus status = finish_rules(); !status.ok()) return status;
     for (const auto& [source, item] : items_) {
         if (!item.is_begun && item.action != Action::kUnmark) continue;
         // The source cluster had a leftover table of this bucket's name. Under a new ID it is of no use.
@@ -450,7 +489,7 @@ ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& it
     if (status.ok() && !item.replaced) status = bind_restored_directory(client_, selection_.files, &settings);
     // The objects come from the backup, but the settings that the cluster still has are newer.
     if (item.replaced) settings = item.replaced->settings;
-    settings.set_id(item.table.substr(item.table.rfind('.') + 1));
+    settings.set_id(bucket_id_in(item.table));
     const int rules = disable_lifecycle(&settings);
     std::set<std::string> lost;
     for (const pb::BackupOmission& omission : header.omitted()) {

@@ -20,6 +20,7 @@
 
 #include "apps/backup/bucket_restore.h"
 #include "apps/backup/restore_target.h"
+#include "apps/backup/rule_restore.h"
 #include "apps/backup/table_restore.h"
 #include "apps/common/search_tools.h"
 
@@ -49,6 +50,8 @@ class RestoreJob {
     ClientStatus plan(const std::vector<std::string>& tables);
 
     bool wants_table(const std::string& name) const;
+    // Otherwise kFeedTable is read only to name the rules that are left out.
+    bool restores_rules() const { return selection_.all_tables || !selection_.buckets.empty(); }
     ClientStatus begin_table(const std::string& name);
     ClientStatus add_rows(std::string_view piece);  // Of the table begun last: a serialized pb::RowsRead.
 
@@ -95,6 +98,7 @@ class RestoreJob {
     void replace_lost_settings();
     ClientStatus finish_bucket(const std::string& source, const Item& item, const pb::BackupHeader& header);
     ClientStatus finish_tables(const pb::BackupHeader& header);
+    ClientStatus finish_rules();
     void report_settings(const pb::BackupHeader& header);
     TableRestore table_restore(const std::string& source, const std::string& table);
     std::string mark_of(const std::string& source, const std::string& table) const;
@@ -109,14 +113,16 @@ class RestoreJob {
     bool is_resumed_ = false;
     std::unique_ptr<RestoreTarget> target_;
     std::optional<BlobSelector> selector_;
-    std::optional<TableRestore> current_;  // Empty while the table of buckets is read.
+    std::optional<TableRestore> current_;  // Empty while the table of buckets or of rules is read.
+    RuleRestore rules_{client_};
+    ClientStatus nothing_missing_;  // The refusal of --only=tables, which stands unless a rule is missing.
     uint64_t rows_ = 0;
     std::vector<std::string> omitted_;
     std::vector<std::string> lost_blobs_;
     bool has_unknown_losses_ = false;
     std::unique_ptr<IndexRestore> indices_;  // Null if nothing of search is selected.
     std::set<std::string> search_entries_;   // Those to restore.
-    std::string current_search_entry_;       // Empty while a table is read.
+    std::string current_name_;               // Of the table or search entry that is being read.
 };
 
 }  // namespace sandstore

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,5 +28,9 @@ std::unique_ptr<BackupStorage> open_backup_bucket(const std::string& address, co
 using SecretOpener =
     std::function<std::string(const std::string& id, const std::string& user, const std::string& sealed)>;
 SecretOpener secret_opener_from_flags();
+
+// Returns whether --cluster-key-file or the node's root key decrypts the secret of a replication rule. Returns nothing
+// if the command has no cluster key to decide that with, as in a build without OpenSSL.
+std::optional<bool> can_open_rule_secret(const std::string& url, const std::string& sealed);
 
 }  // namespace sandstore

@@ -3,6 +3,7 @@
 #include <stdexcept>
 
 #include "apps/common/key_flags.h"
+#include "apps/common/saved_settings.h"
 #include "apps/s3/backup_bucket.h"
 #include "runtime/text.h"
 
@@ -25,6 +26,19 @@ SecretOpener secret_opener_from_flags() {
                                          ": it was created under another cluster key; check --cluster-key-file, or "
                                          "remove the access key"));
     };
+}
+
+std::optional<bool> can_open_rule_secret(const std::string& url, const std::string& sealed) {
+    const auto opens = [&](const ClusterKey& key) { return key.open_secret("change feed", url, sealed).has_value(); };
+    try {
+        const std::optional<ClusterKey> key = cluster_key_from_flags();
+        if (key && opens(*key)) return true;
+        const std::optional<AccessKey> root = root_key_in(environment_with_saved_root_key());
+        if (root && opens(ClusterKey(root->secret))) return true;
+        return key ? std::optional(false) : std::nullopt;
+    } catch (const std::runtime_error&) {
+        return std::nullopt;  // A key file that the restore itself does not need is unreadable.
+    }
 }
 
 }  // namespace sandstore

@@ -17,4 +17,8 @@ SecretOpener secret_opener_from_flags() {
     throw std::runtime_error("--identities needs a build with TLS=on");
 }
 
+std::optional<bool> can_open_rule_secret(const std::string&, const std::string&) {
+    return std::nullopt;
+}
+
 }  // namespace sandstore

@@ -217,16 +217,26 @@ class ClusterIndexRestore final : public IndexRestore {
     void add_record(std::string_view encoded) {
         ByteReader in(encoded);
         const std::string key(in.string());
-        change([key, value = Json::parse(in.rest())](Metadata* draft) {
+        const Json value = Json::parse(in.rest());
+        const MetadataPointer metadata = change([key, value](Metadata* draft) {
             if (!draft->records.contains(key)) draft->set_record(key, value);
         });
+        std::string saved_text;
+        std::string own_text;
+        value.append_to(&saved_text);
+        if (const auto own = metadata->records.find(key); own != metadata->records.end())
+            own->second->append_to(&own_text);
+        if (own_text != saved_text)
+            print_restore_notice(str_cat(key, " is not restored: the cluster has another one of that name"));
+        if (key.starts_with(kPolicyRecords) && !items_.empty())
+            print_restore_notice(str_cat("lifecycle ", key, " manages no restored index until you add it again"));
     }
 
     void add_settings(std::string_view encoded) {
         ByteReader in(encoded);
         const FlatSettings persistent = decode_settings(&in);
         const FlatSettings transient = decode_settings(&in);
-        change([persistent, transient](Metadata* draft) {
+        const MetadataPointer metadata = change([persistent, transient](Metadata* draft) {
             const ClusterSettings& own = draft->settings;
             const auto merged = [&own](FlatSettings scope, const FlatSettings& saved) {
                 for (const auto& [name, value] : saved) {
@@ -237,6 +247,14 @@ class ClusterIndexRestore final : public IndexRestore {
             draft->settings =
                 ClusterSettings::from(merged(own.persistent, persistent), merged(own.transient, transient));
         });
+        const auto report = [](const FlatSettings& saved, const FlatSettings& own) {
+            for (const auto& [name, value] : saved) {
+                if (const auto found = own.find(name); found == own.end() || found->second != value)
+                    print_restore_notice(str_cat("setting ", name, " is not restored: the cluster has its own value"));
+            }
+        };
+        report(persistent, metadata->settings.persistent);
+        report(transient, metadata->settings.transient);
     }
 
     const ClientOptions options_;
