@@ -1,8 +1,5 @@
 #include "apps/backup/lineage_guard.h"
 
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 
 #include "apps/backup/backup_tools.h"
@@ -33,7 +30,7 @@ std::string LineageGuard::admit(ClusterOrigin origin, const pb::BackupHeader& he
     if (confirmed_id_ == ids.back() ||
         (own_ids.empty() && directory_.lineage_notes().was_restored(ids.back(), origin))) {
         ended_id_ = ids.back();
-        return check_user();
+        return {};
     }
     const std::string problem = own_ids.empty() ? describe_stranger() : check_progress(own_ids, cluster);
     if (problem.empty()) return {};
@@ -53,18 +50,6 @@ std::string LineageGuard::describe_stranger() const {
     return str_cat("backup ", id, " is of another cluster with the same ID. That one was ",
                    origin_in_words(source.origin), ", and this one was ", origin_in_words(source_.origin),
                    ". If the cluster has lost its data, run `sandstore backup restore` first");
-}
-
-// An operator who confirms as root would leave files that the timer's user can neither verify nor prune.
-std::string LineageGuard::check_user() const {
-    constexpr uid_t kNobody = 65534;  // NFS maps root to this user.
-    struct stat folder {};
-    if (confirmed_id_.empty() || ::geteuid() != 0 || ::stat((directory_.path() + "/backups").c_str(), &folder) != 0 ||
-        folder.st_uid == 0 || folder.st_uid == kNobody) {
-        return {};
-    }
-    return str_cat("cannot back up to ", directory_.path(), " as root: it belongs to user ", folder.st_uid,
-                   ", who could not read the new files. Run the command with: sudo -u '#", folder.st_uid, "'");
 }
 
 std::string LineageGuard::check_progress(const std::vector<std::string>& own_ids, const pb::ClusterStatus& cluster) {

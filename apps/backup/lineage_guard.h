@@ -22,7 +22,6 @@ class LineageGuard {
 
  private:
     std::string check_progress(const std::vector<std::string>& own_ids, const pb::ClusterStatus& cluster);
-    std::string check_user() const;
     std::string describe_stranger() const;
 
     BackupDirectory& directory_;

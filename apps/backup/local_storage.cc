@@ -1,6 +1,7 @@
 #include "apps/backup/local_storage.h"
 
 #include <fcntl.h>
+#include <pwd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -19,20 +20,67 @@ namespace {
 constexpr mode_t kPrivateFileMode = 0600;
 constexpr mode_t kPrivateDirectoryMode = 0700;
 
-int make_private_directory(const std::string& path) {
-    const int error = make_directories(path);
-    // This may fail, because some file systems have no modes and only the owner may change one.
-    if (error == 0) (void)::chmod(path.c_str(), kPrivateDirectoryMode);
-    return error;
-}
+constexpr const char* kBackupTimerUser = "sandstore";
+
+// The user who makes the backups in a directory. What root writes there would otherwise be unreadable for that user.
+class BackupOwner {
+ public:
+    // A new directory is given only to the timer's user: the owner of any other parent must not get the cluster's data.
+    explicit BackupOwner(const std::string& directory) {
+        if (::geteuid() != 0) return;
+        struct stat facts {};
+        if (::stat((directory + "backups").c_str(), &facts) != 0) {
+            std::error_code error;
+            std::filesystem::path above = std::filesystem::absolute(directory, error);
+            while (::stat(above.c_str(), &facts) != 0 && above.has_relative_path()) above = above.parent_path();
+            const passwd* timer = facts.st_uid == 0 ? nullptr : ::getpwnam(kBackupTimerUser);
+            if (timer == nullptr || timer->pw_uid != facts.st_uid) return;
+        }
+        uid_ = facts.st_uid;
+        gid_ = facts.st_gid;
+    }
+
+    // For what this process has just created. On NFS that may not belong to root, who then cannot give it away.
+    int receive(int descriptor) const {
+        struct stat facts {};
+        if (uid_ == 0 || (::fstat(descriptor, &facts) == 0 && facts.st_uid != 0)) return 0;
+        return ::fchown(descriptor, uid_, gid_) == 0 ? 0 : errno;
+    }
+
+    int make_private_directory(const std::string& path) const {
+        const int error = uid_ == 0 ? make_directories(path) : make_owned_directories(path);
+        // This may fail, because some file systems have no modes and only the owner may change one.
+        if (error == 0) (void)::chmod(path.c_str(), kPrivateDirectoryMode);
+        return error;
+    }
+
+ private:
+    int make_owned_directories(const std::string& path) const {
+        std::filesystem::path reached;
+        for (const std::filesystem::path& name : std::filesystem::path(path)) {
+            reached /= name;
+            if (::access(reached.c_str(), F_OK) == 0) continue;
+            if (const int error = make_directories(reached.string()); error != 0) return error;
+            const FileDescriptor made(::open(reached.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+            if (const int error = made.number() < 0 ? errno : receive(made.number()); error != 0) return error;
+        }
+        return 0;
+    }
+
+    uid_t uid_ = 0;  // 0: files stay with the user who creates them.
+    gid_t gid_ = 0;
+};
 
 class LocalUpload final : public BackupStorage::Upload {
  public:
-    explicit LocalUpload(const std::string& path) : path_(path), temporary_(path + ".tmp") {
+    LocalUpload(const std::string& path, const BackupOwner& owner) : path_(path), temporary_(path + ".tmp") {
         error_ = create();
-        if (error_ != ENOENT) return;
-        error_ = make_private_directory(path.substr(0, path.rfind('/')));
-        if (error_ == 0) error_ = create();
+        if (error_ == EEXIST && ::unlink(temporary_.c_str()) == 0) error_ = create();
+        if (error_ == ENOENT) {
+            error_ = owner.make_private_directory(path.substr(0, path.rfind('/')));
+            if (error_ == 0) error_ = create();
+        }
+        if (error_ == 0) error_ = owner.receive(file_);
     }
     ~LocalUpload() override {
         if (file_ >= 0) ::close(file_);
@@ -56,7 +104,7 @@ class LocalUpload final : public BackupStorage::Upload {
 
  private:
     int create() {
-        file_ = ::open(temporary_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, kPrivateFileMode);
+        file_ = ::open(temporary_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, kPrivateFileMode);
         return file_ < 0 ? errno : 0;
     }
 
@@ -80,9 +128,9 @@ class LocalStorage final : public BackupStorage {
 
     int initialize(std::string_view description) override {
         for (const char* folder : {"", "backups", "chunks"}) {
-            if (const int error = make_private_directory(address_of(folder)); error != 0) return error;
+            if (const int error = owner_.make_private_directory(address_of(folder)); error != 0) return error;
         }
-        return write_file_durably(address_of(kDescriptionName), description);
+        return write_note(kDescriptionName, description);
     }
 
     std::string lock() override {
@@ -90,7 +138,7 @@ class LocalStorage final : public BackupStorage {
             ::open(address_of(kDescriptionName).c_str(), O_RDONLY | O_CREAT | O_CLOEXEC, kPrivateFileMode));
         if (::flock(lock_.number(), LOCK_EX | LOCK_NB) != 0) return "locked by another backup command";
         // Earlier releases created these for all users to read.
-        for (const char* folder : {"backups", "chunks"}) (void)make_private_directory(address_of(folder));
+        for (const char* folder : {"backups", "chunks"}) (void)owner_.make_private_directory(address_of(folder));
         return "";
     }
 
@@ -126,11 +174,11 @@ class LocalStorage final : public BackupStorage {
     }
 
     std::unique_ptr<Upload> upload(const std::string& name) override {
-        return std::make_unique<LocalUpload>(address_of(name));
+        return std::make_unique<LocalUpload>(address_of(name), owner_);
     }
 
     int write(const std::string& name, const Payload& bytes) override {
-        LocalUpload file(address_of(name));
+        LocalUpload file(address_of(name), owner_);
         for (const Payload::Piece& piece : bytes.pieces()) file.append(piece.bytes);
         return ignores_syncfs(prefix_) ? file.commit() : file.rename();
     }
@@ -138,13 +186,9 @@ class LocalStorage final : public BackupStorage {
     int remove(const std::string& name) override { return ::unlink(address_of(name).c_str()) == 0 ? 0 : errno; }
 
     int write_note(const std::string& name, std::string_view bytes) override {
-        // A note by root would be unreadable for the user who makes the backups.
-        struct stat owner {};
-        LocalUpload file(address_of(name));
+        LocalUpload file(address_of(name), owner_);
         file.append(bytes);
-        const int error = file.commit();
-        if (error != 0 || ::geteuid() != 0 || ::stat(address_of("backups").c_str(), &owner) != 0) return error;
-        return owner.st_uid == 0 || ::lchown(address_of(name).c_str(), owner.st_uid, owner.st_gid) == 0 ? 0 : errno;
+        return file.commit();
     }
 
     int sync() override {
@@ -160,6 +204,7 @@ class LocalStorage final : public BackupStorage {
     }
 
     const std::string prefix_;
+    const BackupOwner owner_{prefix_};
     FileDescriptor lock_;
 };
 

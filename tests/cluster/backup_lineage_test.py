@@ -222,15 +222,23 @@ class Lineages(harness.ClusterTest):
         self.backup("prune", "--keep=1")
         self.assertEqual(self.lineages(), {correct: 1})
 
-    def test_root_does_not_confirm_in_the_directory_of_another_user(self):
+    def test_what_root_writes_belongs_to_the_user_who_makes_the_backups(self):
         if os.geteuid() != 0:
             self.skipTest("needs root")
         self.begin()
+        self.vault.mkdir()
+        os.chown(self.vault, 1234, 1234)  # Owning the empty directory gives nobody the cluster's data.
+        self.create()
+        for path in self.vault.rglob("*"):
+            self.assertEqual(path.stat().st_uid, 0)
+            os.chown(path, 1234, 1234)
+        self.store.put("/large", os.urandom(1 << 20))
         real = self.create()
-        os.chown(self.vault / "backups", 1234, 1234)
         self.lose_disks()
-        self.assert_refused("sudo -u '#1234'", f"--continue-after={real}")
-        self.assertEqual(self.lineages(), {real: 1})
+        self.create(f"--continue-after={real}")
+        self.backup("prune", "--keep=1")
+        self.backup("verify", "--read-percent=50")
+        self.assertEqual([path for path in self.vault.rglob("*") if path.stat().st_uid != 1234], [])
 
     def test_a_recovered_cluster_continues_and_what_it_has_lost_is_kept(self):
         self.begin(size=3)
