@@ -88,7 +88,7 @@ std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, 
         return nullptr;
     }
     opened->cluster_id_ = facts["cluster_id"].asString();
-    if (!cluster_id.empty() && cluster_id != opened->cluster_id_) {
+    if (origin == nullptr && !cluster_id.empty() && cluster_id != opened->cluster_id_) {
         *error = str_cat(path, ": holds backups of cluster ", opened->cluster_id_, ", not of ", cluster_id,
                          ": give each cluster its own directory");
         return nullptr;

@@ -259,8 +259,8 @@ int restore_from_directory(const std::string& path, Client& client, RestoreSelec
     if (!is_staged) return failed_or_interrupted(backup.error());
     int status = finish_restore(job, selection, header, backup.root(), began_us);
     if (with_identities) status = finish_identities(client, header, status);
-    if (status == 0 && !backup.has_losses() && selection.files && selection.all_tables)
-        hand_over_directory(*directory, id, backup.root(), client);
+    if (status == 0 && selection.files && selection.all_tables)
+        hand_over_directory(*directory, id, backup.root(), backup.has_losses(), client);
     if (status != 0 || !backup.has_losses()) return status;
     return backup_failed(
         str_cat("backup ", id,

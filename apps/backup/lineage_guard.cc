@@ -23,6 +23,13 @@ uint64_t index_at_last_recovery(const pb::ClusterStatus& cluster) {
 std::string LineageGuard::admit(ClusterOrigin origin, const pb::BackupHeader& header,
                                 const pb::ClusterStatus& cluster) {
     const std::vector<std::string> ids = directory_.backup_ids();
+    const bool has_other_id = header.cluster_id() != directory_.cluster_id();
+    const std::string other_id =
+        str_cat("it holds backups of cluster ", directory_.cluster_id(), ", not of ", header.cluster_id());
+    // Clusters without a recorded origin differ only by their IDs.
+    if (has_other_id && (ids.empty() || origin == kUnrecordedOrigin))
+        return str_cat("cannot back up to ", directory_.path(), ": ", other_id,
+                       "; give each cluster its own directory");
     source_ = source_of(origin, header);
     if (ids.empty()) return {};
     const std::vector<std::string> own_ids = lineages_.backups_of(origin);
@@ -32,7 +39,9 @@ std::string LineageGuard::admit(ClusterOrigin origin, const pb::BackupHeader& he
         ended_id_ = ids.back();
         return {};
     }
-    const std::string problem = own_ids.empty() ? describe_stranger() : check_progress(own_ids, cluster);
+    const std::string problem = !own_ids.empty() ? check_progress(own_ids, cluster)
+                                : has_other_id   ? other_id
+                                                 : describe_stranger();
     if (problem.empty()) return {};
     source_ = {};
     return str_cat("cannot back up to ", directory_.path(), ": ", problem,

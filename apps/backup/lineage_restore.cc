@@ -41,16 +41,16 @@ std::string check_newest_backup(const BackupDirectory& directory) {
 }
 
 void hand_over_directory(BackupDirectory& directory, const std::string& backup_id, const pb::BackupEntry& backup_root,
-                         Client& client) {
-    const Result<pb::ClusterStatus> cluster = client.cluster_status();
-    if (cluster.ok() && cluster->cluster_id() != directory.cluster_id()) return;
+                         bool has_losses, Client& client) {
     const Result<pb::Attributes> root = client.stat("/");
     // The cluster that made the backup needs no permission.
     if (root.ok() && origin_of_root(root->birth_time_us()) == origin_of_root(backup_root.birth_time_us())) return;
     const std::string newest_id = directory.backup_ids().back();
     std::string reason = "the restored backup is not the newest";
-    if (!cluster.ok() || !root.ok()) {
-        reason = "cannot identify the cluster: " + (cluster.ok() ? root.text() : cluster.text());
+    if (!root.ok()) {
+        reason = "cannot identify the cluster: " + root.text();
+    } else if (has_losses) {
+        reason = "the restored backup is damaged";
     } else if (backup_id == newest_id) {
         try {
             return directory.lineage_notes().record_restore(backup_id, origin_of_root(root->birth_time_us()));

@@ -12,9 +12,9 @@ namespace sandstore {
 // notice if the directory has other lineages. The directory must have a backup.
 std::string check_newest_backup(const BackupDirectory& directory);
 
-// Call it after everything in a backup has been restored. Lets the cluster continue the directory if it has the
-// directory's cluster ID and the backup is the newest, or else prints how it can.
+// Call it after a restore of everything. Lets the cluster continue the directory, whatever its ID, if the backup is the
+// newest and has no losses, or else prints how it can.
 void hand_over_directory(BackupDirectory& directory, const std::string& backup_id, const pb::BackupEntry& backup_root,
-                         Client& client);
+                         bool has_losses, Client& client);
 
 }  // namespace sandstore

@@ -61,8 +61,7 @@ bool Verifier::verify(const std::string& id) {
     BackupChunks chunks;
     if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
     const pb::BackupHeader& header = manifest->header();
-    if (header.backup_id() != id || header.cluster_id() != directory_.cluster_id())
-        return tell(id, "the manifest belongs to another backup");
+    if (header.backup_id() != id) return tell(id, "the manifest belongs to another backup");
     report_omissions(header);
     check_new_chunks(id, chunks, header.chunk_bytes());
     if (interrupted()) return false;

@@ -97,6 +97,25 @@ class Lineages(harness.ClusterTest):
         self.backup("restore", "--into=/back")
         self.assertEqual(self.store.cat("/back/file"), CONTENT)
 
+    def test_a_restored_cluster_with_a_new_id_continues_the_destination(self):
+        self.begin()
+        real = self.create()
+        self.store = self.cluster(size=1, **{"cluster-id": "rebuilt"})
+        self.restart()
+        self.assert_refused("not of rebuilt")
+        self.backup("restore")
+        self.create()
+        second = self.create()
+        self.backup("prune", "--keep=1")
+        self.assertEqual(self.lineages(), {real: 1, second: 2})
+        self.backup("delete", real)
+        self.create()
+        self.backup("verify")
+        self.lose_disks()
+        self.assert_refused("--continue-after")
+        self.backup("restore")
+        self.assertEqual(self.store.cat("/file"), CONTENT)
+
     def test_three_empty_nodes_are_refused(self):
         self.test_an_empty_cluster_is_refused_until_it_is_restored(size=3)
 
