@@ -12,6 +12,7 @@
 #include "net/tls/signer.h"
 #include "runtime/hex.h"
 #include "runtime/one_line.h"
+#include "services/objects/errors.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -75,7 +76,13 @@ void BucketLock::acquire() {
     const uint64_t start_s = seconds_since_boot();
     const std::string name =
         str_cat(process_id_scope(), ".", ::getpid(), ".", to_hex(random_bytes(kLockTokenBytes)), kLockSuffix);
-    folder_.below(name).call({"PUT", {}, {}, name});
+    try {
+        folder_.below(name).call({"PUT", {}, {}, name});
+    } catch (const Refused& refused) {
+        // A bucket at its quota may still accept an empty object, and can then be pruned.
+        if (refused.code != kInsufficientStorage.http) throw;
+        folder_.below(name).call({"PUT"});
+    }
     try {
         check_others(name);
     } catch (const std::runtime_error&) {

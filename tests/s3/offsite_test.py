@@ -10,6 +10,7 @@ import threading
 
 import vaults
 from cloud_kit import HANG_UP, Server
+from feed_kit import Site
 from s3_kit import KEY, S3, SECRET, start_with_s3
 from tools_kit import ToolsTest
 
@@ -31,7 +32,7 @@ class OffSite(ToolsTest):
             port, key, secret = vaults.start(program, self.folder, self.begin), vaults.KEY, vaults.SECRET
         else:
             port, key, secret = start_with_s3(self.cluster(size=1)).nodes[0].s3_port, KEY, SECRET
-        self.vault = S3(port, key, secret)
+        self.vault, self.vault_port = S3(port, key, secret), port
         self.vault.put("vault")
         self.aws = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}", "AWS_ACCESS_KEY_ID": key,
                     "AWS_SECRET_ACCESS_KEY": secret, "AWS_EC2_METADATA_DISABLED": "true", "HOME": str(self.folder)}
@@ -101,6 +102,18 @@ class OffSite(ToolsTest):
         self.refused("truncated", self.root, "backup", "verify", VAULT)
         self.do("backup", "delete", VAULT, second["backup"])
         self.assertEqual(self.stored("chunks") + self.stored("packs"), [])
+
+    def test_a_bucket_beyond_its_quota_can_be_pruned(self):
+        if "SANDSTORE_TEST_VAULT" in os.environ:
+            self.skipTest("sets the quota with Sandstore's command")
+        self.do("cp", "-", ":/large", input=os.urandom(1 << 20))
+        self.create()
+        self.do("rm", ":/large")
+        self.create()
+        Site(self.vault_port).do("quota", "s3://vault", "512KiB")
+        self.refused("quota exceeded", self.root, "backup", "create", VAULT)
+        self.do("backup", "prune", VAULT, "--keep=1")
+        self.create()
 
     def test_unsuitable_destinations_are_refused(self):
         own = self.s3_of(self.root)
