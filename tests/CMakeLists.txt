@@ -401,6 +401,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_set_id s3/set_id_test.py)
         sandstore_process_test(s3_copy_model s3/copy_model_test.py)
         sandstore_process_test(cluster_backup_damage cluster/backup_damage_test.py)
+        sandstore_process_test(s3_backup_rules s3/backup_rules_test.py)
         sandstore_process_test(cluster_backup_lineage cluster/backup_lineage_test.py)
         sandstore_process_test(s3_cloud s3/cloud_test.py)
         sandstore_process_test(s3_notifications s3/notifications_test.py)

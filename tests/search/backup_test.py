@@ -104,6 +104,17 @@ class Backups(ClusterTest):
         restored.ok("POST", "/shut/_open")
         self.assertEqual(documents(restored, "shut"), {"1": (None, 1, {"a": 1})})
 
+    def test_settings_that_the_cluster_keeps_are_named(self):
+        cluster = self.cluster(size=1)
+        search, folder = self.serving(cluster), f"{cluster.folder}/backup"
+        fill(search)
+        self.command(cluster, "create", folder)
+        search.ok("PUT", "/_cluster/settings", {"persistent": {"search.max_buckets": 78}})
+        search.ok("PUT", "/_scripts/one", {"script": {"lang": "painless", "source": "2"}})
+        said = cluster.sandstore("backup", "restore", folder, "--only=indices").stderr.decode()
+        self.assertCountEqual([line.split(": ")[2] for line in said.splitlines() if "not restored" in line],
+                              ["script/one is not restored", "setting search.max_buckets is not restored"])
+
     def test_single_indices_are_restored_next_to_live_ones(self):
         cluster = self.cluster(size=1)
         search = self.serving(cluster)
