@@ -40,7 +40,9 @@ Outcome Namespace::note_good_backup(uint64_t age_us, const Occasion& when) {
 
 uint64_t Namespace::last_backup_us() const {
     const std::string* time = attributes_.find(kRootInode, AttributeTable::kLastBackup);
-    return time != nullptr && time->size() == sizeof(uint64_t) ? from_big_endian(*time) : 0;
+    // A withdrawn backup reads as the first second, so that its metric, and with it the alert, outlasts a restart.
+    constexpr uint64_t kWithdrawnUs = 1'000'000;
+    return time != nullptr && time->size() == sizeof(uint64_t) ? std::max(from_big_endian(*time), kWithdrawnUs) : 0;
 }
 
 Outcome Namespace::release_hold(const pb::ReleaseHold& request) {

@@ -17,8 +17,9 @@
 #include "apps/backup/backup_identities.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/backup_writer.h"
 #include "apps/backup/chunk_stream.h"
-#include "apps/backup/lineage_guard.h"
+#include "apps/backup/good_backup.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/backup/table_export.h"
@@ -30,12 +31,10 @@
 #include "apps/common/volatile_storage.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
-#include "client/calls.h"
 #include "runtime/async/scope_exit.h"
 #include "runtime/check.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flag_environment.h"
-#include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
@@ -121,7 +120,6 @@ ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterSt
     return {};
 }
 
-constexpr size_t kHeaderReadsMax = 2;  // With more chunk files in a bucket, reading the last manifest is cheaper.
 constexpr std::string_view kUnreadableData = "its data cannot be read";
 
 // Operators know objects by their keys, not by the paths of their content. A failure leaves only the path.
@@ -160,19 +158,10 @@ void record_omissions(Client& client, Snapshot& snapshot) {
     snapshot.header.set_leased_rows(snapshot.source.leased_rows());
 }
 
-// For `sandstore status`, the metric and the alert. A cluster below the feature level has none of them, and refuses.
-void announce_good_backup(Client& client, uint64_t began_us) {
-    pb::Mutation mutation;
-    mutation.mutable_release_hold()->set_good_backup_age_us(SystemClock().monotonic_us() - began_us);
-    const ClientStatus status(status_of_reply(ask_cluster(client, message_of(std::move(mutation)))));
-    if (status.code == pb::STATUS_DEADLINE_EXCEEDED || status.code == pb::STATUS_UNAVAILABLE)
-        backup_says(
-            str_cat("notice: the backup is complete, but the cluster may not have recorded its time: ", status.text()));
-}
-
 // Reports what a finished backup lacks, and returns the exit status.
 int report_gaps(Client& client, const Snapshot& snapshot) {
-    if (snapshot.header.omitted().empty()) announce_good_backup(client, snapshot.began_us);
+    if (snapshot.header.omitted().empty())
+        announce_good_backup(client, SystemClock().monotonic_us() - snapshot.began_us);
     report_exclusions(snapshot.header);
     report_omissions(snapshot.header);
     if (snapshot.lacks_unreachable_data || snapshot.source.lacks_unreachable_shards()) {
@@ -266,24 +255,6 @@ ClientStatus save_files(ChunkSaver& saver, Client& client, HoldKeeper& hold, Sna
     }
 }
 
-bool write_manifest(const BackupDirectory& directory, Snapshot& snapshot, const BackupChunks& chunks,
-                    std::string* error) {
-    RecordFileWriter manifest = directory.write_manifest(snapshot.header.backup_id());
-    pb::BackupRecord record;
-    *record.mutable_header() = snapshot.header;
-    manifest.add(record);
-    for (const pb::BackupEntry& table : snapshot.tables) {
-        *record.mutable_entry() = table;
-        manifest.add(record);
-    }
-    for (size_t i = 0; i < chunks.size(); ++i) {
-        *record.mutable_chunk() = chunks[i];
-        manifest.add(record);
-    }
-    while (snapshot.walk->next(record.mutable_entry())) manifest.add(record);
-    return manifest.finish(error);
-}
-
 void tell_result(const Snapshot& snapshot, const std::string& path, uint64_t took_us) {
     const pb::BackupHeader& header = snapshot.header;
     if (FLAGS_json) {
@@ -316,24 +287,8 @@ bool may_have_bucket(Client& client, const std::string& bucket) {
     });
 }
 
-void stop_if_interrupted() {
-    if (interrupted()) throw std::runtime_error("interrupted");
-}
-
-// On a local disk, reading the header of each chunk file is cheap, and finds some damage.
-void learn_newest_backup(const BackupDirectory& directory, ChunkSaver& saver) {
-    const std::vector<std::string> ids = directory.backup_ids();
-    size_t files = 0;
-    directory.chunks().own_files().for_each(
-        [&files](const std::string&, uint64_t) { return ++files <= kHeaderReadsMax; });
-    if (ids.empty() || files <= kHeaderReadsMax || directory.chunks().storage().can_tear_writes()) return;
-    std::string error;
-    const std::unique_ptr<ManifestReader> manifest = directory.read_manifest(ids.back(), &error);
-    if (BackupChunks chunks; manifest != nullptr && manifest->read_chunks(&chunks)) saver.learn(chunks);
-}
-
 // Returns an empty string, or why this cluster may not add to the directory.
-std::string admit_snapshot(LineageGuard& guard, Client& client, pb::ClusterStatus cluster, Snapshot& snapshot) {
+std::string admit_snapshot(BackupWriter& writer, Client& client, pb::ClusterStatus cluster, Snapshot& snapshot) {
     // Without a leader, the status may have come from a node that knew neither the term nor the configuration.
     if (cluster.leader_id().empty()) {
         const Result<pb::ClusterStatus> later = client.cluster_status();
@@ -341,7 +296,7 @@ std::string admit_snapshot(LineageGuard& guard, Client& client, pb::ClusterStatu
         cluster = *later;
         snapshot.header.set_term(std::max(snapshot.header.term(), cluster.term()));
     }
-    return guard.admit(origin_of_root(snapshot.exported.state.files().began_us()), snapshot.header, cluster);
+    return writer.admit(origin_of_root(snapshot.exported.state.files().began_us()), snapshot.header, cluster);
 }
 
 int create_in_directory(const std::string& path, Client& client, const pb::ClusterStatus& cluster) {
@@ -354,10 +309,9 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
         BackupDirectory::open(path, BackupDirectory::Use::kWrite, cluster.cluster_id(), &error, &origin);
     if (directory == nullptr) return backup_failed(error);
     // Whatever only concerns the destination comes before the hold, which keeps deleted data in the cluster.
-    LineageGuard guard(*directory, FLAGS_backup_continue_after);
-    if (const int failed = directory->begin(); failed != 0) return backup_failed(str_cat(path, ": ", strerror(failed)));
-    ChunkSaver saver(directory->chunks(), {FLAGS_backup_reread, directory->was_unfinished(), stop_if_interrupted});
-    learn_newest_backup(*directory, saver);
+    BackupWriter writer(*directory, FLAGS_backup_continue_after,
+                        FLAGS_backup_reread || has_unrecorded_losses(cluster, *directory));
+    ChunkSaver& saver = writer.saver();
     HoldKeeper hold(client);
     BackupStorage& storage = directory->chunks().storage();
     storage.while_waiting([&] { (void)keep_alive(client, hold); });
@@ -365,12 +319,10 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     Snapshot snapshot(client, hold);
     ClientStatus status = take_snapshot(client, hold, cluster, &snapshot);
     if (!status.ok()) return backup_failed(str_cat("backup failed: ", status.text()));
-    if (error = admit_snapshot(guard, client, cluster, snapshot); !error.empty()) {
+    if (error = admit_snapshot(writer, client, cluster, snapshot); !error.empty()) {
         hold.release();
         backup_failed(error);
-        saver.sync();
-        // If the mark stays, the next backup only rereads more.
-        if (!directory->was_unfinished()) (void)directory->finish();
+        writer.cancel();
         return 1;
     }
     if (open_secret) {
@@ -402,13 +354,8 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     for (const pb::BackupChunk& chunk : table_chunks) {
         snapshot.header.set_chunk_bytes(snapshot.header.chunk_bytes() + chunk.length());
     }
-    // The manifest comes last: whatever it names is on the disk.
-    saver.finish();
-    directory->repair_manifests();
-    guard.record(snapshot.header.backup_id());
-    if (!write_manifest(*directory, snapshot, chunks, &error)) return backup_failed(error);
-    if (const int failed = directory->finish(); failed != 0)
-        return backup_failed(str_cat(path, ": ", strerror(failed)));
+    writer.commit(snapshot.header, snapshot.tables, chunks,
+                  [&](pb::BackupEntry* entry) { return snapshot.walk->next(entry); });
     tell_result(snapshot, path, clock.monotonic_us() - began_us);
     return report_gaps(client, snapshot);
 }

@@ -72,9 +72,16 @@ std::string describe_directory(const std::string& cluster_id, const std::string&
 
 std::unique_ptr<BackupDirectory> BackupDirectory::open(const std::string& path, Use use, const std::string& cluster_id,
                                                        std::string* error, const BackupOrigin* origin) {
+    return open(path.starts_with("s3:") ? open_backup_bucket(path, origin) : local_backup_storage(path), path, use,
+                cluster_id, error, origin);
+}
+
+std::unique_ptr<BackupDirectory> BackupDirectory::open(std::unique_ptr<BackupStorage> files, const std::string& path,
+                                                       Use use, const std::string& cluster_id, std::string* error,
+                                                       const BackupOrigin* origin) {
     std::unique_ptr<BackupDirectory> opened(new BackupDirectory);
     opened->path_ = path;
-    opened->storage_ = path.starts_with("s3:") ? open_backup_bucket(path, origin) : local_backup_storage(path);
+    opened->storage_ = std::move(files);
     BackupStorage& storage = *opened->storage_;
     const std::string about = storage.address_of(BackupStorage::kDescriptionName);
     std::string description;

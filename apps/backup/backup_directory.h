@@ -33,6 +33,9 @@ class BackupDirectory {
     // there, and must be that cluster's when it is, unless there is an `origin`: then LineageGuard decides. It is encrypted when this program has a key, and only then.
     static std::unique_ptr<BackupDirectory> open(const std::string& path, Use use, const std::string& cluster_id,
                                                  std::string* error, const BackupOrigin* origin = nullptr);
+    static std::unique_ptr<BackupDirectory> open(std::unique_ptr<BackupStorage> files, const std::string& path, Use use,
+                                                 const std::string& cluster_id, std::string* error,
+                                                 const BackupOrigin* origin = nullptr);
     BackupDirectory(const BackupDirectory&) = delete;
     BackupDirectory& operator=(const BackupDirectory&) = delete;
 

@@ -5,20 +5,20 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
+#include <exception>
 
 #include "apps/backup/backup_directory.h"
 #include "apps/backup/backup_lineages.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/good_backup.h"
 #include "apps/backup/manifest.h"
-#include "apps/backup/retention.h"
+#include "apps/backup/pruning.h"
 #include "apps/backup/verifier.h"
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
-#include "runtime/check.h"
 #include "runtime/text.h"
 
 DEFINE_uint64(keep_backups, 7, "number of most recent backups to keep; with another rule, the default is 1");
@@ -26,6 +26,8 @@ DEFINE_uint64(keep_daily, 0, "also keep the last backup of this many days that h
 DEFINE_uint64(keep_weekly, 0, "also keep the last backup of this many weeks that have one");
 DEFINE_uint64(keep_monthly, 0, "also keep the last backup of this many months that have one");
 DEFINE_bool(prune_dry_run, false, "only print the backups that would be deleted");
+DEFINE_bool(keep_unfinished, false,
+            "keep the data of an interrupted backup for its next run, unless a backup has expired or DIR is full");
 DEFINE_uint32(read_percent, 100, "share of the data to read; each run continues where the last one ended");
 
 namespace sandstore {
@@ -91,78 +93,6 @@ std::vector<std::string> row_of(const std::string& id, const ManifestReader* man
             std::to_string(counts.tables),
             format_bytes(header.new_chunk_bytes()),
             std::to_string(counts.indices)};
-}
-
-// --- delete ----------------------------------------------------------------------------------------------------------
-
-int remove_backups(BackupDirectory& directory, const std::vector<std::string>& ids) {
-    for (const std::string& id : ids) {
-        if (const int error = directory.remove_manifest(id); error != 0) {
-            return backup_failed(str_cat(directory.path(), ": cannot delete ", id, ": ", strerror(error)));
-        }
-    }
-    // Chunks go after the manifests that name them have gone for good.
-    if (const int error = directory.sync(); error != 0) {
-        return backup_failed(str_cat(directory.path(), ": ", strerror(error)));
-    }
-    for (const std::string& id : ids) std::printf("%s\n", id.c_str());
-    uint64_t removed = 0;
-    uint64_t removed_bytes = 0;
-    std::string error;
-    if (!directory.collect_garbage(&removed, &removed_bytes, &error)) {
-        return backup_failed(str_cat(error, "; no chunks are removed while a manifest is unreadable"));
-    }
-    std::fprintf(stderr, "%s: %zu backups and %llu chunks removed (%s)\n", directory.path().c_str(), ids.size(),
-                 static_cast<unsigned long long>(removed), format_bytes(removed_bytes).c_str());
-    return 0;
-}
-
-// Reads only the chunks that the listing or the damage notes put in doubt.
-bool has_lost_chunks(StoredChunks& stored, const BackupChunks& chunks) {
-    for (size_t i = 0; i < chunks.size(); ++i) {
-        const pb::BackupChunk chunk = chunks[i];
-        if (stored.is_listed(chunk) && !stored.damage().has(stored.locate(chunk).front().file)) continue;
-        if (Payload bytes; !stored.read(chunk, &bytes).empty() && bytes.empty()) return true;
-    }
-    return false;
-}
-
-// The newest of `ids` that omits nothing and has no known losses. Later backups lack data that only this one may still
-// have. If all have lost chunks, the newest that omits nothing; or empty.
-std::string newest_complete_backup(const BackupDirectory& directory, const std::vector<std::string>& ids) {
-    std::string newest_with_losses;
-    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
-        std::string error;
-        BackupChunks chunks;
-        const auto manifest = directory.read_manifest(*id, &error);
-        if (manifest == nullptr || !manifest->header().omitted().empty() || !manifest->read_chunks(&chunks)) continue;
-        for (pb::BackupEntry entry; manifest->next(&entry);) {
-        }
-        if (!manifest->problem().empty()) continue;
-        if (!has_lost_chunks(directory.chunks(), chunks)) return *id;
-        if (newest_with_losses.empty()) newest_with_losses = *id;
-    }
-    return newest_with_losses;
-}
-
-// Returns those of a lineage's backups that `prune` deletes, oldest first.
-std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, const BackupLineages::Lineage& lineage,
-                                            const BackupRetention& retention) {
-    std::vector<std::string> candidates = lineage.ids;
-    for (; !candidates.empty() && directory.is_from_the_future(candidates.back()); candidates.pop_back()) {
-        backup_says(str_cat("keeping ", candidates.back(),
-                            " as well: it is dated in the future; check the clock, or remove it with `backup delete`"));
-    }
-    std::vector<std::string> ids = expired_backups(candidates, retention);
-    const std::string complete = ids.empty() ? "" : newest_complete_backup(directory, candidates);
-    if (std::erase(ids, complete) != 0) {
-        backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
-    }
-    if (std::erase(ids, lineage.furthest_id) != 0) {
-        backup_says(str_cat("keeping ", lineage.furthest_id,
-                            " as well: it has newer data than the backups that are dated after it; check the clock"));
-    }
-    return ids;
 }
 
 // Null: told, and the exit status is 1.
@@ -234,8 +164,10 @@ int backup_verify(int argc, char** argv) {
     CommandSpec spec =
         spec_of("backup verify", "Verify the checksums of all backups in a directory, or of the named ones.",
                 "sandstore backup verify DIR [BACKUP...]", 10'000, {"read_percent", "json"});
+    spec.groups.push_back(with_security({"Cluster", {"servers", "timeout"}}));
     spec.notes =
         "Reports damaged chunks and the files that they affect. The next `backup create` copies damaged data again.\n"
+        "The cluster is contacted only if data is lost, so that `sandstore status` stops calling that backup good.\n"
         "Exit status: 0 intact, 1 damaged or no backup.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -246,16 +178,16 @@ int backup_verify(int argc, char** argv) {
     catch_interrupts();
     const VerifiedShare share = VerifiedShare::next_in(directory->chunks().storage(), FLAGS_read_percent);
     Verifier verifier(*directory, share);
-    bool good = true;
-    for (const std::string& id : ids) {
-        const bool this_one = verifier.verify(id);
-        good &= this_one;
-        directory->record_damage();
-        if (interrupted()) return kInterruptedStatus;
-        if (this_one && !FLAGS_json) std::printf("%s: good\n", id.c_str());
+    bool good = false;
+    std::exception_ptr outage;
+    try {
+        good = verifier.verify_all(ids);
+    } catch (const std::runtime_error&) {
+        outage = std::current_exception();
     }
-    good &= verifier.verify_shared_files();
-    directory->record_damage();
+    if (verifier.has_losses()) withdraw_lost_backups(*directory);
+    if (outage) std::rethrow_exception(outage);
+    if (interrupted()) return kInterruptedStatus;
     if (parsed.positionals.size() == 1) share.complete_in(directory->chunks().storage());
     if (parsed.positionals.size() == 1) report_lineages(BackupLineages(*directory), kNewestMayLackData);
     if (!good) backup_says("the next `backup create` repairs what the cluster or another copy still has");
@@ -284,10 +216,10 @@ int backup_delete(int argc, char** argv) {
 }
 
 int backup_prune(int argc, char** argv) {
-    CommandSpec spec =
-        spec_of("backup prune", "Delete the backups that no rule keeps, and the chunks that no other backup uses.",
-                "sandstore backup prune DIR [--keep=N] [--keep-daily=N] [--keep-weekly=N] [--keep-monthly=N]", 1,
-                {"keep=keep_backups", "keep_daily", "keep_weekly", "keep_monthly", "dry_run=prune_dry_run"});
+    CommandSpec spec = spec_of(
+        "backup prune", "Delete the backups that no rule keeps, and the chunks that no other backup uses.",
+        "sandstore backup prune DIR [--keep=N] [--keep-daily=N] [--keep-weekly=N] [--keep-monthly=N]", 1,
+        {"keep=keep_backups", "keep_daily", "keep_weekly", "keep_monthly", "keep_unfinished", "dry_run=prune_dry_run"});
     spec.command_line_only = {"dry_run"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -299,18 +231,17 @@ int backup_prune(int argc, char** argv) {
     const BackupRetention retention{is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly,
                                     FLAGS_keep_monthly};
     const BackupLineages lineages(*directory);
-    std::vector<std::string> ids;
-    for (const BackupLineages::Lineage& lineage : lineages.all()) {
-        const std::vector<std::string> expired = expired_in_lineage(*directory, lineage, retention);
-        SANDSTORE_CHECK(!std::ranges::binary_search(expired, lineage.ids.back()), "pruning ", lineage.ids.back(),
-                        ", the last backup of its lineage");
-        ids.insert(ids.end(), expired.begin(), expired.end());
-    }
-    std::ranges::sort(ids);
+    const std::vector<std::string> ids = backups_to_prune(*directory, lineages, retention);
     report_lineages(lineages, "the rules apply to each, and `backup delete` removes what you no longer need");
-    if (!FLAGS_prune_dry_run) return remove_backups(*directory, ids);
-    for (const std::string& id : ids) std::puts(id.c_str());
-    return 0;
+    if (FLAGS_prune_dry_run) {
+        for (const std::string& id : ids) std::puts(id.c_str());
+        return 0;
+    }
+    if (FLAGS_keep_unfinished && ids.empty() && directory->was_unfinished() && has_free_space(*directory)) {
+        backup_says("keeping the data of the unfinished backup");
+        return 0;
+    }
+    return remove_backups(*directory, ids);
 }
 
 }  // namespace sandstore

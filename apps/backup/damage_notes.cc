@@ -1,5 +1,6 @@
 #include "apps/backup/damage_notes.h"
 
+#include <cerrno>
 #include <cstring>
 #include <random>
 #include <sstream>
@@ -27,18 +28,27 @@ std::string random_file_name(std::string_view folder, std::string_view suffix) {
 
 void DamageNotes::load(const std::string& name) {
     BackupStorage::Range note;
-    if (!name.ends_with(kDamageNoteSuffix) || storage_.read(name, 0, kDamageNoteBytesMax, &note) != 0) return;
+    if (!name.ends_with(kDamageNoteSuffix)) return;
+    const int error = storage_.read(name, 0, kDamageNoteBytesMax, &note);
+    if (error != 0 && error != ENOENT) unreadable_notes_.push_back(name);
+    if (error != 0) return;
     notes_.push_back(name);
     std::istringstream lines(note.bytes);
     for (std::string file; std::getline(lines, file);) files_.insert(file);
 }
 
+void DamageNotes::forget_unreadable_notes() {
+    is_changed_ |= is_incomplete();
+    for (std::string& name : std::exchange(unreadable_notes_, {})) notes_.push_back(std::move(name));
+}
+
 void DamageNotes::append() {
-    if (!std::exchange(is_changed_, false) || files_.empty()) return;
+    if (!has_unsaved()) return;
     std::string text;
     for (const std::string& file : files_) str_append(&text, file, "\n");
     const std::string name = random_file_name("backups", kDamageNoteSuffix);
     require_success(storage_.write_note(name, text), storage_, name);
+    is_changed_ = false;
 }
 
 void DamageNotes::replace() {

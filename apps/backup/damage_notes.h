@@ -20,6 +20,10 @@ class DamageNotes {
 
     void load(const std::string& name);  // Of a file in backups/. Does nothing unless it is a note.
     bool has(const std::string& file) const { return files_.contains(file); }
+    bool empty() const { return files_.empty(); }
+    bool has_unsaved() const { return is_changed_ && !empty(); }
+    bool is_incomplete() const { return !unreadable_notes_.empty(); }  // Then any file may be damaged.
+    void forget_unreadable_notes();                                    // Call it when all data has been read again.
     void add(const std::string& file) { is_changed_ |= files_.insert(file).second; }
     void forget_if(const std::function<bool(const std::string&)>& is_settled) {
         is_changed_ |= std::erase_if(files_, is_settled) != 0;
@@ -33,6 +37,7 @@ class DamageNotes {
  private:
     BackupStorage& storage_;
     std::vector<std::string> notes_;
+    std::vector<std::string> unreadable_notes_;
     std::set<std::string> files_;
     bool is_changed_ = false;
 };

@@ -1,7 +1,6 @@
 #include "apps/backup/local_storage.h"
 
 #include <fcntl.h>
-#include <pwd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <utility>
 
 #include "apps/common/files.h"
@@ -20,7 +20,14 @@ namespace {
 constexpr mode_t kPrivateFileMode = 0600;
 constexpr mode_t kPrivateDirectoryMode = 0700;
 
-constexpr const char* kBackupTimerUser = "sandstore";
+// A static program cannot use getpwnam().
+bool is_backup_timer_user(uid_t uid) {
+    std::ifstream users("/etc/passwd");
+    for (std::string line; std::getline(users, line);) {
+        if (line.starts_with("sandstore:x:" + std::to_string(uid) + ":")) return true;
+    }
+    return false;
+}
 
 // The user who makes the backups in a directory. What root writes there would otherwise be unreadable for that user.
 class BackupOwner {
@@ -33,8 +40,7 @@ class BackupOwner {
             std::error_code error;
             std::filesystem::path above = std::filesystem::absolute(directory, error);
             while (::stat(above.c_str(), &facts) != 0 && above.has_relative_path()) above = above.parent_path();
-            const passwd* timer = facts.st_uid == 0 ? nullptr : ::getpwnam(kBackupTimerUser);
-            if (timer == nullptr || timer->pw_uid != facts.st_uid) return;
+            if (facts.st_uid == 0 || !is_backup_timer_user(facts.st_uid)) return;
         }
         uid_ = facts.st_uid;
         gid_ = facts.st_gid;

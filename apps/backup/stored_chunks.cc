@@ -40,8 +40,8 @@ std::vector<StoredChunks::Location> StoredChunks::locate(const pb::BackupChunk& 
     locations.reserve(slots.size() + 1);
     for (const PackIndex::Slot& slot : slots) locations.push_back({slot.pack->file, slot.offset, true});
     // An earlier release that continues the directory stores every chunk in a file of its own.
-    const bool is_in_doubt = !slots.empty() && (slots[0].pack->is_gone || damage_.has(slots[0].pack->file));
-    if (slots.empty() || (is_in_doubt && own_files().contains(own_file_of(chunk))))
+    const bool is_suspect = !slots.empty() && (slots[0].pack->is_gone || damage_.has(slots[0].pack->file));
+    if (slots.empty() || (is_suspect && own_files().contains(own_file_of(chunk))))
         locations.insert(locations.begin(), {own_file_of(chunk)});
     return locations;
 }
@@ -92,6 +92,10 @@ bool StoredChunks::is_listed(const pb::BackupChunk& chunk) {
     const uint64_t bytes = format().stored_bytes(chunk);
     const auto is_there = [bytes](const PackIndex::Slot& slot) { return slot.offset + bytes <= slot.pack->bytes; };
     return std::ranges::any_of(index().find(chunk), is_there) || own_files().find(own_file_of(chunk)) == bytes;
+}
+
+bool StoredChunks::is_in_doubt(const pb::BackupChunk& chunk) {
+    return damage_.is_incomplete() || !is_listed(chunk) || damage_.has(locate(chunk).front().file);
 }
 
 std::string StoredChunks::check_table(const PackIndex::Pack& pack) {

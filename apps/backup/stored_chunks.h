@@ -32,6 +32,7 @@ class StoredChunks {
 
     std::vector<Location> locate(const pb::BackupChunk& chunk);  // At least one, and the most promising first.
     bool is_listed(const pb::BackupChunk& chunk);                // In a file that is long enough.
+    bool is_in_doubt(const pb::BackupChunk& chunk);              // By the listing or the damage notes.
     // These return "FILE: PROBLEM", or an empty string. `bytes` is empty unless the data is intact, which it can be in
     // a damaged file. They read whole files: for many chunks use a ChunkQueue.
     std::string read(const pb::BackupChunk& chunk, Payload* bytes);

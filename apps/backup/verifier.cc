@@ -9,6 +9,7 @@
 #include "apps/backup/chunk_queue.h"
 #include "apps/common/files.h"
 #include "apps/terminal/progress_bar.h"
+#include "runtime/async/scope_exit.h"
 #include "runtime/crc32c.h"
 #include "runtime/one_line.h"
 
@@ -53,20 +54,40 @@ bool Verifier::tell(const std::string& id, const std::string& what) {
     return false;
 }
 
+bool Verifier::tell_loss(const std::string& id, const std::string& what) {
+    has_losses_ = true;
+    return tell(id, what);
+}
+
+bool Verifier::verify_all(const std::vector<std::string>& ids) {
+    const ScopeExit record([this] { directory_.record_damage(); });
+    bool is_good = true;
+    bool can_record = true;
+    for (const std::string& id : ids) {
+        const bool is_intact = verify(id);
+        is_good &= is_intact;
+        if (can_record) directory_.record_damage();
+        can_record = !directory_.chunks().damage().has_unsaved();
+        if (interrupted()) return false;
+        if (is_intact && !FLAGS_json) std::printf("%s: good\n", id.c_str());
+    }
+    return verify_shared_files() && is_good;
+}
+
 bool Verifier::verify(const std::string& id) {
     const size_t before = problems_.size();
     std::string error;
     const std::unique_ptr<ManifestReader> manifest = directory_.read_manifest(id, &error);
-    if (manifest == nullptr) return tell(id, error);
+    if (manifest == nullptr) return tell_loss(id, error);
     BackupChunks chunks;
-    if (!manifest->read_chunks(&chunks)) return tell(id, manifest->problem());
+    if (!manifest->read_chunks(&chunks)) return tell_loss(id, manifest->problem());
     const pb::BackupHeader& header = manifest->header();
     if (header.backup_id() != id) return tell(id, "the manifest belongs to another backup");
     report_omissions(header);
     check_new_chunks(id, chunks, header.chunk_bytes());
     if (interrupted()) return false;
     report_losses(id, chunks, *manifest);
-    if (!manifest->problem().empty()) return tell(id, manifest->problem());
+    if (!manifest->problem().empty()) return tell_loss(id, manifest->problem());
     if (header.format() >= kBackupFormatWithPacks) {
         for (const std::string& problem : directory_.check_copies(id))
             tell(id, problem + "; its other copy has what it lacks");
@@ -86,6 +107,7 @@ void Verifier::check_new_chunks(const std::string& id, const BackupChunks& chunk
             if (const std::string problem = queue.pop(&bytes); !problem.empty())
                 damaged_.put(queued.front().first, problem);
             has_damaged_chunks_ = has_damaged_chunks_ || damaged_.contains(queued.front().first);
+            has_losses_ |= bytes.empty();
             if (bytes.empty()) lost_.put(queued.front().first);
             bar.update(queued.front().second);
             queued.pop_front();
@@ -97,7 +119,7 @@ void Verifier::check_new_chunks(const std::string& id, const BackupChunks& chunk
         if (checked_.contains(key)) continue;
         checked_.put(key);
         const StoredChunks::Location location = stored.locate(chunk).front();
-        if (!share_.has(location.file) && !stored.damage().has(location.file) && stored.is_listed(chunk)) continue;
+        if (!share_.has(location.file) && !stored.is_in_doubt(chunk)) continue;
         if (location.is_packed) read_packs_.insert(location.file);
         bytes_ += chunk.length();
         queue.push(chunk);

@@ -26,14 +26,17 @@ class Verifier {
     // Chunks outside `share` are only checked for presence. The directory must outlive the verifier.
     Verifier(BackupDirectory& directory, VerifiedShare share) : directory_(directory), share_(share) {}
 
-    // Both return false if something is damaged.
-    bool verify(const std::string& id);
-    bool verify_shared_files();  // Call last: the description, the index, and the tables of the packs that were read.
+    // Returns false if something is damaged, or after an interrupt. Throws std::runtime_error if the storage fails.
+    bool verify_all(const std::vector<std::string>& ids);
 
+    bool has_losses() const { return has_losses_; }  // Damage for which there is no other copy.
     const Json::Value& problems() const { return problems_; }
     uint64_t bytes() const { return bytes_; }  // Of the chunks that were read.
 
  private:
+    bool verify(const std::string& id);
+    bool verify_shared_files();  // The description, the index, and the tables of the packs that were read.
+    bool tell_loss(const std::string& id, const std::string& what);
     bool tell(const std::string& id, const std::string& what);
     void check_new_chunks(const std::string& id, const BackupChunks& chunks, uint64_t total_bytes);
     void report_losses(const std::string& id, const BackupChunks& chunks, ManifestReader& manifest);
@@ -45,6 +48,7 @@ class Verifier {
     ScratchMap<std::string> damaged_;  // What is wrong.
     ScratchMap<std::string> lost_;
     bool has_damaged_chunks_ = false;
+    bool has_losses_ = false;
     std::set<std::string> read_packs_;
     Json::Value problems_{Json::arrayValue};
     uint64_t bytes_ = 0;

@@ -387,7 +387,8 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     Json::Value json(Json::objectValue);
     json["cluster_id"] = status.cluster_id();
     json["leader"] = status.leader_id().empty() ? Json::Value() : Json::Value(status.leader_id());
-    if (const uint64_t at_s = last_backup_s(status)) json["last_backup_at_ms"] = number(at_s * 1000);
+    if (const uint64_t at_s = last_backup_s(status); at_s > kNoGoodBackupS)
+        json["last_backup_at_ms"] = number(at_s * 1000);
     add_feeds(status, &json);
     json["term"] = number(status.term());
     const pb::NodeStatus* informed = best_informed(status);

@@ -467,7 +467,7 @@ groups:
           severity: warning
         annotations:
           summary: "The last good backup is more than 36 hours old"
-          description: "Later backups have not run, have failed, or lack data. Read the log of `backup create`."
+          description: "Later backups have not run, have failed, lack data or are damaged. Read the backup log."
           runbook: docs/operations/troubleshooting.md#the-last-backup-is-old
       - alert: SandstoreCertificateEnds
         expr: 0 < sandstore_tls_certificate_expires_seconds{job="sandstore"} < time() + 14 * 86400

@@ -1,0 +1,106 @@
+#include "apps/backup/pruning.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <cstring>
+#include <random>
+#include <stdexcept>
+
+#include "apps/backup/backup_tools.h"
+#include "apps/backup/good_backup.h"
+#include "apps/terminal/units.h"
+#include "runtime/check.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+constexpr size_t kSpaceProbeBytes = size_t{16} << 20;
+constexpr const char* kSpaceProbeName = "chunks/00/probe.chunk";  // If it stays behind, it is an unused chunk.
+
+// The newest of `ids` that omits nothing and has no known losses. Later backups lack data that only this one may still
+// have. If all have lost chunks, the newest that omits nothing; or empty.
+std::string newest_complete_backup(const BackupDirectory& directory, const std::vector<std::string>& ids) {
+    std::string newest_with_losses;
+    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
+        const BackupCondition condition = condition_of(directory, *id);
+        if (condition == BackupCondition::kGood) return *id;
+        if (condition == BackupCondition::kLostChunks && newest_with_losses.empty()) newest_with_losses = *id;
+    }
+    return newest_with_losses;
+}
+
+// Returns those of a lineage's backups that `prune` deletes, oldest first.
+std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, const BackupLineages::Lineage& lineage,
+                                            const BackupRetention& retention) {
+    std::vector<std::string> candidates = lineage.ids;
+    for (; !candidates.empty() && directory.is_from_the_future(candidates.back()); candidates.pop_back()) {
+        backup_says(str_cat("keeping ", candidates.back(),
+                            " as well: it is dated in the future; check the clock, or remove it with `backup delete`"));
+    }
+    std::vector<std::string> ids = expired_backups(candidates, retention);
+    const std::string complete = ids.empty() ? "" : newest_complete_backup(directory, candidates);
+    if (std::erase(ids, complete) != 0) {
+        backup_says(str_cat("keeping ", complete, " as well: all later backups are damaged or lack files or objects"));
+    }
+    if (std::erase(ids, lineage.furthest_id) != 0) {
+        backup_says(str_cat("keeping ", lineage.furthest_id,
+                            " as well: it has newer data than the backups that are dated after it; check the clock"));
+    }
+    return ids;
+}
+
+}  // namespace
+
+std::vector<std::string> backups_to_prune(const BackupDirectory& directory, const BackupLineages& lineages,
+                                          const BackupRetention& retention) {
+    std::vector<std::string> ids;
+    for (const BackupLineages::Lineage& lineage : lineages.all()) {
+        const std::vector<std::string> expired = expired_in_lineage(directory, lineage, retention);
+        SANDSTORE_CHECK(!std::ranges::binary_search(expired, lineage.ids.back()), "pruning ", lineage.ids.back(),
+                        ", the last backup of its lineage");
+        ids.insert(ids.end(), expired.begin(), expired.end());
+    }
+    std::ranges::sort(ids);
+    return ids;
+}
+
+int remove_backups(BackupDirectory& directory, const std::vector<std::string>& ids) {
+    for (const std::string& id : ids) {
+        if (const int error = directory.remove_manifest(id); error != 0) {
+            return backup_failed(str_cat(directory.path(), ": cannot delete ", id, ": ", strerror(error)));
+        }
+    }
+    // Chunks go after the manifests that name them have gone for good.
+    if (const int error = directory.sync(); error != 0) {
+        return backup_failed(str_cat(directory.path(), ": ", strerror(error)));
+    }
+    for (const std::string& id : ids) std::printf("%s\n", id.c_str());
+    uint64_t removed = 0;
+    uint64_t removed_bytes = 0;
+    std::string error;
+    if (!directory.collect_garbage(&removed, &removed_bytes, &error)) {
+        return backup_failed(str_cat(error, "; no chunks are removed while a manifest is unreadable"));
+    }
+    std::fprintf(stderr, "%s: %zu backups and %llu chunks removed (%s)\n", directory.path().c_str(), ids.size(),
+                 static_cast<unsigned long long>(removed), format_bytes(removed_bytes).c_str());
+    return 0;
+}
+
+bool has_free_space(const BackupDirectory& directory) {
+    BackupStorage& storage = directory.chunks().storage();
+    std::string bytes(kSpaceProbeBytes, '\0');
+    std::minstd_rand random(std::random_device{}());  // A file system may compress zeros.
+    for (char& byte : bytes) byte = static_cast<char>(random());
+    try {
+        const std::unique_ptr<BackupStorage::Upload> probe = storage.upload(kSpaceProbeName);
+        if (probe->append(bytes) != 0 || probe->commit() != 0) return false;
+    } catch (const std::runtime_error&) {
+        return false;  // Services differ in how they refuse. During an outage, deleting fails too.
+    }
+    require_success(storage.remove(kSpaceProbeName), storage, kSpaceProbeName);
+    require_success(storage.sync(), storage, "");
+    return true;
+}
+
+}  // namespace sandstore
