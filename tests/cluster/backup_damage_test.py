@@ -4,10 +4,13 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import subprocess
+import time
 
 import harness
+from backup_timer import run_backup_service
 
 KINDS = {"sandstore-backup.json": False, "sandstore-backup.copy": False, "backups/*.manifest": False,
          "backups/*.copy": False, "index/*": False, "packs/*": True, "chunks/*/*": True}  # Whether it may cost data.
@@ -199,6 +202,70 @@ class Damage(harness.ClusterTest):
         self.fill_disk(free_bytes=0)
         self.backup("prune", "--keep=1")
         self.backup("verify")
+
+    def test_the_timer_recovers_from_a_full_destination(self):
+        self.use_small_disk()
+        self.backup("create")
+        self.store.fs("rm", "/folder-0/file-00")
+        self.backup("create")
+        self.fill_disk(free_bytes=0)
+        self.assertEqual(run_backup_service(self.store, self.vault, BACKUP_RETENTION="--keep=9").returncode, 1)
+        self.assertEqual(run_backup_service(self.store, self.vault, BACKUP_RETENTION="--keep=1").returncode, 0)
+
+    def test_an_unfinished_backup_is_kept_only_while_there_is_free_space(self):
+        def chunks_after_prune():
+            self.backup("create")
+            for path in self.vault.glob("backups/2*"):
+                path.unlink()
+            (self.vault / "unfinished").touch()
+            self.backup("prune", "--keep-unfinished")
+            return len(list(self.vault.glob("chunks/*/*")))
+        self.assertEqual(chunks_after_prune(), 1)
+        self.use_small_disk()
+        self.assertEqual(chunks_after_prune(), 0)
+
+    def await_last_backup(self, is_wanted):
+        """Returns its time in seconds, once the metric and the status of every node agree. 1: there is none."""
+        def agreed():
+            times = set()
+            for node in self.store.nodes:
+                metric = re.search(rb"\nsandstore_backup_last_success\w+ (.*)", node.get("/metrics")[1])
+                times |= {float(metric[1]) if metric else 0,
+                          json.loads(node.get("/status")[1]).get("last_backup_at_ms", 1000) / 1000}
+            return len(times) == 1 and is_wanted(min(times)) and min(times)
+        return harness.wait_until("all nodes show the backup", agreed)
+
+    def test_no_node_calls_a_backup_good_that_has_lost_data(self):
+        other, self.store = self.store, self.cluster().start()
+        self.store.await_ready()
+        shared, added = os.urandom(5000), os.urandom(5000)
+        self.store.put("/shared", shared)
+        self.backup("create")
+        first_made = time.time()
+        self.store.put("/added", added)
+        harness.wait_until("the backups differ in their times", lambda: time.time() > first_made + 3)
+        self.backup("create")
+        second = self.await_last_backup(lambda at: at > first_made)
+        max(self.vault.glob("backups/*.copy")).unlink()
+        self.assertNotIn("now shows", self.backup("verify", status=1))
+        self.damage(added)
+        self.assertIn("another cluster made", self.backup("verify", f"--servers={other.servers()}", status=1))
+        self.backup("verify", status=1)
+        self.await_last_backup(lambda at: 1 < at < second)
+        self.damage(shared)
+        self.backup("verify", status=1)
+        self.await_last_backup(lambda at: at == 1)
+        for node in self.store.nodes:
+            node.kill()
+        self.assertIn("cannot report the losses", self.backup("verify", "--timeout=100ms", status=1))
+        self.store.start().await_ready()
+        self.await_last_backup(lambda at: at == 1)
+        harness.wait_until("status says so", lambda: b"last good backup: none" in self.store.sandstore("status").stdout)
+        for note in self.vault.glob("backups/*.damage"):  # As if `verify` had not been allowed to write.
+            note.unlink()
+        self.backup("create")
+        self.backup("verify", max(self.vault.glob("backups/*.manifest")).stem)
+        self.await_last_backup(lambda at: at >= second)
 
     def test_a_resumed_restore_relinks_a_file_that_was_damaged(self):
         self.store.fs("ln", "/folder-2/file-02", "/link")

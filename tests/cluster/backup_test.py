@@ -14,6 +14,7 @@ import threading
 import urllib.request
 
 import harness
+from backup_timer import run_backup_service
 from harness import SANDSTORE, ClusterTest, clean_environment, run, spawn, wait_until
 
 
@@ -464,6 +465,9 @@ class Backup(ClusterTest):
         self.assertEqual((strict.returncode, cluster.fs("ls", "/strict").split()), (1, [b"kept", b"next"]))
         self.assertIn(f"keeping {complete}".encode(), self.backup(cluster, "prune", self.directory, "--keep=1").stderr)
         self.assertEqual(len(json.loads(self.backup(cluster, "list", "--json", self.directory).stdout)), 2)
+        timer = run_backup_service(cluster, self.directory)
+        self.assertEqual(timer.returncode, 1)
+        self.assertIn(b"lacks 3 files or objects", timer.stderr)
 
     def test_prune_keeps_days_weeks_and_months(self):
         cluster = self.cluster(size=1).start()
@@ -483,12 +487,7 @@ class Backup(ClusterTest):
         cluster = self.cluster(size=1).start()
         cluster.await_ready()
         self.assertNotIn("last_backup_at_ms", cluster.status())
-        with open(f"{os.path.dirname(__file__)}/../../scripts/packaging/sandstore-backup.service") as file:
-            unit = file.read().replace("@SANDSTORE_PROGRAM@", SANDSTORE)
-        variables = {**dict(re.findall(r'^Environment="?(BACKUP\w+)=([^"\n]*)', unit, re.M)),
-                     "BACKUP_DESTINATION": self.directory, "SANDSTORE_SERVERS": cluster.servers()}
-        script = "\n".join(re.findall("^ExecStart=(.*)", unit, re.M))
-        done = run(["sh", "-euc", script], env=clean_environment(**variables))
+        done = run_backup_service(cluster, self.directory)
         self.assertEqual((done.returncode, done.stdout[-7:]), (0, b": good\n"), done.stderr)
         cluster.nodes[0].kill()
         cluster.nodes[0].start()
