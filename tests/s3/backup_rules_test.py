@@ -45,7 +45,8 @@ class RestoredRules(ToolsTest):
         self.site.do("webhook", "set", "thumbnails", self.receiver.url)
         said = self.restore()
         for line in ("webhook thumbnails .* keeps its own", "webhook unused .* restored, but stopped",
-                     "rule offsite .* restored, but stopped.* diff offsite.* resync offsite", "future/row .* not restored",
+                     "rule offsite .* restored, but stopped.* diff offsite.* resync offsite",
+                     "future/row .* not restored",
                      "offsite: its secret cannot be decrypted with this cluster's key", "the backup has no users"):
             self.assertRegex(said, line)
         self.assertNotIn(b"/pending", self.do("kv", "list", "--table=s3.feed"))
@@ -75,7 +76,8 @@ class RestoredRules(ToolsTest):
         self.site.await_feed("offsite", state="stopped")
 
         self.site.do("replicate", "add", "other", "s3://copy", *self.target.as_target("replicas/homes"))
-        self.assertRegex(self.restore("--only=tables", input=stream, status=1), "homes .* its own replication rule other")
+        self.assertRegex(self.restore("--only=tables", input=stream, status=1),
+                         "homes .* its own replication rule other")
         self.site.do("replicate", "rm", "other")
         self.restore("--only=tables", input=stream)
         self.site.await_feed("homes", state="stopped")

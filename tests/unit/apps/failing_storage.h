@@ -21,7 +21,8 @@ struct MemoryDestination {
 
     int call(bool writes) {
         const bool lasts = failure != Failure::kOnce && failure != Failure::kRefusal;
-        if (++calls < failing_call || (calls > failing_call && !lasts)) return 0;
+        ++calls;
+        if (calls < failing_call || (calls > failing_call && !lasts)) return 0;
         if (failure == Failure::kFull) return writes ? ENOSPC : 0;
         if (failure == Failure::kOnce || failure == Failure::kBroken) return EIO;
         throw std::runtime_error("injected failure");
