@@ -30,7 +30,8 @@ class BackupDirectory {
  public:
     enum class Use { kRead, kWrite };
     // Null: not usable, and why. kWrite locks it against other writers; with `cluster_id` it is made when it is not
-    // there, and must be that cluster's when it is, unless there is an `origin`: then LineageGuard decides. It is encrypted when this program has a key, and only then.
+    // there, and must be that cluster's when it is, unless there is an `origin`: then LineageGuard decides.
+    // It is encrypted when this program has a key, and only then.
     static std::unique_ptr<BackupDirectory> open(const std::string& path, Use use, const std::string& cluster_id,
                                                  std::string* error, const BackupOrigin* origin = nullptr);
     static std::unique_ptr<BackupDirectory> open(std::unique_ptr<BackupStorage> files, const std::string& path, Use use,

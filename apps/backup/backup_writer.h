@@ -1,5 +1,5 @@
-// The destination's side of `backup create`: admit(), then the chunks through saver(), then commit(). After a failure at
-// any point, every listed backup is whole, and the next writer reuses what was stored. All functions throw
+// The destination's side of `backup create`: admit(), then the chunks through saver(), then commit(). After a failure
+// at any point, every listed backup is whole, and the next writer reuses what was stored. All functions throw
 // std::runtime_error if the storage fails.
 #pragma once
 
