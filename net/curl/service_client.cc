@@ -206,8 +206,8 @@ class ServiceExchange {
     char error_[CURL_ERROR_SIZE] = "";
 };
 
-// Parsing the system's bundle takes up to 100 ms. libcurl keeps the result, but only if the bundle is its sole source of
-// CAs. So a request trusts either the bundle, or `ca_text` and the directory, of which it reads only what it needs.
+// Parsing the system's bundle takes up to 100 ms. libcurl keeps the result only if it has no other source of CAs.
+// So a request trusts either the bundle, or `ca_text` and the directory, of which it reads only what it needs.
 void set_trusted_cas(CURL* easy, bool uses_bundle, std::string* ca_text) {
     const std::string file = system_ca_file();
     const std::string directory = system_ca_directory();

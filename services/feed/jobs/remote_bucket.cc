@@ -17,11 +17,7 @@ constexpr size_t kOvertakingBytesMax = 64 << 10;
 constexpr int kTargetIsFull = 507;
 
 s3::Element remote_error_in(const ServiceResponse& response) {
-    try {
-        return s3::Element::parse(response.body, "Error");
-    } catch (const cluster::Error&) {
-        return {};
-    }
+    return s3::error_in({response.code, {}, response.body});
 }
 
 std::string refusal_text(const ServiceResponse& response) {
@@ -63,26 +59,23 @@ Task<> RemoteBucket::wait_for_link(uint64_t bytes) {
     co_await site_.router.sleep(start_us - now_us);
 }
 
-Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
-    if (request.method == "PUT") co_await wait_for_link(request.body.size());
-    const bool is_copy = request.headers.contains(kCopySourceHeader);
-    const auto is_condition = [](const auto& header) { return header.first.starts_with("if-"); };
-    if (!knows_conditions_) std::erase_if(request.headers, is_condition);
-    const std::string origin = rule_.url;
+OutsideCall RemoteBucket::call_on(const s3::BucketRoute& route, const std::string& path, RemoteRequest* request) const {
     s3::Request head;
-    head.method = request.method;
-    head.path = path_of(request.key);
-    head.query = request.query;
-    head.headers = request.headers;
-    head.headers["host"] = origin.substr(origin.find("//") + 2);
-    OutsideCall call{{.method = request.method,
-                      .url = origin,
+    head.method = request->method;
+    head.path = path;
+    head.query = request->query;
+    head.headers = request->headers;
+    head.headers["host"] = route.host();
+    OutsideCall call{{.method = request->method,
+                      .url = route.origin,
                       .response_bytes_max = kRemoteResponseBytesMax,
                       .sent_bytes_per_s = rule_.bandwidth},
-                     std::move(request.body),
+                     std::move(request->body),
                      rule_.ca};
     if (head.is_read()) call.request.silence_ms = kRemoteReadSilenceMs;
-    call.sign = [head, is_copy, who = credential_, wall_us = site_.router.wall_us()](OutsideCall* own) mutable {
+    const bool is_copy = head.headers.contains(kCopySourceHeader);
+    const s3::Credential who{credential_.access_key, credential_.secret, route.region};
+    call.sign = [head, is_copy, who, wall_us = site_.router.wall_us()](OutsideCall* own) mutable {
         if (head.method == "PUT" && !is_copy) {
             const std::string md5 = s3::Hash().add(own->body).finish();
             head.headers["content-md5"] = base64_encode(md5);
@@ -91,8 +84,42 @@ Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
         own->request.url += s3::sign(&head, own->body, who, wall_us);
         own->request.headers = std::move(head.headers);
     };
-    ServiceResponse response = co_await site_.send(std::move(call));
-    if (response.code == 0) throw Outage(str_cat(origin, " is not responding: ", response.error));
+    return call;
+}
+
+Task<ServiceResponse> RemoteBucket::send(RemoteRequest* request) {
+    const bool has_body = !request->body.empty();
+    for (int detours = 0;; ++detours) {
+        for (uint64_t now_us = site_.router.now_us(); now_us < paused_until_us_; now_us = site_.router.now_us()) {
+            // The reason to delete an object must be checked again after the pause.
+            if (request->method == "DELETE" && request->query.empty()) throw Outage("the target has asked for a pause");
+            co_await site_.router.sleep(paused_until_us_ - now_us);
+        }
+        const s3::BucketRoute route = route_;
+        const std::string path = route.path_of(rule_.target_bucket, request->key ? prefix_ + *request->key : "");
+        ServiceResponse response = co_await site_.send(call_on(route, path, request));
+        if (response.code / 100 == 2) co_return response;
+        const s3::Reply refusal{response.code, response.headers, response.body};
+        if (s3::is_transient(refusal)) {
+            route_ = {rule_.url, rule_.region};  // A redirect may have been temporary.
+            paused_until_us_ =
+                std::max(paused_until_us_, site_.router.now_us() + s3::retry_after_s(refusal) * s3::kSecondUs);
+        }
+        if (response.code == 0) throw Outage(str_cat(route.origin, " is not responding: ", response.error));
+        const std::optional<s3::BucketRoute> next = route.after(refusal, rule_.target_bucket, path);
+        if (response.code / 100 != 3 || !next || detours == s3::kDetoursMax) co_return response;
+        route_ = *next;
+        // A copy of every body would cost more than this rare repetition.
+        if (has_body) throw Outage("the target has redirected an upload to " + route_.origin);
+    }
+}
+
+Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
+    if (request.method == "PUT") co_await wait_for_link(request.body.size());
+    const bool is_copy = request.headers.contains(kCopySourceHeader);
+    const auto is_condition = [](const auto& header) { return header.first.starts_with("if-"); };
+    if (!knows_conditions_) std::erase_if(request.headers, is_condition);
+    ServiceResponse response = co_await send(&request);
     if (response.code == s3::kNotImplemented.http && !is_copy && std::ranges::any_of(request.headers, is_condition))
         knows_conditions_ = false;
     if (response.code == kTargetIsFull) throw Outage(refusal_text(response));

@@ -1,9 +1,11 @@
-// The target of a replication rule: a prefix of a bucket in any S3 service, addressed by path. It does not retry.
+// The target of a replication rule: a prefix of a bucket in any S3 service, addressed by path. It does not retry,
+// but follows redirects, and sends nothing before the time that a Retry-After has named.
 #pragma once
 
 #include "services/feed/jobs/replica.h"
 #include "services/feed/jobs/replication_state.h"
 #include "services/feed/jobs/site.h"
+#include "services/s3/protocol/bucket_route.h"
 #include "services/s3/protocol/signature.h"
 #include "services/s3/protocol/xml.h"
 
@@ -60,11 +62,15 @@ class RemoteBucket {
 
  private:
     Task<> wait_for_link(uint64_t bytes);
+    Task<ServiceResponse> send(RemoteRequest* request);  // Takes the body, as does the next.
+    OutsideCall call_on(const s3::BucketRoute& route, const std::string& path, RemoteRequest* request) const;
 
     Site& site_;
     const ReplicationRule rule_;
     const std::string prefix_;
     const s3::Credential credential_;
+    s3::BucketRoute route_{rule_.url, rule_.region};
+    uint64_t paused_until_us_ = 0;
     uint64_t small_free_us_ = 0;
     bool was_missing_ = false;
     bool knows_conditions_ = true;
