@@ -35,10 +35,11 @@ Task<pb::JournalPage> ask_journal(cluster::Router& router, const Feed& feed, std
 Task<FeedSummary> subscribe(cluster::Router& router, Feed feed);
 Task<> unsubscribe(cluster::Router& router, Feed feed);  // A missing source is no failure.
 Task<FeedSummary> summarize(cluster::Router& router, Feed feed);
-// Waits until all changes from before the call are acknowledged, if wanted also the writes to files that are still open.
+// Waits until all changes from before the call are acknowledged, if wanted also the writes to open files.
 // Returns whether they already were.
 Task<bool> await_acknowledged(cluster::Router& router, Feed feed, bool awaits_open_files);
-// As summarize(), but through the logs, which makes a group notice its forced recovery. With a `row`, only for that row's group.
+// As summarize(), but through the logs, which makes a group notice its forced recovery. With a `row`, only
+// for that row's group.
 Task<FeedSummary> verify(cluster::Router& router, Feed feed, std::optional<std::string> row = std::nullopt);
 
 }  // namespace sandstore::feed

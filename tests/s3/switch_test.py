@@ -69,20 +69,20 @@ class Switch(S3Test):
     def test_lost_files_return_with_their_modes_and_owners(self):
         def attributes():
             return [re.findall(rb"(?im)^ *(?:mode|owner|uid|gid)\b.*", fs("stat", path))
-                    for path in ("/home/ada", "/home/ada/key")]
+                    for path in ("/people/ada", "/people/ada/key")]
 
         fs = self.first.fs
-        fs("mkdir", "-p", "/home/ada")
-        self.first.put("/home/ada/key", b"private")
-        self.a.do("mb", "s3://homes", "--directory=/home")
+        fs("mkdir", "-p", "/people/ada")
+        self.first.put("/people/ada/key", b"private")
+        self.a.do("mb", "s3://peoples", "--directory=/people")
         self.begin("homes")
-        for path, mode in ("/home/ada", "710"), ("/home/ada/key", "600"):
+        for path, mode in ("/people/ada", "710"), ("/people/ada/key", "600"):
             fs("chmod", mode, path)
             fs("chown", "1001:1002", path)
         before = attributes()
         self.assertRegex(str(before), "710.*1001.*1002.*600")
         self.assertEqual(self.follow("homes", STEPS[:STEPS_BEFORE_B_IS_USED]), [])
-        fs("rm", "-r", "/home/ada")
+        fs("rm", "-r", "/people/ada")
         self.assertEqual(self.follow("homes", STEPS[STEPS_BEFORE_B_IS_USED:]), [])
         self.a.await_feed("offsite-homes", in_sync=True)
         self.assertEqual(attributes(), before)

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/administration.h"
 
 #include "actors/objects/object_headers.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/rule_commands.h"
 #include "services/feed/jobs/rule_report.h"
 #include "services/feed/jobs/webhook_target.h"

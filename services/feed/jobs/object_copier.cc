@@ -4,6 +4,7 @@
 #include "runtime/async/job_runner.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/s3/protocol/words.h"
 

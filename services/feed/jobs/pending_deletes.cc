@@ -1,6 +1,7 @@
 #include "services/feed/jobs/pending_deletes.h"
 
 #include "runtime/planted.h"
+#include "runtime/text.h"
 
 namespace sandstore::feed {
 namespace {

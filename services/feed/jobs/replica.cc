@@ -4,6 +4,7 @@
 #include "actors/objects/object_headers.h"
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
+#include "runtime/text.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/content_types.h"

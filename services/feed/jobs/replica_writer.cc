@@ -3,6 +3,7 @@
 #include "actors/objects/file_ownership.h"
 #include "runtime/async/job_runner.h"
 #include "runtime/check.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/objects/blobs.h"
 #include "services/policy/request_context.h"

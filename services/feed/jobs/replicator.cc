@@ -1,6 +1,7 @@
 #include "services/feed/jobs/replicator.h"
 
 #include "runtime/planted.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 
 namespace sandstore::feed {

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/rule_commands.h"
 
 #include "runtime/hex.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/administration.h"
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replication_rule.h"

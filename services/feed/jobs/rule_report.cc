@@ -1,5 +1,6 @@
 #include "services/feed/jobs/rule_report.h"
 
+#include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
 #include "services/feed/jobs/administration.h"
 #include "services/feed/jobs/pending_deletes.h"

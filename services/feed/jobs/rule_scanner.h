@@ -1,6 +1,6 @@
-// The scans of a running replication rule, which find what the journal does not name. One runs at the start, after a gap
-// or a possible rollback, on request, and once a day. It queues the source's keys and counts extra objects. Only a scan
-// that the operator has asked to prune leads to deletes.
+// The scans of a running replication rule, which find what the journal does not name. One runs at the start, after a
+// gap or a possible rollback, on request, and once a day. It queues the source's keys and counts extra objects. Only a
+// scan that the operator has asked to prune leads to deletes.
 #pragma once
 
 #include "services/feed/jobs/key_queue.h"

@@ -3,6 +3,7 @@
 #include "actors/objects/file_ownership.h"
 #include "actors/objects/object_headers.h"
 #include "runtime/hex.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/objects/blobs.h"
 #include "services/objects/file_version.h"

@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 
+#include "runtime/text.h"
 #include "tests/sim/replication/two_sites.h"
 
 namespace sandstore::feed {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "runtime/planted.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_state.h"
 #include "tests/sim/replication/two_sites.h"
 

@@ -3,6 +3,7 @@
 #include "actors/objects/object_headers.h"
 #include "net/http/http_words.h"
 #include "runtime/hex.h"
+#include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
