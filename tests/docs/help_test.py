@@ -4,12 +4,11 @@ import shlex
 import sys
 import unittest
 
-from reference_test import BINARY_DIR, SOURCE_DIR, run
+from reference_test import PROGRAM, SOURCE_DIR, run
 
 sys.path.insert(0, str(SOURCE_DIR / "scripts"))
 from reference_tool.help_text import read_program  # noqa: E402
 
-PROGRAM = BINARY_DIR / "sandstore"
 ROWS, COLUMNS = 40, 120
 
 

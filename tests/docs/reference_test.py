@@ -15,8 +15,11 @@ SOURCE_DIR = Path(__file__).resolve().parents[2]
 BINARY_DIR = Path(os.environ.get("SANDSTORE_BINARY_DIR", SOURCE_DIR / "build/release")).absolute()
 PAGE = SOURCE_DIR / "docs/reference/commands.md"
 
-sys.path.insert(0, str(SOURCE_DIR / "scripts"))
+sys.path[:0] = str(SOURCE_DIR / "scripts"), str(SOURCE_DIR / "tests/cluster")
+from harness import SANDSTORE
 from reference_tool.markdown import SHARED_HEADINGS  # noqa: E402
+
+PROGRAM = Path(SANDSTORE).absolute()  # In the gate, the static program, which starts faster.
 
 
 def run(*command, **options):
@@ -59,13 +62,13 @@ class GeneratedTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.output = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        done = reference(BINARY_DIR / "sandstore", "--page", cls.output / "commands.md", "--man", cls.output,
+        done = reference(PROGRAM, "--page", cls.output / "commands.md", "--man", cls.output,
                          "--completion", cls.output)
         if done.returncode != 0:
             raise AssertionError(done.stderr)
 
     def require_default_build(self):
-        built = json.loads(run(BINARY_DIR / "sandstore", "version", "--json").stdout)["modules"]
+        built = json.loads(run(PROGRAM, "version", "--json").stdout)["modules"]
         default = run(SOURCE_DIR / "scripts/build-profile", "--selection", "PROFILE=default-etcd").stdout.split()
         if any(f"{option}={value}" not in default for option, value in built.items()):
             self.skipTest("the page describes the default build")
@@ -79,7 +82,7 @@ class GeneratedTest(unittest.TestCase):
         self.require_default_build()
         commands = documented_flags()
         self.assertLessEqual({"sandstore fs ls", "sandstore cp", "sandstore node"}, set(commands))
-        helps = [(command, [BINARY_DIR / "sandstore", *command.split()[1:]]) for command in commands]
+        helps = [(command, [PROGRAM, *command.split()[1:]]) for command in commands]
         for command, words in [*helps, ("sandstore smoke", [BINARY_DIR / "smoke"])]:
             with self.subTest(words):
                 shown = re.findall(r"^  --(?:\[no-\])?([\w-]+)", run(*words, "--help-all").stdout, re.MULTILINE)

@@ -10,5 +10,5 @@ target_compile_options(checks PRIVATE -Wall -Wextra -Werror)
 
 # Every installed header of client/ must compile with the installed tree alone.
 file(GLOB headers ${Sandstore_INCLUDE_DIR}/client/*.h)
-list(TRANSFORM headers PREPEND --include=)
+list(TRANSFORM headers PREPEND "SHELL:-include ")
 target_compile_options(checks PRIVATE ${headers})

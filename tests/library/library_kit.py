@@ -47,10 +47,13 @@ class LibraryTest(unittest.TestCase):
         cls.addClassCleanup(shutil.rmtree, cls.folder, ignore_errors=True)
 
     @classmethod
-    def build_project(cls, path, *options):
+    def build_project(cls, path, *options, cached=False):
         """Builds a copy of the CMake project at `path` of the checkout, and returns its build directory."""
         project = f"{cls.folder}/{os.path.basename(path)}"
         shutil.copytree(f"{SOURCE_DIR}/{path}", project, dirs_exist_ok=True)
+        if cached:
+            launcher = f"{SOURCE_DIR}/scripts/cmake/cached-compiler;{cls.folder};{project}/build"
+            options += (f"-DCMAKE_CXX_COMPILER_LAUNCHER={launcher}",)
         output_of("cmake", "-S", project, "-B", f"{project}/build", "-G", "Ninja",
                   f"-DCMAKE_CXX_COMPILER={compiler()}", *options)
         output_of("cmake", "--build", f"{project}/build", "--parallel", os.environ.get("JOBS", "2"))

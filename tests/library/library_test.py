@@ -19,8 +19,8 @@ class Installed(LibraryTest):
         options = [f"-DCMAKE_PREFIX_PATH={cls.prefix}"]
         if sanitizers := cache_value("SANDSTORE_SANITIZE"):
             options.append(f"-DCMAKE_CXX_FLAGS=-fsanitize={sanitizers}")
-        cls.example = cls.build_project("client/example", *options) + "/example"
-        cls.checks = cls.build_project("tests/library", *options) + "/checks"
+        cls.example = cls.build_project("client/example", *options, cached=True) + "/example"
+        cls.checks = cls.build_project("tests/library", *options, cached=True) + "/checks"
         cls.plain = cls.start_demo("plain")
         if HAS_TLS:
             cls.secure = cls.start_demo("secure", "--secure")
