@@ -1,22 +1,33 @@
-# The commands for Compose in README.md, the tour included, one after the other, as a reader runs them.
+# The commands for Compose in README.md and in the tutorial, one after the other, as a reader runs them.
 
-check_readme() {
-    local command prints adapted aliases="shopt -s expand_aliases"
-    use_cluster readme "$new_tool" 3
+follow_page() { # follow_page PAGE COMMAND_THAT_IT_MUST_HAVE
+    local page=$1 command prints adapted settings="shopt -s expand_aliases"
     unset DEPLOY
-    python3 tests/cluster/readme_blocks.py --docker README.md >"$scratch/readme"
-    grep -q '^sandstore search' "$scratch/readme" || fail "README.md has no tour for Compose"
+    python3 tests/cluster/readme_blocks.py --docker "$page" >"$scratch/commands"
+    grep -q "^$2" "$scratch/commands" || fail "$page has no '$2' for Compose"
     while IFS=$'\t' read -r command prints; do
         adapted=${command//docker compose/$tool}
         case $command in
         "docker compose up") adapted="$adapted -d --no-build && scripts/compose await-smoke" ;;
-        "alias "*) aliases+="; $adapted" ;;
+        "docker compose up "*) adapted=${adapted/--build/--no-build} ;;
+        "alias "* | "export "*) settings+="; $adapted" ;;
         "sandstore bench "*) adapted+=" --duration=1s" ;;
         esac
-        quietly "README.md: $command" bash -c "$aliases"$'\n'"$adapted"
+        quietly "$page: $command" timeout 300 bash -c "$settings"$'\n'"$adapted"
         [ -z "$prints" ] || grep -qF -- "$prints" "$log" ||
-            { cat "$log" >&2; fail "README.md: $command does not print $prints"; }
-    done <"$scratch/readme"
+            { cat "$log" >&2; fail "$page: $command does not print $prints"; }
+    done <"$scratch/commands"
     down
-    ok "README.md: its $(wc -l <"$scratch/readme") commands for Compose work"
+    ok "$page: its $(wc -l <"$scratch/commands") commands for Compose work"
+}
+
+check_readme() {
+    use_cluster readme "$new_tool" 3
+    follow_page README.md "sandstore search"
+}
+
+# The debug image only adds a shell, which the tutorial does not use.
+check_tutorial() {
+    use_cluster tutorial "$new_tool" 3
+    SANDSTORE_DEBUG_IMAGE=$SANDSTORE_IMAGE follow_page docs/guides/tutorial.md "sandstore trace replay"
 }
