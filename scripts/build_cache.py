@@ -13,6 +13,7 @@ import contextlib
 import fcntl
 import functools
 import hashlib
+import json
 import os
 import shutil
 import subprocess
@@ -83,9 +84,11 @@ def directory(name: str, key: str, command: list[str]) -> Path:
             print(f"cache: creating {entry}", file=sys.stderr, flush=True)
             if entry.exists():
                 shutil.rmtree(entry)
+            # Tests hide the user's home directory and proxies (tests/kit/isolation.py), which downloads need.
+            environment = os.environ | json.loads(os.environ.get("ENVIRONMENT_OUTSIDE_TESTS", "{}"))
             # The command inherits the lock, because it continues to write if only this process is killed.
             subprocess.run([*command, str(entry)], stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True,
-                           pass_fds=[lock.fileno()])
+                           env=environment, pass_fds=[lock.fileno()])
         (entry / ".complete").touch()
         fcntl.flock(lock, fcntl.LOCK_UN)
     return entry

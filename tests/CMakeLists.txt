@@ -281,6 +281,10 @@ sandstore_script_test(tidy_rules tidy docs/tidy_test.py)
 sandstore_script_test(s3_table tidy s3/conformance.py)
 sandstore_script_test(reference tidy docs/reference_test.py USES sandstore smoke)
 sandstore_script_test(help tidy docs/help_test.py USES sandstore smoke)
+# It builds a copy of the checkout, which is cheap only if this build has filled ccache with the same objects.
+if(CMAKE_CXX_COMPILER_LAUNCHER AND SANDSTORE_BUILD STREQUAL "default" AND NOT has_sanitizers)
+    sandstore_script_test(tutorial tidy docs/tutorial_test.py USES scenarios replay_test)
+endif()
 sandstore_script_test(lint_rules tidy lint/lint_test.py)
 sandstore_script_test(build_cache tidy lint/build_cache_test.py)
 sandstore_script_test(setup tidy setup/setup_test.py)
@@ -354,6 +358,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set(library_uses all)
     set(s3_cluster_uses chaos_check chaos_load)
     sandstore_process_test(library library/library_test.py)
+    sandstore_process_test(isolation cluster/isolation_test.py)
     # Programs that were written against the releases' client library, unchanged: their sources are in the fixtures.
     foreach(program f1eee8d/load fd27732/load fd27732/row_load 584177c6/example 584177c6/checks)
         cmake_path(GET program PARENT_PATH release)
@@ -437,8 +442,3 @@ sandstore_script_test(clouds_settings unit clouds/settings_test.py)
 sandstore_script_test(helm_chart tidy kubernetes/chart_test.py)
 
 sandstore_precompile_headers(sandstore_precompiled_tests HEADERS <gtest/gtest.h> DEFINE GTEST_HAS_PTHREAD=1)
-
-# `sandstore health` without an address finds any `sandstore server` of the machine.
-if(TEST s3_minio AND TEST s3_addresses AND TEST cluster_input)
-    set_tests_properties(s3_minio s3_addresses cluster_input PROPERTIES RESOURCE_LOCK local_server)
-endif()

@@ -56,6 +56,7 @@ class EtcdOverHttps(ClusterTest):
         self.secure.await_leader()
         self.secure.put("/works", b"over https")
         found = run([harness.SANDSTORE, "doctor", "--node-id=node-1", f"--data-dir={self.secure.nodes[0].data_dir}",
+                     *(f"--{name}=127.0.0.1:{harness.free_port()}" for name in ("listen", "http-listen")),
                      f"--etcd-endpoints={self.secure.etcd.endpoint}",
                      *(f"--{name}={value}" for name, value in self.flags.items())]).stdout.decode()
         self.assertRegex(found, r"ok +etcd +https://\S+ responds")

@@ -154,4 +154,4 @@ class Growing(SetupTest):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(private_network=True)

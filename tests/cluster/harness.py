@@ -12,6 +12,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
@@ -19,6 +20,13 @@ import urllib.error
 import urllib.request
 
 SOURCE_DIR = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.append(os.path.join(SOURCE_DIR, "tests", "kit"))
+import isolation
+
+# Benchmarks and scripts/chaos use this module too, and take their user's settings.
+if os.path.realpath(sys.argv[0]).startswith(os.path.realpath(SOURCE_DIR) + "/tests/"):
+    isolation.isolate()
+
 BINARY_DIR = os.environ.get("SANDSTORE_BINARY_DIR", os.path.join(SOURCE_DIR, "build", "release"))
 # The static program (scripts/static-program) is the one that is shipped, and starts three times as fast.
 SANDSTORE = os.path.join(BINARY_DIR, "image/sandstore" if os.environ.get("SANDSTORE_TEST_STATIC") else "sandstore")
@@ -38,13 +46,9 @@ SANITIZED = os.path.basename(BINARY_DIR) in ("asan", "asan-changed", "tsan", "fu
 
 def clean_environment(**extra):
     """The caller's environment without what Sandstore reads from it."""
-    short = {"NODE_ID", "LISTEN_ADDR", "HTTP_ADDR", "DATA_DIR", "ETCD_ENDPOINTS", "PEERS", "LOG_LEVEL", "LOG_DIR",
-             "CLUSTER_NAME", "ENABLE_ENCRYPTION", "ENABLE_TLS", "ENCRYPTION_KEY", "REPLICATION_FACTOR", "STORAGE_PATH",
-             "RAFT_PEERS", "BOOTSTRAP", "MASTER_ADDR", "STORAGE_TIER", "MAX_SHARDS", "NUM_THREADS", "MAX_MEMORY"}
-    kept = {name: value for name, value in os.environ.items()
-            if name not in short and not name.startswith("SANDSTORE_")}
+    kept = {name: value for name, value in os.environ.items() if not isolation.NODE_VARIABLES.fullmatch(name)}
     # A developer's profile must not lead a test to a real cluster.
-    kept["XDG_CONFIG_HOME"] = f"{tempfile.gettempdir()}/.sandstore-config-{os.getuid()}"
+    kept["XDG_CONFIG_HOME"] = f"{isolation.private_home()}/.config"
     return {**kept, **extra}
 
 
@@ -76,7 +80,7 @@ def port_is_free(port):
 
 
 _given = set()
-_claims = os.open(f"{tempfile.gettempdir()}/.sandstore-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
+_claims = isolation.claims()
 
 
 def claim_port(port):
@@ -431,7 +435,9 @@ class ClusterTest(unittest.TestCase):
             self.assertRegex(log, sentence)
 
 
-def main():
+def main(private_network=False):
+    if private_network:
+        isolation.use_private_network()
     unittest.main(verbosity=2)
 
 

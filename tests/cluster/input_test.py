@@ -188,4 +188,4 @@ class Input(AccessTest):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(private_network=True)

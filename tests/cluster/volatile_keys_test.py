@@ -104,4 +104,4 @@ class VolatileKeys(ClusterTest):
 
 
 if __name__ == "__main__":
-    main()
+    main(private_network=True)

@@ -58,7 +58,7 @@ free_ports() {
 import random, socket, sys
 found = {}
 while len(found) < int(sys.argv[1]):
-    port = random.randrange(20000, 30000)  # Below the range that outgoing connections take theirs from.
+    port = random.randrange(10000, 15000)  # Below the ports of the process tests and of outgoing connections.
     listener = socket.socket()
     try:
         listener.bind(("127.0.0.1", port))

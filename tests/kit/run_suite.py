@@ -17,6 +17,8 @@ import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
+import isolation
+
 CASES = ElementTree.Element("testsuite")
 
 
@@ -75,6 +77,7 @@ def run_program(results, command, cases):
 
 
 def main(results, *command):
+    isolation.isolate()
     cases = json.loads(os.environ.pop("SANDSTORE_TEST_CASES", "{}")).get(Path(results).name)
     Path(results).parent.mkdir(parents=True, exist_ok=True)
     Path(f"{results}.xml").unlink(missing_ok=True)

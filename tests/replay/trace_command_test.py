@@ -10,6 +10,11 @@ SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file_
 TRACES = os.path.join(SOURCE, "tests/replay/traces")
 BINARY = os.path.join(os.environ.get("SANDSTORE_BINARY_DIR", os.path.join(SOURCE, "build/release")), "sandstore")
 
+sys.path.append(os.path.join(SOURCE, "tests/kit"))
+import isolation
+
+isolation.isolate()
+
 
 def golden(name):
     return os.path.join(TRACES, name + ".trace")

@@ -385,4 +385,4 @@ class Addresses(ToolsTest):
 
 
 if __name__ == "__main__":
-    main()
+    main(private_network=True)

@@ -4,7 +4,6 @@ import os
 import pathlib
 import subprocess
 import tempfile
-import unittest
 import urllib.request
 import zipfile
 
@@ -13,6 +12,7 @@ from identity_kit import Provider, Signer, policy, statement
 from s3_kit import S3, S3Test, start_with_s3, xml
 
 # isort: split
+import harness
 from harness import PATIENCE_S, SANDSTORE, clean_environment, data_parent, free_port, http_get, run, spawn, wait_until
 
 ROOT = {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": "password"}
@@ -350,4 +350,4 @@ class MinioTest(S3Test):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    harness.main(private_network=True)

@@ -12,7 +12,8 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 VERSION = re.search(r"project\(sandstore VERSION ([\d.]+)", (SOURCE / "CMakeLists.txt").read_text()).group(1)
 HELM = str(SOURCE / "scripts/helm")
-ENVIRONMENT = {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_NOSYSTEM": "1"}
+ENVIRONMENT = {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_NOSYSTEM": "1",
+               "XDG_CACHE_HOME": os.environ.get("XDG_CACHE_HOME") or str(Path.home() / ".cache")}  # Helm is there.
 
 
 class InRepository(unittest.TestCase):

@@ -5,10 +5,12 @@ from types import SimpleNamespace
 
 import botocore.session
 import pytest
-from harness import SANDSTORE
+from harness import SANDSTORE, isolation
 from kit import Bucket, Demo
 
 from sandstore_workers import job_command
+
+isolation.isolate()
 
 # Each boto3 session would parse the description of S3 again, which takes longer than most tests.
 botocore.session.create_loader = functools.cache(botocore.session.create_loader)
