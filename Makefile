@@ -56,8 +56,8 @@ PRESET := $(if $(filter dev,$(OPTIMIZED)),dev,release)
 
 CHOICES = $(foreach name,$(OPTIONS),-DSANDSTORE_$(name)=$(call quoted,$($(name)))) \
     $(if $(WERROR),-DSANDSTORE_WERROR=$(WERROR))
-configure = mkdir -p build && \
-    { cmake --preset $(1) $(CHOICES) $(2) >build/configure.log || { cat build/configure.log; exit 1; }; }
+configure = mkdir -p build/$(1) && { flock build/$(1) \
+    cmake --preset $(1) $(CHOICES) $(2) >build/configure.log || { cat build/configure.log; exit 1; }; }
 CONFIGURE = $(call configure,$(PRESET),-DSANDSTORE_BUILD=$(OPTIMIZED) $(1))
 # The tests stay out of the configuration until a target that needs them has run.
 CONFIGURE_PROGRAMS = $(call CONFIGURE,-DSANDSTORE_TESTS=$$( \

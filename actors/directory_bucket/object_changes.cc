@@ -114,6 +114,21 @@ class FileObjectChange {
         if (stored == nullptr || *stored != header->second) ownership_ = parse_ownership(header->second);
     }
 
+    // Existing directories follow a change of the header, which is how a chmod of the original directory arrives.
+    void follow_directory_changes(bool is_in_place) {
+        if (!ownership_ || !exists_) return;
+        const std::string* stored =
+            files_.attributes_.find(place_.inode, std::string(kHeaderAttributes) + kOwnershipHeader);
+        if (stored == nullptr && !is_in_place) return;
+        const FileOwnership before = parse_ownership(stored == nullptr ? "" : *stored).value_or(FileOwnership());
+        uint64_t id = place_.directory;
+        for (size_t height = 0; height < ownership_->directories.size() && id != tree_.top(); ++height) {
+            const ModeAndOwner& wanted = ownership_->directories[height];
+            if (height >= before.directories.size() || before.directories[height] != wanted) restore_owner(id, wanted);
+            id = files_.inodes_.at(id).parent;
+        }
+    }
+
     // An inherited ACL could admit users whom the original did not.
     void restore_owner(uint64_t id, const ModeAndOwner& wanted) {
         if (place_.inode == 0) files_.attributes_.remove(id, AttributeTable::kAccessAcl);
@@ -160,6 +175,7 @@ class FileObjectChange {
         }
         if (Outcome outcome = check_fits(attributes); !outcome.ok()) return outcome;
         choose_ownership(attributes, place_.inode);
+        follow_directory_changes(true);
         replace_attributes(place_.inode, attributes);
         restore_ownership(place_.inode);
         files_.fill_attributes(place_.inode, result_->mutable_attributes());
@@ -185,6 +201,7 @@ class FileObjectChange {
         if (Outcome outcome = check_content(object.size()); !outcome.ok()) return outcome;
 
         choose_ownership(attributes, place_.wants_directory ? place_.inode : 0);
+        follow_directory_changes(false);
         tree_.choose_owner(place_.directory, &when_);
         uint64_t id = 0;
         if (Outcome outcome = make_directories(&id); !outcome.ok()) return outcome;

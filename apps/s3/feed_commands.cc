@@ -39,10 +39,10 @@ namespace {
 constexpr auto kFeedPoll = std::chrono::milliseconds(200);
 constexpr std::pair<const char*, const char*> kRuleCounts[] = {
     {"open_files", "open files have writes that have not arrived"},
-    {"pending_deletes", "deletes are pending"},
+    {"pending_deletes", "deletes wait for earlier changes and the delay: `replicate confirm` shortens that"},
     {"held_deletes",
      "deletes are held as a mass deletion: see `replicate diff`, then run `replicate confirm` or `keep`"},
-    {"extra", "extra objects are only at the target: see `replicate diff`, and `replicate prune`"},
+    {"extra", "extra objects are only at the target: see `replicate diff`"},
     {"skipped", "links, special files or invalid names are skipped: see `replicate diff`"}};
 
 Json::Value feed_request(const char* kind, const std::string& action, const Arguments& given) {
@@ -222,6 +222,7 @@ void manage_replication(Endpoint& endpoint, const Arguments& given) {
         request["delete_limit"] = *limit;
     }
     const Json::Value response = call_feeds(endpoint, request);
+    if (action == "prune") std::puts("extra objects will become pending deletes; `replicate keep` cancels these");
     if (action == "confirm") std::printf("confirmed %s deletes\n", response["confirmed"].asString().c_str());
 }
 

@@ -15,15 +15,12 @@ Task<FeedSummary> ask_every_group(cluster::Router& router, Feed feed, Message re
         summary.is_intact = summary.is_intact && page.has_subscription() && !found.rewound();
         summary.backlog += found.last() - found.trimmed() + (found.gaps() != found.acknowledged_gaps() ? 1 : 0);
         summary.open_files += page.open_files();
+        summary.clock_us = page.clock_us();
+        summary.open_since_us =
+            page.open_files() == 0 ? page.clock_us() : std::min(page.clock_us(), page.open_since_us());
         row = page.range().to();
     } while (!row.empty() && !only_row);
     co_return summary;
-}
-
-Message summary_query(const Feed& feed) {
-    Message request = journal_query(feed, 0, 0);
-    request->mutable_query()->mutable_read_journal()->set_with_open_files(feed.table.empty());
-    return request;
 }
 
 }  // namespace
@@ -107,11 +104,12 @@ Task<> unsubscribe(cluster::Router& router, Feed feed) {
 }
 
 Task<FeedSummary> summarize(cluster::Router& router, Feed feed) {
-    Message request = summary_query(feed);
+    Message request = journal_query(feed, 0, 0);
+    request->mutable_query()->mutable_read_journal()->set_with_open_files(feed.table.empty());
     return ask_every_group(router, std::move(feed), std::move(request));
 }
 
-Task<bool> await_acknowledged(cluster::Router& router, Feed feed, bool awaits_open_files) {
+Task<bool> await_acknowledged(cluster::Router& router, Feed feed) {
     constexpr uint64_t kFirstPauseUs = 100'000, kLongestPauseUs = 1'000'000;
     std::deque<pb::JournalPage> ends;  // Of the ranges, in their order.
     const auto next_row = [&ends] { return ends.empty() ? "" : ends.back().range().to(); };
@@ -120,25 +118,22 @@ Task<bool> await_acknowledged(cluster::Router& router, Feed feed, bool awaits_op
     };
     bool was_empty = true;
     Backoff backoff(Deadline(router), kFirstPauseUs, kLongestPauseUs);
-    std::optional<uint64_t> began_us;
     for (bool is_listed = false; !is_listed || !ends.empty();) {
         const std::string row = is_listed ? ends.front().range().from() : next_row();
-        pb::JournalPage page = co_await ask_journal(router, feed, row, summary_query(feed));
+        pb::JournalPage page = co_await ask_journal(router, feed, row, journal_query(feed, 0, 0));
         if (!page.has_subscription() || page.subscription().rewound())
             cluster::fail(cluster::kUnavailable, "the source was restored or recovered");
-        began_us = began_us.value_or(page.clock_us());
-        if (!is_listed && (!awaits_open_files || page.open_files() == 0 || page.open_since_us() > began_us)) {
+        if (!is_listed) {
             was_empty = was_empty && has_reached(page.subscription(), page.subscription());
             ends.push_back(std::move(page));
             is_listed = next_row().empty();
             if (is_listed && was_empty) break;
-        } else if (is_listed && page.range().SerializeAsString() != ends.front().range().SerializeAsString()) {
+        } else if (page.range().SerializeAsString() != ends.front().range().SerializeAsString()) {
             ends.clear();  // A split or a merge has moved records.
             is_listed = false;
-        } else if (is_listed && has_reached(page.subscription(), ends.front().subscription())) {
+        } else if (has_reached(page.subscription(), ends.front().subscription())) {
             ends.pop_front();
         } else {
-            was_empty = false;
             co_await backoff.pause();
         }
     }

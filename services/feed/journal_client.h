@@ -17,9 +17,11 @@ struct Feed {
 };
 
 struct FeedSummary {
-    bool is_intact = true;    // Every group has the subscription, and none was rewound.
-    uint64_t backlog = 0;     // Records that are not acknowledged. A split can count some twice.
-    uint64_t open_files = 0;  // From summarize(): files whose writes are not recorded yet.
+    bool is_intact = true;       // Every group has the subscription, and none was rewound.
+    uint64_t backlog = 0;        // Records that are not acknowledged. A split can count some twice.
+    uint64_t open_files = 0;     // From summarize(): files whose writes are not recorded yet,
+    uint64_t open_since_us = 0;  // the first of these writes,
+    uint64_t clock_us = 0;       // and a time that no earlier write exceeds, both by the cluster's clock.
 };
 
 // A bucket without a name or a table, through which the ObjectStore reads a directory.
@@ -35,9 +37,8 @@ Task<pb::JournalPage> ask_journal(cluster::Router& router, const Feed& feed, std
 Task<FeedSummary> subscribe(cluster::Router& router, Feed feed);
 Task<> unsubscribe(cluster::Router& router, Feed feed);  // A missing source is no failure.
 Task<FeedSummary> summarize(cluster::Router& router, Feed feed);
-// Waits until all changes from before the call are acknowledged, if wanted also the writes to open files.
-// Returns whether they already were.
-Task<bool> await_acknowledged(cluster::Router& router, Feed feed, bool awaits_open_files);
+// Waits until all records from before the call are acknowledged. Returns whether they already were.
+Task<bool> await_acknowledged(cluster::Router& router, Feed feed);
 // As summarize(), but through the logs, which makes a group notice its forced recovery. With a `row`, only
 // for that row's group.
 Task<FeedSummary> verify(cluster::Router& router, Feed feed, std::optional<std::string> row = std::nullopt);

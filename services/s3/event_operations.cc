@@ -109,8 +109,8 @@ Task<> administer_feeds(Call& call) {
 Task<> name_replication_places(Call& call) {
     if (!call.options.feed || !call.request.headers.contains(feed::kPlacesHeader)) co_return;
     const std::string prefix(call.request.parameter("prefix"));
-    const std::string caller = call.request.headers.at(feed::kPlacesHeader);
-    const ServiceHeaders headers = co_await feed::places_of(call.options.feed->site(), call.bucket, prefix, caller);
+    const ServiceHeaders headers =
+        co_await feed::places_of(call.options.feed->site(), call.bucket, prefix, call.request.headers);
     for (const auto& [name, value] : headers) call.add_header(name, value);
 }
 

@@ -37,7 +37,7 @@ void add_problems_of_feed(const pb::FeedStatus& feed, std::vector<Problem>* prob
     }
     if (feed.gaps() == 0) return;
     add("feed_gap", " has missed changes",
-        is_webhook ? "Have the receiver list its buckets again, and then run `sandstore s3 webhook clear`. A "
+        is_webhook ? "Run `sandstore s3 webhook clear`, and then have the receiver list its buckets again. A "
                      "larger --s3-journal-size outlasts longer outages."
                    : "A scan copies them automatically. It reports missed deletions as extra objects.");
 }

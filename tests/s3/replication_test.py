@@ -214,6 +214,36 @@ class TwoSites(S3Test):
         self.a.await_feed("offsite", set_aside=1, skipped=2, in_sync=False)
         self.assertEqual(sorted(self.diff().values()), ["extra", "missing", "skipped"])
 
+    def test_a_directory_as_the_target_follows_modes_and_keeps_its_own_changes(self):
+        fs, there = self.first.fs, self.second.fs
+        there("mkdir", "/d")
+        self.b.do("rb", "s3://photos")
+        self.b.s3.serve("photos", "/d")
+        fs("mkdir", "-p", "/d/sub")
+        for name in "older", "sub/conf", "test":
+            self.first.put(f"/d/{name}", name.encode())
+        self.second.put("/old", b"written before its replica")
+        self.first.put("/d/theirs", b"1")
+        self.add("--delete", source=":/d")
+        self.replicas()
+        self.a.do("replicate", "resync", "offsite")
+        self.replicas()
+        fs("mv", "/d/older", "/d/sub/conf")
+        fs("chmod", "710", "/d/sub")
+        self.assertEqual(self.replicas()["sub/conf"], b"older")
+        self.assertIn(b"0710", there("stat", "/d/sub"))
+
+        fs("mkdir", "/next")
+        fs("mv", "/d/test", "/next/test")
+        fs("mv", "/next", "/d/test")
+        self.a.await_feed("offsite", set_aside=1, pending_deletes=1)
+        self.a.do("replicate", "confirm", "offsite")
+        self.assertEqual(self.replicas()["test/test"], b"test")
+
+        there("mv", "/old", "/d/theirs")
+        self.b.s3.ok("PUT", "photos/sub/conf", "tagging", xml(Tagging={"TagSet": {"Tag": {"Key": "k", "Value": "v"}}}))
+        self.assertEqual(self.diff(), {"theirs": "newer", "sub/conf": "different"})
+
     def test_the_switch_that_release_0_5_described_still_works(self):
         back = ("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--delete")
         self.write(self.a, same=b"1", changed=b"1", deleted=b"1")

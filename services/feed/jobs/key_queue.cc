@@ -12,7 +12,6 @@ constexpr ItemQueue::Options kSmallCopies{.slots = 32, .longest_retry_us = 60'00
 constexpr ItemQueue::Options kLargeCopies{.slots = 4, .longest_retry_us = 60'000'000};
 constexpr size_t kScannedAheadMax = 128;
 constexpr size_t kKeysSetAsideMax = 10'000;
-constexpr size_t kListedFailuresMax = 10;
 constexpr uint64_t kWaitInSlotUs = 500'000;
 
 }  // namespace
@@ -31,16 +30,17 @@ void KeyQueue::add(const std::string& key, const Evidence& evidence, const Recei
     all.may_have_changed |= evidence.may_have_changed;
     all.is_recorded |= evidence.is_recorded;
     all.removal = std::max(all.removal, evidence.removal);
-    if (evidence.removal != Evidence::Removal::kNone) all.is_move = evidence.is_move;
+    if (evidence.removal != Evidence::Removal::kNone) all.moved_to = evidence.moved_to;
     if (!evidence.moved_from.empty()) all.moved_from = evidence.moved_from;
     all.due_delete = evidence.due_delete;
+    all.is_confirmed = evidence.is_confirmed;
     if (evidence.is_recorded || reserved != 0 || wanted.place == 0) {  // A scan leaves the order of changes as it is.
         const DataTraits unread{.size = kUnread};
         place(key, std::max(wanted.place, reserved != 0 ? reserved : ++places_),
               evidence.due_delete != 0 ? wanted.data : unread);
     }
     // In another rotation, the key that it waits for has moved back too.
-    if (evidence.is_move && waiting_.contains(key)) waiting_.at(key).place = wanted.place;
+    if (!evidence.moved_to.empty() && waiting_.contains(key)) waiting_.at(key).place = wanted.place;
     wanted.receipts.push_back(receipt);
     ++receipts_;
     (large_.contains(key) ? large_ : small_).add(key);
@@ -50,7 +50,7 @@ void KeyQueue::add_again(const std::string& below, const Evidence& evidence, con
     for (auto at = wanted_.lower_bound(below); at != wanted_.end() && at->first.starts_with(below); ++at) {
         const Wanted& wanted = at->second;
         if (wanted.evidence.removal < evidence.removal || wanted.receipts.empty() || wanted.receipts.back() != receipt)
-            add(at->first, evidence, receipt);
+            add(at->first, evidence.below(at->first.substr(below.size())), receipt);
     }
 }
 
@@ -129,6 +129,23 @@ Task<bool> KeyQueue::stays_needed(DataTraits data, uint64_t before, bool counts_
     co_return need_for(data, before, counts_failing) != Need::kNo;
 }
 
+// A change that the target refuses has not arrived, and may be what replaces the replica, such as a compressed copy.
+// But where a file has become a directory or the reverse, the replica itself is the reason for the refusal.
+Task<bool> KeyQueue::must_stay(const Replica& replica, uint64_t before, bool is_confirmed) {
+    bool has_refused = false, is_in_the_way = false;
+    for (const ItemQueue* queue : {&small_, &large_}) {
+        for (const auto& [key, error] : queue->set_aside()) {
+            const auto wanted = wanted_.find(key);
+            if (wanted == wanted_.end() || !wanted->second.is_refused || !wanted->second.data) continue;
+            has_refused |= wanted->second.evidence.may_have_changed && !planted("replicas-change-in-any-order");
+            is_in_the_way |= key.starts_with(replica.key + "/") || replica.key.starts_with(key + "/");
+        }
+    }
+    if (is_confirmed && is_in_the_way) co_return false;
+    if (has_refused && !is_confirmed && !is_in_the_way) co_return true;
+    co_return co_await stays_needed(replica.data, before, true);
+}
+
 // --- One key
 
 Task<> KeyQueue::sync(bool is_large, std::string key) {
@@ -177,6 +194,7 @@ Task<KeyQueue::Step> KeyQueue::try_step(std::string key, bool is_large) {
     } catch (const RemoteRefusal& refusal) {
         throw Outage(refusal.what());
     }
+    wanted_.at(key).is_refused = true;
     const uint64_t own_place = wanted_.at(key).place;
     const std::optional<SourceObject> object = co_await comparer_.read_source(key);
     if (wanted_.at(key).place == own_place) place(key, own_place, object ? std::optional(object->data) : std::nullopt);
@@ -201,7 +219,7 @@ Task<KeyQueue::Step> KeyQueue::step(std::string key, bool is_large) {
         if (replica && (evidence.due_delete == 0 || evidence.removal != Evidence::Removal::kNone)) {
             co_await copier_.note_absence(*replica, evidence);
         } else if (evidence.due_delete != 0) {
-            if (replica) is_needed = co_await stays_needed(replica->data, own_place, true);
+            if (replica) is_needed = co_await must_stay(*replica, own_place, evidence.is_confirmed);
             if (!is_needed) co_await copier_.delete_if_due(key, state, evidence.due_delete);
         }
         co_return Step::kDone;

@@ -46,6 +46,7 @@ class KeyQueue {
         uint64_t place = 0;
         std::optional<DataTraits> data;  // That the source has for the key.
         bool has_waited = false;
+        bool is_refused = false;  // By the target.
     };
     struct Waiting {
         DataTraits data;
@@ -56,6 +57,7 @@ class KeyQueue {
     void place(const std::string& key, uint64_t place, std::optional<DataTraits> data);
     Need need_for(const DataTraits& data, uint64_t before, bool counts_failing) const;
     Task<bool> stays_needed(DataTraits data, uint64_t before, bool counts_failing);
+    Task<bool> must_stay(const Replica& replica, uint64_t before, bool is_confirmed);
     Task<> sync(bool is_large, std::string key);
     Task<Step> try_step(std::string key, bool is_large);
     Task<Step> step(std::string key, bool is_large);

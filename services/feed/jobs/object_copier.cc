@@ -6,20 +6,9 @@
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
-#include "services/s3/protocol/words.h"
+#include "services/feed/jobs/sent_objects.h"
 
 namespace sandstore::feed {
-namespace {
-
-// A file can have any modification time, but the ETag that a directory bucket makes up ends with its change time.
-uint64_t change_time_in(std::string_view etag) {
-    constexpr size_t kDigits = 16;
-    constexpr int kHex = 16;
-    if (etag.size() != 2 * kDigits + 2 || !etag.ends_with("-1")) return 0;
-    return s3::whole_number(etag.substr(kDigits, kDigits), kHex).value_or(UINT64_MAX);
-}
-
-}  // namespace
 
 ObjectCopier::ObjectCopier(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes)
     : running_(running),
@@ -45,12 +34,22 @@ bool ObjectCopier::is_from_lost_history(const Replica& replica, const Evidence& 
            history_.has_lost(replica.stamp.mark);
 }
 
+bool ObjectCopier::may_be_extra(const std::string& key) const {
+    return std::ranges::any_of(running_.progress.found.extra_directories, [&](const std::string& directory) {
+        return directory == kAnyDirectory || directory == directory_of_key(key);
+    });
+}
+
 // --- Objects that the source has
 
 void ObjectCopier::demand_older(const SourceObject& object, const Replica& replica, const ObjectDifference& difference,
                                 const Evidence& evidence) const {
     const bool loses_something = difference.kind == ObjectDifference::Kind::kData || difference.loses_metadata;
-    const bool is_newer = difference.is_target_newer && replica.written_us > rule_.overwrites_until_us;
+    // A scan has found this replica of an earlier generation equal, so a file with an older time may follow it.
+    const bool was_equal = rule_.is_directory() && evidence.may_have_changed && replica.stamp.rule == rule_id_ &&
+                           replica.stamp.changed_us < rule_.since_us && running_.progress.scanned_us &&
+                           !running_.progress.has_set_aside && !may_be_extra(replica.key);
+    const bool is_newer = difference.is_target_newer && !was_equal && replica.written_us > rule_.overwrites_until_us;
     // The source's disks were rolled back.
     const bool is_ahead = (!evidence.may_have_changed || is_from_lost_history(replica, evidence)) &&
                           replica.stamp.generation == rule_.generation &&
@@ -99,8 +98,8 @@ Task<bool> ObjectCopier::may_delete(const Replica& replica, Evidence::Removal re
     if (removal == Evidence::Removal::kPruned) {
         if (replica.stamp.rule == rule_id_ || planted("prune-deletes-the-last-copy")) co_return true;
         // If the target had replicated this object to the source, it has been deleted there.
-        const uint64_t complete_us = running_.target.complete_us();
-        if (change_time_in(replica.etag) >= complete_us) co_return false;
+        const uint64_t complete_us = sent_until_us(running_.target.sent(), replica.key);
+        if (complete_us == 0) co_return false;
         const bool is_later = co_await comparer_.is_written_after(replica, complete_us);
         co_return !is_later;
     }
@@ -110,16 +109,18 @@ Task<bool> ObjectCopier::may_delete(const Replica& replica, Evidence::Removal re
     if (replica.stamp.generation != rule_.generation && (!progress.scanned_us || progress.has_set_aside))
         co_return false;
     if (removal == Evidence::Removal::kRecorded || planted("tree-delete-reaches-into-the-past")) co_return true;
-    co_return std::ranges::none_of(progress.found.extra_directories, [&](const std::string& directory) {
-        return directory == kAnyDirectory || directory == directory_of_key(replica.key);
-    });
+    co_return !may_be_extra(replica.key);
 }
 
 Task<> ObjectCopier::note_absence(const Replica& replica, Evidence evidence) {
     if (rule_.deletes && is_from_lost_history(replica, evidence))
         throw std::runtime_error("the replica is newer than the source, which was rolled back");
     const bool is_allowed = co_await may_delete(replica, evidence.removal);
-    if (is_allowed) co_await deletes_.add(replica, evidence.is_move);
+    // An extra replica of another generation may be the last copy of what a restored source has lost.
+    const bool is_doubtful = evidence.removal == Evidence::Removal::kPruned && replica.stamp.rule == rule_id_ &&
+                             replica.stamp.generation != rule_.generation &&
+                             sent_until_us(running_.target.sent(), replica.key) <= replica.written_us;
+    if (is_allowed) co_await deletes_.add(replica, evidence.moved_to, is_doubtful);
 }
 
 Task<> ObjectCopier::delete_if_due(std::string key, const KeyState& state, uint64_t version) {

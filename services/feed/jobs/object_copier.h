@@ -26,6 +26,7 @@ class ObjectCopier {
 
  private:
     bool is_from_lost_history(const Replica& replica, const Evidence& evidence) const;
+    bool may_be_extra(const std::string& key) const;  // Of a directory, as of the last scan.
     void demand_older(const SourceObject& object, const Replica& replica, const ObjectDifference& difference,
                       const Evidence& evidence) const;
     Task<bool> may_delete(const Replica& replica, Evidence::Removal removal);

@@ -7,6 +7,7 @@ namespace sandstore::feed {
 namespace {
 
 constexpr uint32_t kDeletesPerPage = 64;
+constexpr uint64_t kDeleteRetryUs = 3'000'000;
 constexpr uint64_t kRecentDeletesUs = 3'600'000'000;
 // A deletion is held from these numbers of objects on, if it takes all, half, a tenth, or any share of the source.
 constexpr uint64_t kAllDeletedMin = 3, kHalfDeletedMin = 10, kTenthDeletedMin = 100, kAnyDeletedMin = 10'000;
@@ -34,11 +35,12 @@ uint64_t PendingDeletes::clock_us() {
     return state_.clock_us += now_us - std::exchange(ticked_us_, now_us);
 }
 
-Task<> PendingDeletes::add(const Replica& replica, bool is_move) {
+Task<> PendingDeletes::add(const Replica& replica, std::string moved_to, bool needs_confirmation) {
     Json::Value json;
     write_state(PendingDelete{.etag = replica.etag,
                               .stamp = std::string(replica.header(kStampHeader)),
-                              .is_move = is_move,
+                              .moved_to = std::move(moved_to),
+                              .needs_confirmation = needs_confirmation,
                               .noted_us = clock_us()},
                 &json);
     pb::ChangeRows request;
@@ -61,7 +63,7 @@ uint64_t PendingDeletes::due_us(const PendingDelete& pending) const {
     return state_.is_held ? Deadline::kNever : *pending.ordered_us + running_.rule.delete_delay_us;
 }
 
-Task<> PendingDeletes::review(const Documents& page, uint64_t arrived_us, Tally* tally) {
+Task<> PendingDeletes::review(const Documents& page, Arrival arrival, Tally* tally) {
     std::list<Task<std::optional<SourceObject>>> reads;
     for (const auto& row : page) reads.push_back(comparer_.read_source(row.first));
     pb::ChangeRows request;
@@ -70,7 +72,17 @@ Task<> PendingDeletes::review(const Documents& page, uint64_t arrived_us, Tally*
         reads.pop_front();
         auto pending = read_state<PendingDelete>(row.second.json);
         if (!object) ++tally->pending;
-        if (!object && !is_confirmed(pending)) ++(pending.is_move ? tally->moved : tally->deleted);
+        uint64_t arrived_us = arrival.written_us;
+        if (is_confirmed(pending)) {
+            // At a full target, the earlier changes may need the space.
+            arrived_us = running_.target.is_full() && pending.moved_to.empty() ? UINT64_MAX : arrival.recorded_us;
+        } else if (!object) {
+            std::optional<SourceObject> renamed;
+            if (!pending.moved_to.empty()) renamed = co_await comparer_.read_source(pending.moved_to);
+            ++tally->unconfirmed;
+            if (!renamed) ++tally->deleted;
+            tally->needs_confirmation |= pending.needs_confirmation;
+        }
         if (!object && (pending.ordered_us || pending.noted_us >= arrived_us)) continue;
         pending.ordered_us = clock_us();
         Json::Value json = row.second.json;
@@ -84,24 +96,23 @@ Task<> PendingDeletes::review(const Documents& page, uint64_t arrived_us, Tally*
 
 // It lists only as much of the source as the number of deletes calls for.
 Task<bool> PendingDeletes::is_mass_deletion(Tally tally) {
+    if (tally.needs_confirmation || tally.deleted == 0) co_return tally.needs_confirmation;
     const uint64_t deleted = state_.recent + tally.deleted;
     if (running_.rule.delete_limit != 0) co_return deleted > running_.rule.delete_limit;
     if (deleted >= kAnyDeletedMin) co_return true;
-    if (tally.moved == 0 && deleted * kTenths <= objects_min_) co_return false;
+    if (deleted * kTenths <= objects_min_) co_return false;
     uint64_t left = 0;
-    for (std::optional<std::string> after = ""; after && left <= 2 * kTenths * deleted + tally.moved;) {
+    for (std::optional<std::string> after = ""; after && left <= 2 * kTenths * deleted;) {
         const ListedPage page = co_await comparer_.list_source("", *after);
         left += page.keys.size();
         after = page.last;
     }
     objects_min_ = left + deleted;
-    // Files that were renamed and then deleted look moved. Those that still exist may have been renamed twice.
-    const uint64_t lost = deleted + tally.moved - std::min(tally.moved, 2 * left);
-    co_return (tally.deleted + tally.moved >= kAllDeletedMin && left == 0) ||
-        (lost >= kHalfDeletedMin && lost >= left) || (lost >= kTenthDeletedMin && lost * kTenths > left + lost);
+    co_return (tally.deleted >= kAllDeletedMin && left == 0) || (deleted >= kHalfDeletedMin && deleted >= left) ||
+        (deleted >= kTenthDeletedMin && deleted * kTenths > left + deleted);
 }
 
-Task<uint64_t> PendingDeletes::sweep(uint64_t arrived_us, KeySink sink, Receipt receipt) {
+Task<uint64_t> PendingDeletes::sweep(Arrival arrival, KeySink sink, Receipt receipt) {
     if (clock_us() > state_.recent_since_us + kRecentDeletesUs) {
         state_.recent_since_us = clock_us();
         state_.recent = objects_min_ = 0;
@@ -110,11 +121,11 @@ Task<uint64_t> PendingDeletes::sweep(uint64_t arrived_us, KeySink sink, Receipt 
     const uint64_t counted_us = clock_us(), confirmed_us = state_.confirmed_us;
     Documents page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
     while (!page.empty()) {
-        co_await review(page, arrived_us, &tally);
+        co_await review(page, arrival, &tally);
         page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
     }
     // A hold lasts however many objects are added later.
-    bool is_held = tally.deleted + tally.moved != 0 && !planted("mass-deletion-not-held");
+    bool is_held = tally.unconfirmed != 0 && !planted("mass-deletion-not-held");
     if (is_held && !state_.is_held) is_held = co_await is_mass_deletion(tally);
     if (confirmed_us != state_.confirmed_us) co_return 0;
     state_.is_held = is_held;
@@ -125,9 +136,12 @@ Task<uint64_t> PendingDeletes::sweep(uint64_t arrived_us, KeySink sink, Receipt 
     while (!page.empty()) {
         for (const auto& row : page) {
             const auto pending = read_state<PendingDelete>(row.second.json);
-            next_us = std::min(next_us, pending.ordered_us ? due_us(pending) : 0);
-            const Evidence evidence{.due_delete = row.second.version};
-            if (due_us(pending) <= counted_us) co_await sink(row.first, evidence, receipt);
+            // Without an arrival, the deletes that would make this a mass deletion may still be in the journal.
+            const bool is_due = due_us(pending) <= counted_us && (arrival.recorded_us != 0 || is_confirmed(pending));
+            const uint64_t again_us = counted_us + (arrival.recorded_us != 0 ? kDeleteRetryUs : 0);
+            next_us = std::min(next_us, pending.ordered_us && !is_due ? due_us(pending) : again_us);
+            const Evidence evidence{.due_delete = row.second.version, .is_confirmed = is_confirmed(pending)};
+            if (is_due) co_await sink(row.first, evidence, receipt);
         }
         page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
     }
@@ -142,7 +156,7 @@ Task<std::optional<PendingDelete>> PendingDeletes::find_due(std::string key, uin
 }
 
 void PendingDeletes::count_deleted(const PendingDelete& pending) {
-    if (!pending.is_move && !is_confirmed(pending)) ++state_.recent;
+    if (pending.moved_to.empty() && !is_confirmed(pending)) ++state_.recent;
 }
 
 Task<> PendingDeletes::drop(std::string key, uint64_t version) {

@@ -14,12 +14,17 @@ class PendingDeletes {
     PendingDeletes(const RunningRule& running, SiteComparer& comparer);
 
     uint64_t clock_us();  // The rule's clock. It also updates the progress.
-    Task<> add(const Replica& replica, bool is_move);
+    Task<> add(const Replica& replica, std::string moved_to, bool needs_confirmation);
     bool confirm(uint64_t noted_before_us);  // Returns whether that is news.
 
-    // Call when all changes from before `arrived_us` have arrived. Drops the deletes of keys that have returned, counts
-    // the others, and passes those that are due to `sink`. Returns when the next one is due, or Deadline::kNever.
-    Task<uint64_t> sweep(uint64_t arrived_us, KeySink sink, Receipt receipt);
+    // All changes before these times have arrived.
+    struct Arrival {
+        uint64_t recorded_us = 0;
+        uint64_t written_us = 0;  // Also the writes to files that are still open.
+    };
+    // Drops the deletes of keys that have returned, counts the others, and passes those that are due to `sink`. Returns
+    // when it should run again, or Deadline::kNever.
+    Task<uint64_t> sweep(Arrival arrival, KeySink sink, Receipt receipt);
     Task<std::optional<PendingDelete>> find_due(std::string key, uint64_t version);
     void count_deleted(const PendingDelete& pending);
     Task<> drop(std::string key, uint64_t version);
@@ -27,13 +32,14 @@ class PendingDeletes {
  private:
     struct Tally {
         uint64_t pending = 0;
-        uint64_t deleted = 0;  // These two are not confirmed.
-        uint64_t moved = 0;
+        uint64_t unconfirmed = 0;
+        uint64_t deleted = 0;  // Those of them that the source does not have under a new name.
+        bool needs_confirmation = false;
     };
 
     bool is_confirmed(const PendingDelete& pending) const { return pending.noted_us < state_.confirmed_us; }
     uint64_t due_us(const PendingDelete& pending) const;
-    Task<> review(const Documents& page, uint64_t arrived_us, Tally* tally);
+    Task<> review(const Documents& page, Arrival arrival, Tally* tally);
     Task<bool> is_mass_deletion(Tally tally);
 
     const RunningRule running_;

@@ -4,6 +4,7 @@
 #include "runtime/hex.h"
 #include "runtime/text/base64.h"
 #include "services/feed/jobs/replication_rule.h"
+#include "services/feed/jobs/sent_objects.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 
@@ -15,6 +16,7 @@ constexpr uint64_t kRemoteReadSilenceMs = 15'000;
 constexpr size_t kRemoteErrorBytesMax = 300;
 constexpr size_t kOvertakingBytesMax = 64 << 10;
 constexpr int kTargetIsFull = 507;
+constexpr uint64_t kFullRememberedUs = 60'000'000;
 
 s3::Element remote_error_in(const ServiceResponse& response) {
     return s3::error_in({response.code, {}, response.body});
@@ -122,7 +124,10 @@ Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
     ServiceResponse response = co_await send(&request);
     if (response.code == s3::kNotImplemented.http && !is_copy && std::ranges::any_of(request.headers, is_condition))
         knows_conditions_ = false;
-    if (response.code == kTargetIsFull) throw Outage(refusal_text(response));
+    if (response.code == kTargetIsFull) {
+        full_until_us_ = site_.router.now_us() + kFullRememberedUs;
+        throw Outage(refusal_text(response));
+    }
     if (response.code == s3::kNoSuchBucket.http && response.body.find(">NoSuchBucket<") != std::string::npos)
         was_missing_ = true;
     const bool may_be_missing = request.method == "HEAD" || request.method == "DELETE";
@@ -202,14 +207,15 @@ Task<> RemoteBucket::abort_uploads(std::string key) {
     }
 }
 
-Task<std::string> RemoteBucket::probe() {
-    const RemoteRequest request{"GET",
-                                std::nullopt,
-                                {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix_}},
-                                {{kPlacesHeader, rule_.place}}};
+Task<std::string> RemoteBucket::probe(bool asks_for_sent) {
+    RemoteRequest request{"GET",
+                          std::nullopt,
+                          {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix_}},
+                          {{kPlacesHeader, rule_.place}}};
+    if (asks_for_sent) request.headers[kSentHeader] = "1";
     const ServiceResponse response = co_await call(request);
     if (response.body.find("ListBucketResult") == std::string::npos) throw Outage("the target is not an S3 service");
-    complete_us_ = s3::whole_number(value_in(response.headers, kCompleteHeader)).value_or(0);
+    if (const std::string_view sent = value_in(response.headers, kSentHeader); !sent.empty()) sent_ = sent;
     co_return std::string(value_in(response.headers, kPlacesHeader));
 }
 

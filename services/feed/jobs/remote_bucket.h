@@ -55,8 +55,9 @@ class RemoteBucket {
     std::string path_of(const std::optional<std::string>& key) const;
     Task<> abort_uploads(std::string key);  // As far as the service allows it.
     // Checks that the bucket can be listed, and returns its kPlacesHeader (replication_rule.h).
-    Task<std::string> probe();
-    uint64_t complete_us() const { return complete_us_; }  // The kCompleteHeader of the last probe, or 0.
+    Task<std::string> probe(bool asks_for_sent = false);
+    const std::string& sent() const { return sent_; }  // See sent_objects.h.
+    bool is_full() const { return site_.router.now_us() < full_until_us_; }
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.
     bool take_was_missing() { return std::exchange(was_missing_, false); }
 
@@ -75,7 +76,8 @@ class RemoteBucket {
     bool was_missing_ = false;
     bool knows_conditions_ = true;
     uint64_t link_free_us_ = 0;
-    uint64_t complete_us_ = 0;
+    uint64_t full_until_us_ = 0;
+    std::string sent_ = rule_.target_sent;
 };
 
 }  // namespace sandstore::feed

@@ -4,6 +4,7 @@
 #include "runtime/features/replication.h"
 #include "runtime/text.h"
 #include "services/feed/file_records.h"
+#include "services/feed/jobs/sent_objects.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -138,17 +139,20 @@ Task<> demand_no_deleting_rule(Site& site, s3::BucketPointer bucket) {
     }
 }
 
-Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, std::string caller) {
+Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request) {
     const std::string own = co_await place_of(site, std::move(bucket), std::move(prefix));
     const Documents rules = co_await site.list(str_cat(kDefinitionRows, kReplication, "/"));
     Documents leases = co_await site.list(str_cat(kLeaseRows, kReplication, "/"));
     ServiceHeaders headers;
     std::set<std::string> others;
-    for (const auto& [name, definition] : rules) {
-        const auto rule = read_state<ReplicationRule>(definition.json);
-        const RuleProgress progress = progress_in(leases[name], rule);
-        if (rule.place == own && rule.places.substr(0, rule.places.find(',')) == caller)
-            headers[kCompleteHeader] = str_cat(std::max(rule.complete_us, progress.complete_us));
+    for (const auto& one : rules) {
+        const auto rule = read_state<ReplicationRule>(one.second.json);
+        const RuleProgress progress = progress_in(leases[one.first], rule);
+        const bool leads_to_caller = rule.places.substr(0, rule.places.find(',')) == request[kPlacesHeader];
+        if (request.contains(kSentHeader) && rule.place == own && leads_to_caller) {
+            const std::string sent = co_await describe_sent_objects(site, rule, one.first);
+            headers[kSentHeader] = sent;
+        }
         if (rule.is_paused || !closes_loop(rule, own)) continue;
         const std::string further = progress.places.value_or(rule.places);
         for (const std::string_view place : s3::list_in(further, ",")) others.emplace(place);

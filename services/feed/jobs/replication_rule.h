@@ -3,7 +3,7 @@
 // A place is a cluster with a bucket and prefix or a directory, as hashes of the path's components. So one place
 // contains another if it is a prefix of it. ListObjects with kPlacesHeader returns the listed place, and all those that
 // its objects are replicated to. A rule whose target names the rule's own source would close a loop. The header's value
-// is the caller's own place. If the listed place has a rule to it, kCompleteHeader returns RuleProgress::complete_us.
+// is the caller's own place.
 #pragma once
 
 #include "services/feed/jobs/replication_state.h"
@@ -12,7 +12,6 @@
 namespace sandstore::feed {
 
 inline constexpr const char* kPlacesHeader = "x-sandstore-places";
-inline constexpr const char* kCompleteHeader = "x-sandstore-replicated-until-us";
 inline constexpr std::string_view kLoopRefusal =
     "the target is the source, or replicates to it; pause or remove the rule in the other direction first";
 
@@ -35,8 +34,8 @@ RuleProgress progress_in(const Document& lease, const ReplicationRule& rule);  /
 Task<bool> guard_source(Site& site, const ReplicationRule& rule, std::string name);
 Task<> demand_no_deleting_rule(Site& site, s3::BucketPointer bucket);  // Before the bucket is removed.
 
-// The headers for a listing by the rule whose source is at `caller`. Places are separated by commas.
-Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, std::string caller);
+// The response headers for a listing that has kPlacesHeader. Places are separated by commas.
+Task<ServiceHeaders> places_of(Site& site, s3::BucketPointer bucket, std::string prefix, ServiceHeaders request);
 bool closes_loop(const ReplicationRule& rule, std::string_view target_places);
 
 }  // namespace sandstore::feed

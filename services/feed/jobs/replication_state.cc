@@ -20,6 +20,7 @@ void visit_members(ReplicationRule& state, const auto& visit) {
     visit("target_bucket", state.target_bucket);
     visit("target_prefix", state.target_prefix);
     visit("places", state.places);
+    visit("target_sent", state.target_sent);
     visit("access_key", state.access_key);
     visit("secret", state.secret);
     visit("region", state.region);
@@ -91,7 +92,8 @@ void visit_members(RuleProgress& state, const auto& visit) {
 void visit_members(PendingDelete& state, const auto& visit) {
     visit("etag", state.etag);
     visit("stamp", state.stamp);
-    visit("is_move", state.is_move);
+    visit("moved_to", state.moved_to);
+    visit("needs_confirmation", state.needs_confirmation);
     visit("noted_us", state.noted_us);
     visit("ordered_us", state.ordered_us);
 }

@@ -13,6 +13,7 @@
 namespace sandstore::feed {
 
 inline constexpr uint64_t kDefaultDeleteDelayUs = 10'000'000;
+inline constexpr size_t kListedFailuresMax = 10;
 
 // The row define/replication/NAME. Only commands change it. Times are by the wall clock.
 struct ReplicationRule {
@@ -31,6 +32,7 @@ struct ReplicationRule {
     std::string target_bucket;
     std::string target_prefix;
     std::string places;
+    std::string target_sent;  // See sent_objects.h. As of before this rule filled the target's journal.
     std::string access_key;
     std::string secret;  // Encrypted.
     std::string region = "us-east-1";
@@ -98,7 +100,7 @@ struct RuleProgress {
     ScanFindings found = {.extra_directories = {kAnyDirectory}};  // and its result.
 
     std::optional<uint64_t> synced_us;  // The lag counts from here.
-    uint64_t complete_us = 0;           // Every object that was last changed before this time has reached the target.
+    uint64_t complete_us = 0;           // All changes before this time have arrived or were set aside.
     bool has_set_aside = false;
     bool has_changes_aside = false;               // Some of these keys came from the journal.
     std::map<std::string, std::string> failures;  // The first of them, with their errors.
@@ -115,7 +117,8 @@ struct RuleProgress {
 struct PendingDelete {
     std::string etag;  // Of the object that is meant.
     std::string stamp;
-    bool is_move = false;  // The source has renamed the file.
+    std::string moved_to;  // The key to which the source has renamed the file, if any.
+    bool needs_confirmation = false;
     uint64_t noted_us = 0;
     std::optional<uint64_t> ordered_us = {};  // When all earlier changes had arrived.
 };

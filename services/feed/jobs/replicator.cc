@@ -1,5 +1,6 @@
 #include "services/feed/jobs/replicator.h"
 
+#include "runtime/async/scope_exit.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
@@ -9,6 +10,7 @@ namespace {
 
 constexpr uint64_t kRoundRetryUs = 1'000'000;
 constexpr uint64_t kSettlePauseUs = 500'000;
+constexpr uint64_t kCountWhileBehindUs = 5'000'000;
 constexpr int kArrivalRoundsMax = 8;
 constexpr uint64_t kPausePerSweepTime = 4;
 
@@ -148,7 +150,7 @@ void Replicator::take_record(const pb::JournalRecord& record, const pb::JournalR
         if (is_hidden) progress_.found.extra_directories = {kAnyDirectory};
         if (rule.deletes && record.time_us() >= rule.deletes_since_us && !is_hidden)
             evidence.removal = is_of_tree(record) ? Evidence::Removal::kWithTree : Evidence::Removal::kRecorded;
-        evidence.is_move = other_half != nullptr;
+        if (other_half != nullptr) evidence.moved_to = other_half->key();
     } else if (other_half != nullptr) {
         evidence.moved_from = other_half->key();
     }
@@ -178,8 +180,7 @@ Task<> Replicator::list_tree() {
             co_await running_.job.save();
         }
         for (const auto& key : page.keys) {
-            Evidence evidence = tree.evidence;
-            if (!evidence.moved_from.empty()) evidence.moved_from += key.first.substr(tree.below.size());
+            const Evidence evidence = tree.evidence.below(key.first.substr(tree.below.size()));
             co_await keys_.add_slowly(*tree.place, key.first, evidence, tree.receipt);
         }
         after = page.last;
@@ -192,9 +193,10 @@ Task<> Replicator::list_tree() {
 // A file may be renamed again before it is copied, and then only the later change carries its data. So this continues
 // until the journal is empty or, if the source never rests, for a number of rounds that each cover one more rename.
 Task<> Replicator::await_arrival() {
+    const ScopeExit notify([this] { news_.notify_all(); });
     const Feed feed = replication_feed(running_.site, running_.rule);
     for (int round = 0; round < kArrivalRoundsMax && !planted("replicas-change-in-any-order"); ++round) {
-        const bool was_empty = co_await await_acknowledged(router_, feed, round == 0);
+        const bool was_empty = co_await await_acknowledged(router_, feed);
         settle_error_.clear();
         if (!scanner_.behind_since_us() && (was_empty || progress_.deletes.pending == 0)) break;
         while (scanner_.behind_since_us()) co_await news_.wait(Deadline(router_));
@@ -207,14 +209,33 @@ Task<> Replicator::settle() {
     co_await router_.sleep(kSettlePauseUs);
     settle_us_ = Deadline::kNever;
     // Without a count, the rounds that a delete needs are left out, and the sweep only counts.
-    const uint64_t arrived_us = progress_.deletes.pending == 0 ? 0 : deletes_.clock_us(), wall_us = router_.wall_us();
-    co_await await_arrival();
-    if (keys_.set_aside() == 0) progress_.complete_us = wall_us;
+    const uint64_t clock_us = progress_.deletes.pending == 0 ? 0 : deletes_.clock_us(), wall_us = router_.wall_us();
+    FeedSummary summary;
+    if (running_.rule.is_directory())
+        summary = co_await summarize(router_, replication_feed(running_.site, running_.rule));
+    Task<> arrival = await_arrival();
+    while (!arrival.is_done()) {
+        const Deadline next(router_, kCountWhileBehindUs);
+        while (!arrival.is_done() && !next.has_passed()) co_await news_.wait(next);
+        if (!arrival.is_done() && progress_.deletes.pending != 0) co_await sweep({});
+    }
+    arrival.take();
+    // Some file may always be open, so it is enough that those of an earlier round are recorded.
+    const Moment began{summary.clock_us, clock_us, wall_us};
+    if (summary.open_files == 0 || summary.open_since_us > awaited_.cluster_us) {
+        written_ = summary.open_files == 0 ? began : awaited_;
+        awaited_ = began;
+    }
+    if (written_.wall_us != 0) progress_.complete_us = written_.wall_us;
+    const PendingDeletes::Arrival arrived{clock_us, written_.rule_us};
+    co_await sweep(arrived);
+}
 
+Task<> Replicator::sweep(PendingDeletes::Arrival arrival) {
     const uint64_t began_us = router_.now_us(), confirmed_us = progress_.deletes.confirmed_us;
     const Receipt receipt = std::make_shared<bool>();
     const KeySink sink = std::bind_front(&KeyQueue::add_slowly, &keys_, 0);
-    const uint64_t due_us = co_await deletes_.sweep(arrived_us, sink, receipt);
+    const uint64_t due_us = co_await deletes_.sweep(arrival, sink, receipt);
     settle_us_ = std::min(settle_us_, due_us);
     const uint64_t counted = progress_.deletes.pending;
     while (receipt.use_count() > 1) co_await keys_.wait_for_progress();

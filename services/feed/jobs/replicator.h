@@ -22,6 +22,11 @@ class Replicator {
         Receipt receipt;
         std::shared_ptr<uint64_t> place;
     };
+    struct Moment {
+        uint64_t cluster_us = 0;
+        uint64_t rule_us = 0;
+        uint64_t wall_us = 0;
+    };
 
     Task<> take(Batch batch);
     void take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch);
@@ -31,6 +36,7 @@ class Replicator {
     Task<> list_tree();
     Task<> await_arrival();
     Task<> settle();
+    Task<> sweep(PendingDeletes::Arrival arrival);
 
     const RunningRule running_;
     cluster::Router& router_;
@@ -44,6 +50,8 @@ class Replicator {
     std::string tree_error_;
     std::string settle_error_;
     uint64_t settle_us_ = 0;  // By the rule's clock.
+    Moment written_;          // All writes before it have arrived, also those to open files.
+    Moment awaited_;          // The next value of that.
     ConditionVariable news_;
     std::vector<Task<>> loops_;
     JournalReader reader_;

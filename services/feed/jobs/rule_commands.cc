@@ -39,6 +39,7 @@ class RuleCommand {
         take_settings();
         if (action_ == "pause") co_await note_completeness();
         if (action_ == "resume") co_await demand_same_source();
+        if (begins || action_ == "resume") rule_.target_sent.clear();
         if (begins) co_await bind_source(site_, &rule_);
         const bool has_new_access =
             request_.isMember("secret") || request_.isMember("access_key") || request_.isMember("region");
@@ -115,7 +116,8 @@ class RuleCommand {
         for (bool may_change_region = !request_.isMember("region");; may_change_region = false) {
             try {
                 RemoteBucket target(site_, rule_);
-                rule_.places = co_await target.probe();
+                rule_.places = co_await target.probe(true);
+                rule_.target_sent = target.sent();
                 break;
             } catch (const std::runtime_error& error) {
                 const auto* refusal = dynamic_cast<const RemoteRefusal*>(&error);
@@ -130,7 +132,9 @@ class RuleCommand {
     Task<> note_completeness() {
         const uint64_t now_us = site_.router.wall_us();
         const Json::Value status = co_await rule_status(site_, name_, stored_);
-        if (status["in_sync"].asBool()) rule_.complete_us = now_us;
+        const bool is_idle =
+            status["state"] == "following" && status["backlog"].asUInt64() + status["open_files"].asUInt64() == 0;
+        if (is_idle) rule_.complete_us = now_us;
     }
 
     Task<> demand_same_source() {

@@ -84,7 +84,11 @@ class DiffPage {
         } else if (!state.replica) {
             *result = {"missing"};
         } else {
-            const ObjectDifference found = co_await comparer_.compare(*state.object, *state.replica, UINT64_MAX);
+            ObjectDifference found = co_await comparer_.compare(*state.object, *state.replica, UINT64_MAX);
+            if (found.kind == ObjectDifference::Kind::kNone) {
+                co_await comparer_.compare_metadata(*state.object, *state.replica, &found);
+                if (!found.loses_metadata) found = {};
+            }
             const bool is_newer =
                 found.is_target_newer || (state.replica->stamp.generation == rule_.generation &&
                                           state.replica->stamp.changed_us > state.object->changed_us());
@@ -140,6 +144,7 @@ Task<Json::Value> rule_status(Site& site, std::string name, Document definition)
     entry["pending_deletes"] = pending;
     entry["held_deletes"] = std::min(pending, entry["held_deletes"].asUInt64());
     entry["open_files"] = summary.open_files;
+    entry["lag_ms"] = std::max(entry["lag_ms"].asUInt64(), (summary.clock_us - summary.open_since_us) / 1000);
     entry["extra"] = progress.found.extra;
     entry["skipped"] = progress.found.skipped;
     entry["verified_at_ms"] = progress.verified_us / 1000;

@@ -88,7 +88,7 @@ Task<> RuleScanner::scan_all() {
         }
     }
     RuleScan scan = progress_.scan.value();
-    if (scan.prunes) co_await running_.target.probe();
+    if (scan.prunes) co_await running_.target.probe(true);
     std::deque<std::pair<std::weak_ptr<void>, RuleScan>> pages;  // With the state before each.
     for (bool has_more = true; has_more || !pages.empty();) {
         if (has_more) {
@@ -150,7 +150,7 @@ Task<std::vector<std::string>> RuleScanner::extra_keys(const ListedPage& page, s
     }
     if (extra.empty()) co_return extra;
     Site& site = running_.site;
-    if (running_.rule.deletes) co_await await_acknowledged(site.router, replication_feed(site, running_.rule), false);
+    if (running_.rule.deletes) co_await await_acknowledged(site.router, replication_feed(site, running_.rule));
     const std::string rows = delete_rows_of(running_.job.name, running_.rule);
     const std::vector<pb::TableRow> pending =
         co_await site.rows.list(rows + extra.front(), rows + extra.back() + '\0', true);

@@ -6,6 +6,7 @@
 //   lease/KIND/NAME         the state of its job, and that job's lease
 //   notify/BUCKET_ID        a bucket's notification configuration
 //   aside/NAME/NUMBER       an event that a webhook keeps refusing
+//   gap/NAME/BUCKET         a loss of events that a webhook's job has yet to count
 //   delete/NAME/...         a rule's pending delete (replication_state.h)
 //   request/NAME/...        the scans and confirmations that commands have asked of a rule
 #pragma once

@@ -15,10 +15,20 @@ namespace sandstore::feed {
 namespace {
 
 constexpr size_t kComparedBytesPerTurn = 1 << 20;
+constexpr uint64_t kChangeTimeMaxUs = 4'102'444'800'000'000;  // The year 2100.
 
 std::set<std::string_view> tags_in(std::string_view tagging) {
     const std::vector<std::string_view> tags = s3::list_in(tagging, "&");
     return {tags.begin(), tags.end()};
+}
+
+// A file can have any modification time, but the ETag that a directory bucket makes up ends with its change time.
+uint64_t change_time_in(std::string_view etag) {
+    constexpr size_t kDigits = 16;
+    constexpr int kHex = 16;
+    if (etag.size() != 2 * kDigits + 2 || !etag.ends_with("-1")) return 0;
+    const uint64_t time_us = s3::whole_number(etag.substr(kDigits, kDigits), kHex).value_or(0);
+    return time_us < kChangeTimeMaxUs ? time_us : 0;  // An upload in one part has random digits there.
 }
 
 }  // namespace
@@ -100,7 +110,9 @@ Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const R
         std::optional<bool> is_same = co_await has_same_data(object, replica, 0);
         difference.has_read_data = !is_same.has_value();
         if (difference.has_read_data) is_same = co_await has_same_data(object, replica, read_bytes_max);
-        if (is_same == true) {
+        if (is_same == true && replica.stamp.generation == rule_.generation) {
+            difference.kind = ObjectDifference::Kind::kMetadata;  // At least its stamp is outdated.
+        } else if (is_same == true) {
             co_await compare_metadata(object, replica, &difference);
         } else {
             difference.kind = is_same.has_value() ? ObjectDifference::Kind::kData : ObjectDifference::Kind::kUnknown;
@@ -129,6 +141,7 @@ Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const R
 
 // Last-Modified has whole seconds, but most listings have milliseconds.
 Task<bool> SiteComparer::is_written_after(const Replica& replica, uint64_t time_us) {
+    if (change_time_in(replica.etag) > time_us) co_return true;
     if (replica.written_us != s3::whole_seconds(time_us)) co_return replica.written_us > time_us;
     const RemoteBucket::Page page = co_await target_.list(replica.key, "");
     const auto listed = page.objects.find(replica.key);
@@ -150,7 +163,6 @@ Task<> SiteComparer::compare_metadata(const SourceObject& object, const Replica&
         if (is_stored_header(name) && name != kStampHeader && name != kOwnershipHeader && name != "content-type")
             note(!object.headers.contains(name), false);
     }
-    if (replica.stamp.generation == rule_.generation) co_return note(true, false);  // Its stamp is outdated.
     const std::string_view wanted = value_in(object.headers, kTaggingHeader);
     std::string tagging;
     if (!wanted.empty() || replica.headers.contains("x-amz-tagging-count"))

@@ -48,13 +48,14 @@ class SiteComparer {
     Task<ObjectDifference> compare(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
     Task<std::optional<bool>> has_same_data(const SourceObject& object, const Replica& replica,
                                             uint64_t read_bytes_max);
+    // compare() leaves this out if the stamp is current.
+    Task<> compare_metadata(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
     // Whether the target's object was written after `time_us`, as exactly as the target tells.
     Task<bool> is_written_after(const Replica& replica, uint64_t time_us);
 
  private:
     Task<std::string> compute_etag(const SourceObject& object, bool in_parts);
     Task<bool> has_same_bytes(const SourceObject& object, const Replica& replica);
-    Task<> compare_metadata(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
 
     Site& site_;
     const ReplicationRule& rule_;

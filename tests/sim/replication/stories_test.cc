@@ -64,12 +64,15 @@ TEST(SimReplication, a_replacement_waits_for_the_rotated_file) {
     });
 }
 
-TEST(SimReplication, a_refused_name_holds_only_its_own_old_replica) {
+TEST(SimReplication, a_refused_write_holds_deletes_and_after_a_confirmation_only_that_of_its_data) {
     expect_story("replicas-change-in-any-order", [](TwoSites& sites) {
         sites.link.refused_prefix = "bad";
         sites.rename("d/1", "bad");
         sites.remove("a", "d/2");
         sites.pass(30);
+        expect_keys(sites, "d/1 d/2 e/3");
+        sites.command("confirm");
+        sites.pass(10);
         expect_keys(sites, "d/1 e/3");
     });
 }
@@ -148,6 +151,9 @@ TEST(SimReplication, a_restored_source_replaces_nothing_newer_without_the_flag) 
         expect_count(sites, "set_aside", 2);
         sites.command("resync", "a", R"({"overwrite_newer": true})");
         expect_synced(sites, "d/1 d/2 e/3 new");
+        sites.command("prune");
+        sites.pass(20);
+        expect_count(sites, "held_deletes", 1);
     });
 }
 
@@ -169,6 +175,45 @@ TEST(SimReplication, switching_back_copies_only_differences) {
         sites.check(sites.uploads == 3, str_cat(sites.uploads, " uploads"));
         sites.remove("a", "added");
         expect_synced(sites, "d/1 e/3 unsent");
+    });
+}
+
+TEST(SimReplication, prune_keeps_what_was_renamed_or_refused_before_the_switch) {
+    expect_story("prune-deletes-the-last-copy", [](TwoSites& sites) {
+        sites.link.refused_prefix = "bad";
+        for (const char* key : {"bad/1", "bad2", "sent"}) sites.put("a", key);
+        sites.pass(15);
+        sites.command("pause");
+        sites.link = {};
+        sites.rename("bad/", "moved/");
+        sites.remove("b", "sent");
+        sites.command("add", "b");
+        sites.command("prune", "b");
+        sites.check(sites.await_sync("b", 60), "the way back does not end");
+        expect_keys(sites, "bad2 d/1 d/2 e/3 moved/1", "a");
+    });
+}
+
+TEST(SimReplication, a_rename_does_not_hide_a_mass_deletion) {
+    expect_story("mass-deletion-not-held", [](TwoSites& sites) {
+        sites.command("pause", "a", R"({"delete_limit": 1})");
+        sites.rename("d/", "old/");
+        for (const char* key : {"old/1", "old/2"}) sites.remove("a", key);
+        sites.command("resume");
+        sites.pass(20);
+        expect_count(sites, "held_deletes", 2);
+    });
+}
+
+TEST(SimReplication, a_confirmed_delete_frees_a_full_target) {
+    expect_story(nullptr, [](TwoSites& sites) {
+        sites.link.objects_max = 3;
+        sites.put("a", "new");
+        sites.remove("a", "d/1");
+        sites.pass(20);
+        expect_keys(sites, "d/1 d/2 e/3");
+        sites.command("confirm");
+        expect_synced(sites, "d/2 e/3 new");
     });
 }
 

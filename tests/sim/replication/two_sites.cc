@@ -349,6 +349,7 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
     if (exists && headers["if-match"] != quoted_etag(objects[key])) co_return ServiceResponse{.code = 412};
     std::optional<Object> next;
     if (call.request.method == "PUT") {
+        if (!exists && objects.size() >= link.objects_max) co_return ServiceResponse{.code = 507};
         next = Object{call.body, call.request.headers};
         std::erase_if(next->headers, [](const auto& header) { return !is_stored_header(header.first); });
         if (const std::string from = s3::url_decode(headers["x-amz-copy-source"]); !from.empty()) {
@@ -369,8 +370,7 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
 // Its pages are short, as those of S3 may be.
 Task<ServiceResponse> TwoSites::list(std::string site, Fields query, Fields headers) {
     ServiceResponse response{.code = 200};
-    if (headers.contains(kPlacesHeader))
-        response.headers = co_await places_of(*site_, buckets_[site], "", headers[kPlacesHeader]);
+    if (headers.contains(kPlacesHeader)) response.headers = co_await places_of(*site_, buckets_[site], "", headers);
     s3::XmlWriter xml("ListBucketResult");
     uint64_t room = 1 + dice.below(20);
     std::string after = std::max(query["start-after"], query["continuation-token"]);

@@ -23,6 +23,7 @@ class TwoSites {
         uint64_t fault_percent = 0;
         std::string slow_prefix = {};  // Writes of these keys take a minute.
         std::string refused_prefix = {};
+        size_t objects_max = SIZE_MAX;  // Then the target is full.
     };
     struct Object {
         std::string content;
