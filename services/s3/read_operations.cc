@@ -6,6 +6,7 @@
 #include "services/s3/directory_buckets.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/byte_range.h"
+#include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/directory_headers.h"
 
 namespace sandstore::s3 {
@@ -71,6 +72,8 @@ void add_attributes(Call& call) {
     }
     if (object.has_file() && call.request.headers.contains(kInodeHeader))
         call.add_header(kInodeHeader, object.file().inode());
+    if (call.request.headers.contains(kChangeTimeHeader))
+        call.add_header(kChangeTimeHeader, object.has_file() ? object.file().change_time_us() : object.modified_us());
     identify_directory(call);
     add_encryption_headers(call);
     add_expiry_header(call, object);

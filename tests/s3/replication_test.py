@@ -1,8 +1,10 @@
 """Replication to a second cluster: what arrives, what never may be erased, and the manual's switch there and back."""
 import json
 import os
+import pathlib
 import shutil
 import time
+import unittest
 
 from feed_kit import Site, problems_of
 from requests_test import CUSTOMER_KEY
@@ -11,6 +13,7 @@ from s3_kit import MIB, S3Test, start_with_s3, xml
 # isort: split
 import harness
 from harness import wait_until
+from mount_test import MountTest, can_mount
 
 
 class TwoSites(S3Test):
@@ -243,6 +246,21 @@ class TwoSites(S3Test):
         there("mv", "/old", "/d/theirs")
         self.b.s3.ok("PUT", "photos/sub/conf", "tagging", xml(Tagging={"TagSet": {"Tag": {"Key": "k", "Value": "v"}}}))
         self.assertEqual(self.diff(), {"theirs": "newer", "sub/conf": "different"})
+
+    @unittest.skipUnless(can_mount(), "needs FUSE")
+    def test_an_open_file_is_counted_and_keeps_its_old_replica(self):
+        (top := pathlib.Path(MountTest.mount(self, self.first), "d")).mkdir()
+        (top / "log").write_text("1")
+        self.add("--delete", source=":/d")
+        self.replicas()
+        with open(top / "log", "ab", buffering=0) as file:
+            file.write(b"2")
+            os.fsync(file.fileno())
+            (top / "log").rename(top / "log.1")
+            self.a.await_feed("offsite", open_files=1, pending_deletes=1, in_sync=False)
+            self.assertIn("1 open files", self.a.attempt("replicate", "status", "--wait=4s").stdout)
+            self.assertIn("log", self.b.keys("photos"))
+        self.assertEqual(self.replicas(), {"log.1": b"12"})
 
     def test_the_switch_that_release_0_5_described_still_works(self):
         back = ("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--delete")

@@ -74,7 +74,7 @@ class Switch(S3Test):
         fs = self.first.fs
         fs("mkdir", "-p", "/people/ada")
         self.first.put("/people/ada/key", b"private")
-        self.a.do("mb", "s3://peoples", "--directory=/people")
+        self.a.do("mb", "s3://homes", "--directory=/people")
         self.begin("homes")
         for path, mode in ("/people/ada", "710"), ("/people/ada/key", "600"):
             fs("chmod", mode, path)

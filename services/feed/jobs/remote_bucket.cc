@@ -5,6 +5,7 @@
 #include "runtime/text/base64.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/sent_objects.h"
+#include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 
@@ -163,7 +164,7 @@ Task<RemoteBucket::Page> RemoteBucket::list(std::string below, std::string after
 }
 
 Task<std::optional<Replica>> RemoteBucket::head(std::string key) {
-    const RemoteRequest request{"HEAD", key};
+    const RemoteRequest request{"HEAD", key, {}, {{s3::kChangeTimeHeader, "1"}}};
     ServiceResponse response = co_await call(request);
     if (response.code == s3::kNoSuchKey.http) co_return std::nullopt;
     co_return Replica(std::move(key), std::move(response.headers));

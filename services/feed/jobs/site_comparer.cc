@@ -8,6 +8,7 @@
 #include "services/objects/blobs.h"
 #include "services/objects/file_version.h"
 #include "services/policy/request_context.h"
+#include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 
@@ -15,20 +16,10 @@ namespace sandstore::feed {
 namespace {
 
 constexpr size_t kComparedBytesPerTurn = 1 << 20;
-constexpr uint64_t kChangeTimeMaxUs = 4'102'444'800'000'000;  // The year 2100.
 
 std::set<std::string_view> tags_in(std::string_view tagging) {
     const std::vector<std::string_view> tags = s3::list_in(tagging, "&");
     return {tags.begin(), tags.end()};
-}
-
-// A file can have any modification time, but the ETag that a directory bucket makes up ends with its change time.
-uint64_t change_time_in(std::string_view etag) {
-    constexpr size_t kDigits = 16;
-    constexpr int kHex = 16;
-    if (etag.size() != 2 * kDigits + 2 || !etag.ends_with("-1")) return 0;
-    const uint64_t time_us = s3::whole_number(etag.substr(kDigits, kDigits), kHex).value_or(0);
-    return time_us < kChangeTimeMaxUs ? time_us : 0;  // An upload in one part has random digits there.
 }
 
 }  // namespace
@@ -139,13 +130,14 @@ Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const R
     co_return difference;
 }
 
-// Last-Modified has whole seconds, but most listings have milliseconds.
+// Last-Modified has whole seconds, but some listings have milliseconds.
 Task<bool> SiteComparer::is_written_after(const Replica& replica, uint64_t time_us) {
-    if (change_time_in(replica.etag) > time_us) co_return true;
+    if (const auto exact_us = s3::whole_number(replica.header(s3::kChangeTimeHeader))) co_return *exact_us > time_us;
     if (replica.written_us != s3::whole_seconds(time_us)) co_return replica.written_us > time_us;
     const RemoteBucket::Page page = co_await target_.list(replica.key, "");
     const auto listed = page.objects.find(replica.key);
-    co_return listed == page.objects.end() || listed->second.modified_us > time_us;
+    co_return listed == page.objects.end() || listed->second.modified_us == replica.written_us ||
+        listed->second.modified_us > time_us;
 }
 
 Task<> SiteComparer::compare_metadata(const SourceObject& object, const Replica& replica,

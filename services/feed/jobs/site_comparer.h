@@ -50,7 +50,7 @@ class SiteComparer {
                                             uint64_t read_bytes_max);
     // compare() leaves this out if the stamp is current.
     Task<> compare_metadata(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
-    // Whether the target's object was written after `time_us`, as exactly as the target tells.
+    // Whether the target's object may have been written after `time_us`.
     Task<bool> is_written_after(const Replica& replica, uint64_t time_us);
 
  private:

@@ -5,6 +5,7 @@
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
+#include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"
@@ -343,6 +344,7 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
         ServiceResponse response{.code = 200, .headers = objects[key].headers};
         response.headers["etag"] = quoted_etag(objects[key]);
         response.headers["content-length"] = str_cat(objects[key].content.size());
+        response.headers[s3::kChangeTimeHeader] = str_cat(objects[key].written_us);
         response.headers["last-modified"] = http_date(objects[key].written_us);
         co_return response;
     }
@@ -381,7 +383,7 @@ Task<ServiceResponse> TwoSites::list(std::string site, Fields query, Fields head
             break;
         }
         xml.open("Contents").add("Key", key).add("Size", object.content.size()).add("ETag", quoted_etag(object));
-        xml.add("LastModified", s3::xml_time(object.written_us)).close();
+        xml.add("LastModified", s3::xml_time(s3::whole_seconds(object.written_us))).close();
         after = key;
     }
     response.body = xml.finish();
