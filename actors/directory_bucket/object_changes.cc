@@ -115,6 +115,7 @@ class FileObjectChange {
     }
 
     // Existing directories follow a change of the header, which is how a chmod of the original directory arrives.
+    // Other content may come from anywhere, so it never opens a directory further.
     void follow_directory_changes(bool is_in_place) {
         if (!ownership_ || !exists_) return;
         const std::string* stored =
@@ -124,7 +125,9 @@ class FileObjectChange {
         uint64_t id = place_.directory;
         for (size_t height = 0; height < ownership_->directories.size() && id != tree_.top(); ++height) {
             const ModeAndOwner& wanted = ownership_->directories[height];
-            if (height >= before.directories.size() || before.directories[height] != wanted) restore_owner(id, wanted);
+            const bool is_new = height >= before.directories.size() || before.directories[height] != wanted;
+            const bool widens = (wanted.mode & ~files_.inodes_.at(id).mode) != 0;
+            if (is_new && (is_in_place || !widens)) restore_owner(id, wanted);
             id = files_.inodes_.at(id).parent;
         }
     }
