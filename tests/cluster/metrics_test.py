@@ -20,7 +20,8 @@ MAY_BE_EMPTY = {
 # Not even known before that.
 MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
                  "sandstore_backup_last_success_timestamp_seconds",  # After a backup.
-                 *(f"sandstore_feed_{name}" for name in ("lag_seconds", "backlog", "set_aside", "gaps", "held_deletes")),
+                 *(f"sandstore_feed_{name}"
+                   for name in ("lag_seconds", "backlog", "set_aside", "gaps", "held_deletes")),
                  "sandstore_client_retries_total",  # After a retry.
                  "sandstore_background_job_failing", "sandstore_background_job_failures_total",  # After a job's round.
                  "sandstore_mount_unstored_bytes",  # Of mounts.
