@@ -71,7 +71,7 @@ int remove_backups(BackupDirectory& directory, const std::vector<std::string>& i
             return backup_failed(str_cat(directory.path(), ": cannot delete ", id, ": ", strerror(error)));
         }
     }
-    // Chunks go after the manifests that name them have gone for good.
+    // Chunks are deleted only after the deletion of their manifests is durable.
     if (const int error = directory.sync(); error != 0) {
         return backup_failed(str_cat(directory.path(), ": ", strerror(error)));
     }
