@@ -42,6 +42,11 @@ uint64_t PeerTable::distance_us() const {
     return round_trip_us < kDistantUs ? 0 : round_trip_us;
 }
 
+uint64_t PeerTable::write_allowance_us() const {
+    constexpr uint64_t kSyncsPerWrite = 4;  // A file and its directory, each behind a sync that is in progress.
+    return kSyncsPerWrite * view_.slow_sync_us();
+}
+
 uint64_t PeerTable::confirmed_wall_us(uint64_t own_wall_us, uint64_t monotonic_us) const {
     if (!view_.measures().has_clock_base_us()) return own_wall_us;
     const uint64_t confirmed_us = monotonic_us + static_cast<uint64_t>(view_.measures().clock_base_us());

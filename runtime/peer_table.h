@@ -33,6 +33,8 @@ class PeerTable {
 
     // The round trip to the farthest peer, or 0 if all are in one data center.
     uint64_t distance_us() const;
+    // What to add to the timeout of a write while most disks are slow. Usually 0.
+    uint64_t write_allowance_us() const;
     // Returns `own_wall_us`, unless that differs from the time that a majority of the nodes has confirmed.
     uint64_t confirmed_wall_us(uint64_t own_wall_us, uint64_t monotonic_us) const;
 
