@@ -30,6 +30,13 @@
 
 namespace sandstore {
 
+// What this thread has read from all maps. It only feeds metrics: no decision may depend on it.
+struct MapReads {
+    uint64_t entries = 0;      // Lookups and cursor steps.
+    uint64_t value_bytes = 0;  // Of table rows.
+};
+inline constinit thread_local MapReads map_reads;
+
 struct NoWeight {
     template <typename Value>
     uint64_t operator()(const Value&) const {
@@ -70,6 +77,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         const Key& key() const { return as_leaf(leaf().first)->keys()[leaf().second]; }
         const Value& value() const { return as_leaf(leaf().first)->values()[leaf().second]; }
         void next() {
+            ++map_reads.entries;
             ++path_[depth_ - 1].second;
             to_next_leaf();
             if (leaf().first->body == nullptr && depth_ > 1)
@@ -77,6 +85,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         }
         // Also from behind the last one. At the first one: invalid, and of no more use.
         void previous() {
+            ++map_reads.entries;
             size_t level = depth_;
             while (level > 0 && path_[level - 1].second == 0) --level;
             if (level == 0) {
@@ -182,6 +191,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
     template <typename Sought>
     const Value* find(const Sought& key) const {
         if (root_ == nullptr) return nullptr;
+        ++map_reads.entries;
         const Node* node = root_;
         while (!node->is_leaf) node = as_inner(node)->children()[child_index(as_inner(node), key)];
         const Leaf* leaf = as_leaf(node);
@@ -362,6 +372,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
     Cursor descend(Choose choose) const {
         Cursor cursor;
         if (root_ == nullptr) return cursor;
+        ++map_reads.entries;
         cursor.push(root_, static_cast<size_t>(choose(root_)));
         cursor.descend(choose);
         return cursor;
@@ -370,6 +381,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
     template <typename Sought, typename Counts>
     static const Key* first_counted_below(const Node* node, const Sought& key, Counts counts) {
         if (!counts(node->totals.tally)) return nullptr;
+        ++map_reads.entries;
         if (node->is_leaf) {
             const Leaf* leaf = as_leaf(node);
             for (size_t i = entry_index(leaf, key); i < leaf->count; ++i) {
