@@ -158,6 +158,7 @@ Travels between_nodes(Body body) {
         case Body::kStartCoder:
         case Body::kCopiesReport:
         case Body::kEarlierChunks:
+        case Body::kLeaderNotes:
         case Body::kClusterView:
         case Body::kStartPoller:
         case Body::kStartNode:

@@ -75,6 +75,7 @@ namespace sandstore {
     X(ChunkAuditReply, chunk_audit_reply)            \
     X(StartMover, start_mover)                       \
     X(CopiesReport, copies_report)                   \
+    X(LeaderNotes, leader_notes)                     \
     X(EarlierChunks, earlier_chunks)                 \
     X(StartStripes, start_stripes)                   \
     X(StripeWrite, stripe_write)                     \

@@ -53,12 +53,13 @@ inline const pb::NodeProfile& profile_of(const pb::RaftConfiguration& configurat
 
 // Whether the node may hold chunks and table ranges.
 inline bool is_data_node(const pb::RaftConfiguration& configuration, std::string_view node) {
-    return !profile_of(configuration, node).no_data();
+    return !profile_of(configuration, node).no_data() && (node.empty() || node != configuration.standby());
 }
 
 // The members for which is_data_node() holds, including those that are leaving.
 inline std::set<std::string> data_nodes_of(const pb::RaftConfiguration& configuration) {
     std::set<std::string> nodes = members_of(configuration);
+    nodes.erase(configuration.standby());
     for (const pb::NodeProfile& profile : configuration.profiles()) {
         if (profile.no_data()) nodes.erase(profile.id());
     }

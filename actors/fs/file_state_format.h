@@ -21,6 +21,7 @@ inline constexpr uint64_t kStateFormatVersionWithMerges = 9;
 inline constexpr uint64_t kStateFormatVersionWithIdentities = 10;
 inline constexpr uint64_t kStateFormatVersionWithGrants = 11;
 inline constexpr uint64_t kStateFormatVersionWithJournal = 12;
+inline constexpr uint64_t kStateFormatVersionWithNotes = 13;  // The header ends with the leader's notes.
 
 // In the order in which they come. Lists are sorted by their ids.
 enum class StateRecord : uint8_t {

@@ -18,6 +18,7 @@
 #include "actors/root/storage_guard.h"
 #include "actors/root/validate.h"
 #include "actors/state/change_feed.h"
+#include "actors/state/state_hasher.h"
 #include "runtime/check.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
@@ -41,6 +42,22 @@ Outcome keep_files(const pb::Mutation& mutation, const Occasion& when, Namespace
             MovedFiles(files).restore(inode, when);
     }
     return {};
+}
+
+// Empty fields are left out, so a cluster without outages stores nothing.
+std::string updated_notes(const std::string& stored, const pb::LeaderNotes& change) {
+    pb::LeaderNotes before;
+    if (!before.ParseFromString(stored)) before.Clear();
+    const auto& down = (change.has_down() ? change : before).down();
+    const auto& without_disk = (change.has_without_disk() ? change : before).without_disk();
+    const auto& repair = (change.has_repair() ? change : before).repair();
+    const auto& coding = (change.has_coding() ? change : before).coding();
+    pb::LeaderNotes after;
+    if (down.ByteSizeLong() > 0) *after.mutable_down() = down;
+    if (without_disk.ByteSizeLong() > 0) *after.mutable_without_disk() = without_disk;
+    if (repair.ByteSizeLong() > 0) *after.mutable_repair() = repair;
+    if (coding.ByteSizeLong() > 0) *after.mutable_coding() = coding;
+    return after.SerializeAsString();
 }
 
 }  // namespace
@@ -182,6 +199,8 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
         fill_status(namespace_.code_range(mutation.code_range(), when), result->mutable_status());
     } else if (mutation.has_recall()) {
         recall(mutation.recall());
+    } else if (mutation.has_leader_notes()) {
+        leader_notes_ = updated_notes(leader_notes_, mutation.leader_notes());
     } else if (mutation.has_change_group()) {
         fill_status(groups_.change(mutation.change_group(), when.index, result), result->mutable_status());
     } else if (mutation.has_split_group()) {
@@ -332,6 +351,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kChangeBlobs:
         case pb::Mutation::kRecall:
+        case pb::Mutation::kLeaderNotes:
         case pb::Mutation::kChangeRows:
         case pb::Mutation::kChangeShardRows:
         case pb::Mutation::kChangeJournal:
@@ -476,7 +496,12 @@ void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities*
     }
 }
 
+uint64_t FileState::notes_hash() const {
+    return leader_notes_.empty() ? 0 : StateHasher(StateHasher::Kind::kGrant).add(leader_notes_).value();
+}
+
 uint64_t FileState::format_version() const {
+    if (!leader_notes_.empty()) return kStateFormatVersionWithNotes;
     if (!namespace_.journal_.empty()) return kStateFormatVersionWithJournal;
     if (!grants_.empty()) return kStateFormatVersionWithGrants;
     if (identities_.version() != 0) return kStateFormatVersionWithIdentities;
@@ -490,8 +515,10 @@ std::unique_ptr<ReplicatedState> FileState::copy() const {
 
 void FileState::persist(PageEncoder& archive) {
     archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
-    grants_.persist(archive, namespace_.journal_.empty());
-    if (!namespace_.journal_.empty()) archive(namespace_.journal_.entries);
+    const bool ends_with_grants = namespace_.journal_.empty() && leader_notes_.empty();
+    grants_.persist(archive, ends_with_grants);
+    if (!ends_with_grants) archive(namespace_.journal_.entries);
+    if (!leader_notes_.empty()) archive(leader_notes_);
 }
 
 void FileState::persist(PageDecoder& archive) {
@@ -499,6 +526,8 @@ void FileState::persist(PageDecoder& archive) {
     if (archive.version() >= 2) archive(grants_);
     namespace_.journal_ = {};
     if (!archive.at_end()) archive(namespace_.journal_.entries);
+    leader_notes_.clear();
+    if (!archive.at_end()) archive(leader_notes_);
 }
 
 void FileState::persist(NodeLister& archive) {
@@ -514,6 +543,7 @@ std::unique_ptr<StateWriter> FileState::freeze() const {
 std::unique_ptr<StateWriter> FileState::freeze_for_export(bool oldest_format) const {
     FileState exported = *this;
     exported.grants_ = {};
+    exported.leader_notes_.clear();
     exported.namespace_.journal_ = {};
     if (oldest_format && exported.format_version() <= kStateFormatVersionWithHolds)
         exported.namespace_.drop_retained_data();

@@ -59,6 +59,7 @@ class FileState final : public SessionedState {
     }
     uint64_t last_backup_us() const override { return namespace_.last_backup_us(); }
     bool is_in_maintenance() const override { return namespace_.jobs().has(pb::JOB_MAINTENANCE); }
+    std::string_view leader_notes() const override { return leader_notes_; }
 
     const Namespace& files() const { return namespace_; }
     uint64_t format_version() const;  // Of its snapshots (file_state_format.h).
@@ -84,12 +85,14 @@ class FileState final : public SessionedState {
     void read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const;
     void end_session(uint64_t session) override;
     uint64_t tables_hash() const override {
-        return namespace_.hash() + groups_.hash() + identities_.hash() + grants_.hash() + namespace_.journal_.hash();
+        return namespace_.hash() + groups_.hash() + identities_.hash() + grants_.hash() + namespace_.journal_.hash() +
+               notes_hash();
     }
     uint64_t walk_tables_hash() const override {
         return namespace_.walk_hash() + groups_.walk_hash() + identities_.walk_hash() + grants_.walk_hash() +
-               namespace_.journal_.hash();
+               namespace_.journal_.hash() + notes_hash();
     }
+    uint64_t notes_hash() const;
 
     // file_state_delegations.cc
     Outcome check_turn(const pb::Mutation& mutation) override;
@@ -106,6 +109,7 @@ class FileState final : public SessionedState {
     GroupTable groups_;
     IdentityTable identities_;
     GrantTable grants_;
+    std::string leader_notes_;   // Not part of exports.
     uint64_t moved_before_ = 0;  // The entry under way. Not part of the state.
     // After avoid_damage(). Not part of the state.
     uint64_t careful_index_ = 0;  // This entry leaves out the cleanup that needs a lost page.

@@ -142,7 +142,7 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
     has_header_ = true;
     version_ = in.number();
     if (version_ != kStateFormatVersion && version_ != kStateFormatVersionOfLevel0 &&
-        (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithJournal)) {
+        (version_ < kStateFormatVersionWithHolds || version_ > kStateFormatVersionWithNotes)) {
         return "It was written by a newer version of Sandstore";
     }
     if (version_ != kStateFormatVersion) state_.namespace_.level_0_ = version_ == kStateFormatVersionOfLevel0;
@@ -171,6 +171,7 @@ StateRestorer::Problem FileStateRestorer::read_header(StateDecoder& in) {
             return "The identity table is newer than the snapshot";
         state_.identities_.restore_version(changed);
     }
+    if (version_ >= kStateFormatVersionWithNotes) state_.leader_notes_ = in.text(kStatePieceBytesMax);
     state_.namespace_.clock_us_ = state_.clock_us_;
     state_.namespace_.chunk_commit_window_us_ = state_.chunk_commit_window_us_;
     return {};

@@ -92,6 +92,7 @@ void FileStateWriter::write_header() {
         out_.number(state_.groups_.next_id());
     }
     if (version_ >= kStateFormatVersionWithIdentities) out_.number(state_.identities_.version());
+    if (version_ >= kStateFormatVersionWithNotes) out_.text(state_.leader_notes_);
     list_ = files.chunks_.replica_lists().begin();
     chunk_ = files.chunks_.chunks().begin();
     inline_ = files.inline_.contents().begin();

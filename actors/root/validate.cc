@@ -17,6 +17,7 @@
 #include "actors/root/grant_table.h"
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
+#include "runtime/features/membership.h"
 #include "runtime/features/replication.h"
 #include "runtime/names.h"
 
@@ -334,6 +335,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
         case pb::Mutation::kChangeJournal:
         case pb::Mutation::kEvictMount:
         case pb::Mutation::kRecall:
+        case pb::Mutation::kLeaderNotes:
         case pb::Mutation::kReleaseHold:
         case pb::Mutation::kChangeFileObject:
         case pb::Mutation::kEndLease:
@@ -405,6 +407,7 @@ uint32_t level_needed(const pb::Mutation& mutation) {
     if (object.restores_ownership()) return feature::kFileOwnership;
     if (mutation.change_journal().has_guard() || !mutation.change_journal().subscribe().guard().empty())
         return feature::kSourceGuard;
+    if (mutation.has_leader_notes()) return feature::kLeaderNotes;
     if (mutation.has_condition()) return feature::kFileConditions;
     if (std::ranges::any_of(mutation.commit_extents().extents(), &pb::Extent::has_new_stripe))
         return feature::kCodedWrites;
@@ -468,7 +471,7 @@ bool is_of_the_cluster(const pb::Mutation& mutation) {
     return mutation.has_move_chunks() || mutation.has_code_range() || mutation.has_change_group() ||
            mutation.has_split_group() || mutation.has_divide_rows() || mutation.has_merge_group() ||
            mutation.has_close_rows() || mutation.has_take_rows() || mutation.has_change_identities() ||
-           mutation.has_recall();
+           mutation.has_recall() || mutation.has_leader_notes();
 }
 
 static Outcome check_caller(const pb::Caller& caller) {

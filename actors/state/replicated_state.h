@@ -108,6 +108,8 @@ class ReplicatedState {
     // The changes to them after an earlier epoch. False: those are no longer known.
     virtual bool fill_group_changes(uint64_t, pb::GroupChanges*) const { return false; }
     virtual bool is_in_maintenance() const { return false; }
+    // A serialized pb::LeaderNotes, valid until the state changes.
+    virtual std::string_view leader_notes() const { return {}; }
     virtual uint64_t last_backup_us() const { return 0; }  // When the last good backup began. 0: none is recorded.
     // What GroupHost is to know of a table's group; nothing of others.
     virtual void fill_shape(pb::GroupShape*) const {}

@@ -356,6 +356,7 @@ void StateMachine::report(Context& context) {
         if (damaged_database_ != 0) tell_groups(context);  // The other groups must start, whatever else is unreadable.
         tell_unfinished(context);
         tell_groups(context);
+        tell_leader_notes(context);
         tell_shape(context);
         if (const uint64_t backup_s = state_->last_backup_us() / 1'000'000; backup_s != told_backup_s_) {
             context.metrics()
@@ -397,6 +398,15 @@ void StateMachine::tell_groups(Context& context) {
     told_maintenance_ = changed.maintenance();
     context.send(pb::ACTOR_BALANCER, message_of(pb::GroupsChanged(changed)));
     if (!are_the_same) context.send(pb::ACTOR_GROUPS, message_of(std::move(changed)));
+}
+
+void StateMachine::tell_leader_notes(Context& context) {
+    if (state_->leader_notes() == told_notes_) return;
+    told_notes_ = state_->leader_notes();
+    pb::LeaderNotes notes;
+    if (!notes.ParseFromString(told_notes_)) notes.Clear();
+    for (const pb::ActorKind actor : {pb::ACTOR_MOVER, pb::ACTOR_BALANCER, pb::ACTOR_CODER})
+        context.send(actor, message_of(notes));
 }
 
 // Where it would be cut moves with every row: that is told once.

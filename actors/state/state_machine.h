@@ -171,6 +171,7 @@ class StateMachine final : public Actor {
     void report(Context& context);  // The next three, now or when their pages are there.
     void tell_unfinished(Context& context);
     void tell_groups(Context& context);
+    void tell_leader_notes(Context& context);
     void tell_shape(Context& context);
 
     // --- Of a table's group (state_machine_load.cc)
@@ -248,6 +249,7 @@ class StateMachine final : public Actor {
     bool told_own_copies_ = false;
     uint64_t told_groups_ = 0;  // Their epoch.
     bool told_maintenance_ = false;
+    std::string told_notes_;
     pb::GroupShape told_shape_;
     RangeLoad load_;
     bool watching_load_ = false;  // A timer is armed.
