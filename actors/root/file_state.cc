@@ -475,7 +475,7 @@ void FileState::conceal(const pb::Query& query, pb::Changes* changes) const {
 }
 
 void FileState::read_identities(const pb::ReadIdentities& known, pb::Identities* identities) const {
-    identities_.fill(known.version(), identities);
+    identities_.fill(known, identities);
     identities->set_groups_version(groups_.epoch());
     if (known.groups_version() == groups_.epoch()) return;
     if (pb::GroupChanges changes;

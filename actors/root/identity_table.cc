@@ -1,6 +1,7 @@
 #include "actors/root/identity_table.h"
 
 #include <algorithm>
+#include <set>
 
 #include "actors/state/state_hasher.h"
 
@@ -19,15 +20,19 @@ Outcome IdentityTable::change(const pb::ChangeIdentities& change, uint64_t index
     if (change.version() != version_)
         return {pb::STATUS_ESTALE, "the identities were modified concurrently; try again"};
     IdentityTable changed = *this;
+    std::vector<std::string> paths;
     for (const pb::IdentityRecord& record : change.records()) {
         if (!is_path(record.path()) || record.json().size() > kRecordBytesMax) {
             return {pb::STATUS_INVALID_ARGUMENT, "an identity record has an invalid name or exceeds 32 KiB"};
         }
         changed.set(record.path(), record.json());
+        paths.push_back(record.path());
     }
     if (changed.bytes_ > kBytesMax)
         return {pb::STATUS_ENOSPC, "identity records exceed the total limit of 2 MiB; remove some"};
     changed.version_ = index;
+    changed.recent_.insert(version_, std::move(paths));
+    if (changed.recent_.size() > kRecentChangesMax) changed.recent_.erase(recent_.begin().key());
     *this = std::move(changed);
     return {};
 }
@@ -44,9 +49,21 @@ void IdentityTable::set(const std::string& path, const std::string& json) {
     records_.insert(path, json);
 }
 
-void IdentityTable::fill(uint64_t known_version, pb::Identities* identities) const {
+void IdentityTable::fill(const pb::ReadIdentities& known, pb::Identities* identities) const {
     identities->set_version(version_);
-    if (known_version == version_) return;
+    if (known.version() == version_) return;
+    if (known.takes_record_changes() && recent_.find(known.version()) != nullptr) {
+        std::set<std::string> paths;
+        for (auto at = recent_.lower_bound(known.version()); at.valid(); at.next())
+            paths.insert(at.value().begin(), at.value().end());
+        identities->set_only_record_changes(true);
+        for (const std::string& path : paths) {
+            pb::IdentityRecord& record = *identities->add_records();
+            record.set_path(path);
+            if (const std::string* json = records_.find(path)) record.set_json(*json);
+        }
+        return;
+    }
     for (auto at = records_.begin(); at.valid(); at.next()) {
         pb::IdentityRecord& record = *identities->add_records();
         record.set_path(at.key());

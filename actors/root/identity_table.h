@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "actors/state/cow_map.h"
 #include "actors/state/outcome.h"
@@ -21,10 +22,11 @@ class IdentityTable {
     static constexpr size_t kPathBytesMax = 128;
     static constexpr size_t kRecordBytesMax = 32 << 10;
     static constexpr size_t kBytesMax = 2 << 20;  // All of them fit into one answer: some 5,000 users with a key each.
+    static constexpr size_t kRecentChangesMax = 64;
 
     // `index`: of the entry in the log, and the version from now on.
     Outcome change(const pb::ChangeIdentities& change, uint64_t index);
-    void fill(uint64_t known_version, pb::Identities* identities) const;
+    void fill(const pb::ReadIdentities& known, pb::Identities* identities) const;
 
     uint64_t version() const { return version_; }  // 0: there never were any.
     const Records& records() const { return records_; }
@@ -49,6 +51,8 @@ class IdentityTable {
     uint64_t version_ = 0;
     uint64_t bytes_ = 0;
     uint64_t hash_ = 0;
+    // The paths of the latest changes, by the version that each replaced. Not replicated state, and never stored.
+    CowMap<uint64_t, std::vector<std::string>> recent_;
 };
 
 }  // namespace sandstore

@@ -87,6 +87,7 @@ pb::ReadIdentities Directory::question() const {
     known.set_version(version_);
     known.set_groups_version(groups_version_);
     known.set_takes_table_changes(true);
+    known.set_takes_record_changes(true);
     return known;
 }
 
@@ -101,18 +102,41 @@ void Directory::update(const pb::Identities& identities) {
     version_ = identities.version();
     accounts_.clear();
     key_accounts_.clear();
-    Records before;
-    before.swap(records_);
-    before.merge(retired_);
-    for (const pb::IdentityRecord& record : identities.records()) {
-        Records& kept = record.path().starts_with("retired") ? retired_ : records_;
-        auto known = before.extract(record.path());
-        if (!known.empty() && known.mapped().text == record.json()) {
-            kept.insert(std::move(known));
-        } else {
-            kept.emplace(record.path(), read_record(record.path(), record.json()));
+    if (!identities.only_record_changes()) {
+        std::set<std::string> removed;
+        for (const Records* kept : {&records_, &retired_}) {
+            for (const auto& [path, record] : *kept) removed.insert(removed.end(), path);
         }
+        for (const pb::IdentityRecord& record : identities.records()) removed.erase(record.path());
+        for (const std::string& path : removed) set_record(path, "");
     }
+    for (const pb::IdentityRecord& record : identities.records()) set_record(record.path(), record.json());
+}
+
+void Directory::set_record(const std::string& path, const std::string& text) {
+    const auto user_in = [](const Record& record) { return record.fields["user"].asString(); };
+    Records& kept = path.starts_with("retired") ? retired_ : records_;
+    if (const auto known = kept.find(path); known != kept.end()) {
+        if (known->second.text == text) return;
+        paths_by_user_.erase({user_in(known->second), path});
+        kept.erase(known);
+    }
+    if (text.empty()) return;
+    const std::string user = user_in(kept.emplace(path, read_record(path, text)).first->second);
+    if (!user.empty()) paths_by_user_.emplace(user, path);
+}
+
+std::ranges::subrange<Directory::Records::const_iterator> Directory::records_in(std::string_view collection) const {
+    const Records& kept = collection == "retired" ? retired_ : records_;
+    // '0' follows '/'.
+    return {kept.lower_bound(str_cat(collection, "/")), kept.lower_bound(str_cat(collection, "0"))};
+}
+
+std::vector<std::string> Directory::paths_of_user(const std::string& user) const {
+    std::vector<std::string> paths;
+    for (auto at = paths_by_user_.lower_bound({user, ""}); at != paths_by_user_.end() && at->first == user; ++at)
+        paths.push_back(at->second);
+    return paths;
 }
 
 const Directory::Record* Directory::find(std::string_view collection, std::string_view name) const {

@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <ranges>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,6 +61,8 @@ class Directory {
     uint64_t version() const { return version_; }
     const Records& records() const { return records_; }
     const Records& retired() const { return retired_; }  // Of user_epochs.h and logouts.h; not in records().
+    std::ranges::subrange<Records::const_iterator> records_in(std::string_view collection) const;  // Also "retired".
+    std::vector<std::string> paths_of_user(const std::string& user) const;  // Of the records whose `user` this is.
     const Record* find(std::string_view collection, std::string_view name) const;  // Null: there is none,
     const Account* account(std::string_view user) const;                           // here too,
     const std::string* table_of(uint32_t group) const;                             // and here.
@@ -68,12 +72,14 @@ class Directory {
     Account make_account(std::string_view name, const Json::Value& user) const;  // From a record that is not stored.
 
  private:
+    void set_record(const std::string& path, const std::string& text);  // An empty text removes it.
     void add_rights(const Json::Value& holder, Account* account) const;
 
     uint64_t version_ = 0;
     uint64_t groups_version_ = 0;
     Records records_;
     Records retired_;
+    std::set<std::pair<std::string, std::string>> paths_by_user_;
     std::map<uint32_t, std::string> tables_;
     mutable std::map<std::string, Account, std::less<>> accounts_;  // Of those who have come since the last change.
     mutable std::map<const Record*, Account> key_accounts_;         // Likewise.

@@ -23,7 +23,7 @@ struct ApiKit {
     void commit(const pb::ChangeIdentities& change) {
         if (!table.change(change, table.version() + 1).ok()) return;
         pb::Identities all;
-        table.fill(directory.version(), &all);
+        table.fill(directory.question(), &all);
         directory.update(all);
     }
 
