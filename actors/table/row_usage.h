@@ -18,6 +18,10 @@ struct RowUsage {
     uint64_t held_objects = 0;
     uint64_t held_part_bytes = 0;
     uint64_t pending_rows = 0;  // Of loose blobs and uploads. A listing of these skips the pages without any.
+    // Of tagged rows only. Listings subtract them from `objects` and `pending_rows`, to skip more pages.
+    uint32_t noncurrent_objects = 0;
+    uint32_t loose_blobs = 0;
+    uint32_t uploads = 0;
 
     RowUsage& operator+=(const RowUsage& other) {
         bytes += other.bytes;
@@ -27,6 +31,9 @@ struct RowUsage {
         held_objects += other.held_objects;
         held_part_bytes += other.held_part_bytes;
         pending_rows += other.pending_rows;
+        noncurrent_objects += other.noncurrent_objects;
+        loose_blobs += other.loose_blobs;
+        uploads += other.uploads;
         return *this;
     }
     RowUsage& operator-=(const RowUsage& other) {
@@ -37,7 +44,28 @@ struct RowUsage {
         held_objects -= other.held_objects;
         held_part_bytes -= other.held_part_bytes;
         pending_rows -= other.pending_rows;
+        noncurrent_objects -= other.noncurrent_objects;
+        loose_blobs -= other.loose_blobs;
+        uploads -= other.uploads;
         return *this;
+    }
+
+    // A range has fewer than 2^32 rows, so two counts share a number. Without tagged rows, release 0.5 reads the same.
+    template <typename Archive>
+    void persist(Archive& archive) {
+        const auto share = [&archive](uint64_t& low, uint32_t& high) {
+            [[maybe_unused]] const uint64_t both = archive.number(low | uint64_t{high} << 32);
+            if constexpr (Archive::kDecodes) {
+                low = both & UINT32_MAX;
+                high = static_cast<uint32_t>(both >> 32);
+            }
+        };
+        archive(bytes);
+        share(objects, noncurrent_objects);
+        archive(part_bytes, held_bytes);
+        share(held_objects, uploads);
+        archive(held_part_bytes);
+        share(pending_rows, loose_blobs);
     }
 };
 

@@ -82,9 +82,10 @@ std::string_view Bucket::document(const std::string& name) const {
 
 // --- Rows
 
-Task<pb::RowsRead> Buckets::read_rows(std::string from, std::string to, Reading* reading) {
+Task<pb::RowsRead> Buckets::read_rows(std::string from, std::string to, Reading* reading, uint32_t limit) {
     Message question;
     pb::KeyRange& range = *question->mutable_query()->mutable_read_rows()->mutable_range();
+    question->mutable_query()->mutable_read_rows()->set_limit(limit);
     range.set_from(from);
     range.set_to(std::move(to));
     try {
@@ -207,6 +208,16 @@ Task<std::vector<BucketPointer>> Buckets::list(Reading* reading) {
         for (const pb::TableRow& row : found.rows()) all.push_back(listed_bucket(row));
         if (!found.more()) co_return all;
     }
+}
+
+Task<std::vector<BucketPointer>> Buckets::list_page(std::string prefix, std::string after, uint32_t limit,
+                                                    Reading* reading) {
+    const std::string from = std::max(std::max(after + '\0', prefix), std::string(kFirstName));
+    std::vector<BucketPointer> page;
+    if (!from.starts_with(prefix)) co_return page;
+    const pb::RowsRead found = co_await read_rows(from, behind_prefix(prefix), reading, limit);
+    for (const pb::TableRow& row : found.rows()) page.push_back(listed_bucket(row));
+    co_return page;
 }
 
 // --- Changing

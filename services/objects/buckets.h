@@ -42,6 +42,8 @@ class Buckets {
     Task<BucketPointer> find(std::string name, Reading* reading = nullptr);  // Or NoSuchBucket,
     Task<BucketPointer> renew(BucketPointer bucket);  // here also when another one has its name by now.
     Task<std::vector<BucketPointer>> list(Reading* reading = nullptr);  // By name; deleted ones too.
+    // The same for at most `limit` names with this prefix that sort after `after`. Empty: there are no more.
+    Task<std::vector<BucketPointer>> list_page(std::string prefix, std::string after, uint32_t limit, Reading* reading);
 
     // Null when it was made; else the one that has the name.
     Task<BucketPointer> create(pb::Bucket settings);
@@ -67,7 +69,7 @@ class Buckets {
     Task<> read_ahead(std::string name);
     Task<> keep_fresh(std::string name);
     Task<uint64_t> longer_cache_us(uint64_t current_us);
-    Task<pb::RowsRead> read_rows(std::string from, std::string to, Reading* reading = nullptr);
+    Task<pb::RowsRead> read_rows(std::string from, std::string to, Reading* reading = nullptr, uint32_t limit = 0);
     Task<bool> swap_row(std::string key, uint64_t version, std::string value);  // No value: it is removed.
     Task<> make_places(const Bucket& bucket);
     Task<> remove_places(const Bucket& bucket);

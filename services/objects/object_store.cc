@@ -183,10 +183,18 @@ Task<pb::ObjectsRead> ObjectStore::read(std::string table, pb::ReadObjects quest
 
 Task<pb::ObjectsRead> ObjectStore::get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
                                        Reading* reading, FileCaller caller) {
+    pb::ReadObjects::Get wanted;
+    wanted.set_version(version);
+    wanted.set_without_data(!with_data);
+    if (!with_data) wanted.mutable_parts();
+    return get(bucket, std::move(key), std::move(wanted), reading, std::move(caller));
+}
+
+Task<pb::ObjectsRead> ObjectStore::get(const Bucket& bucket, std::string key, pb::ReadObjects::Get wanted,
+                                       Reading* reading, FileCaller caller) {
     pb::ReadObjects question;
     question.set_key(std::move(key));
-    question.mutable_get()->set_version(version);
-    question.mutable_get()->set_without_data(!with_data);
+    *question.mutable_get() = std::move(wanted);
     if (bucket.is_directory())
         return directories_.read(bucket.settings.directory(), std::move(caller), std::move(question), reading);
     return read(bucket.table(), std::move(question), reading);

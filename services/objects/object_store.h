@@ -63,6 +63,9 @@ class ObjectStore {
     // A directory bucket checks the file permissions of `caller` here, and elsewhere those of the pointer's request.
     Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, uint64_t version, bool with_data,
                               Reading* reading = nullptr, FileCaller caller = std::nullopt);
+    // The same with a selection of the parts. The form above selects all with the data, and otherwise none.
+    Task<pb::ObjectsRead> get(const Bucket& bucket, std::string key, pb::ReadObjects::Get wanted,
+                              Reading* reading = nullptr, FileCaller caller = std::nullopt);
     // As they are at one moment; at least one key.
     Task<pb::ObjectsRead> get_all(const Bucket& bucket, const std::vector<std::string>& keys,
                                   Reading* reading = nullptr);

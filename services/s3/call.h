@@ -66,7 +66,7 @@ class Call {
     void demand_right(std::string_view action);  // On what the request names.
     // A version that is there and no marker, if they may do this with it. Who may not list is not told what is missing.
     Task<pb::ObjectVersion> open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
-                                 bool with_data);
+                                 bool with_data, std::optional<pb::PartSelection> parts = std::nullopt);
     bool bypasses_governance(std::string_view key);
     FileCaller file_caller(bool writes) const { return authorization_->file_caller(writes); }
     Task<> confirm_rights() { return authorization_->confirm(""); }  // The second check, where there is no bucket.

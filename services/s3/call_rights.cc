@@ -201,11 +201,15 @@ void Call::demand_right(std::string_view action) {
 }
 
 Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
-                                   bool with_data) {
+                                   bool with_data, std::optional<pb::PartSelection> parts) {
+    pb::ReadObjects::Get wanted;
+    wanted.set_version(version);
+    wanted.set_without_data(!with_data);
+    if (parts) *wanted.mutable_parts() = std::move(*parts);
     pb::ObjectsRead found;
     try {
         FileCaller caller = in->is_directory() ? file_caller(false) : std::nullopt;
-        found = co_await store.get(*in, key, version, with_data, &reading, std::move(caller));
+        found = co_await store.get(*in, key, std::move(wanted), &reading, std::move(caller));
     } catch (const Error& error) {
         // A caller whom the policy refuses learns nothing about the files.
         const bool is_about_files = in->is_directory() && error.code.http < kInternalError.http;
