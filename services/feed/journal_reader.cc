@@ -28,6 +28,11 @@ class JournalReader::GroupReader {
 
     uint64_t backlog() const { return known_.last() - known_.trimmed(); }
     bool has_gap_ahead() const { return taking_us_ != UINT64_MAX && known_.trimmed() > taking_position_; }
+    bool has_taken(const pb::JournalPage& end) const {
+        const pb::Subscription& found = end.subscription();
+        return is_same_range(end.range(), group.range()) && end.has_subscription() && found.life() == known_.life() &&
+               position_ >= found.last() && gaps_ >= found.gaps();
+    }
     uint64_t oldest_us() const {
         const auto held = std::ranges::find_if(handed_, [](const Handed& one) { return !one.receipt.expired(); });
         return held == handed_.end() ? taking_us_ : held->time_us;
@@ -233,6 +238,10 @@ void JournalReader::use_groups(const std::vector<pb::Group>& groups) {
             reader = std::make_unique<GroupReader>(*this, group);
         reader->group = group;
     }
+}
+
+bool JournalReader::has_taken(const pb::JournalPage& end) const {
+    return std::ranges::any_of(groups_, [&end](const auto& group) { return group.second->has_taken(end); });
 }
 
 uint64_t JournalReader::backlog() const {

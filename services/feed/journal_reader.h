@@ -31,10 +31,11 @@ class JournalReader {
     JournalReader(cluster::Router& router, Feed feed, Consumer consumer);
     ~JournalReader();
 
-    uint64_t backlog() const;     // Unacknowledged records, as of the last reads.
-    bool has_gap_ahead() const;   // Records were dropped while the consumer was busy.
-    uint64_t lag_us() const;      // The age of the oldest batch that the consumer still has.
-    std::string failure() const;  // Of a group that has been unreadable for a while. Empty: none.
+    bool has_taken(const pb::JournalPage& end) const;  // The consumer has all that this page's group had recorded.
+    uint64_t backlog() const;                          // Unacknowledged records, as of the last reads.
+    bool has_gap_ahead() const;                        // Records were dropped while the consumer was busy.
+    uint64_t lag_us() const;                           // The age of the oldest batch that the consumer still has.
+    std::string failure() const;                       // Of a group that has been unreadable for a while. Empty: none.
 
  private:
     class GroupReader;

@@ -262,6 +262,51 @@ class TwoSites(S3Test):
             self.assertIn("log", self.b.keys("photos"))
         self.assertEqual(self.replicas(), {"log.1": b"12"})
 
+    def test_a_rotated_log_and_swapped_files_get_spares_with_their_modes(self):
+        fs, there = self.first.fs, self.second.fs
+        there("mkdir", "/d")
+        self.b.do("rb", "s3://photos")
+        self.b.s3.serve("photos", "/d")
+        fs("mkdir", "-p", "/d/sub")
+        files = {"sub/log": b"1", "one": os.urandom(9 * MIB), "two": os.urandom(9 * MIB)}
+        for name, content in files.items():
+            self.first.put(f"/d/{name}", content)
+        fs("chmod", "640", "/d/sub/log")
+        self.add("--delete", source=":/d")
+        self.replicas()
+        self.a.do("replicate", "pause", "offsite")
+        for old, new in ("one", "tmp"), ("two", "one"), ("tmp", "two"):
+            fs("mv", f"/d/{old}", f"/d/{new}")
+        self.a.do("replicate", "resume", "offsite")
+        self.assertTrue(self.replicas() == {**files, "one": files["two"], "two": files["one"]})
+
+        self.a.do("replicate", "set", "offsite", "--bandwidth=16KiB")  # The grown log would take minutes.
+        self.a.do("replicate", "pause", "offsite")
+        fs("mv", "/d/sub/log", "/d/sub/log.1")
+        fs("truncate", "-s", "8MiB", "/d/sub/log.1")
+        self.first.put("/d/sub/log", b"2")
+        self.a.do("replicate", "resume", "offsite")
+        wait_until("the new log arrives", lambda: self.b.s3.get("photos/sub/log").body == b"2")
+        [spare] = [key for key in self.b.keys("photos") if key.startswith("sub/log.sandstore-spare-")]
+        self.assertEqual(self.b.s3.get(f"photos/{spare}").body, b"1")
+        self.assertIn(b"0640", there("stat", f"/d/{spare}"))
+        self.a.do("replicate", "set", "offsite", "--bandwidth=0")
+        self.assertEqual(list(self.replicas()), ["one", "sub/log", "sub/log.1", "two"])
+
+    def test_many_skipped_names_are_listed_in_pages(self):
+        (local := pathlib.Path(self.first.folder, "links")).mkdir()
+        for number in range(1500):
+            (local / os.fsdecode(b"l\xe9%04d" % number)).symlink_to("a")
+        for name in "az":
+            (local / name).write_text(name)
+        self.first.fs("sync", str(local), ":/d")
+        self.add(source=":/d")
+        self.assertEqual(self.replicas(), {"a": b"a", "z": b"z"})
+        self.assertEqual((self.a.feed("offsite")["skipped"], len(self.diff())), (1500, 1500))
+        self.write(self.b, a=None, z=None)  # The target's listing ends no page.
+        request = json.dumps({"kind": "replication", "action": "diff", "name": "offsite"})
+        self.assertLess(len(json.loads(self.a.s3.ok("PUT", "", "feeds", request).body)["differences"]), 1500)
+
     def test_the_switch_that_release_0_5_described_still_works(self):
         back = ("replicate", "add", "back", "s3://photos", *self.a.as_target("photos"), "--delete")
         self.write(self.a, same=b"1", changed=b"1", deleted=b"1")

@@ -13,13 +13,15 @@ constexpr ItemQueue::Options kLargeCopies{.slots = 4, .longest_retry_us = 60'000
 constexpr size_t kScannedAheadMax = 128;
 constexpr size_t kKeysSetAsideMax = 10'000;
 constexpr uint64_t kWaitInSlotUs = 500'000;
+constexpr size_t kAttemptIdBytes = 8;
 
 }  // namespace
 
-KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier)
+KeyQueue::KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, UnsentData& unsent)
     : running_(running),
       comparer_(comparer),
       copier_(copier),
+      unsent_(unsent),
       small_(running.site.router, kSmallCopies, std::bind_front(&KeyQueue::sync, this, false)),
       large_(running.site.router, kLargeCopies, std::bind_front(&KeyQueue::sync, this, true)) {}
 
@@ -41,6 +43,7 @@ void KeyQueue::add(const std::string& key, const Evidence& evidence, const Recei
     }
     // In another rotation, the key that it waits for has moved back too.
     if (!evidence.moved_to.empty() && waiting_.contains(key)) waiting_.at(key).place = wanted.place;
+    if (evidence.due_delete == 0) unsent_.note_queued(key);
     wanted.receipts.push_back(receipt);
     ++receipts_;
     (large_.contains(key) ? large_ : small_).add(key);
@@ -87,6 +90,7 @@ void KeyQueue::tick() {
 
 std::shared_ptr<uint64_t> KeyQueue::reserve() {
     reserved_.insert(++places_);
+    unsent_.note_tree();
     return {new uint64_t(places_), [this](const uint64_t* place) {
                 reserved_.erase(*place);
                 delete place;
@@ -175,9 +179,11 @@ Task<> KeyQueue::sync(bool is_large, std::string key) {
     if (failure && failing() <= kKeysSetAsideMax) std::rethrow_exception(failure);
     if (failure) ++dropped_;
     wanted.has_waited = false;
+    wanted.attempt_id.clear();
     if (!wanted.receipts.empty()) co_return;
     place(key, 0, std::nullopt);
     wanted_.erase(key);
+    unsent_.note_done(key);
 }
 
 // A refusal is the key's own only if the target still serves other requests.
@@ -203,6 +209,11 @@ Task<KeyQueue::Step> KeyQueue::try_step(std::string key, bool is_large) {
 
 Task<KeyQueue::Step> KeyQueue::step(std::string key, bool is_large) {
     Wanted& wanted = wanted_.at(key);
+    if (wanted.attempt_id.empty()) wanted.attempt_id = running_.site.router.world().random(kAttemptIdBytes);
+    const ObjectCopier::Attempt attempt{.bytes_max = is_large ? UINT64_MAX : kSmallReplicaBytes,
+                                        .id = wanted.attempt_id,
+                                        .gaps = unsent_.gaps(),
+                                        .has_lost_keys = dropped_ != 0};
     const Evidence evidence = wanted.evidence;
     const uint64_t own_place = wanted.place;
     const KeyState state = co_await comparer_.read_both(key);
@@ -230,8 +241,8 @@ Task<KeyQueue::Step> KeyQueue::step(std::string key, bool is_large) {
         waiting_[key] = {replica->data, own_place};
         co_return Step::kWaits;
     }
-    const uint64_t bytes_max = is_large ? UINT64_MAX : kSmallReplicaBytes;
-    const bool is_done = co_await copier_.update(key, *object, replica, evidence, bytes_max);
+    const ScopeExit attempted([&] { unsent_.note_attempt(key); });
+    const bool is_done = co_await copier_.update(key, *object, replica, evidence, attempt);
     co_return is_done ? Step::kDone : Step::kLarge;
 }
 

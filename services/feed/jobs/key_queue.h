@@ -1,6 +1,6 @@
 // The keys of a replication rule that are to be compared. Large objects have their own queue, so that they delay no
 // small ones. A replica is neither replaced nor deleted while a key that was queued earlier may still need its data,
-// as after a rename.
+// as after a rename. That order saves most spares (spare_keys.h), which cover all other cases.
 #pragma once
 
 #include "runtime/async/job_runner.h"
@@ -13,7 +13,7 @@ class KeyQueue {
     static constexpr size_t kKeysMax = 8192;
 
     // All must outlive it.
-    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier);
+    KeyQueue(const RunningRule& running, SiteComparer& comparer, ObjectCopier& copier, UnsentData& unsent);
 
     // Takes a place in the order for keys that are not known yet. Destroy it once they are added, and before this.
     std::shared_ptr<uint64_t> reserve();
@@ -45,6 +45,7 @@ class KeyQueue {
         std::vector<Receipt> receipts;  // One for each request to compare the key.
         uint64_t place = 0;
         std::optional<DataTraits> data;  // That the source has for the key.
+        std::string attempt_id;
         bool has_waited = false;
         bool is_refused = false;  // By the target.
     };
@@ -65,6 +66,7 @@ class KeyQueue {
     const RunningRule running_;
     SiteComparer& comparer_;
     ObjectCopier& copier_;
+    UnsentData& unsent_;
     std::map<std::string, Wanted> wanted_;
     size_t receipts_ = 0;                                            // Of all these.
     std::set<std::tuple<uint64_t, uint64_t, std::string>> by_size_;  // Size, place and key of those that have data.

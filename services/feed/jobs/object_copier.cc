@@ -7,15 +7,18 @@
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/sent_objects.h"
+#include "services/feed/jobs/spare_keys.h"
 
 namespace sandstore::feed {
 
-ObjectCopier::ObjectCopier(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes)
+ObjectCopier::ObjectCopier(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes,
+                           UnsentData& unsent)
     : running_(running),
       rule_(running.rule),
       rule_id_(rule_id_of(running.job.name)),
       comparer_(comparer),
       deletes_(deletes),
+      unsent_(unsent),
       history_(running.progress, running.site.router.wall_us()),
       writer_(running, history_) {}
 
@@ -60,9 +63,27 @@ void ObjectCopier::demand_older(const SourceObject& object, const Replica& repli
                 running_.job.name, " --overwrite-newer`"));
 }
 
+// Returns false if the replica needs a spare, but is larger than `bytes_max`.
+Task<bool> ObjectCopier::preserve(const Replica& replica, const SourceObject& successor, Attempt attempt) {
+    if (replica.data.size == 0 || planted("replicas-change-in-any-order") || planted("no-spares")) co_return true;
+    bool is_needed = attempt.has_lost_keys;
+    if (!is_needed) is_needed = co_await unsent_.may_include(replica);
+    if (!is_needed) is_needed = co_await comparer_.has_moved_and_changed(replica, successor);
+    if (!is_needed || replica.data.size > attempt.bytes_max) co_return !is_needed;
+    Replica spare = replica;
+    spare.key = spare_key_for(replica.key, attempt.id + replica.etag, kObjectKeyBytesMax - rule_.target_prefix.size());
+    // The first row covers a crash during the copy. The second one makes the delete wait for all changes until now.
+    co_await deletes_.add(spare, replica.key, false);
+    const std::optional<Replica> earlier = co_await running_.target.head(spare.key);
+    if (!earlier) co_await writer_.copy_to_spare(replica, spare.key);
+    co_await deletes_.add(spare, replica.key, false);
+    co_return true;
+}
+
 Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, const std::optional<Replica>& replica,
-                                Evidence evidence, uint64_t bytes_max) {
+                                Evidence evidence, Attempt attempt) {
     if (!object.version.key_check().empty()) throw std::runtime_error("it is encrypted with its client's key (SSE-C)");
+    const uint64_t bytes_max = attempt.bytes_max;
     std::optional<Replica> equal;
     Fields kept_headers;
     if (replica) {
@@ -78,6 +99,18 @@ Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, con
         std::erase_if(kept_headers, [](const auto& header) { return !is_stored_header(header.first); });
     }
     if (object.data.size > bytes_max) co_return false;
+    if (replica && !equal && !attempt.is_preserved) {
+        const Task<bool> preserving = preserve(*replica, object, attempt);
+        const bool takes_time = !preserving.is_done();
+        attempt.is_preserved = co_await preserving;
+        if (!attempt.is_preserved) co_return false;
+        if (takes_time) {  // The version that was read may be gone.
+            const std::optional<SourceObject> latest = co_await comparer_.read_source(key);
+            if (!latest) co_return true;
+            if (latest->changed_us() != object.changed_us())
+                co_return co_await update(key, *latest, replica, evidence, attempt);
+        }
+    }
     if (!equal && !evidence.moved_from.empty()) {
         std::optional<Replica> earlier = co_await running_.target.head(evidence.moved_from);
         std::optional<bool> is_same;
@@ -88,6 +121,7 @@ Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, con
     const Task<> writing =
         equal ? writer_.copy_there(key, object, replica, *equal, kept_headers) : writer_.upload(key, object, replica);
     co_await writing;
+    if (replica) unsent_.note_written(key, attempt.gaps);
     co_return true;
 }
 
@@ -126,11 +160,17 @@ Task<> ObjectCopier::note_absence(const Replica& replica, Evidence evidence) {
 Task<> ObjectCopier::delete_if_due(std::string key, const KeyState& state, uint64_t version) {
     const std::optional<PendingDelete> pending = co_await deletes_.find_due(key, version);
     if (!pending) co_return;
-    if (!state.object && state.replica && state.replica->etag == pending->etag &&
-        state.replica->header(kStampHeader) == pending->stamp) {
+    if (!state.object && state.replica &&
+        (is_spare_key(key) ||
+         (state.replica->etag == pending->etag && state.replica->header(kStampHeader) == pending->stamp))) {
         SANDSTORE_CHECK(pending->ordered_us.has_value(), "a delete of ", running_.job.name, " overtakes other changes");
         co_await verify_source(key);
-        co_await writer_.remove(*state.replica);
+        try {
+            co_await writer_.remove(*state.replica);
+        } catch (const RemoteRefusal& refusal) {
+            // The key of a rule that does not delete may lack the permission. The spare then stays as an extra object.
+            if (rule_.deletes || !is_spare_key(key) || refusal.code != s3::kAccessDenied.http) throw;
+        }
         deletes_.count_deleted(*pending);
     }
     co_await deletes_.drop(key, version);

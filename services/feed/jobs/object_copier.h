@@ -4,19 +4,27 @@
 
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replica_writer.h"
-#include "services/feed/jobs/site_comparer.h"
+#include "services/feed/jobs/unsent_data.h"
 
 namespace sandstore::feed {
 
 class ObjectCopier {
  public:
+    struct Attempt {
+        uint64_t bytes_max = 0;
+        std::string id;              // The same for all retries of a write, so that they share one spare.
+        uint64_t gaps = 0;           // UnsentData::gaps() before the source was read.
+        bool has_lost_keys = false;  // The queue has dropped keys, which may need the replica's data.
+        bool is_preserved = false;   // The replica has a spare, or needs none.
+    };
+
     // All must outlive it.
-    ObjectCopier(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes);
+    ObjectCopier(const RunningRule& running, SiteComparer& comparer, PendingDeletes& deletes, UnsentData& unsent);
 
     // Makes the target's object equal to the source's. Returns false, and does nothing, if that means reading or
-    // copying more than `bytes_max`.
+    // copying more than `bytes_max`. A replica whose data may still be needed first gets a spare.
     Task<bool> update(std::string key, const SourceObject& object, const std::optional<Replica>& replica,
-                      Evidence evidence, uint64_t bytes_max);
+                      Evidence evidence, Attempt attempt);
     // For an object that the source lacks: records a pending delete if the evidence allows that.
     Task<> note_absence(const Replica& replica, Evidence evidence);
     // Carries out that version of the key's pending delete, or drops it if either side has changed since.
@@ -29,6 +37,7 @@ class ObjectCopier {
     bool may_be_extra(const std::string& key) const;  // Of a directory, as of the last scan.
     void demand_older(const SourceObject& object, const Replica& replica, const ObjectDifference& difference,
                       const Evidence& evidence) const;
+    Task<bool> preserve(const Replica& replica, const SourceObject& successor, Attempt attempt);
     Task<bool> may_delete(const Replica& replica, Evidence::Removal removal);
     Task<> verify_source(std::string key);
 
@@ -37,6 +46,7 @@ class ObjectCopier {
     const std::string rule_id_;
     SiteComparer& comparer_;
     PendingDeletes& deletes_;
+    UnsentData& unsent_;
     RuleHistory history_;
     ReplicaWriter writer_;
 };

@@ -2,6 +2,7 @@
 
 #include "runtime/planted.h"
 #include "runtime/text.h"
+#include "services/feed/jobs/spare_keys.h"
 
 namespace sandstore::feed {
 namespace {
@@ -28,6 +29,7 @@ PendingDeletes::PendingDeletes(const RunningRule& running, SiteComparer& compare
       state_(running.progress.deletes),
       comparer_(comparer),
       rows_(delete_rows_of(running.job.name, running.rule)),
+      schedule_(running.rule.delete_delay_us),
       ticked_us_(running.site.router.now_us()) {}
 
 uint64_t PendingDeletes::clock_us() {
@@ -47,6 +49,7 @@ Task<> PendingDeletes::add(const Replica& replica, std::string moved_to, bool ne
     cluster::add_put(&request, rows_ + replica.key, json_line(json));
     co_await running_.site.rows.change(std::move(request));
     ++state_.pending;
+    schedule_.note_change();
 }
 
 bool PendingDeletes::confirm(uint64_t noted_before_us) {
@@ -54,13 +57,16 @@ bool PendingDeletes::confirm(uint64_t noted_before_us) {
     state_.confirmed_us = noted_before_us;
     state_.is_held = false;
     state_.recent = objects_min_ = 0;
+    schedule_.request();
     return true;
 }
 
-uint64_t PendingDeletes::due_us(const PendingDelete& pending) const {
+uint64_t PendingDeletes::due_us(std::string_view key, const PendingDelete& pending) const {
     if (!pending.ordered_us) return Deadline::kNever;
     if (is_confirmed(pending) || planted("delete-without-delay")) return 0;
-    return state_.is_held ? Deadline::kNever : *pending.ordered_us + running_.rule.delete_delay_us;
+    const uint64_t delay_us =
+        std::min(running_.rule.delete_delay_us, is_spare_key(key) ? kDefaultDeleteDelayUs : UINT64_MAX);
+    return state_.is_held ? Deadline::kNever : *pending.ordered_us + delay_us;
 }
 
 Task<> PendingDeletes::review(const Documents& page, Arrival arrival, Tally* tally) {
@@ -80,7 +86,7 @@ Task<> PendingDeletes::review(const Documents& page, Arrival arrival, Tally* tal
             std::optional<SourceObject> renamed;
             if (!pending.moved_to.empty()) renamed = co_await comparer_.read_source(pending.moved_to);
             ++tally->unconfirmed;
-            if (!renamed) ++tally->deleted;
+            if (!renamed && !is_spare_key(row.first)) ++tally->deleted;
             tally->needs_confirmation |= pending.needs_confirmation;
         }
         if (!object && (pending.ordered_us || pending.noted_us >= arrived_us)) continue;
@@ -117,6 +123,10 @@ Task<uint64_t> PendingDeletes::sweep(Arrival arrival, KeySink sink, Receipt rece
         state_.recent_since_us = clock_us();
         state_.recent = objects_min_ = 0;
     }
+    if (const uint64_t at_us = schedule_.next_us(state_.pending, arrival.recorded_us != 0, arrival.written_us);
+        at_us > clock_us())
+        co_return schedule_.has_unordered() ? std::min(at_us, clock_us() + kDeleteRetryUs) : at_us;
+    schedule_.begin();
     Tally tally;
     const uint64_t counted_us = clock_us(), confirmed_us = state_.confirmed_us;
     Documents page = co_await running_.site.list_page(rows_, "", kDeletesPerPage);
@@ -137,21 +147,26 @@ Task<uint64_t> PendingDeletes::sweep(Arrival arrival, KeySink sink, Receipt rece
         for (const auto& row : page) {
             const auto pending = read_state<PendingDelete>(row.second.json);
             // Without an arrival, the deletes that would make this a mass deletion may still be in the journal.
-            const bool is_due = due_us(pending) <= counted_us && (arrival.recorded_us != 0 || is_confirmed(pending));
+            const uint64_t at_us = due_us(row.first, pending);
+            const bool is_due = at_us <= counted_us && (arrival.recorded_us != 0 || is_confirmed(pending));
             const uint64_t again_us = counted_us + (arrival.recorded_us != 0 ? kDeleteRetryUs : 0);
-            next_us = std::min(next_us, pending.ordered_us && !is_due ? due_us(pending) : again_us);
+            next_us = std::min(next_us, pending.ordered_us && !is_due ? at_us : again_us);
+            if (is_confirmed(pending) && !is_due) schedule_.request();
+            if (!pending.ordered_us) schedule_.note_unordered(pending.noted_us);
+            if (!is_due && at_us != Deadline::kNever) schedule_.note_due(std::max(at_us, counted_us));
             const Evidence evidence{.due_delete = row.second.version, .is_confirmed = is_confirmed(pending)};
             if (is_due) co_await sink(row.first, evidence, receipt);
         }
         page = co_await running_.site.list_page(rows_, page.rbegin()->first, kDeletesPerPage);
     }
+    schedule_.end(clock_us());
     co_return next_us;
 }
 
 Task<std::optional<PendingDelete>> PendingDeletes::find_due(std::string key, uint64_t version) {
     const Document row = co_await running_.site.get(rows_ + key);
     const auto pending = read_state<PendingDelete>(row.json);
-    if (row.version != version || due_us(pending) > clock_us()) co_return std::nullopt;
+    if (row.version != version || due_us(key, pending) > clock_us()) co_return std::nullopt;
     co_return pending;
 }
 
@@ -165,6 +180,7 @@ Task<> PendingDeletes::drop(std::string key, uint64_t version) {
     cluster::add_removal(&request, rows_ + key);
     const pb::RowsChanged changed = co_await running_.site.rows.change(std::move(request));
     state_.pending -= std::min(state_.pending, changed.removed());
+    schedule_.note_change();
 }
 
 }  // namespace sandstore::feed

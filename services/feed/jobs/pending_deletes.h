@@ -5,6 +5,7 @@
 
 #include "services/feed/jobs/running_rule.h"
 #include "services/feed/jobs/site_comparer.h"
+#include "services/feed/jobs/sweep_schedule.h"
 
 namespace sandstore::feed {
 
@@ -23,8 +24,9 @@ class PendingDeletes {
         uint64_t written_us = 0;  // Also the writes to files that are still open.
     };
     // Drops the deletes of keys that have returned, counts the others, and passes those that are due to `sink`. Returns
-    // when it should run again, or Deadline::kNever.
+    // when it should run again, or Deadline::kNever. It does nothing before the schedule allows it.
     Task<uint64_t> sweep(Arrival arrival, KeySink sink, Receipt receipt);
+    void request_sweep() { schedule_.request(); }
     Task<std::optional<PendingDelete>> find_due(std::string key, uint64_t version);
     void count_deleted(const PendingDelete& pending);
     Task<> drop(std::string key, uint64_t version);
@@ -38,7 +40,7 @@ class PendingDeletes {
     };
 
     bool is_confirmed(const PendingDelete& pending) const { return pending.noted_us < state_.confirmed_us; }
-    uint64_t due_us(const PendingDelete& pending) const;
+    uint64_t due_us(std::string_view key, const PendingDelete& pending) const;
     Task<> review(const Documents& page, Arrival arrival, Tally* tally);
     Task<bool> is_mass_deletion(Tally tally);
 
@@ -46,6 +48,7 @@ class PendingDeletes {
     DeleteProgress& state_;
     SiteComparer& comparer_;
     const std::string rows_;
+    SweepSchedule schedule_;
     uint64_t ticked_us_;
     uint64_t objects_min_ = 0;  // That the source had before the recent deletions.
 };

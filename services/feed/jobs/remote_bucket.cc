@@ -3,6 +3,7 @@
 #include "runtime/async/job_runner.h"
 #include "runtime/hex.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/utf8.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/sent_objects.h"
 #include "services/s3/protocol/change_time_header.h"
@@ -143,7 +144,9 @@ Task<RemoteBucket::Page> RemoteBucket::list(std::string below, std::string after
         "GET",
         std::nullopt,
         {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "256"}, {"prefix", prefix_ + below}}};
-    if (!after.empty()) request.query["start-after"] = prefix_ + after;
+    // Services refuse a start that is no valid key. An earlier one serves too.
+    const std::string start = (prefix_ + after).substr(0, kObjectKeyBytesMax);
+    if (!after.empty()) request.query["start-after"] = start.substr(0, valid_utf8_prefix(start));
     Page page;
     while (page.objects.empty()) {
         const ServiceResponse response = co_await call(request);

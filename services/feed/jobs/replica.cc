@@ -5,6 +5,7 @@
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
+#include "services/feed/jobs/spare_keys.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/checksums.h"
 #include "services/s3/protocol/content_types.h"
@@ -15,7 +16,6 @@ namespace {
 
 constexpr size_t kFingerprintBytes = 12;
 constexpr size_t kMd5Digits = 32;
-constexpr size_t kStampMd5Digits = 8;
 
 std::string short_hash(std::string_view text) {
     return str_format("%08x", crc32c(text));
@@ -28,11 +28,14 @@ Stamp Stamp::parse(std::string_view text, std::string_view key, uint64_t size, s
     Stamp stamp;
     stamp.rule = s3::take_until(&text, "-");
     stamp.generation = s3::take_until(&text, "-");
-    std::string_view key_hash = s3::take_until(&text, "-");
-    stamp.fingerprint = s3::take_until(&key_hash, ".");
+    std::string_view identity = s3::take_until(&text, "-");
+    stamp.fingerprint = s3::take_until(&identity, ".");
+    const std::string_view key_hash = s3::take_until(&identity, ".");
+    stamp.inode = s3::whole_number(identity).value_or(0);
     stamp.changed_us = take_number().value_or(0);
     const bool has_size = take_number() == size;
     stamp.mark = take_number().value_or(0);
+    stamp.md5_start = text;
     const bool has_key = key_hash.empty() || key_hash == short_hash(key);
     return has_size && has_key && (md5.empty() || md5.starts_with(text)) ? stamp : Stamp();
 }
@@ -42,8 +45,8 @@ std::string Stamp::md5_suffix(std::string_view md5) {
 }
 
 std::string Stamp::text(std::string_view key, uint64_t size) const {
-    return str_cat(rule, "-", generation, "-", fingerprint, ".", short_hash(key), "-", changed_us, "-", size, "-",
-                   mark);
+    return str_cat(rule, "-", generation, "-", fingerprint, ".", short_hash(key), inode == 0 ? "" : str_cat(".", inode),
+                   "-", changed_us, "-", size, "-", mark);
 }
 
 Replica::Replica(std::string own_key, ServiceHeaders head)
@@ -54,7 +57,8 @@ Replica::Replica(std::string own_key, ServiceHeaders head)
     data.size = s3::whole_number(is_length_stamped ? stamped[4] : header("content-length")).value_or(0);
     if (!headers.contains("x-amz-server-side-encryption")) data.md5 = md5_in(etag);
     stamp = Stamp::parse(header(kStampHeader), key, data.size, data.md5);
-    if (!stamp.rule.empty()) data.file_time_us = modify_time_in(header(kOwnershipHeader));
+    data.md5_start = stamp.md5_start;
+    if (!stamp.rule.empty() && !is_spare_key(key)) data.file_time_us = modify_time_in(header(kOwnershipHeader));
     written_us = s3::parse_http_time(header("last-modified")).value_or(0);
 }
 

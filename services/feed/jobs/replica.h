@@ -10,8 +10,9 @@ namespace sandstore::feed {
 inline constexpr const char* kStampHeader = "x-amz-meta-sandstore-replica";
 inline constexpr const char* kTaggingHeader = "x-amz-tagging";
 inline constexpr uint64_t kReplicaPartBytes = 8 << 20;  // A larger object is sent in parts.
+inline constexpr size_t kStampMd5Digits = 8;
 
-// RULE-GENERATION-FINGERPRINT[.KEY_HASH]-CHANGED_US-SIZE-MARK[-START_OF_MD5]
+// RULE-GENERATION-FINGERPRINT[.KEY_HASH[.INODE]]-CHANGED_US-SIZE-MARK[-START_OF_MD5]
 struct Stamp {
     // A client that rewrites or copies a replica may keep its metadata, so a stamp that does not fit the object's key,
     // size and MD5 gives an empty one. `md5` is empty if it is unknown.
@@ -22,8 +23,10 @@ struct Stamp {
     std::string rule;  // rule_id_of(). Empty: the object is no replica.
     std::string generation;
     std::string fingerprint;
-    uint64_t changed_us = 0;  // Of the source object.
-    uint64_t mark = 0;        // See rule_history.h.
+    uint64_t changed_us = 0;     // Of the source object.
+    uint64_t mark = 0;           // See rule_history.h.
+    uint64_t inode = 0;          // Of the source file. 0: unknown.
+    std::string md5_start = {};  // Only from parse().
 };
 
 // What is known of an object's data without reading it.
@@ -31,12 +34,16 @@ struct DataTraits {
     bool may_equal(const DataTraits& other) const {
         if (size != other.size) return false;
         if (!md5.empty() && !other.md5.empty()) return md5 == other.md5;
+        if (!(md5.empty() || md5.starts_with(other.md5_start)) ||
+            !(other.md5.empty() || other.md5.starts_with(md5_start)))
+            return false;
         return !file_time_us || !other.file_time_us || file_time_us == other.file_time_us;
     }
 
     uint64_t size = 0;
     std::string md5;                       // In hex. Empty: unknown.
     std::optional<uint64_t> file_time_us;  // The modification time of a file, which a rename keeps.
+    std::string md5_start = {};            // From a stamp, for targets whose ETags are no MD5.
 };
 
 struct Replica {

@@ -1,10 +1,12 @@
 #include "services/feed/jobs/replica_writer.h"
 
 #include "actors/objects/file_ownership.h"
+#include "actors/objects/object_headers.h"
 #include "runtime/async/job_runner.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
+#include "services/feed/jobs/spare_keys.h"
 #include "services/objects/blobs.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
@@ -14,6 +16,8 @@ namespace {
 
 constexpr uint64_t kPartPatienceUs = 600'000'000;  // An upload waits out an outage of this length.
 constexpr uint64_t kPartRetryMinUs = 250'000, kPartRetryMaxUs = 5'000'000;
+constexpr uint64_t kTargetReadBytes = 1 << 20;
+constexpr uint32_t kSpareMode = 0600;
 
 uint64_t buffer_bytes() {
     constexpr uint64_t kRulesPerShare = 8;
@@ -35,7 +39,8 @@ RemoteRequest ReplicaWriter::request_for(const std::string& key, const SourceObj
                       .generation = running_.rule.generation,
                       .fingerprint = object.fingerprint(),
                       .changed_us = object.changed_us(),
-                      .mark = history_.mark()};
+                      .mark = history_.mark(),
+                      .inode = object.version.file().inode()};
     request.headers[kStampHeader] = stamp.text(key, object.data.size);
     if (!object.ownership.empty()) request.headers[kOwnershipHeader] = object.ownership;
     return request;
@@ -51,12 +56,9 @@ Task<> ReplicaWriter::upload(std::string key, SourceObject object, const std::op
         object = SourceObject(key, std::move(leased));
         object.ownership = std::move(ownership);
     }
-    RemoteRequest request = request_for(key, object);
-    const PartWriter send = std::bind_front(&ReplicaWriter::send_bytes, this, &object);
-    if (object.data.size > kReplicaPartBytes)
-        co_return co_await write_in_parts(request, object.data.size, if_unchanged(replaced), send);
-    request.headers.merge(if_unchanged(replaced));
-    co_await send(std::move(request), 0, object.data.size);
+    const PartReader read = std::bind_front(&ReplicaWriter::read_source, this, &object);
+    const PartWriter send = std::bind_front(&ReplicaWriter::send_bytes, this, read);
+    co_await write_object(request_for(key, object), object.data.size, if_unchanged(replaced), send);
 }
 
 Task<> ReplicaWriter::copy_there(std::string key, SourceObject object, const std::optional<Replica>& replaced,
@@ -64,26 +66,55 @@ Task<> ReplicaWriter::copy_there(std::string key, SourceObject object, const std
     SANDSTORE_CHECK(equal.data.size == object.data.size, equal.data.size, " bytes cannot equal ", object.data.size);
     RemoteRequest request = request_for(key, object);
     request.headers.merge(kept_headers);
-    const PartWriter copy = std::bind_front(&ReplicaWriter::copy_bytes, this, &equal);
-    try {
-        if (object.data.size > kReplicaPartBytes)
-            co_return co_await write_in_parts(request, object.data.size, if_unchanged(replaced), copy);
-        request.headers.merge(if_unchanged(replaced));
-        request.headers[kStampHeader] += Stamp::md5_suffix(equal.data.md5);
+    const bool is_copied = co_await try_copy(std::move(request), if_unchanged(replaced), equal);
+    if (!is_copied) co_await upload(std::move(key), std::move(object), replaced);
+}
+
+Task<> ReplicaWriter::copy_to_spare(const Replica& replica, std::string spare) {
+    SANDSTORE_CHECK(is_spare_key(spare), "a spare must not take the key ", spare);
+    RemoteRequest request{"PUT", spare, {}, replica.headers};
+    std::erase_if(request.headers, [](const auto& header) { return !is_stored_header(header.first); });
+    const Stamp stamp{
+        .rule = rule_id_of(running_.job.name), .generation = running_.rule.generation, .mark = history_.mark()};
+    request.headers[kStampHeader] = stamp.text(spare, replica.data.size);
+    // In a directory, the spare must neither expose a private file nor bring back the old modes of its parents.
+    std::optional<FileOwnership> ownership = parse_ownership(replica.header(kOwnershipHeader));
+    if (!ownership && replica.stamp.rule.empty()) ownership = {replica.written_us, {.mode = kSpareMode}, {}};
+    if (ownership)
+        request.headers[kOwnershipHeader] = encode_ownership({ownership->modify_time_us, ownership->file, {}});
+    const Fields if_new = if_unchanged(std::nullopt);
+    const bool is_copied = co_await try_copy(request, if_new, replica);
+    const PartReader read = std::bind_front(&ReplicaWriter::read_target, this, &replica);
+    const PartWriter relay = std::bind_front(&ReplicaWriter::send_bytes, this, read);
+    if (!is_copied) co_await write_object(request, replica.data.size, if_new, relay);
+}
+
+Task<bool> ReplicaWriter::try_copy(RemoteRequest request, Fields condition, const Replica& from) {
+    const PartWriter copy = std::bind_front(&ReplicaWriter::copy_bytes, this, &from);
+    if (from.data.size <= kReplicaPartBytes) {
+        request.headers[kStampHeader] += Stamp::md5_suffix(from.data.md5);
         request.headers["x-amz-metadata-directive"] = request.headers["x-amz-tagging-directive"] = "REPLACE";
-        co_await copy(request, 0, object.data.size);
-        co_return;
+    }
+    try {
+        co_await write_object(std::move(request), from.data.size, std::move(condition), copy);
+        co_return true;
     } catch (const RemoteRefusal& refusal) {
         // A failed condition means that an object has changed, so the key is compared again.
         const bool is_transient = refusal.code >= s3::kInternalError.http && refusal.code != s3::kNotImplemented.http;
         if (is_transient || refusal.code == s3::kPreconditionFailed.http) throw;
     }
-    co_await upload(std::move(key), std::move(object), replaced);
+    co_return false;
 }
 
 Task<> ReplicaWriter::remove(const Replica& replica) {
     const RemoteRequest removal{"DELETE", replica.key, {}, if_unchanged(replica)};
     co_await write(removal);
+}
+
+Task<> ReplicaWriter::write_object(RemoteRequest request, uint64_t size, Fields condition, PartWriter write_part) {
+    if (size > kReplicaPartBytes) co_return co_await write_in_parts(request, size, condition, write_part);
+    request.headers.merge(condition);
+    co_await write_part(std::move(request), 0, size);
 }
 
 Task<> ReplicaWriter::write_in_parts(RemoteRequest create, uint64_t size, Fields condition, PartWriter write_part) {
@@ -115,17 +146,29 @@ Task<> ReplicaWriter::write_in_parts(RemoteRequest create, uint64_t size, Fields
     s3::Element::parse(completed.body, "CompleteMultipartUploadResult");  // An early 200 may have been cut short.
 }
 
-Task<std::string> ReplicaWriter::send_bytes(const SourceObject* object, RemoteRequest request, uint64_t offset,
-                                            uint64_t length) {
+Task<> ReplicaWriter::read_source(const SourceObject* object, uint64_t offset, uint64_t length, std::string* bytes) {
+    for (s3::BlobReader reader(running_.site.store, source_, object->version, offset, length); !reader.is_done();) {
+        const s3::BlobReader::Piece piece = co_await reader.next();
+        *bytes += piece.bytes.flat().flat_view();
+    }
+}
+
+Task<> ReplicaWriter::read_target(const Replica* replica, uint64_t offset, uint64_t length, std::string* bytes) {
+    while (bytes->size() < length) {
+        const uint64_t wanted = std::min(kTargetReadBytes, length - bytes->size());
+        const std::string piece = co_await running_.target.read(*replica, offset + bytes->size(), wanted);
+        if (piece.size() != wanted) throw std::runtime_error("the target has returned a wrong range of the replica");
+        *bytes += piece;
+    }
+}
+
+Task<std::string> ReplicaWriter::send_bytes(PartReader read, RemoteRequest request, uint64_t offset, uint64_t length) {
     Semaphore::Permit permit;
     if (length > kSmallReplicaBytes) permit = co_await buffers_.acquire(length, Deadline(running_.site.router));
     // Waiting for this memory would queue clients behind a slow target, so the semaphore bounds it instead.
     const MemoryReservation memory(MemoryUse::kTransfers, std::min(length, buffer_bytes()));
     request.body.reserve(length);
-    for (s3::BlobReader reader(running_.site.store, source_, object->version, offset, length); !reader.is_done();) {
-        const s3::BlobReader::Piece piece = co_await reader.next();
-        request.body += piece.bytes.flat().flat_view();
-    }
+    co_await read(offset, length, &request.body);
     SANDSTORE_CHECK(request.body.size() == length, "read ", request.body.size(), " bytes of ", length);
     const ServiceResponse stored = co_await write(std::move(request));
     co_return std::string(value_in(stored.headers, "etag"));

@@ -18,15 +18,22 @@ class ReplicaWriter {
     // data if the target cannot copy.
     Task<> copy_there(std::string key, SourceObject object, const std::optional<Replica>& replaced,
                       const Replica& equal, Fields kept_headers);
+    // Copies the replica to the new key `spare`, through this node if the target cannot copy.
+    Task<> copy_to_spare(const Replica& replica, std::string spare);
     Task<> remove(const Replica& replica);
 
  private:
     // Stores one part, and returns its ETag.
     using PartWriter = std::function<Task<std::string>(RemoteRequest request, uint64_t offset, uint64_t length)>;
+    using PartReader = std::function<Task<>(uint64_t offset, uint64_t length, std::string* bytes)>;
 
     RemoteRequest request_for(const std::string& key, const SourceObject& object) const;
+    Task<bool> try_copy(RemoteRequest request, Fields condition, const Replica& from);  // False: it cannot copy.
+    Task<> write_object(RemoteRequest request, uint64_t size, Fields condition, PartWriter write_part);
     Task<> write_in_parts(RemoteRequest create, uint64_t size, Fields condition, PartWriter write_part);
-    Task<std::string> send_bytes(const SourceObject* object, RemoteRequest request, uint64_t offset, uint64_t length);
+    Task<> read_source(const SourceObject* object, uint64_t offset, uint64_t length, std::string* bytes);
+    Task<> read_target(const Replica* replica, uint64_t offset, uint64_t length, std::string* bytes);
+    Task<std::string> send_bytes(PartReader read, RemoteRequest request, uint64_t offset, uint64_t length);
     Task<std::string> copy_bytes(const Replica* equal, RemoteRequest request, uint64_t offset, uint64_t length);
     Task<ServiceResponse> write(RemoteRequest request);
 

@@ -11,7 +11,6 @@ namespace {
 constexpr uint64_t kRoundRetryUs = 1'000'000;
 constexpr uint64_t kSettlePauseUs = 500'000;
 constexpr uint64_t kCountWhileBehindUs = 5'000'000;
-constexpr int kArrivalRoundsMax = 8;
 constexpr uint64_t kPausePerSweepTime = 4;
 
 bool is_removal(const pb::JournalRecord& record) {
@@ -36,9 +35,11 @@ Replicator::Replicator(const RunningRule& running, bool may_be_rolled_back)
       progress_(running.progress),
       comparer_(running.site, running.rule, running.target),
       deletes_(running, comparer_),
-      copier_(running, comparer_, deletes_),
-      keys_(running, comparer_, copier_),
-      scanner_(running, comparer_, keys_, std::bind_front(&Replicator::note_news, this)),
+      unsent_(running, comparer_,
+              {std::bind_front(&Replicator::has_queued, this), std::bind_front(&RuleScanner::has_listed, &scanner_)}),
+      copier_(running, comparer_, deletes_, unsent_),
+      keys_(running, comparer_, copier_, unsent_),
+      scanner_(running, comparer_, keys_, std::bind_front(&Replicator::note_scan_end, this)),
       reader_(router_, replication_feed(running.site, running.rule),
               {std::bind_front(&Replicator::take, this), std::bind_front(&Replicator::note_lost_source, this)}) {
     if (!progress_.scanned_us && !progress_.scan) {
@@ -86,6 +87,12 @@ void Replicator::describe(pb::FeedStatus* status) {
     progress_.synced_us = now_us - status->lag_us();
 }
 
+// A scan is how the operator asks for exact counts.
+void Replicator::note_scan_end() {
+    deletes_.request_sweep();
+    note_news();
+}
+
 void Replicator::note_news() {
     settle_us_ = 0;
     news_.notify_all();
@@ -112,6 +119,11 @@ Task<bool> Replicator::note_lost_source() {
     co_return false;
 }
 
+bool Replicator::has_queued(const pb::JournalPage& end) const {
+    const auto is_added = [](const Tree& tree) { return tree.evidence.removal == Evidence::Removal::kNone; };
+    return reader_.has_taken(end) && std::ranges::none_of(trees_, is_added);
+}
+
 Task<> Replicator::take(Batch batch) {
     if (batch.is_rewound) keys_.stop();
     if (has_lost_source()) throw std::runtime_error("the source was restored or recovered");
@@ -122,6 +134,7 @@ Task<> Replicator::take(Batch batch) {
     if (batch.has_gap) {
         progress_.found.extra_directories = {kAnyDirectory};
         scanner_.request_full(true);
+        unsent_.note_gap();
     }
     if (batch.has_gap || changes_omitted) co_await running_.job.save();
     co_await keys_.wait_for_room(KeyQueue::kKeysMax);
@@ -195,7 +208,7 @@ Task<> Replicator::list_tree() {
 Task<> Replicator::await_arrival() {
     const ScopeExit notify([this] { news_.notify_all(); });
     const Feed feed = replication_feed(running_.site, running_.rule);
-    for (int round = 0; round < kArrivalRoundsMax && !planted("replicas-change-in-any-order"); ++round) {
+    for (int round = 0; round < kRenameRoundsMax && !planted("replicas-change-in-any-order"); ++round) {
         const bool was_empty = co_await await_acknowledged(router_, feed);
         settle_error_.clear();
         if (!scanner_.behind_since_us() && (was_empty || progress_.deletes.pending == 0)) break;

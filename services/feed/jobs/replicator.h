@@ -31,6 +31,8 @@ class Replicator {
     Task<> take(Batch batch);
     void take_record(const pb::JournalRecord& record, const pb::JournalRecord* other_half, const Batch& batch);
     Task<bool> note_lost_source();
+    bool has_queued(const pb::JournalPage& end) const;
+    void note_scan_end();
     void note_news();
     Task<> repeat(Task<> (Replicator::*round)(), std::string* error);
     Task<> list_tree();
@@ -43,6 +45,7 @@ class Replicator {
     RuleProgress& progress_;
     SiteComparer comparer_;
     PendingDeletes deletes_;
+    UnsentData unsent_;
     ObjectCopier copier_;
     KeyQueue keys_;
     RuleScanner scanner_;

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/rule_scanner.h"
 
 #include "runtime/planted.h"
+#include "runtime/text/utf8.h"
 #include "services/feed/jobs/replication_rule.h"
 
 namespace sandstore::feed {
@@ -56,6 +57,13 @@ bool RuleScanner::has_gap() const {
     return (progress_.scan && progress_.scan->has_gap) || (progress_.next_scan && progress_.next_scan->has_gap);
 }
 
+bool RuleScanner::has_listed(bool only_after_gap) const {
+    const auto counts = [&](const std::optional<RuleScan>& scan) {
+        return scan && (only_after_gap ? scan->has_gap : scan->since_us.has_value());
+    };
+    return !counts(progress_.next_scan) && (is_listed_ || !counts(progress_.scan));
+}
+
 Task<> RuleScanner::keep_scanning() {
     cluster::Router& router = running_.site.router;
     co_await router.sleep(0);  // The owner makes its first requests.
@@ -78,6 +86,7 @@ Task<> RuleScanner::keep_scanning() {
 
 // The stored position advances as the pages before it are done.
 Task<> RuleScanner::scan_all() {
+    is_listed_ = false;
     if (!progress_.scan) {
         RuleScan& begun = progress_.scan.emplace(std::exchange(progress_.next_scan, {}).value_or(RuleScan()));
         begun.started_us = running_.site.router.wall_us();
@@ -96,11 +105,13 @@ Task<> RuleScanner::scan_all() {
             while (!pages.empty() && pages.back().first.expired()) pages.pop_back();
             pages.emplace_back(receipt, scan);
             has_more = co_await scan_page(&scan, receipt);
+            is_listed_ = !has_more;
         } else {
             co_await keys_.wait_for_progress();
         }
         while (!pages.empty() && pages.front().first.expired()) pages.pop_front();
-        progress_.scan = pages.empty() ? scan : pages.front().second;
+        const RuleScan& reached = pages.empty() ? scan : pages.front().second;
+        if (is_utf8(reached.after)) progress_.scan = reached;  // It is stored as JSON.
     }
     progress_.scan.reset();
     if (behind_since_us()) scan.found.extra_directories = {kAnyDirectory};

@@ -20,6 +20,7 @@ class RuleScanner {
     std::optional<uint64_t> behind_since_us() const;
     bool is_busy() const;  // Other than with the daily scan.
     bool has_gap() const;
+    bool has_listed(bool only_after_gap) const;  // All keys that may be missing have been queued.
     const std::string& error() const { return error_; }
 
  private:
@@ -35,6 +36,7 @@ class RuleScanner {
     KeyQueue& keys_;
     const std::function<void()> on_end_;
     std::string error_;
+    bool is_listed_ = false;  // The running scan only waits for its keys.
     ConditionVariable requested_;
     Task<> runner_ = keep_scanning();
 };

@@ -5,6 +5,7 @@
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
+#include "services/feed/jobs/spare_keys.h"
 #include "services/objects/blobs.h"
 #include "services/objects/file_version.h"
 #include "services/policy/request_context.h"
@@ -35,18 +36,18 @@ Task<ListedPage> SiteComparer::list_source(std::string below, std::string after)
     listing.set_limit(journal::kPageRecords);
     listing.set_with_skipped(rule_.is_directory());
     ListedPage page;
-    pb::ObjectsRead found;
-    found.set_next(after.empty() ? "" : behind_home(row_of(rule_.prefix + after)));
-    do {
-        found = co_await site_.store.list(source_, found.next(), listing);
-        page.skipped.insert(page.skipped.end(), found.skipped().begin(), found.skipped().end());
-    } while (found.entries().empty() && !found.next().empty());
+    const std::string from = after.empty() ? "" : behind_home(row_of(rule_.prefix + after));
+    const pb::ObjectsRead found = co_await site_.store.list(source_, from, listing);
+    page.skipped.assign(found.skipped().begin(), found.skipped().end());
+    std::string last = page.skipped.empty() ? "" : page.skipped.back().path();
     for (const pb::ObjectEntry& entry : found.entries()) {
         const std::string key = entry.key().substr(rule_.prefix.size());
         const pb::ObjectVersion& object = entry.object();
-        if (is_replicated(rule_, key)) page.keys[key].source = {object.size(), etag_of(object), object.modified_us()};
-        if (!found.next().empty()) page.last = key;
+        if (is_replicated(rule_, key) && !is_spare_key(key))
+            page.keys[key].source = {object.size(), etag_of(object), object.modified_us()};
+        last = std::max(last, key);
     }
+    if (!found.next().empty()) page.last = last;
     co_return page;
 }
 
@@ -67,6 +68,7 @@ Task<ListedPage> SiteComparer::list_both(std::string after) {
 // --- Objects
 
 Task<std::optional<SourceObject>> SiteComparer::read_source(std::string key) {
+    if (is_spare_key(key)) co_return std::nullopt;
     pb::ReadObjects query;
     query.set_key(key);
     query.mutable_get()->set_with_ownership(true);
@@ -89,6 +91,19 @@ Task<KeyState> SiteComparer::read_both(std::string key) {
     state.replica = co_await target_.head(key);
     state.object = co_await read_source(key);
     co_return state;
+}
+
+Task<bool> SiteComparer::has_moved_and_changed(const Replica& replica, const SourceObject& successor) {
+    const uint64_t inode = replica.stamp.inode;
+    if (!rule_.is_directory() || inode == 0 || inode == successor.version.file().inode()) co_return false;
+    Message request;
+    request->mutable_query()->mutable_stat()->mutable_at()->set_inode(inode);
+    const Message reply = co_await site_.router.ask_group(pb::Group::default_instance(), std::move(request));
+    const pb::StatusCode code = cluster::status_of(reply).code();
+    if (code != pb::STATUS_OK) co_return code != pb::STATUS_ENOENT&& code != pb::STATUS_ESTALE;
+    const pb::Attributes& file = reply->query_result().attributes();
+    co_return file.links() != 0 &&
+        (file.size() != replica.data.size || file.modify_time_us() != replica.data.file_time_us);
 }
 
 Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const Replica& replica,

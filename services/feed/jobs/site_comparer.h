@@ -31,7 +31,7 @@ struct ListedPage {
 
     std::map<std::string, Pair> keys;
     std::vector<pb::ObjectsRead::Skipped> skipped;
-    std::optional<std::string> last;  // Of the range. Nothing: it reaches the end.
+    std::optional<std::string> last;  // Of the range; a skipped name need not be UTF-8. Nothing: it reaches the end.
 };
 
 class SiteComparer {
@@ -44,6 +44,8 @@ class SiteComparer {
 
     Task<std::optional<SourceObject>> read_source(std::string key);
     Task<KeyState> read_both(std::string key);
+    // Whether the replica's file lives on under another name with later writes, as a rotated log does.
+    Task<bool> has_moved_and_changed(const Replica& replica, const SourceObject& successor);
     // These read the data if nothing else decides. The result is unknown if that is more than `read_bytes_max`.
     Task<ObjectDifference> compare(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
     Task<std::optional<bool>> has_same_data(const SourceObject& object, const Replica& replica,

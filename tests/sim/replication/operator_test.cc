@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 
+#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "tests/sim/replication/two_sites.h"
 
@@ -40,12 +41,33 @@ class OperatorRun {
     }
     void await_sync(const std::string& rule) { log("wait ", rule, sites_.await_sync(rule, 20) ? "" : " fails"); }
 
-    // A rename always gives a new name.
+    void rename(const std::string& from, const std::string& to) {
+        log("rename ", from, " ", to);
+        sites_.rename(from, to);
+        if (draw(4) == 0) sites_.pass(draw(3));
+    }
+
+    // Gives the name of a file or a directory to other data: by a swap, a rotation, or a new file.
+    void reuse(const std::string& name, const std::string& key, const std::string& other) {
+        const auto fresh = [&] { return str_cat("r", ++names_, name.ends_with('/') ? "/" : ""); };
+        const std::string aside = name.ends_with('/') ? fresh() : name + fresh();
+        rename(name, aside);
+        if (other != name && draw(3) != 0) {
+            rename(other, name);
+            if (draw(3) != 0) return rename(aside, other);
+        } else {
+            log("put a ", key);
+            sites_.put("a", key);
+        }
+        if (draw(2) == 0) rename(aside, name.ends_with('/') ? fresh() : name + fresh());
+    }
+
     void use(const std::string& site) {
-        const TwoSites::Objects objects = sites_.objects(site);
-        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 21 : 12);
-        const std::string key =
-            kind < 4 ? new_key() : std::next(objects.begin(), static_cast<int>(draw(objects.size())))->first;
+        TwoSites::Objects objects = sites_.objects(site);
+        std::erase_if(objects, [](const auto& one) { return is_spare_key(one.first); });
+        const auto any_key = [&] { return std::next(objects.begin(), static_cast<int>(draw(objects.size())))->first; };
+        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 28 : 12);
+        const std::string key = kind < 4 ? new_key() : any_key();
         const std::string directory = key.substr(0, key.find('/') + 1);
         if (kind < 12) {
             log(kind < 8 ? "put " : "delete ", site, " ", key);
@@ -53,8 +75,11 @@ class OperatorRun {
         } else if (kind < 20) {
             const std::string from = kind < 16 ? key : directory;
             const std::string to = kind < 16 ? str_cat(directory, ++names_) : str_cat("m", ++names_, "/");
-            log("rename ", from, " ", to);
-            sites_.rename(from, to);
+            rename(from, to);
+        } else if (kind < 27) {
+            const std::string other = any_key();
+            if (kind == 20 && other != key) return rename(other, key);
+            kind < 25 ? reuse(key, key, other) : reuse(directory, key, other.substr(0, other.find('/') + 1));
         } else {
             log("empty");
             for (const auto& object : objects) sites_.remove(site, object.first);
@@ -130,6 +155,14 @@ TEST(SimReplication, no_order_of_commands_and_faults_erases_the_second_site) {
     const uint64_t first = setting("SANDSTORE_REPLICATION_FROM", 1);
     for (uint64_t seed = first; seed < first + setting("SANDSTORE_REPLICATION_SEEDS", 6); ++seed)
         EXPECT_EQ(OperatorRun(seed).run(), "") << "seed " << seed;
+}
+
+TEST(SimReplication, the_generator_finds_a_replica_that_is_replaced_too_early) {
+    planted_fault = "no-spares";
+    std::string violation;
+    for (uint64_t seed = 1; seed <= 40 && violation.empty(); ++seed) violation = OperatorRun(seed).run();
+    planted_fault.clear();
+    EXPECT_TRUE(violation.starts_with("content that the source has is lost")) << violation;
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_state.h"
+#include "services/feed/jobs/sweep_schedule.h"
 #include "tests/sim/replication/two_sites.h"
 
 namespace sandstore::feed {
@@ -61,6 +62,75 @@ TEST(SimReplication, a_replacement_waits_for_the_rotated_file) {
         sites.rename("d/2", "d/1");
         sites.put("a", "d/2");
         expect_synced(sites, "d/1 d/2 d/old e/3");
+    });
+}
+
+void swap_names(TwoSites& sites, const std::string& one, const std::string& other) {
+    const std::string between = one.ends_with('/') ? "between/" : "between";
+    sites.command("pause");
+    sites.rename(one, between);
+    sites.rename(other, one);
+    sites.rename(between, other);
+    sites.command("resume");
+}
+
+TEST(SimReplication, swapped_files_and_directories_stay_at_the_target) {
+    expect_story("no-spares", [](TwoSites& sites) {
+        sites.put("a", "e/1");
+        swap_names(sites, "d/1", "d/2");
+        expect_synced(sites, "d/1 d/2 e/1 e/3");
+        swap_names(sites, "d/", "e/");
+        expect_synced(sites, "d/1 d/3 e/1 e/2");
+    });
+}
+
+// With the small journal, the renames fall into a gap.
+TEST(SimReplication, a_file_that_is_renamed_twice_outlasts_the_reuse_of_its_name) {
+    const Story story = [](TwoSites& sites) {
+        sites.link.slow_prefix = "slow";
+        sites.command("pause");
+        sites.rename("d/1", "between");
+        sites.put("a", "d/1");
+        sites.rename("between", "slow");
+        for (int round = 0; round < 20; ++round) sites.put("a", "e/3");
+        sites.command("resume");
+        sites.pass(5);
+        sites.crash_a_node();
+        expect_synced(sites, "d/1 d/2 e/3 slow");
+    };
+    expect_story("no-spares", story);
+    expect_story("no-spares", story, 500);
+}
+
+TEST(SimReplication, a_spare_that_cannot_be_deleted_is_extra_and_is_not_copied_back) {
+    expect_story(nullptr, [](TwoSites& sites) {
+        sites.link = {.may_copy = false, .may_delete = false};
+        sites.command("set", "a", R"({"delete": false})");
+        swap_names(sites, "d/1", "d/2");
+        sites.pass(25);
+        sites.check(sites.await_sync("a", 30) && sites.spares != 0, "the swap does not arrive");
+        expect_count(sites, "extra", sites.spares);
+        sites.link = {};
+        sites.command("pause");
+        sites.command("add", "b");
+        sites.check(sites.await_sync("b", 30), "the way back does not end");
+        expect_keys(sites, "d/1 d/2 e/3", "a");
+        sites.command("remove", "b");
+        sites.command("resume");
+        sites.command("prune");
+        expect_synced(sites, "d/1 d/2 e/3");
+    });
+}
+
+TEST(SimReplication, an_overwrite_takes_two_requests_and_no_spare) {
+    expect_story(nullptr, [](TwoSites& sites) {
+        sites.object_requests = 0;
+        sites.put("a", "d/1");
+        sites.pass(3);
+        sites.check(sites.object_requests == 2, str_cat(sites.object_requests, " requests"));
+        for (int round = 0; round < 60; ++round) sites.put("a", round % 2 == 0 ? "d/1" : "d/2");
+        expect_synced(sites, "d/1 d/2 e/3");
+        sites.check(sites.spares == 0, str_cat(sites.spares, " spares"));
     });
 }
 
@@ -215,6 +285,38 @@ TEST(SimReplication, a_confirmed_delete_frees_a_full_target) {
         sites.command("confirm");
         expect_synced(sites, "d/2 e/3 new");
     });
+}
+
+TEST(SpareKeys, fit_the_limits_of_keys_and_names) {
+    EXPECT_TRUE(spare_key_for("d/log", "1", 1024).starts_with("d/log.sandstore-spare-"));
+    EXPECT_FALSE(is_spare_key("d/log.sandstore-spare-parts-of-a-truck"));
+    const std::string name = std::string(221, 'n') + "\u00e9";
+    EXPECT_EQ(spare_key_for("d/" + name, "1", 1024).size(), 2U + 254);
+    EXPECT_EQ(spare_key_for(name, "1", 100).size(), 100U);
+    EXPECT_TRUE(is_spare_key(spare_key_for(name, "1", 100)));
+    EXPECT_NE(spare_key_for(name + "a", "1", 100), spare_key_for(name + "b", "1", 100));
+}
+
+// For an hour, one delete is added and one falls due in each second.
+TEST(SweepSchedule, the_rows_read_follow_the_changes) {
+    constexpr uint64_t kRows = 3600, kSecondUs = 1'000'000;
+    SweepSchedule schedule(kRows * kSecondUs);
+    uint64_t sweeps = 0;
+    for (uint64_t now_us = 0; now_us < kRows * kSecondUs; now_us += kSecondUs) {
+        schedule.note_change();
+        if (schedule.next_us(kRows, true, now_us) > now_us) continue;
+        ++sweeps;
+        schedule.begin();
+        for (uint64_t row = 1; row <= kRows; ++row) schedule.note_due(now_us + row * kSecondUs);
+        schedule.end(now_us);
+    }
+    EXPECT_EQ(sweeps, 20U);
+    schedule.begin();
+    EXPECT_EQ(schedule.next_us(kRows, true, 0), 0U) << "a failed sweep is repeated";
+    for (uint64_t row = 0; row < kRows; ++row) schedule.note_unordered(5);
+    schedule.end(10);
+    EXPECT_GT(schedule.next_us(kRows, true, 5), 10U);
+    EXPECT_EQ(schedule.next_us(kRows, true, 6), 0U);
 }
 
 TEST(ReplicationState, unknown_members_stay_and_missing_ones_have_defaults) {

@@ -148,6 +148,7 @@ void TwoSites::put(const std::string& site, const std::string& key) {
     const Mutex::Lock held = lock();
     if (sites_[site].contains(key)) discarded_.insert(sites_[site][key].content);
     worlds_.finish(store(site, key, Object{str_cat(++contents_, std::string(dice.below(3), ' ')), {}}));
+    placed_[{key, sites_[site][key].content}].push_back(contents_);
 }
 
 void TwoSites::note_removal(const std::string& site, const std::string& key) {
@@ -178,6 +179,7 @@ void TwoSites::rename(const std::string& from, const std::string& to) {
         const std::string next = to + key.substr(from.size());
         if (sites_["a"].contains(next)) discarded_.insert(sites_["a"][next].content);
         note_removal("a", key);
+        placed_[{next, object.content}].push_back(++contents_);
         if (options_.of_directory) {
             sites_["a"][next] = object;
             sites_["a"].erase(key);
@@ -261,7 +263,8 @@ bool TwoSites::await_sync(const std::string& rule, uint64_t seconds) {
         if (!status["in_sync"].asBool()) continue;
         const Objects& target = sites_[other_site(rule)];
         for (const auto& [key, object] : sites_[rule])
-            check(target.contains(key) && target.at(key).content == object.content, "in sync without " + key);
+            check(is_spare_key(key) || (target.contains(key) && target.at(key).content == object.content),
+                  "in sync without " + key);
         return true;
     }
     return false;
@@ -274,13 +277,17 @@ void TwoSites::check_change(const std::string& site, const std::string& key, con
     const std::string content = sites_[site][key].content;
     if (next && next->content == content) return;
     const auto count_at = [&](const std::string& name) {
-        return std::ranges::count_if(sites_[name], [&](const auto& one) { return one.second.content == content; });
+        return std::ranges::count_if(sites_[name], [&](const auto& one) {
+            return one.second.content == content && (name == site || !is_spare_key(one.first));
+        });
     };
     const bool is_lost = count_at(site) == 1 && !discarded_.contains(content);
     check(!is_lost || count_at(other_site(site)) == 0, "content that the source has is lost with " + key);
+    if (is_spare_key(key)) return;
     if (next) {
         const uint64_t number = std::stoul(content);
-        return check(std::stoul(next->content) > number || number <= overwritable_,
+        const bool was_moved_over_it = placed_.at({key, next->content}).back() > placed_.at({key, content}).front();
+        return check(std::stoul(next->content) > number || was_moved_over_it || number <= overwritable_,
                      "a newer object is overwritten: " + key);
     }
     if (site == "b" && pruned_.contains(key)) return static_cast<void>(discarded_.insert(content));
@@ -294,7 +301,8 @@ void TwoSites::check_change(const std::string& site, const std::string& key, con
 Task<ServiceResponse> TwoSites::send(OutsideCall call) {
     call.sign(&call);
     const auto is_below = [&](const std::string& prefix) {
-        return !prefix.empty() && call.request.url.substr(kModelUrl.size() + 2).starts_with(prefix);
+        return !prefix.empty() && !is_spare_key(call.request.url) &&
+               call.request.url.substr(kModelUrl.size() + 2).starts_with(prefix);
     };
     const auto has_fault = [this] { return dice.below(300) < link.fault_percent; };
     uint64_t delay_us = 1000 + dice.below(20'000);
@@ -336,6 +344,9 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
         query[name] = s3::url_decode(value);
     }
     if (key.empty()) co_return co_await list(site, query, headers);
+    ++object_requests;
+    if (call.request.method == "DELETE" && !link.may_delete) co_return ServiceResponse{.code = 403};
+    if (headers.contains("x-amz-copy-source") && !link.may_copy) co_return ServiceResponse{.code = 501};
     Objects& objects = sites_[site];
     const bool exists = objects.contains(key);
     if (!exists && (call.request.method != "PUT" || headers.contains("if-match")))
@@ -349,9 +360,11 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
         co_return response;
     }
     if (exists && headers["if-match"] != quoted_etag(objects[key])) co_return ServiceResponse{.code = 412};
+    if (call.request.method == "GET") co_return ServiceResponse{.code = 206, .body = objects[key].content};
     std::optional<Object> next;
     if (call.request.method == "PUT") {
         if (!exists && objects.size() >= link.objects_max) co_return ServiceResponse{.code = 507};
+        if (is_spare_key(key)) ++spares;
         next = Object{call.body, call.request.headers};
         std::erase_if(next->headers, [](const auto& header) { return !is_stored_header(header.first); });
         if (const std::string from = s3::url_decode(headers["x-amz-copy-source"]); !from.empty()) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "services/feed/jobs/service.h"
+#include "services/feed/jobs/spare_keys.h"
 #include "services/s3/protocol/signature.h"
 #include "tests/sim/search/sim_gateways.h"
 
@@ -24,6 +25,8 @@ class TwoSites {
         std::string slow_prefix = {};  // Writes of these keys take a minute.
         std::string refused_prefix = {};
         size_t objects_max = SIZE_MAX;  // Then the target is full.
+        bool may_copy = true;
+        bool may_delete = true;
     };
     struct Object {
         std::string content;
@@ -57,6 +60,8 @@ class TwoSites {
     RandomStream dice;
     Link link;
     uint64_t uploads = 0;
+    uint64_t spares = 0;  // That were ever written.
+    uint64_t object_requests = 0;
     std::string violation;  // The first.
 
  private:
@@ -89,6 +94,8 @@ class TwoSites {
     std::map<std::string, Objects> sites_;
     Mutex writing_;
     uint64_t contents_ = 0;
+    // When users have put a content under a key, by the count of contents.
+    std::map<std::pair<std::string, std::string>, std::vector<uint64_t>> placed_;
     std::set<std::string> discarded_;             // Contents that a user has deleted or replaced.
     std::map<std::string, uint64_t> removed_us_;  // Keys that site a has removed while its rule was deleting.
     std::set<std::string> pruned_;                // Keys of site b that the operator has given up.
