@@ -106,7 +106,13 @@ void manage_webhooks(Endpoint& endpoint, const Arguments& given) {
         request["url"] = given[2];
         request["secret"] = FLAGS_webhook_token;
     }
-    call_feeds(endpoint, request);
+    if (const Json::Value discarded = call_feeds(endpoint, request)["discarded"]; !discarded.isNull()) {
+        std::fprintf(
+            stderr,
+            "sandstore: warning: discarded %s refused events, which is a gap. %s the receiver list its buckets\n",
+            discarded.asString().c_str(),
+            action == "clear" ? "Run `clear` again to end the warning, and have" : "Have");
+    }
     if (action == "set") std::printf("arn:minio:sqs::%s:webhook\n", given[1].c_str());
 }
 
@@ -232,7 +238,7 @@ int webhook_command(int argc, char** argv) {
     const CommandSpec spec{.name = "s3 webhook",
                            .summary =
                                "Define the webhooks that buckets may send events to. `clear` discards refused events, "
-                               "and the warning of lost ones.",
+                               "or if there are none, the warning of lost ones.",
                            .usage = "sandstore s3 webhook set NAME URL | ls | clear NAME | rm NAME [flags]",
                            .groups = {{"Options", {"webhook_token", "target_ca", "json=feed_json"}}},
                            .positionals_min = 1,

@@ -141,6 +141,22 @@ class OnOneNode(S3Test):
         self.site.do("webhook", "clear", "app")
         wait_until("the warning ends", lambda: "feed_gap" not in problems_of(self.node))
 
+    def test_discarded_events_are_a_gap(self):
+        self.start()
+        self.site.s3.put("main")
+        self.site.do("events", "s3://main", "app")
+        self.hook.status = lambda _: 500
+        self.site.s3.put("main/bad")
+        self.site.await_feed("app", "webhook", set_aside=1, backlog=0)
+        self.assertIn("discarded 1 refused", self.site.attempt("webhook", "clear", "app").stderr)
+        self.site.await_feed("app", "webhook", set_aside=0, state="following")
+        wait_until("health shows the gap", lambda: "feed_gap" in problems_of(self.node))
+        self.site.do("webhook", "clear", "app")
+        self.site.s3.put("main/bad")
+        self.site.await_feed("app", "webhook", set_aside=1, backlog=0)
+        self.site.do("events", "s3://main", "app", "--delete")
+        self.assertIn("discarded 1 refused", self.site.attempt("webhook", "rm", "app").stderr)
+
     def test_keys_end_right_when_a_renamed_directory_changes_before_its_events_are_sent(self):
         self.start()
         fs = self.nodes.fs

@@ -69,8 +69,10 @@ class Administration {
         if (action == "diff") co_return co_await rule_differences(site_, name_, stored_, request_["after"].asString());
         const std::function<Task<>()> saver = std::bind_front(&Administration::save, this);
         if (!is_webhook) co_return co_await change_rule(site_, request_, all_, &stored_, saver);
-        co_await change_webhook(site_, request_, &stored_, saver);
-        co_return Json::Value(Json::objectValue);
+        const uint64_t discarded = co_await change_webhook(site_, request_, &stored_, saver);
+        Json::Value response(Json::objectValue);
+        if (discarded != 0) response["discarded"] = discarded;
+        co_return response;
     }
 
  private:

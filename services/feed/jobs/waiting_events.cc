@@ -35,9 +35,7 @@ class EventFlush {
             co_await site_.router.sleep(kFlushPollUs);
         }
         *is_complete = false;
-        pb::ChangeRows request;
-        cluster::add_put(&request, gap_rows_of(target_) + bucket_->settings.name(), "{}");
-        co_await site_.rows.change(std::move(request));
+        co_await store_gap(site_, target_, bucket_->settings.name());
     }
 
  private:
@@ -98,6 +96,12 @@ class EventFlush {
 
 std::string gap_rows_of(const std::string& target) {
     return str_cat("gap/", target, "/");
+}
+
+Task<> store_gap(Site& site, std::string target, std::string bucket) {
+    pb::ChangeRows request;
+    cluster::add_put(&request, gap_rows_of(target) + bucket, "{}");
+    co_await site.rows.change(std::move(request));
 }
 
 Task<bool> flush_events(Site& site, s3::BucketPointer bucket, NotificationRules before, NotificationRules after) {

@@ -9,6 +9,8 @@ namespace sandstore::feed {
 // gap/NAME/BUCKET: a gap that the job of the webhook NAME has yet to count. The values are empty objects.
 std::string gap_rows_of(const std::string& target);
 
+Task<> store_gap(Site& site, std::string target, std::string bucket);
+
 // Waits for the events of the changes so far that `before` selects and `after` does not. Returns false if some were
 // neither delivered nor set aside within 10 s, and has then stored a gap. Throws cluster::Error if it cannot.
 Task<bool> flush_events(Site& site, s3::BucketPointer bucket, NotificationRules before, NotificationRules after);

@@ -25,6 +25,22 @@ Task<> demand_unused(Site& site, std::string target) {
     }
 }
 
+// The gap is stored first, so that no failure hides the loss. The log outlasts a webhook that is removed.
+Task<> discard_events(Site& site, std::string target, const Documents& events) {
+    std::set<std::string> buckets;
+    for (const auto& [number, event] : events) {
+        const std::string key = event.json["Key"].asString();
+        buckets.insert(key.substr(0, key.find('/')));
+    }
+    for (const std::string& bucket : buckets) {
+        co_await store_gap(site, target, bucket);
+        site.router.world().dispatcher.logger().write(LogLevel::kWarning, site.router.wall_us(), "s3",
+                                                      "Discarding events that a webhook has refused",
+                                                      {{"webhook", target}, {"bucket", bucket}});
+    }
+    if (!events.empty()) co_await site.remove_all(str_cat(kAsideRows, target, "/"));
+}
+
 }  // namespace
 
 WebhookTarget WebhookTarget::parse(const Json::Value& stored) {
@@ -42,9 +58,12 @@ void WebhookTarget::write_to(Json::Value* stored) const {
     (*stored)["from_environment"] = is_from_environment;
 }
 
-Task<> change_webhook(Site& site, Json::Value request, Document* stored, std::function<Task<>()> save) {
+Task<uint64_t> change_webhook(Site& site, Json::Value request, Document* stored, std::function<Task<>()> save) {
     const std::string action = request["action"].asString(), name = request["name"].asString();
-    if (action != "set" || stored->version == 0)
+    Documents aside;
+    if (action != "set") aside = co_await site.list(str_cat(kAsideRows, name, "/"));
+    // A new generation has no gaps, so only a `clear` that discards nothing ends the warning.
+    if (action == "set" ? stored->version == 0 : aside.empty())
         stored->json["generation"] = to_hex(site.router.world().random(kWebhookGenerationBytes));
     if (action == "set") {
         WebhookTarget target = WebhookTarget::parse(request);
@@ -54,18 +73,20 @@ Task<> change_webhook(Site& site, Json::Value request, Document* stored, std::fu
         target.cluster = site.cluster();
         target.write_to(&stored->json);
         site.set_secret(request["secret"].asString(), &stored->json);
-        if (target.is_from_environment)
-            co_return co_await site.put(str_cat(kDefinitionRows, kWebhook, "/", name), *stored);
-        co_return co_await save();
+        const Task<> saving =
+            target.is_from_environment ? site.put(str_cat(kDefinitionRows, kWebhook, "/", name), *stored) : save();
+        co_await saving;
+        co_return 0;
     }
     SANDSTORE_CHECK(action == "clear" || action == "remove", "the action ", action, " must not discard events");
     if (action == "remove") {
         co_await demand_unused(site, name);
-        co_await site.remove_all(gap_rows_of(name));
         stored->json = Json::Value();
     }
-    co_await site.remove_all(str_cat(kAsideRows, name, "/"));
+    co_await discard_events(site, name, aside);
     co_await save();
+    if (action == "remove") co_await site.remove_all(gap_rows_of(name));
+    co_return aside.size();
 }
 
 }  // namespace sandstore::feed

@@ -17,7 +17,8 @@ struct WebhookTarget {
 };
 
 // Carries out a validated request to `set`, `clear` or `remove` the target whose row is `stored`. `save` writes that
-// row, and returns when no job follows the earlier definition any more. Throws cluster::Error.
-Task<> change_webhook(Site& site, Json::Value request, Document* stored, std::function<Task<>()> save);
+// row, and returns when no job follows the earlier definition any more. Returns the number of set-aside events that it
+// has discarded. Throws cluster::Error.
+Task<uint64_t> change_webhook(Site& site, Json::Value request, Document* stored, std::function<Task<>()> save);
 
 }  // namespace sandstore::feed

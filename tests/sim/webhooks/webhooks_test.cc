@@ -180,14 +180,16 @@ class WebhookRun {
         create_bucket();
     }
 
-    // The operator gives up events: with `clear` those that are set aside or in a gap, and with `remove` all.
+    // The operator gives up events: with `clear` those in a gap, and with `remove` all.
     void discard() {
         const bool removes = dice_.below(3) == 0;
         if (removes) configure(kFilters[1]);
         administer(removes ? "remove" : "clear");
+        // One `clear` reports the refused events as a gap, and only the next one gives them up.
+        const bool ends_warning = std::exchange(has_discarded_, has(kFlakiness));
         std::erase_if(owed_, [&](const auto& change) {
             return removes || may_have_gap() ||
-                   (has(kFlakiness) && ReceiverModel::is_refusable(written_key(change.second)));
+                   (ends_warning && ReceiverModel::is_refusable(written_key(change.second)));
         });
         if (!removes) return;
         administer("set");
@@ -297,7 +299,7 @@ class WebhookRun {
         // A status is up to two seconds old, or as old as the lease of a failed node.
         cluster_.runtime().run_for((has(kNodeFault) ? 10 : 2) * kSimSecondUs);
         if (await_status()["gaps"].asUInt64() != 0) {
-            if (!may_have_gap()) throw std::runtime_error("a gap is reported without a reason");
+            if (!may_have_gap() && !has_discarded_) throw std::runtime_error("a gap is reported without a reason");
             ++rounds_with_gaps;
             administer("clear");
         } else if (const std::string loss = first_loss(); !loss.empty()) {
@@ -306,6 +308,7 @@ class WebhookRun {
             delivered += owed_.size();
         }
         owed_.clear();
+        has_discarded_ = false;
     }
 
     RandomStream dice_;
@@ -313,6 +316,7 @@ class WebhookRun {
     SimGateways worlds_;
     ReceiverModel receiver_;
     const bool of_directory_;
+    bool has_discarded_ = false;  // In this round, while events may have been set aside.
     std::map<std::string, Gateway> gateways_;
     std::string home_ = "node-1";
     std::string victim_;
