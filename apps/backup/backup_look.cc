@@ -207,11 +207,15 @@ int backup_delete(int argc, char** argv) {
                                "sandstore backup delete DIR BACKUP...", 10'000, {});
     spec.positionals_min = 2;
     spec.positionals_name = "DIR BACKUP...";
+    spec.groups.push_back(with_security({"Cluster", {"servers", "timeout"}}));
+    spec.notes =
+        "The cluster is contacted only if its last good backup may be deleted, to correct `sandstore status`.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kWrite);
     std::vector<std::string> ids;
     if (directory == nullptr || !chosen_backups(*directory, parsed, &ids)) return 1;
+    withdraw_deleted_backups(*directory, ids);
     return remove_backups(*directory, ids);
 }
 

@@ -54,7 +54,7 @@ std::vector<std::string> backups_of_cluster(const BackupDirectory& directory, Cl
 
 // Returns the age of the backup that takes the place of a lost one, or nothing if the cluster's record stands.
 std::optional<uint64_t> corrected_backup_age(const BackupDirectory& directory, const std::vector<std::string>& ids,
-                                             uint64_t recorded_s) {
+                                             const std::vector<std::string>& deleted, uint64_t recorded_s) {
     const std::string earliest_id =
         directory.new_backup_id((recorded_s - std::min(recorded_s, kLeaderClockAheadMaxS)) * 1'000'000);
     std::optional<uint64_t> age_us;
@@ -62,7 +62,7 @@ std::optional<uint64_t> corrected_backup_age(const BackupDirectory& directory, c
         if (!age_us && id < earliest_id) break;  // The recorded backup went to another destination.
         const BackupCondition condition = condition_of(directory, id);
         if (condition == BackupCondition::kOmitsData) continue;
-        if (condition != BackupCondition::kGood) {
+        if (condition != BackupCondition::kGood || std::ranges::count(deleted, id) != 0) {
             age_us = kAgeOfNoBackupUs;
             continue;
         }
@@ -76,14 +76,15 @@ std::optional<uint64_t> corrected_backup_age(const BackupDirectory& directory, c
     return age_us;
 }
 
-ClientStatus correct_last_backup(const BackupDirectory& directory, Client& client) {
+ClientStatus correct_last_backup(const BackupDirectory& directory, const std::vector<std::string>& deleted) {
+    Client client(client_options_from_flags());
     const Result<pb::ClusterStatus> cluster = client.cluster_status();
     if (!cluster.ok()) return cluster.status();
     std::optional<uint64_t> age_us;
     try {
         const std::vector<std::string> ids = backups_of_cluster(directory, client, cluster->cluster_id());
         if (ids.empty()) return ClientStatus(pb::STATUS_EINVAL, "another cluster made these backups");
-        age_us = corrected_backup_age(directory, ids, last_backup_s(*cluster));
+        age_us = corrected_backup_age(directory, ids, deleted, last_backup_s(*cluster));
     } catch (const std::runtime_error& outage) {
         // The losses are certain, and no backup can be shown to be free of them.
         if (cluster->cluster_id() != directory.cluster_id()) return ClientStatus(pb::STATUS_EIO, outage.what());
@@ -120,10 +121,25 @@ void announce_good_backup(Client& client, uint64_t age_us) {
 }
 
 void withdraw_lost_backups(const BackupDirectory& directory) {
-    Client client(client_options_from_flags());
-    if (const ClientStatus status = correct_last_backup(directory, client); !status.ok()) {
+    if (const ClientStatus status = correct_last_backup(directory, {}); !status.ok()) {
         backup_says(str_cat("warning: cannot report the losses to the cluster: ", status.text(),
                             ". Its status may call a damaged backup good; verify again with its --servers and keys"));
+    }
+}
+
+void withdraw_deleted_backups(const BackupDirectory& directory, const std::vector<std::string>& deleted) {
+    const auto loses_its_newest = [&](const auto& lineage) {
+        if (std::ranges::find_first_of(lineage.ids, deleted) == lineage.ids.end()) return false;
+        for (auto id = lineage.ids.rbegin(); std::ranges::count(deleted, *id) == 0; ++id) {
+            if (!directory.is_from_the_future(*id) && condition_of(directory, *id) == BackupCondition::kGood)
+                return false;
+        }
+        return true;
+    };
+    if (std::ranges::none_of(BackupLineages(directory).all(), loses_its_newest)) return;
+    if (const ClientStatus status = correct_last_backup(directory, deleted); !status.ok()) {
+        backup_says(str_cat("warning: cannot report the deletion to the cluster: ", status.text(),
+                            ". Its status may call a deleted backup good until the next `backup create`"));
     }
 }
 

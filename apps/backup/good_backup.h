@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "apps/backup/backup_directory.h"
 #include "client/client.h"
@@ -20,6 +21,8 @@ void announce_good_backup(Client& client, uint64_t age_us);
 // Call it after losses were found. If they affect the last good backup of the cluster that the flags name, the cluster
 // gets the newest one that is still good, or none. Prints the result; a cluster that is down is only a warning.
 void withdraw_lost_backups(const BackupDirectory& directory);
+// The same for backups that are about to be deleted. It needs no cluster if a later good backup stays for each.
+void withdraw_deleted_backups(const BackupDirectory& directory, const std::vector<std::string>& deleted);
 
 // Whether `verify` has told the cluster of losses of which the directory has no note, as after a read-only run.
 bool has_unrecorded_losses(const pb::ClusterStatus& cluster, const BackupDirectory& directory);

@@ -235,6 +235,20 @@ class Damage(harness.ClusterTest):
             return len(times) == 1 and is_wanted(min(times)) and min(times)
         return harness.wait_until("all nodes show the backup", agreed)
 
+    def test_a_deleted_backup_is_not_called_good(self):
+        for _ in range(2):
+            self.backup("create")
+        made = time.time()
+        harness.wait_until("the backups differ in their times", lambda: time.time() > made + 3)
+        self.backup("create")
+        last = self.await_last_backup(lambda at: at > made + 1)
+        first, second, third = sorted(path.stem for path in self.vault.glob("backups/*.manifest"))
+        self.assertNotIn("now shows", self.backup("delete", first))
+        self.backup("delete", third)
+        self.await_last_backup(lambda at: 1 < at < last)
+        self.backup("delete", second)
+        self.await_last_backup(lambda at: at == 1)
+
     def test_no_node_calls_a_backup_good_that_has_lost_data(self):
         other, self.store = self.store, self.cluster().start()
         self.store.await_ready()
