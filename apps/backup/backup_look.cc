@@ -28,6 +28,7 @@ DEFINE_uint64(keep_monthly, 0, "also keep the last backup of this many months th
 DEFINE_bool(prune_dry_run, false, "only print the backups that would be deleted");
 DEFINE_bool(keep_unfinished, false,
             "keep the data of an interrupted backup for its next run, unless a backup has expired or DIR is full");
+DEFINE_bool(prune_best_effort, false, "exit with status 0 even if pruning fails, as in a step before `backup create`");
 DEFINE_uint32(read_percent, 100, "share of the data to read; each run continues where the last one ended");
 
 namespace sandstore {
@@ -120,6 +121,28 @@ bool chosen_backups(const BackupDirectory& directory, const ParsedCommandLine& p
         ids->push_back(id);
     }
     return true;
+}
+
+int prune_directory(const ParsedCommandLine& parsed) {
+    const std::unique_ptr<BackupDirectory> directory =
+        open_directory(parsed, FLAGS_prune_dry_run ? BackupDirectory::Use::kRead : BackupDirectory::Use::kWrite);
+    if (directory == nullptr) return 1;
+    const bool is_by_periods =
+        (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
+    const BackupRetention retention{is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly,
+                                    FLAGS_keep_monthly};
+    const BackupLineages lineages(*directory);
+    const std::vector<std::string> ids = backups_to_prune(*directory, lineages, retention);
+    report_lineages(lineages, "the rules apply to each, and `backup delete` removes what you no longer need");
+    if (FLAGS_prune_dry_run) {
+        for (const std::string& id : ids) std::puts(id.c_str());
+        return 0;
+    }
+    if (FLAGS_keep_unfinished && ids.empty() && directory->was_unfinished() && has_free_space(*directory)) {
+        backup_says("keeping the data of the unfinished backup");
+        return 0;
+    }
+    return remove_backups(*directory, ids);
 }
 
 }  // namespace
@@ -220,32 +243,21 @@ int backup_delete(int argc, char** argv) {
 }
 
 int backup_prune(int argc, char** argv) {
-    CommandSpec spec = spec_of(
-        "backup prune", "Delete the backups that no rule keeps, and the chunks that no other backup uses.",
-        "sandstore backup prune DIR [--keep=N] [--keep-daily=N] [--keep-weekly=N] [--keep-monthly=N]", 1,
-        {"keep=keep_backups", "keep_daily", "keep_weekly", "keep_monthly", "keep_unfinished", "dry_run=prune_dry_run"});
+    CommandSpec spec =
+        spec_of("backup prune", "Delete the backups that no rule keeps, and the chunks that no other backup uses.",
+                "sandstore backup prune DIR [--keep=N] [--keep-daily=N] [--keep-weekly=N] [--keep-monthly=N]", 1,
+                {"keep=keep_backups", "keep_daily", "keep_weekly", "keep_monthly", "keep_unfinished",
+                 "best_effort=prune_best_effort", "dry_run=prune_dry_run"});
     spec.command_line_only = {"dry_run"};
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    const std::unique_ptr<BackupDirectory> directory =
-        open_directory(parsed, FLAGS_prune_dry_run ? BackupDirectory::Use::kRead : BackupDirectory::Use::kWrite);
-    if (directory == nullptr) return 1;
-    const bool is_by_periods =
-        (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
-    const BackupRetention retention{is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly,
-                                    FLAGS_keep_monthly};
-    const BackupLineages lineages(*directory);
-    const std::vector<std::string> ids = backups_to_prune(*directory, lineages, retention);
-    report_lineages(lineages, "the rules apply to each, and `backup delete` removes what you no longer need");
-    if (FLAGS_prune_dry_run) {
-        for (const std::string& id : ids) std::puts(id.c_str());
-        return 0;
+    if (!FLAGS_prune_best_effort) return prune_directory(parsed);
+    try {
+        prune_directory(parsed);
+    } catch (const std::runtime_error& error) {
+        backup_says(error.what());
     }
-    if (FLAGS_keep_unfinished && ids.empty() && directory->was_unfinished() && has_free_space(*directory)) {
-        backup_says("keeping the data of the unfinished backup");
-        return 0;
-    }
-    return remove_backups(*directory, ids);
+    return 0;
 }
 
 }  // namespace sandstore

@@ -249,6 +249,10 @@ class Damage(harness.ClusterTest):
         self.backup("delete", second)
         self.await_last_backup(lambda at: at == 1)
 
+    def test_pruning_before_the_first_backup_need_not_fail(self):
+        self.backup("prune", status=1)
+        self.assertIn("not a backup directory", self.backup("prune", "--keep-unfinished", "--best-effort"))
+
     def test_no_node_calls_a_backup_good_that_has_lost_data(self):
         other, self.store = self.store, self.cluster().start()
         self.store.await_ready()

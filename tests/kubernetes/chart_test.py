@@ -97,6 +97,11 @@ class Chart(Rendering):
             if key.startswith(("Secret/", "PersistentVolumeClaim/")):
                 self.assertIn("helm.sh/resource-policy: keep", text, key)
 
+    def test_a_backup_run_prunes_first_is_strict_and_has_a_time_limit(self):
+        self.assertRegex(self.render("backup.enabled=true")["CronJob/sandstore-backup"],
+                         r"(?s)activeDeadlineSeconds: 43200\n.*backoffLimit: 3.*- prune\n.*--keep-unfinished\s+"
+                         r"- --best-effort.*- create\n.*--strict.*- prune\n")
+
     def test_backups_to_s3_need_no_claim(self):
         bucket = "{0}.s3.bucket=vault,{0}.s3.endpoint=https://s3.example.com,{0}.s3.existingSecret=keys,"
         objects = self.render(bucket.format("backup") + bucket.format("restore") +

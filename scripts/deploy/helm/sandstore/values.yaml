@@ -194,6 +194,7 @@ backup:
   keepWeekly: 0  # weeks
   keepMonthly: 0  # and months.
   readPercent: 0  # The share of the stored data to verify after each backup.
+  timeoutHours: 12  # For a run with its three retries.
   # A bucket at another service, instead of a claim.
   s3: {}
   #   bucket: vault

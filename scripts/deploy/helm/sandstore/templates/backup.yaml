@@ -12,14 +12,18 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      {{- $create := dict "name" "create" "args" (list "backup" "create" $directory) }}
+      # A run that hangs would block all later ones. The next run resumes it.
+      activeDeadlineSeconds: {{ mul 3600 (.Values.backup.timeoutHours | default 12) }}
+      {{- $create := dict "name" "create" "args" (list "backup" "create" $directory "--strict") }}
       {{- $prune := list "backup" "prune" $directory (printf "--keep=%d" (int .Values.backup.keep)) }}
       {{- range $period := list "Daily" "Weekly" "Monthly" }}
       {{- with get $.Values.backup (print "keep" $period) }}
       {{- $prune = append $prune (printf "--keep-%s=%d" (lower $period) (int .)) }}
       {{- end }}
       {{- end }}
-      {{- $steps := list $create (dict "name" "prune" "args" $prune) }}
+      {{- /* A failed step ends the run, so a full destination must be pruned first. */}}
+      {{- $first := dict "name" "prune-first" "args" (concat $prune (list "--keep-unfinished" "--best-effort")) }}
+      {{- $steps := list $first $create (dict "name" "prune" "args" $prune) }}
       {{- with .Values.backup.readPercent }}
       {{- $verify := list "backup" "verify" $directory (printf "--read-percent=%d" (int .)) }}
       {{- $steps = append $steps (dict "name" "verify" "args" $verify) }}
