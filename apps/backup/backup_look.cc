@@ -123,6 +123,16 @@ bool chosen_backups(const BackupDirectory& directory, const ParsedCommandLine& p
     return true;
 }
 
+// Without any backup, such data has lost its manifests.
+bool has_finished_data(const BackupDirectory& directory) {
+    bool has_data = !directory.chunks().index().packs().empty();
+    directory.chunks().own_files().for_each([&has_data](const std::string&, uint64_t) {
+        has_data = true;
+        return false;
+    });
+    return has_data && !directory.was_unfinished();
+}
+
 int prune_directory(const ParsedCommandLine& parsed) {
     const std::unique_ptr<BackupDirectory> directory =
         open_directory(parsed, FLAGS_prune_dry_run ? BackupDirectory::Use::kRead : BackupDirectory::Use::kWrite);
@@ -197,6 +207,7 @@ int backup_verify(int argc, char** argv) {
     const std::unique_ptr<BackupDirectory> directory = open_directory(parsed, BackupDirectory::Use::kRead);
     std::vector<std::string> ids;
     if (directory == nullptr || !chosen_backups(*directory, parsed, &ids)) return 1;
+    if (ids.empty() && has_finished_data(*directory)) withdraw_lost_backups(*directory);
     if (ids.empty()) return backup_failed(str_cat(directory->path(), ": contains no complete backup"));
     catch_interrupts();
     const VerifiedShare share = VerifiedShare::next_in(directory->chunks().storage(), FLAGS_read_percent);

@@ -83,8 +83,10 @@ ClientStatus correct_last_backup(const BackupDirectory& directory, const std::ve
     std::optional<uint64_t> age_us;
     try {
         const std::vector<std::string> ids = backups_of_cluster(directory, client, cluster->cluster_id());
-        if (ids.empty()) return ClientStatus(pb::STATUS_EINVAL, "another cluster made these backups");
-        age_us = corrected_backup_age(directory, ids, deleted, last_backup_s(*cluster));
+        const bool has_lost_all = directory.backup_ids().empty() && cluster->cluster_id() == directory.cluster_id();
+        if (ids.empty() && !has_lost_all) return ClientStatus(pb::STATUS_EINVAL, "another cluster made these backups");
+        age_us =
+            has_lost_all ? kAgeOfNoBackupUs : corrected_backup_age(directory, ids, deleted, last_backup_s(*cluster));
     } catch (const std::runtime_error& outage) {
         // The losses are certain, and no backup can be shown to be free of them.
         if (cluster->cluster_id() != directory.cluster_id()) return ClientStatus(pb::STATUS_EIO, outage.what());

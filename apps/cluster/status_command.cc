@@ -244,7 +244,9 @@ void print_feed_lags(const pb::ClusterStatus& status) {
 
 void print_last_backup(const pb::ClusterStatus& status) {
     if (last_backup_s(status) == kNoGoodBackupS) {
-        std::puts("\nlast good backup: none, because `backup verify` found losses; run `sandstore backup create`");
+        std::puts(
+            "\nlast good backup: none, because `backup verify` found losses or it was deleted; run `sandstore backup "
+            "create`");
         return;
     }
     const uint64_t at_us = last_backup_s(status) * 1'000'000;

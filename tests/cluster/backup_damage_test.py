@@ -301,6 +301,7 @@ class Damage(harness.ClusterTest):
         self.backup("create")
         shutil.rmtree(self.vault / "backups")
         self.assertIn("contains no complete backup", self.backup("verify", status=1))
+        self.await_last_backup(lambda at: at == 1)
 
     def test_a_directory_with_the_longest_name_is_restored(self):
         self.backup("create")
