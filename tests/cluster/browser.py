@@ -1,4 +1,6 @@
-"""A headless Chromium, driven over the WebDriver protocol (HTTP and JSON) with nothing but the standard library."""
+"""A headless Chromium, driven over the WebDriver protocol (HTTP and JSON) with nothing but the standard library.
+
+Its suites need a private network: Chromium aborts requests when any address changes, as when a container starts."""
 import base64
 import json
 import shutil

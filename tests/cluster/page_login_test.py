@@ -31,4 +31,4 @@ class PageLogin(AccessTest):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(private_network=True)

@@ -280,4 +280,4 @@ class Page(ClusterTest):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(private_network=True)

@@ -6,6 +6,7 @@ from access_cases import Access
 from cluster_cases import Nodes
 from content_cases import Content
 from data_cases import Search, Tables
+from harness import main
 from layout_cases import Layout
 from proxy_cases import Proxy
 
@@ -17,4 +18,4 @@ def load_tests(loader, _tests, _pattern):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    main(private_network=True)

@@ -250,4 +250,4 @@ class Origins(S3Test):
 
 
 if __name__ == "__main__":
-    harness.main()
+    harness.main(private_network=True)
