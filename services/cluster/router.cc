@@ -18,6 +18,16 @@ void note_staleness(const pb::QueryResult& result, Reading* reading) {
 // --- Requests
 
 Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
+    if (timeout_us == 0) timeout_us = world_.timeout_us;
+    // The ports of a node open before it has read the list of members.
+    if (!world_.is_outside && world_.nodes.empty()) {
+        Backoff backoff(Deadline(*this, timeout_us), kRootRetryMinMs * 1000, kRootRetryMaxMs * 1000);
+        while (world_.nodes.empty()) {
+            const bool is_in_time = co_await backoff.pause();
+            if (!is_in_time) co_return request_failed(pb::STATUS_UNAVAILABLE, "the node is still starting");
+        }
+        timeout_us = backoff.deadline.left_us() + 1;
+    }
     const LocalAddress address{pb::ACTOR_CLIENT};
     if (!world_.is_outside && client_nodes_ != world_.nodes) {
         if (!client_nodes_) world_.dispatcher.add_actor({address, world_.make_client});
@@ -37,11 +47,10 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
     const PeerTable& peers = world_.dispatcher.peers();
     if (!world_.is_outside && std::exchange(client_view_, peers.version()) != peers.version())
         world_.dispatcher.send(address, message_of(peers.view()));
-    if (timeout_us == 0) timeout_us = world_.timeout_us;
     const bool needs_leader =
         !request->query().stale() && !request->client_read().stale() && !request->client_read().has_hint();
     if (needs_leader && peers.view().cut_off()) timeout_us = std::min(timeout_us, kCutOffPatienceUs);
-    return ask_once(world_, "", address, std::move(request), timeout_us);
+    co_return co_await ask_once(world_, "", address, std::move(request), timeout_us);
 }
 
 Task<Message> Router::ask_root(Message request, pb::StatusCode tolerated, uint64_t timeout_us) {
