@@ -18,6 +18,7 @@ struct PeerHealth {
     bool waits_for_operator = false;
     uint32_t feature_level = 0;  // The highest that it knows; 0: not heard yet.
     uint64_t repair_index = 0;   // As in HeartbeatReply.
+    uint64_t sync_us = 0;        // Likewise.
 };
 
 // Invariant: match < next.

@@ -224,7 +224,9 @@ void RaftCore::on_tick(RaftInput input) {
         if (is_leader() && input.now_us >= heartbeat_due_us_) send_heartbeats();
         if (peers_.empty()) fall_asleep_when_all_do();  // No follower's response will do it.
     } else if (input.now_us >= election_deadline_us_) {
-        if (may_stand()) {
+        if (votes_cast_ > 0 && term_write_ > persisted_write_ && !planted("elections-ignore-slow-disks")) {
+            await_votes();  // Nobody can have received our vote yet.
+        } else if (may_stand()) {
             start_pre_vote();
         } else {
             become_follower(term_, "");  // Whoever led is not heard any more: no hint is better than a wrong one.
@@ -285,7 +287,13 @@ void RaftCore::on_message(RaftInput input, std::string_view from, const Message&
 void RaftCore::on_persisted(RaftInput input, uint64_t write_id) {
     start_event(input);
     SANDSTORE_CHECK(write_id <= last_write_, "write_id=", write_id, " last=", last_write_);
+    const bool ends_vote = votes_cast_ > 0 && persisted_write_ < term_write_ && term_write_ <= write_id;
     persisted_write_ = std::max(persisted_write_, write_id);
+    if (!writes_in_flight_.empty() && !disk_full_) {
+        constexpr uint64_t kRememberedTimeouts = 8;
+        sync_latency_.add(input.now_us - writes_in_flight_.front().since_us, input.now_us,
+                          kRememberedTimeouts * options_.election_timeout_max_us);
+    }
     while (!writes_in_flight_.empty() && writes_in_flight_.front().write_id <= write_id) {
         const WriteInFlight& write = writes_in_flight_.front();
         // A write whose entries were replaced meanwhile says nothing about the entries that are there now.
@@ -301,6 +309,7 @@ void RaftCore::on_persisted(RaftInput input, uint64_t write_id) {
     if (!writes_in_flight_.empty() && !planted("slow-disk-taken-for-hung")) {
         writes_in_flight_.front().since_us = input.now_us;
     }
+    if (ends_vote && slow_sync_us(input.now_us) > 0) await_votes();
     if (role_ == pb::RoleChanged::CANDIDATE && persisted_write_ >= term_write_) count_vote(options_.node_id, false);
     if (is_leader()) advance_commit();
     finish_event();

@@ -26,6 +26,7 @@
 #include "actors/raft/progress.h"
 #include "actors/raft/raft_options.h"
 #include "actors/raft/read_queue.h"
+#include "actors/raft/sync_latency.h"
 #include "actors/raft/term_index.h"
 #include "messages/raft.pb.h"
 #include "runtime/message.h"
@@ -143,6 +144,9 @@ class RaftCore {
     RequestOutcome change_membership(RaftInput input, const pb::ChangeMembership& request, std::string* problem);
     // `target` empty: the best one. Accepted: ends with another leader, or with transferring_to() empty again.
     RequestOutcome transfer_leadership(RaftInput input, std::string_view target, std::string* problem);
+    // Whether the syncs of an election would be quick, as far as this leader knows. If not, leadership moves only
+    // because of a fault or for an operator.
+    bool is_election_quick(uint64_t now_us) const;
 
     // --- Snapshots (raft_compaction.cc)
     // Entries up to here are in durable snapshots; applied entries only.
@@ -258,6 +262,7 @@ class RaftCore {
     uint64_t election_retry_us() const;
     void set_election_deadline(uint64_t after_us, uint64_t spread_us);
     void reset_election_deadline();
+    void await_votes();
     void stand_soon();
     void break_tie(std::string_view rival, const pb::RequestVote& request);
     void set_term(uint64_t term, std::string_view voted_for);
@@ -352,6 +357,7 @@ class RaftCore {
 
     // Handing over (raft_transfer.cc)
     void on_timeout_now(std::string_view from, const pb::TimeoutNow& request);
+    uint64_t slow_sync_us(uint64_t now_us) const;
     bool can_lead(const std::string& node, const Progress& progress) const;
     std::string best_successor() const;
     void begin_transfer(const std::string& target);
@@ -382,6 +388,7 @@ class RaftCore {
     pb::Standing standing_;           // As the leader that we follow told.
     uint64_t campaign_started_us_ = 0;
     uint64_t stale_pre_votes_ = 0;  // Refused because of the candidate's shorter log, since there last was a leader.
+    uint64_t votes_cast_ = 0;       // In different terms, since there last was a leader.
     uint64_t told_removed_at_ = 0;  // A newer configuration, committed at this index, is without this node.
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.
     uint64_t repair_index_ = 0;
@@ -433,6 +440,7 @@ class RaftCore {
     uint64_t restart_write_ = 0;  // The last one that began the log anew.
     uint64_t persisted_index_ = 0;
     RingQueue<WriteInFlight> writes_in_flight_;
+    SyncLatency sync_latency_;
 
     // The event being handled
     RaftInput input_{};

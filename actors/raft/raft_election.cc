@@ -8,6 +8,9 @@
 
 namespace sandstore {
 
+// A vote waits for the sync in progress and then for its own, on a disk that may be somewhat slower than ours.
+constexpr uint64_t kSyncsPerVote = 3;
+
 void RaftCore::set_term(uint64_t term, std::string_view voted_for) {
     SANDSTORE_CHECK(term >= term_, "term=", term, " present=", term_);
     SANDSTORE_CHECK(term > term_ || voted_for_.empty() || voted_for_ == voted_for || planted("second-vote"),
@@ -15,6 +18,7 @@ void RaftCore::set_term(uint64_t term, std::string_view voted_for) {
     if (term == term_ && voted_for_ == voted_for) return;
     term_ = term;
     voted_for_ = voted_for;
+    if (!voted_for.empty()) ++votes_cast_;
     hard_state_changed_ = true;
 }
 
@@ -27,6 +31,16 @@ void RaftCore::set_election_deadline(uint64_t after_us, uint64_t spread_us) {
 
 void RaftCore::reset_election_deadline() {
     set_election_deadline(options_.election_timeout_min_us, election_spread_us());
+}
+
+// This node has voted, for itself or another. Each election that ended without a leader doubles the time that the
+// next one gets, so that one finishes whatever delays the other voters. A leader resets that.
+void RaftCore::await_votes() {
+    constexpr uint64_t kDoublingsMax = 3;
+    if (planted("elections-ignore-slow-disks")) return reset_election_deadline();
+    const uint64_t doublings = std::clamp<uint64_t>(votes_cast_, 1, kDoublingsMax + 1) - 1;
+    set_election_deadline((options_.election_timeout_min_us << doublings) + kSyncsPerVote * slow_sync_us(input_.now_us),
+                          election_spread_us());
 }
 
 uint64_t RaftCore::election_retry_us() const {
@@ -47,8 +61,9 @@ void RaftCore::break_tie(std::string_view rival, const pb::RequestVote& request)
     const LogEnd other{request.last_log_term(), request.last_log_index()};
     if (is_up_to(other, own) && (!is_up_to(own, other) || options_.node_id < rival)) {
         stand_soon();
+        election_deadline_us_ += kSyncsPerVote * slow_sync_us(input_.now_us);  // A third vote may still decide.
     } else {
-        reset_election_deadline();
+        await_votes();
     }
 }
 
@@ -89,6 +104,7 @@ void RaftCore::hear_leader(uint64_t term, std::string_view leader) {
     leader_contact_us_ = input_.now_us;
     woken_at_us_ = 0;
     stale_pre_votes_ = 0;
+    votes_cast_ = 0;
     asleep_ = false;
     if (std::exchange(told_removed_at_, 0) != 0) effects_.role_changed = true;
     reset_election_deadline();
@@ -143,7 +159,7 @@ void RaftCore::start_election(bool transfer) {
     effects_.role_changed = true;
     votes_.clear();
     set_term(term_ + 1, options_.node_id);
-    reset_election_deadline();
+    await_votes();
     ask_for_votes(false, transfer);
     // Our own vote counts when it is durable (on_persisted): a lone voter would otherwise lead, lose the term in a
     // crash, and lead in it a second time.
@@ -180,6 +196,7 @@ void RaftCore::become_leader() {
     stirred_at_us_ = input_.now_us;
     sleep_round_ = 0;
     stale_pre_votes_ = 0;
+    votes_cast_ = 0;
     asleep_ = false;
     leader_id_ = options_.node_id;
     leader_since_us_ = input_.now_us;
@@ -252,7 +269,7 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
                          is_log_up_to_date(request.last_log_index(), request.last_log_term());
     if (granted) {
         set_term(term_, from);
-        reset_election_deadline();
+        await_votes();
     }
     reply.set_granted(granted);
     reply.set_term(term_);

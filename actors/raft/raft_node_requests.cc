@@ -101,7 +101,11 @@ void RaftNode::on_change_membership(const Message& message, Context& context) {
 void RaftNode::on_transfer_leadership(const Message& message, Context& context) {
     std::string problem;
     RaftCore::RequestOutcome outcome = RaftCore::RequestOutcome::kNotLeader;
-    if (core_ != nullptr) {
+    if (core_ != nullptr && core_->is_leader() && message->transfer_leadership().for_balance() &&
+        !core_->is_election_quick(context.now_us())) {
+        outcome = RaftCore::RequestOutcome::kNotNow;
+        problem = "an election would be slow, because most disks are";
+    } else if (core_ != nullptr) {
         outcome = core_->transfer_leadership(input(context), message->transfer_leadership().node_id(), &problem);
     }
     if (outcome != RaftCore::RequestOutcome::kAccepted) {

@@ -78,6 +78,7 @@ void RaftCore::on_heartbeat(std::string_view from, const pb::Heartbeat& heartbea
     reply.set_repair_index(repair_index_);
     if (node_resources_) *reply.mutable_resources() = *node_resources_;
     reply.set_disk_slow(is_disk_slow(input_.now_us) || is_reluctant_);
+    reply.set_sync_us(slow_sync_us(input_.now_us));
     // Without lease reads a node that restarts does not wait for what it may have promised.
     if (options_.lease_reads && confirms) reply.set_promise_us(options_.election_timeout_min_us);
     reply.set_waits_for_operator(options_.ask_to_rejoin);
@@ -115,7 +116,8 @@ void RaftCore::on_heartbeat_reply(std::string_view from, const pb::HeartbeatRepl
                        reply.disk_slow(),
                        reply.waits_for_operator(),
                        feature_level_of(reply.feature_level()),
-                       reply.repair_index()};
+                       reply.repair_index(),
+                       reply.sync_us()};
     if (reply.repair_index() != 0 && asleep_) stir();
     progress.resources = ReplicaResources::of(reply.resources());
     note_promise(progress, reply);
@@ -141,7 +143,8 @@ void RaftCore::note_promise(Progress& progress, const pb::HeartbeatReply& reply)
 void RaftCore::resend_to(const std::string& peer, Progress& progress) {
     // What was sent a while ago and never answered is lost: begin again from what is known.
     const bool begins_again = planted("heartbeat-restarts-snapshot") && progress.state() == Progress::State::kSnapshot;
-    if (begins_again || progress.is_stalled(input_.now_us, options_.election_timeout_min_us)) {
+    if (begins_again ||
+        progress.is_stalled(input_.now_us, options_.election_timeout_min_us + 2 * progress.health.sync_us)) {
         probe_again(progress);
     }
     send_appends(peer, progress);

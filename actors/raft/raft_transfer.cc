@@ -16,6 +16,7 @@ namespace {
 constexpr uint64_t kHandOverEvery = 10;
 // And not before it has led for so many.
 constexpr uint64_t kSettledAfter = 2;
+constexpr uint64_t kSlowSyncFactor = 4;
 }  // namespace
 
 void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
@@ -77,6 +78,23 @@ std::string RaftCore::why_no_room() const {
 bool RaftCore::is_disk_slow(uint64_t now_us) const {
     if (writes_in_flight_.empty() || disk_full_) return false;
     return now_us - writes_in_flight_.front().since_us > options_.election_timeout_max_us;
+}
+
+// What a sync has recently taken, or 0 if that is little beside an election timeout. At most four timeouts.
+uint64_t RaftCore::slow_sync_us(uint64_t now_us) const {
+    const uint64_t pending_us =
+        writes_in_flight_.empty() || disk_full_ ? 0 : now_us - writes_in_flight_.front().since_us;
+    const uint64_t sync_us = std::max(pending_us, sync_latency_.longest_us(now_us));
+    if (sync_us < options_.election_timeout_min_us / kSlowSyncFactor || planted("elections-ignore-slow-disks"))
+        return 0;
+    return std::min(sync_us, kSlowSyncFactor * options_.election_timeout_min_us);
+}
+
+bool RaftCore::is_election_quick(uint64_t now_us) const {
+    // A sleeping leader's knowledge of its peers does not expire.
+    return configuration().is_quorum([&](const std::string& voter) {
+        return is_self(voter) || asleep_ ? slow_sync_us(now_us) == 0 : peers_.at(voter).health.sync_us == 0;
+    });
 }
 
 bool RaftCore::can_lead(const std::string& node, const Progress& progress) const {
@@ -186,9 +204,14 @@ void RaftCore::look_after_leadership() {
         if (input_.now_us >= transfer_deadline_us_) end_transfer();
         return;
     }
-    if (is_disk_slow(input_.now_us) && !best_successor().empty() && !planted("hung-disk-keeps-leading")) {
-        resign("a log fsync has taken longer than an election timeout");
-        return;
+    if (is_disk_slow(input_.now_us) && !planted("hung-disk-keeps-leading")) {
+        // An election stops reads too, so it must lead to a disk that has been far faster.
+        const auto successor = peers_.find(best_successor());
+        const uint64_t own_us = slow_sync_us(input_.now_us);
+        const bool hangs = own_us >= kSlowSyncFactor * options_.election_timeout_min_us;
+        if (successor != peers_.end() && successor->second.health.sync_us * kSlowSyncFactor <= own_us &&
+            (hangs || is_election_quick(input_.now_us)))
+            return resign("a log fsync has taken longer than an election timeout");
     }
     const uint64_t timeout_us = options_.election_timeout_max_us;
     if ((repair_index_ != 0 || is_reluctant_) && input_.now_us - transfer_tried_us_ >= kSettledAfter * timeout_us) {
@@ -198,8 +221,8 @@ void RaftCore::look_after_leadership() {
     if (input_.now_us - transfer_tried_us_ < kHandOverEvery * timeout_us) return;
     for (const auto& [node, progress] : peers_) {
         const bool has_room = disk_full_ && !progress.health.disk_full;
-        const bool goes_before =
-            progress.health.election_priority > options_.election_priority && !progress.health.disk_full && !disk_full_;
+        const bool goes_before = progress.health.election_priority > options_.election_priority &&
+                                 !progress.health.disk_full && !disk_full_ && progress.health.sync_us == 0;
         const bool is_close = progress.match() + options_.append_window >= commit_index_;
         if ((!has_room && !goes_before) || !can_lead(node, progress) || !is_close) continue;
         begin_transfer(node);
