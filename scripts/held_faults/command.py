@@ -1,6 +1,8 @@
 """The command line of `scripts/chaos --hold`."""
 import argparse
 import os
+import random
+from dataclasses import replace
 from pathlib import Path
 
 import harness
@@ -21,12 +23,31 @@ def add_shared_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--duration", type=parse_duration, help="how long a fault is held (default: %(default)s)")
     parser.add_argument("--baseline", type=parse_duration,
                         help="how long latency is measured before the fault (default: %(default)s)")
+    partial = ", ".join(name for name, fault in FAULTS.items() if fault.has_degrees)
+    parser.add_argument("--degree", type=float, default=1, help=f"factor for the severity of {partial} (default: 1)")
+    parser.add_argument("--victims", type=int, default=1, help="nodes that have such a fault together (default: 1)")
+    parser.add_argument("--draw", type=int, metavar="SEED", help="draw --degree and --victims for each scenario")
+    parser.add_argument("--nodes", type=int, choices=(3, 4, 5), default=0, help="nodes of Sandstore (default: 4)")
     parser.add_argument("--jobs", type=int, help="scenarios to run at a time (default: %(default)s)")
     parser.add_argument("--report", type=Path, metavar="DIR",
                         help="directory for JSON results and the logs of failed scenarios (default: %(default)s)")
 
 
+def with_pattern(scenario: Scenario, options: argparse.Namespace) -> Scenario:
+    """Applies the options that shape the cluster and a partial fault. All systems draw the same."""
+    scenario = replace(scenario, nodes=options.nodes if scenario.system == "sandstore" else 0)
+    if not FAULTS[scenario.fault].has_degrees:
+        return scenario
+    if options.draw is None:
+        return replace(scenario, degree=options.degree, victims=options.victims)
+    dice = random.Random(f"{options.draw} {scenario.fault}")
+    return replace(scenario, degree=round(2 ** dice.uniform(-3, 1.5), 2),
+                   victims=dice.randint(1, options.nodes or Sandstore.size))
+
+
 def check_shared_options(options: argparse.Namespace) -> None:
+    if not 0.01 <= options.degree <= 100 or options.victims < 1:
+        raise ValueError("--degree must be from 0.01 to 100, and --victims at least 1")
     if options.duration < HOLD_MIN_S or options.baseline < BASELINE_MIN_S or options.jobs < 1:
         raise ValueError(f"the minimums are --duration={HOLD_MIN_S}s, --baseline={BASELINE_MIN_S}s and --jobs=1")
     if not os.access(harness.SANDSTORE, os.X_OK):
@@ -71,6 +92,7 @@ def main(arguments: list[str]) -> int:
                           timed=not options.untimed, latency_floor_s=options.latency_floor, clients=options.clients,
                           node_flags=tuple(options.node_flag))
                  for fault in options.faults for victim in victims_of(fault, options.victim)]
+    scenarios = [with_pattern(scenario, options) for scenario in scenarios]
     failed = []
     try:
         for result in runner.run_all(scenarios, {"sandstore": Sandstore}, options.jobs, options.report,

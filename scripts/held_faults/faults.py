@@ -1,6 +1,7 @@
 """The faults. Each is a generator that breaks something, yields its description, and then heals what can be healed."""
 import contextlib
 import signal
+import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -8,9 +9,14 @@ from functools import partial
 import harness
 
 from held_faults.connection import HTTP_PORT
+from held_faults.namespaces import execute
+from held_faults.result import GRACE_S
 from held_faults.system import Node, System
 
 SLOW_DISK_DELAY_MS = 200
+LOSS_PER_MILLE = 200
+NARROW_LINK_KILOBITS = 500
+PROBATION_GRACE_S = 30
 CLOCK_OFFSET_MS = 45 * 86_400_000
 
 
@@ -20,6 +26,7 @@ class Target:
     victim: Node
     counterpart: Node  # A follower if the victim leads, and otherwise the leader.
     follower: Node  # Neither of the two.
+    degree: float = 1  # Scales a partial fault.
 
 
 def frozen(target: Target) -> Iterator[str]:
@@ -92,6 +99,42 @@ def all_full(target: Target) -> Iterator[str]:
         yield "and all other nodes have full disks"
 
 
+def stalling(stalled_s: float, running_s: float, target: Target) -> Iterator[str]:
+    child, healed = target.victim.process.child, threading.Event()
+    stalled_s *= target.degree
+
+    def stall() -> None:
+        while not healed.is_set():
+            for number, seconds in (signal.SIGSTOP, stalled_s), (signal.SIGCONT, running_s):
+                child.send_signal(number)
+                healed.wait(seconds)
+
+    thread = threading.Thread(target=stall, daemon=True)
+    thread.start()
+    yield f"is frozen for {stalled_s:g} s after every {running_s:g} s"
+    healed.set()
+    thread.join()
+
+
+def lossy(target: Target) -> Iterator[str]:
+    """The sender's TCP would learn of a packet that is dropped on output."""
+    per_mille = min(999, round(LOSS_PER_MILLE * target.degree))
+    with target.victim.host.dropping(input=f"iifname eth0 numgen random mod 1000 < {per_mille}"):
+        yield f"loses {per_mille / 10:g} % of the packets that it receives"
+
+
+def narrow_link(target: Target) -> Iterator[str]:
+    kilobits = round(NARROW_LINK_KILOBITS / target.degree)
+    queue = [*target.victim.host.prefix, "tc", "qdisc"]
+    execute(*queue, "add", "dev", "eth0", "root", "tbf", "rate", f"{kilobits}kbit", "burst", "10kb", "latency", "400ms")
+    yield f"sends at most {kilobits} kbit/s"
+    execute(*queue, "del", "dev", "eth0", "root")
+
+
+def slow_disk(target: Target) -> Iterator[str]:
+    return debug_fault("disk_delay_ms", round(SLOW_DISK_DELAY_MS * target.degree), target)
+
+
 @dataclass(frozen=True)
 class Fault:
     hold: Callable[[Target], Iterator[str]]
@@ -101,6 +144,8 @@ class Fault:
     fatal: bool = False  # The victim may exit.
     planned: bool = False  # There is no grace period, and nothing for /health to name.
     cluster_wide: bool = False
+    has_degrees: bool = False  # It can also be held on several nodes.
+    grace_s: float = GRACE_S
     may_fail: tuple[str, ...] = ()  # Operations that are reported but not judged.
 
 
@@ -110,7 +155,11 @@ FAULTS = {
     "isolated": Fault(isolated),
     "cut-link": Fault(cut_link),
     "one-way": Fault(one_way),
-    "slow-disk": Fault(partial(debug_fault, "disk_delay_ms", SLOW_DISK_DELAY_MS), portable=False),
+    "starved": Fault(partial(stalling, 0.4, 0.05), has_degrees=True, grace_s=PROBATION_GRACE_S),
+    "flapping": Fault(partial(stalling, 4, 7), has_degrees=True, grace_s=PROBATION_GRACE_S),
+    "lossy": Fault(lossy, has_degrees=True, grace_s=PROBATION_GRACE_S),
+    "narrow-link": Fault(narrow_link, has_degrees=True, grace_s=PROBATION_GRACE_S),
+    "slow-disk": Fault(slow_disk, portable=False, has_degrees=True),
     "hung-disk": Fault(hung_disk, block_devices=True),
     "full-disk": Fault(full_disk),
     "lost-disk": Fault(lost_disk, block_devices=True, fatal=True),

@@ -18,10 +18,14 @@ class Scenario:
     latency_floor_s: float = 0.15  # A p99 below this passes, whatever it was before the fault.
     clients: tuple[str, ...] = ()  # Empty: all.
     node_flags: tuple[str, ...] = ()
+    degree: float = 1
+    victims: int = 1  # With more, only failures are judged.
+    nodes: int = 0  # Of Sandstore. 0: its usual size.
 
     @property
     def name(self) -> str:
-        return f"{self.system}-{self.fault}-{self.victim}"
+        pattern = "" if (self.degree, self.victims) == (1, 1) else f"-{self.degree:g}-on-{self.victims}"
+        return f"{self.system}-{self.fault}-{self.victim}{pattern}" + (f"-of-{self.nodes}" if self.nodes else "")
 
 
 class Sample(NamedTuple):

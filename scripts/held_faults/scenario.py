@@ -3,6 +3,7 @@ import contextlib
 import os
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -25,6 +26,7 @@ SUCCESSES_IN_A_ROW, COUNTED_REQUESTS = 6, 8  # For each connection, in a scenari
 class Run:
     def __init__(self, result: Result, system_type: type[System], folder: Path, logs: Path) -> None:
         self.result, self.scenario, self.fault = result, result.scenario, FAULTS[result.scenario.fault]
+        result.counted_from_s = self.fault.grace_s
         network.create_bridge()
         self.system = system_type(self.scenario, folder, logs, self.fault.block_devices)
         for node in self.system.nodes:
@@ -48,7 +50,7 @@ class Run:
             leader, first, second = self.system.assign_roles()[:3]
             victim, counterpart = (first, leader) if self.scenario.victim == "follower" else (leader, first)
             time.sleep(TRANSFER_SETTLES_S + self.scenario.baseline_s)
-            self.hold(Target(self.system, victim, counterpart, second), balancer)
+            self.hold(Target(self.system, victim, counterpart, second, self.scenario.degree), balancer)
             await_batch()
             self.result.problems += self.load.verify()
             self.result.problems += [f"{process.name} exited with status {process.child.returncode}"
@@ -63,13 +65,18 @@ class Run:
         led = self.system.led_by(target.victim)
 
         def is_named() -> bool:
+            subject = target.victim.name if self.fault.has_degrees else ""
             return (earlier is None or self.fault.planned
-                    or any(line not in earlier for line in self.system.complaints(observer) or []))
+                    or any(line not in earlier and subject in line
+                           for line in self.system.complaints(observer) or []))
 
         began, began_on = time.monotonic(), datetime.now(UTC)
-        with contextlib.contextmanager(self.fault.hold)(target) as description:
-            result.notes.append(f"{began_on:%T.%f} UTC: {target.victim.name} {description}"
-                                + (f"; it led {', '.join(led)}" if led else ""))
+        with contextlib.ExitStack() as held:
+            for node in sorted(self.system.nodes, key=lambda node: node is not target.victim)[:self.scenario.victims]:
+                description = held.enter_context(
+                    contextlib.contextmanager(self.fault.hold)(replace(target, victim=node)))
+                result.notes.append(f"{began_on:%T.%f} UTC: {node.name} {description}"
+                                    + (f"; it led {', '.join(led)}" if led and node is target.victim else ""))
             if self.fault.cluster_wide:
                 result.counted_from_s += time.monotonic() - began  # Filling the disks is no light load.
             try:

@@ -36,6 +36,7 @@ class System(ABC):
 
     def __init__(self, scenario: Scenario, folder: Path, logs: Path, block_devices: bool) -> None:
         self.scenario, self.folder, self.logs = scenario, folder, logs
+        self.size = scenario.nodes or self.size
         self.nodes = [Node(number + 1, folder, logs, block_devices) for number in range(self.size)]
         self.processes = [node.process for node in self.nodes]
 

@@ -46,6 +46,8 @@ def flaw_of(result: Result, samples: list[Sample]) -> str:
         return "failed before the fault"
     if not counted:
         return "stalled"
+    if scenario.victims > 1:
+        return ""
     limit_s = max(scenario.latency_floor_s, P99_RATIO_MAX * percentile_s(before, 0.99))
     return "slow" if percentile_s(counted, 0.99) > limit_s else ""
 
