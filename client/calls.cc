@@ -96,7 +96,7 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
             break;
     }
     call.waiting = false;
-    const uint64_t timeout_us = std::min(call.request.attempt_timeout_us, call.request.until_us - now_us);
+    const uint64_t timeout_us = std::min(attempt_timeout_us(call), call.request.until_us - now_us);
     Message message = call.request.message.clone();
     const Address door(destination_of(call.server), call.request.actor,
                        call.request.actor == pb::ACTOR_FILES ? settings_.group : 0);
@@ -104,6 +104,15 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
     attempts_[request] = id;
     call.attempt = request;
     if (call.request.hedge) call.hedge_timer = context.arm_timer(call.request.hedge->delay_us, kTimerTag, id);
+}
+
+// A write that is repeated before slow disks can finish it never succeeds, and only adds to their load.
+uint64_t Calls::attempt_timeout_us(const Call& call) const {
+    const uint64_t usual_us = call.request.attempt_timeout_us;
+    if (!call.request.message->has_mutation() && !call.request.message->has_chunk_put()) return usual_us;
+    // The only server has no peer that could pass on its advice.
+    const uint64_t guess_us = finder_.size() == 1 && call.outcome_unknown ? 2 * usual_us : 0;
+    return usual_us + std::max({guess_us, advised_allowance_us_, peers_.write_allowance_us()});
 }
 
 void Calls::send_hedge(uint64_t id, Call& call, Context& context) {
@@ -192,6 +201,8 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
         for (const pb::Member& node : reply->advice().avoid()) avoided_.insert(node.address());
     }
     const bool from_runtime = reply->body_case() == pb::Envelope::kRequestFailed;
+    if (call.request.actor == pb::ACTOR_FILES && !from_runtime && settings_.peers.empty())
+        advised_allowance_us_ = reply->advice().write_allowance_us();
     // A limit says when. Going elsewhere, or beginning anew, would only use up more of it.
     if (status.code() == pb::STATUS_RESOURCE_EXHAUSTED && status.retry_after_ms() != 0) {
         call.last_error = str_cat(call.server, ": ", status.message());

@@ -95,6 +95,7 @@ class Calls {
     enum class Next : uint8_t { kEnd, kAtOnce, kAfterPause };
 
     void attempt(uint64_t id, Call& call, Context& context);
+    uint64_t attempt_timeout_us(const Call& call) const;
     void send_hedge(uint64_t id, Call& call, Context& context);
     std::optional<CallEnd> on_hedge_reply(Message reply);
     std::string destination_of(const std::string& server) const;
@@ -111,7 +112,8 @@ class Calls {
     std::unordered_map<RequestId, uint64_t> attempts_;  // Request under way -> call id.
     std::unordered_map<RequestId, uint64_t> hedges_;    // Likewise. Their calls may have ended.
     PeerTable peers_;
-    std::set<std::string> avoided_;  // Addresses, as the leader has advised.
+    std::set<std::string> avoided_;      // Addresses, as the leader has advised.
+    uint64_t advised_allowance_us_ = 0;  // See NodeAdvice.
     uint64_t next_call_ = 1;
     size_t next_in_turn_ = 0;
     std::string session_error_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "runtime/node_condition.h"
+
 namespace sandstore {
 
 void PeerTable::set(pb::PeerView view) {
@@ -25,8 +27,7 @@ const pb::NodeCondition& PeerTable::condition_of(std::string_view node) const {
 PeerTable::Rank PeerTable::rank_for_chunks(std::string_view node) const {
     const pb::PeerView::Peer& known = peer(node);
     if (known.route() == pb::PeerView::DOWN || known.route() == pb::PeerView::SILENT) return Rank::kUnreachable;
-    const pb::NodeCondition& condition = condition_of(node);
-    if (condition.slow() || condition.stopping()) return Rank::kImpaired;
+    if (is_impaired(condition_of(node)) || known.probation() != pb::PROBATION_NONE) return Rank::kImpaired;
     if (node == view_.node_id()) return Rank::kSelf;
     if (known.route() == pb::PeerView::RELAYED) return Rank::kRelayed;
     return known.same_zone() ? Rank::kSameZone : Rank::kHealthy;

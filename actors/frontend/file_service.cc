@@ -162,6 +162,9 @@ void FileService::on_role_changed(const pb::RoleChanged& role, Context& context)
 void FileService::on_peer_view(const pb::PeerView& view) {
     nodes_.set_view(view);
     advice_.Clear();
+    PeerTable peers;
+    peers.set(view);
+    advice_.set_write_allowance_us(peers.write_allowance_us());
     for (const auto& [id, node] : nodes_.all()) {
         if (!nodes_.is_avoided(id) || advice_.avoid_size() == kReplicasMax) continue;
         pb::Member& avoided = *advice_.add_avoid();
@@ -535,7 +538,8 @@ void FileService::note_stalled_commit(Context& context) {
 
 void FileService::answer(const Origin& origin, pb::StatusCode code, Message reply, Context& context) {
     if (metrics_) metrics_->observe(origin.operation, code, context.now_us() - origin.since_us);
-    if (!advice_.avoid().empty() && code == pb::STATUS_OK) *reply->mutable_advice() = advice_;
+    if ((!advice_.avoid().empty() && code == pb::STATUS_OK) || advice_.write_allowance_us() > 0)
+        *reply->mutable_advice() = advice_;
     context.reply(origin.asker, std::move(reply));
 }
 

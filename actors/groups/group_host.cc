@@ -80,7 +80,7 @@ void GroupHost::receive(Message message, Context& context) {
             if (early_groups_) on_groups_changed(*std::exchange(early_groups_, std::nullopt), context);
             return go_on(context);
         case pb::Envelope::kPeerView:
-            return peers_.set(message->peer_view());
+            return on_peer_view(message->peer_view(), context);
         case pb::Envelope::kGroupsChanged:
             return on_groups_changed(message, context);
         case pb::Envelope::kClusterView:
@@ -488,6 +488,7 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     if (files.is_search_table()) files.set_feature_level(std::max(cluster_level_, kSearchLevel));
     context.send({pb::ACTOR_FILES, id}, message_of(std::move(files)));
     send_addresses(id, context);
+    if (peers_.view().slow_sync_us() > 0) send_slow_sync(id, context);
     if (group.has_shard()) {
         run_shard(group, context);
     } else {

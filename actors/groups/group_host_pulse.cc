@@ -73,6 +73,20 @@ void GroupHost::tell_peer(const std::string& node, bool up, Context& context) {
     }
 }
 
+void GroupHost::on_peer_view(const pb::PeerView& view, Context& context) {
+    const bool has_same_disks = view.slow_sync_us() == peers_.view().slow_sync_us();
+    peers_.set(view);
+    if (has_same_disks) return;
+    for (const auto& [group, life] : running_) send_slow_sync(group, context);
+}
+
+// The group's FileService passes it on to clients, and needs nothing else of the view.
+void GroupHost::send_slow_sync(uint32_t group, Context& context) const {
+    pb::PeerView view;
+    view.set_slow_sync_us(peers_.view().slow_sync_us());
+    context.send({pb::ACTOR_FILES, group}, message_of(std::move(view)));
+}
+
 // Which node leads what, from the groups' RaftNodes.
 void GroupHost::on_role_changed(const Message& message, Context& context) {
     const uint32_t group = message->from_instance();
@@ -97,7 +111,10 @@ void GroupHost::spread_leaders(Context& context) {
     spread_at_us_ = context.now_us();
     pass_on_witness_leads(context);
     for (const GroupPulse::HandOver& move : pulse_.too_many(settings_->node_id(), led_, wanted_, kSpreadAtOnce)) {
+        if (peers_.view().slow_sync_us() > 0 || peers_.rank_for_replicas(move.node) > PeerTable::Rank::kHealthy)
+            continue;
         pb::TransferLeadership transfer;
+        transfer.set_for_balance(true);
         transfer.set_node_id(move.node);
         context.send({pb::ACTOR_RAFT, move.group}, message_of(std::move(transfer)));
     }

@@ -42,10 +42,18 @@ uint64_t DiskProbes::latency_us() const {
     return disks_.empty() ? 0 : std::ranges::max_element(disks_, {}, &Disk::latency_us)->latency_us();
 }
 
+uint64_t DiskProbes::peak_us() const {
+    uint64_t peak_us = 0;
+    for (const Disk& disk : disks_) peak_us = std::max(peak_us, disk.recent.peak());
+    return peak_us;
+}
+
 void DiskProbes::describe(pb::PeerView::Measures* measures) const {
     if (disks_.empty()) return;
-    measures->set_disk_latency_us(latency_us());
-    measures->set_slowest_disk(std::ranges::max_element(disks_, {}, &Disk::latency_us)->directory);
+    const Disk& slowest = *std::ranges::max_element(disks_, {}, &Disk::latency_us);
+    measures->set_disk_latency_us(slowest.latency_us());
+    measures->set_lasting_disk_latency_us(slowest.recent.lasting());
+    measures->set_slowest_disk(slowest.directory);
     measures->set_data_total_bytes(data_total_bytes_);
     measures->set_data_free_bytes(data_free_bytes_);
 }

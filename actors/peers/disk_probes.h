@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/peers/recent_minimum.h"
+#include "actors/peers/recent_samples.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 
@@ -18,6 +18,7 @@ class DiskProbes {
     bool on_reply(const Message& reply, const Context& context);  // False: it is no reply to a probe.
 
     uint64_t latency_us() const;  // Of the slowest disk, sustained over several rounds.
+    uint64_t peak_us() const;     // Of any disk in the last seconds.
     void describe(pb::PeerView::Measures* measures) const;
 
  private:
@@ -27,9 +28,9 @@ class DiskProbes {
         RequestId request = 0;  // In flight since `asked_us`.
         uint64_t asked_us = 0;
         uint64_t last_us = 0;  // What the last probe took.
-        RecentMinimum recent = {};
+        RecentSamples recent = {};
 
-        uint64_t latency_us() const { return recent.value(); }
+        uint64_t latency_us() const { return recent.sustained(); }
     };
 
     std::vector<Disk> disks_;

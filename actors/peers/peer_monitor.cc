@@ -7,19 +7,16 @@
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/node_condition.h"
 #include "runtime/peer_table.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
 namespace {
 
-constexpr uint32_t kRecentRounds = 2;
 constexpr uint64_t kRoundsPerReport = 4;
 constexpr size_t kRoundsPerPadding = 8;
 constexpr uint64_t kOwnStatusTimeoutUs = 5'000'000;
-constexpr uint64_t kSlowDiskMinUs = 50'000;
-constexpr uint64_t kSlowDiskFactor = 8;  // Compared with the disks of most peers.
-constexpr uint64_t kSlowDiskRounds = 8;  // A slow disk must be fast for so long before it gets work again.
 
 constexpr pb::ActorKind kPeerTrackers[] = {pb::ACTOR_FILES, pb::ACTOR_CHUNKS, pb::ACTOR_REPAIRER,
                                            pb::ACTOR_MOVER, pb::ACTOR_CODER,  pb::ACTOR_BALANCER};
@@ -94,7 +91,14 @@ void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
 
 void PeerMonitor::on_peer_down(const std::string& node, Context& context) {
     Peer& peer = peers_[node];
+    const bool has_crashed = peer.is_probed() && peer.reply.is_reply();
     peer.is_connected = false;
+    peer.baseline_us = std::nullopt;
+    if (peer.condition.stopping()) {
+        peer.score = {};  // A graceful restart is how an operator ends a probation.
+    } else if (has_crashed) {
+        score_outage(peer, pb::PROBATION_CRASHES);
+    }
     peer.clock_base_us = peer.confirmed_base_us = std::nullopt;
     publish(false, context);
 }
@@ -117,7 +121,9 @@ void PeerMonitor::on_own_status(const pb::NodeStatus& own) {
 // --- Probes
 
 void PeerMonitor::begin_round(Context& context) {
-    context.arm_timer(settings_.interval_us(), 0);
+    // Regular probes could always miss the stalls of a peer whose CPU quota has the same period.
+    const uint64_t jitter_us = settings_.interval_us() / 5;
+    context.arm_timer(settings_.interval_us() - jitter_us + context.random() % (2 * jitter_us + 1), 0);
     const bool is_report_due = rounds_++ % kRoundsPerReport == 0;
     if (status_request_ == 0 && (is_report_due || members_.empty())) {
         pb::ClusterStatusRequest request;
@@ -131,8 +137,11 @@ void PeerMonitor::begin_round(Context& context) {
     }
     for (auto& [node, peer] : peers_) {
         if (peer.is_connected && (!peer.takes_probes || planted("silent-peer-not-noticed"))) continue;
-        if (++peer.unanswered_rounds > settings_.silent_rounds() && peer.is_connected) peer.is_silent = true;
+        if (++peer.unanswered_rounds <= settings_.silent_rounds() || !peer.is_connected) continue;
+        if (!std::exchange(peer.is_silent, true) && peer.reply.is_reply()) score_outage(peer, pb::PROBATION_OUTAGES);
     }
+    judge_peers(context);
+    adopt_verdicts();
     disks_.probe(context);
     judge_disks(context);
     send_probes("", context);
@@ -144,6 +153,7 @@ pb::PeerProbe PeerMonitor::describe_self(const Context& context) const {
     *probe.mutable_condition() = condition_;
     probe.set_zone(zone_);
     probe.set_disk_latency_us(disks_.latency_us());
+    probe.set_disk_peak_us(disks_.peak_us());
     probe.set_wall_us(context.wall_us());
     if (const std::optional<int64_t> base_us = clock_.confirmed_base_us())
         probe.set_confirmed_us(context.now_us() + static_cast<uint64_t>(*base_us));
@@ -162,6 +172,7 @@ void PeerMonitor::send_probes(const std::string& only, Context& context) {
         const bool is_padded = ++turn % std::max(kRoundsPerPadding, peers_.size()) == 0 && !peer.is_silent;
         if (!peer.is_connected || !peer.takes_probes || (!only.empty() && node != only)) continue;
         const Address monitor(node, pb::ACTOR_PEERS);
+        probe.set_probation(peer.verdict);
         probe.set_over_bulk(false);
         context.send(monitor, message_of(probe, padding_if(is_padded)));
         probe.set_over_bulk(true);
@@ -175,11 +186,14 @@ void PeerMonitor::on_probe(const std::string& node, const pb::PeerProbe& probe, 
     Peer& peer = found->second;
     const bool is_news = !probe.over_bulk() && probe.condition().stopping() != peer.condition.stopping();
     if (!probe.over_bulk()) peer.condition = probe.condition();
-    if (is_news) publish(false, context);
+    const bool has_new_verdict = !probe.over_bulk() && !probe.is_reply() &&
+                                 std::exchange(peer.verdict_on_us, probe.probation()) != probe.probation();
+    if ((has_new_verdict && adopt_verdicts()) || is_news) publish(false, context);
     if (probe.is_reply()) return on_probe_reply(peer, probe, context);
     if (!peer.is_connected) return;
     pb::PeerProbe reply = describe_self(context);
     reply.set_is_reply(true);
+    reply.set_probation_left_us(peer.score.rounds_left() * settings_.interval_us());
     reply.set_over_bulk(probe.over_bulk());
     reply.set_sent_us(probe.sent_us());
     for (const pb::PeerProbe::Sighting& wanted : probe.wanted()) {
@@ -203,6 +217,7 @@ void PeerMonitor::on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context
     if (!reply.over_bulk()) {
         peer.unanswered_rounds = 0;
         peer.reply = reply;
+        score_reply(peer, reply.sent_us(), context.now_us());
         const uint64_t round_trip_us = context.now_us() - reply.sent_us();
         // The peer read its clock somewhere within the round trip. Probes that waited out a pause say nothing.
         if (round_trip_us <= kClockToleranceUs) {
@@ -220,22 +235,6 @@ void PeerMonitor::on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context
 }
 
 // --- Verdicts
-
-// A disk is slow only beside a majority of fast ones. So load on all nodes marks none, and somebody can take over.
-void PeerMonitor::judge_disks(Context& context) {
-    const uint64_t own_us = disks_.latency_us();
-    const auto faster = std::ranges::count_if(peers_, [own_us](const auto& entry) {
-        const Peer& peer = entry.second;
-        return peer.is_probed() && peer.reply.is_reply() && peer.reply.disk_latency_us() * kSlowDiskFactor <= own_us;
-    });
-    if (own_us >= kSlowDiskMinUs && 2 * faster > std::ssize(peers_) + 1 && !planted("slow-disk-not-noticed"))
-        slow_until_round_ = rounds_ + kSlowDiskRounds;
-    const bool is_slow = rounds_ < slow_until_round_;
-    if (is_slow && !condition_.slow())
-        context.warn("A disk is slow; leaders and reads move to other nodes", {{"latency_ms", own_us / 1000}});
-    if (!is_slow && condition_.slow()) context.info("The slow disk has recovered");
-    condition_.set_slow(is_slow);
-}
 
 void PeerMonitor::judge_clocks(const Context& context) {
     // A node that can commit reaches a majority of the voters. With too few to outvote a clock, all members count.
@@ -302,6 +301,7 @@ pb::PeerView PeerMonitor::make_view() const {
     pb::PeerView view;
     view.set_node_id(settings_.node_id());
     *view.mutable_condition() = condition_;
+    view.set_slow_sync_us(slow_sync_us());
     size_t lost_voters = 0;
     size_t relayed_voters = 0;
     for (const auto& [node, peer] : peers_) {
@@ -311,6 +311,8 @@ pb::PeerView PeerMonitor::make_view() const {
         line.set_via(peer.via);
         line.set_lost(!peer.is_reachable() && peer.unanswered_rounds > settings_.silent_rounds() + kRecentRounds);
         if (peer.is_reachable()) *line.mutable_condition() = peer.condition;
+        line.set_probation(peer.verdict);
+        line.set_poor_link(peer.has_poor_link());
         line.set_same_zone(!zone_.empty() && peer.reply.zone() == zone_);
         if (line.lost() && voters_.contains(node)) ++lost_voters;
         if (peer.route == pb::PeerView::RELAYED && voters_.contains(node)) ++relayed_voters;
@@ -330,13 +332,14 @@ void PeerMonitor::publish(bool is_due, Context& context) {
     for (const pb::ActorKind actor : kNodeChoosers) {
         if (has_changed) context.send(actor, message_of(view));
     }
-    // Every group gets a copy, so it has only the relayed peers. It is repeated for groups that have started since.
+    // Every group gets a copy, so it has only the bad links. It is repeated for groups that have started since.
     pb::PeerView for_groups;
     *for_groups.mutable_condition() = condition_;
     for (const pb::PeerView::Peer& peer : view.peers()) {
-        if (peer.route() == pb::PeerView::RELAYED) *for_groups.add_peers() = peer;
+        if (stalls_clients(peer.condition())) continue;  // Another leader's link to it would be no better.
+        if (peer.route() == pb::PeerView::RELAYED || peer.poor_link()) *for_groups.add_peers() = peer;
     }
-    const bool unseats = condition_.slow() || condition_.stopping() || !for_groups.peers().empty();
+    const bool unseats = is_impaired(condition_) || !for_groups.peers().empty();
     if (std::exchange(has_unseated_leaders_, unseats) != unseats || (unseats && is_due))
         context.send(pb::ACTOR_RAFT, message_of(std::move(for_groups)));
     const std::optional<int64_t> base_us = clock_.base_us();
@@ -350,7 +353,9 @@ void PeerMonitor::publish(bool is_due, Context& context) {
     }
     measures.set_clock_disputed(clock_.is_disputed());
     for (const auto& [node, peer] : peers_) {
-        if (peer.is_probed()) measures.set_round_trip_us(std::max(measures.round_trip_us(), peer.round_trips.value()));
+        if (peer.is_probed())
+            measures.set_round_trip_us(std::max(measures.round_trip_us(), peer.round_trips.sustained()));
+        measures.set_probation_left_us(std::max(measures.probation_left_us(), peer.reply.probation_left_us()));
     }
     disks_.describe(&measures);
     context.metrics()

@@ -1,5 +1,6 @@
 // PeerMonitor: the node's one view of its peers and of itself (docs/design/faults.md). It probes all peers in rounds,
-// and decides who is silent, who needs a relay, whether its own disks are slow, and what the cluster's time is.
+// and decides who is silent or on probation, who needs a relay, whether its own disks are slow, and what the
+// cluster's time is.
 //
 // In:  StartPeers        once, before any connection.
 //      PeerUp, PeerDown  from the transport.
@@ -21,6 +22,7 @@
 #include <string>
 
 #include "actors/peers/disk_probes.h"
+#include "actors/peers/health_score.h"
 #include "actors/peers/majority_clock.h"
 
 namespace sandstore {
@@ -30,6 +32,8 @@ class PeerMonitor final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
+    static constexpr uint32_t kRecentRounds = 2;
+
     struct Peer {
         pb::PeerView::Route route = pb::PeerView::DOWN;
         std::string via;
@@ -39,12 +43,21 @@ class PeerMonitor final : public Actor {
         uint32_t unanswered_rounds = 0;
         pb::PeerProbe reply;  // The last one over the control connection.
         pb::NodeCondition condition;
-        RecentMinimum round_trips;
+        RecentSamples round_trips;
         std::optional<int64_t> clock_base_us;  // See MajorityClock.
         std::optional<int64_t> confirmed_base_us;
 
+        HealthScore score;
+        std::optional<uint64_t> baseline_us;         // The round trip of this connection when all is well.
+        uint64_t scored_us = 0;                      // When the score got its last sample.
+        pb::Probation verdict = pb::PROBATION_NONE;  // That of the score, unless no majority is left without the peer.
+        pb::Probation verdict_on_us = pb::PROBATION_NONE;
+        uint32_t disputed_rounds = 0;  // Since one of the two verdicts has stood without a majority behind it.
+
         bool is_reachable() const { return route == pb::PeerView::DIRECT || route == pb::PeerView::RELAYED; }
         bool is_probed() const { return is_connected && takes_probes && !is_silent; }
+        bool responds() const { return is_probed() && unanswered_rounds <= kRecentRounds; }
+        bool has_poor_link() const;
     };
 
     void on_peer_up(const pb::PeerUp& up, Context& context);
@@ -56,7 +69,15 @@ class PeerMonitor final : public Actor {
     void send_probes(const std::string& only, Context& context);
     pb::PeerProbe describe_self(const Context& context) const;
 
+    // peer_monitor_scores.cc
+    bool is_majority(int64_t nodes) const;
+    void score_reply(Peer& peer, uint64_t sent_us, uint64_t now_us);
+    void score_outage(Peer& peer, pb::Probation reason);
+    void judge_peers(Context& context);
+    bool adopt_verdicts();  // Returns whether this node's condition has changed.
     void judge_disks(Context& context);
+    uint64_t slow_sync_us() const;
+
     void judge_clocks(const Context& context);
     void choose_route(const std::string& node, Peer& peer, Context& context);
     const pb::PeerProbe::Sighting* sighting(const std::string& via, const std::string& node) const;
@@ -71,7 +92,7 @@ class PeerMonitor final : public Actor {
     RequestId status_request_ = 0;
     std::string zone_;
     pb::NodeCondition condition_;
-    uint64_t slow_until_round_ = 0;
+    HealthScore disk_score_;
     DiskProbes disks_;
     MajorityClock clock_;
     std::string published_;  // Without its measures.

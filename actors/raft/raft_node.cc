@@ -8,6 +8,7 @@
 #include "actors/raft/feature_check.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/node_condition.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -151,7 +152,7 @@ void RaftNode::receive(Message message, Context& context) {
                 return context.self().instance == 0 || core_->configuration().is_member(relayed.id());
             };
             const bool lacks_link = std::ranges::any_of(message->peer_view().peers(), is_member);
-            core_->on_reluctance(input(context), own.slow() || own.stopping() || lacks_link);
+            core_->on_reluctance(input(context), is_impaired(own) || lacks_link);
             return carry_out(context);
         }
         case pb::Envelope::kTimerFired:

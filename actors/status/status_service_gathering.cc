@@ -7,6 +7,7 @@
 #include "runtime/features.h"
 #include "runtime/message_of.h"
 #include "runtime/node_addresses.h"
+#include "runtime/node_condition.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 
@@ -96,7 +97,8 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     problems_.add_to(&line, context.now_us());
     if (peers_.version() != 0) {
         auto& peers = *(*line.mutable_view() = peers_.view()).mutable_peers();
-        peers.erase(std::ranges::remove(peers, pb::PeerView::DIRECT, &pb::PeerView::Peer::route).begin(), peers.end());
+        const auto is_well = [](const auto& peer) { return peer.route() == pb::PeerView::DIRECT && !peer.poor_link(); };
+        peers.erase(std::ranges::remove_if(peers, is_well).begin(), peers.end());
     }
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;
     if (!memory_.limit_source().empty()) *line.mutable_memory() = memory_;
@@ -162,7 +164,7 @@ bool StatusService::ask_for_groups(uint64_t id, Gathering& gathering, Context& c
         if (leads && (leader == nullptr || line.raft().term() >= leader->raft().term())) leader = &line;
         pb::GroupsCensus::Node* node = census.add_nodes();
         node->set_node_id(node_id);
-        node->set_disk_slow(line.raft().disk_slow());
+        node->set_disk_slow(has_stalled_log(line));
         const bool is_earlier_release = line.has_raft() && line.raft().feature_level() < kGroupsReportLevel;
         if (line.groups().has_replicas() || !is_earlier_release) *node->mutable_replicas() = line.groups().replicas();
     }

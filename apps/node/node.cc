@@ -288,12 +288,13 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
 
 // A peer is silent only well after Raft has given up on it, so --election-timeout also sets the tolerance for stalls.
 pb::StartPeers peer_settings(const NodeOptions& options) {
-    constexpr uint64_t kProbeIntervalUs = 250'000, kSilenceMinUs = 2'000'000;
+    constexpr uint64_t kProbeIntervalUs = 250'000, kSilenceMinUs = 2'000'000, kLateShareOfSilence = 50;
     const uint64_t silence_us = std::max<uint64_t>(kSilenceMinUs, options.election_timeout_ms * 2'000);
     pb::StartPeers start;
     start.set_node_id(options.node_id);
     start.set_interval_us(kProbeIntervalUs);
     start.set_silent_rounds(static_cast<uint32_t>(silence_us / kProbeIntervalUs));
+    start.set_late_us(silence_us / kLateShareOfSilence);
     start.add_disks(escape_invalid_utf8(options.data_directory));
     for (const std::string& directory : options.chunk_directories) start.add_disks(escape_invalid_utf8(directory));
     return start;

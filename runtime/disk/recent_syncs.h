@@ -11,14 +11,16 @@ namespace sandstore {
 // Not thread-safe.
 class RecentSyncs {
  public:
-    void note(uint64_t elapsed_us) {
-        syncs_[oldest_] = {elapsed_us, std::chrono::steady_clock::now()};
+    using Clock = std::chrono::steady_clock;
+
+    void note(uint64_t elapsed_us, Clock::time_point now = Clock::now()) {
+        syncs_[oldest_] = {elapsed_us, now};
         oldest_ = (oldest_ + 1) % syncs_.size();
     }
 
     // 0 if the disk has synced too seldom to tell.
-    uint64_t fastest_us() const {
-        if (std::chrono::steady_clock::now() - syncs_[oldest_].ended > kRecent) return 0;
+    uint64_t fastest_us(Clock::time_point now = Clock::now()) const {
+        if (now - syncs_[oldest_].ended > kRecent) return 0;
         return std::ranges::min(syncs_, {}, &Sync::elapsed_us).elapsed_us;
     }
 

@@ -128,7 +128,8 @@ Task<Message> GroupClient::deliver(const Message& request, Retries& retries) {
     for (int redirects = 0;;) {
         if (retries.guard) co_await retries.guard();
         if (is_dropped) co_return request_failed(pb::STATUS_ESTALE, "the table was dropped");
-        const uint64_t timeout_us = std::min(kAttemptTimeoutUs, retries.backoff.deadline.left_us());
+        const uint64_t allowance_us = request->has_mutation() ? world_.dispatcher.peers().write_allowance_us() : 0;
+        const uint64_t timeout_us = std::min(kAttemptTimeoutUs + allowance_us, retries.backoff.deadline.left_us());
         if (timeout_us == 0) co_return timed_out(retries);
         if (world_.dispatcher.now_us() > began_us + kCutOffPatienceUs && is_cut_off()) {
             retries.last_error = kCutOff;

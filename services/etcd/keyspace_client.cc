@@ -36,7 +36,8 @@ void KeyspaceClient::note(const pb::KeyspaceResult& result) {
 }
 
 Task<pb::KeyspaceResult> KeyspaceClient::change(pb::ChangeKeyspace request, Guard guard) {
-    cluster::Retries retries(Deadline(router_, kTimeoutUs), std::move(guard));
+    cluster::Retries retries(Deadline(router_, kTimeoutUs + world_.dispatcher.peers().write_allowance_us()),
+                             std::move(guard));
     Message message;
     *message->mutable_mutation()->mutable_change_keyspace() = std::move(request);
     while (true) {

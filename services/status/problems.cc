@@ -5,6 +5,7 @@
 
 #include "actors/log/disk_reserve.h"
 #include "runtime/members.h"
+#include "runtime/node_condition.h"
 #include "runtime/peer_table.h"
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
@@ -25,6 +26,7 @@ class NodeProblems {
         add_space();
         add_disks();
         add_links();
+        add_probation();
         add_clock();
         for (const pb::ReportedProblem& report : node_.problems()) add_reported(report);
         if (const std::string why = memory_problem(node_); !why.empty()) {
@@ -100,21 +102,41 @@ class NodeProblems {
             add("disk_failed", str_cat("the disk ", disk.directory(), " of ", id_, " is out of use: ", disk.problem()),
                 "Replace or remount the disk, and restart the node. Its chunks are rebuilt automatically.");
         }
-        if (!node_.view().condition().slow() && !has_hung_disk(node_)) return;
+        constexpr uint64_t kSlowAnywhereUs = 200'000, kFastUs = 50'000;
+        if (!node_.view().condition().slow() && measures_.lasting_disk_latency_us() < kSlowAnywhereUs) return;
         add("slow_disk",
-            str_cat("the disk ", measures_.slowest_disk(), " of ", id_, " is slow: a request takes ",
-                    measures_.disk_latency_us() / 1000, " ms"),
+            measures_.disk_latency_us() < kFastUs
+                ? str_cat("a disk of ", id_, " has been slow, and is on probation")
+                : str_cat("the disk ", measures_.slowest_disk(), " of ", id_, " is slow: a request takes ",
+                          measures_.disk_latency_us() / 1000, " ms"),
             "Check the device and what else uses it, and replace it if this lasts.");
     }
 
     void add_links() {
         for (const pb::PeerView::Peer& peer : node_.view().peers()) {
+            if (stalls_clients(peer.condition()) || stalls_clients(node_.view().condition())) continue;
+            if (peer.poor_link() && id_ < peer.id()) {
+                add("poor_link", str_cat("the link between ", id_, " and ", peer.id(), " is slow or keeps failing"),
+                    "Check it for packet loss and congestion. Other nodes lead until it has been well for a while.");
+            }
             if (peer.route() != pb::PeerView::RELAYED) continue;
             add("broken_link",
                 str_cat("the link from ", id_, " to ", peer.id(), " is broken, and ", peer.via(),
                         " relays their messages"),
                 "Check the firewall, routes and certificates of both nodes. Do not stop the relay until then.");
         }
+    }
+
+    void add_probation() {
+        const pb::Probation reason = node_.view().condition().probation();
+        if (reason == pb::PROBATION_NONE) return;
+        const char* symptom = reason == pb::PROBATION_CRASHES   ? " has crashed or lost its connections repeatedly"
+                              : reason == pb::PROBATION_OUTAGES ? " has stopped responding repeatedly"
+                                                                : " responds far more slowly than the other nodes";
+        add("node_unreliable",
+            str_cat(id_, symptom, ", and is on probation for at least ", measures_.probation_left_us() / 1'000'000 + 1,
+                    " s"),
+            "Check its log, CPU, swapping and packet loss. Once it is fixed, wait, or restart it gracefully.");
     }
 
     void add_clock() {
@@ -219,7 +241,7 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
                            "Start the node. If it is permanently lost, drain it and then remove it."});
             continue;
         }
-        if (const std::string why = not_ready(node); !why.empty() && !status.leader_id().empty()) {
+        if (const std::string why = not_ready(node, "probation"); !why.empty() && !status.leader_id().empty()) {
             all.push_back({"node_not_ready", false, node.id(), str_cat(node.id(), " is not ready: ", why),
                            "If this lasts, check the node's log and run `sandstore doctor`."});
         }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/node_condition.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 
@@ -56,7 +57,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     std::string disk;
     if (!started) disk = waits;
     const pb::ReplicasHere& replicas = node.groups().replicas();
-    if (raft.disk_slow() || has_hung_disk(node)) disk = "the disk is not responding";
+    if (has_stalled_log(node) || has_hung_disk(node)) disk = "the disk is not responding";
     const bool is_full = disk.empty() && has_full_log(node);
     const bool stops = node.view().condition().stopping();
     const std::string& chunks = node.chunks().problem();
@@ -80,6 +81,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         {"deletions", true, brake ? node.repair().problem() : "ok", brake},
         check("tables", started ? replicas.not_ready() : waits, "ok"),
         {"memory", true, memory.empty() ? "ok" : memory, !memory.empty()},
+        check("probation", stalls_clients(node.view().condition()) ? "the other nodes have it on probation" : "", "ok"),
     };
 }
 
@@ -89,7 +91,7 @@ bool has_full_log(const pb::NodeStatus& node) {
 
 bool has_hung_disk(const pb::NodeStatus& node) {
     constexpr uint64_t kHungUs = 10'000'000;
-    return node.view().measures().disk_latency_us() >= kHungUs;
+    return node.view().measures().disk_latency_us() >= kHungUs && !shares_slow_disks(node);
 }
 
 bool has_full_chunk_store(const pb::NodeStatus& node) {

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "runtime/members.h"
+#include "runtime/node_condition.h"
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
@@ -54,7 +55,7 @@ std::string hindrance(const LedCluster& cluster, const std::string& id) {
     if (node == nullptr || (!node->up() && !node->slow())) return str_cat(id, " is down");
     if (!node->has_raft()) return str_cat(id, " is not responding");
     if (has_full_log(*node)) return str_cat("the disk of ", id, " is full");
-    if (node->raft().disk_slow()) return str_cat("the disk of ", id, " is not responding");
+    if (has_stalled_log(*node)) return str_cat("the disk of ", id, " is not responding");
     if (std::string why = out_of_sync(cluster, *node); !why.empty()) return why;
     const std::string why = not_ready(*node, "tables");
     return why.empty() ? "" : str_cat(id, " is not ready: ", why);
@@ -162,7 +163,7 @@ std::string ranges_need_by_nodes(const LedCluster& cluster, const pb::NodeStatus
     const auto goes_on = [&](const std::string& id) {
         const pb::NodeStatus* node = cluster.find(id);
         return id != leaving.id() && node != nullptr && node->up() && node->has_raft() && !node->raft().disk_full() &&
-               !node->raft().disk_slow();
+               !has_stalled_log(*node);
     };
     for (const pb::GroupsHere::Voters& voters : leaving.groups().voters()) {
         if (std::ranges::count(voters.nodes(), leaving.id()) == 0) continue;

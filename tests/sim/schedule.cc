@@ -201,9 +201,11 @@ const std::map<std::string, int64_t>& default_settings() {
         {"snapshot_log_bytes", 0},
         {"snapshot_piece_bytes", 4096},
         {"lease_reads", 0},
-        {"any_node_reads", 0},  // Percent of the queries.
-        {"read_age_ms", 0},     // Half of the reads may see files as they were so long before.
-        {"priorities", 0},      // Drawn from the seed when not 0.
+        {"any_node_reads", 0},    // Percent of the queries.
+        {"read_age_ms", 0},       // Half of the reads may see files as they were so long before.
+        {"zero_priority", 0},     // The node with that election priority. 0: none.
+        {"highest_priority", 0},  // Likewise.
+        {"priorities", 0},        // Drawn from the seed when not 0.
         {"chunk_bytes_max", 64 * 1024},
         {"volume_bytes", 1024 * 1024},
         {"vacuum_percent", 30},

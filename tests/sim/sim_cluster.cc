@@ -243,6 +243,7 @@ void SimCluster::start(const std::string& id) {
         peers.set_node_id(id);
         peers.set_interval_us(options_.probe_ms * 1000);
         peers.set_silent_rounds(8);
+        peers.set_late_us(options_.probe_ms * 160);
         peers.add_disks("/data");
         dispatcher.send(pb::ACTOR_PEERS, message_of(std::move(peers)));
     }

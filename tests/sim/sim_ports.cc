@@ -1,5 +1,6 @@
 #include "tests/sim/sim_ports.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 
@@ -53,21 +54,27 @@ void SimDiskPort::try_later(std::shared_ptr<Message> message) {
     const std::optional<uint64_t> delay_us = disk_.delay_us(serve ? similar.request : (*message)->disk_request());
     runtime_.schedule(
         delay_us.value_or(kHungRetryUs),
-        [this, message, hung = !delay_us] {
-            if (hung) {
+        [this, message, delay_us] {
+            if (!delay_us) {
                 try_later(message);
             } else {
-                execute(*message);
+                execute(*message, *delay_us);
             }
         },
         dispatcher_.node_id());
 }
 
-void SimDiskPort::execute(const Message& message) {
+void SimDiskPort::execute(const Message& message, uint64_t took_us) {
     Payload bytes;
     Message reply =
         serve ? serve(message) : message_of(disk_.execute(message->disk_request(), message.payload, &bytes));
     reply.payload.append(std::move(bytes));
+    if (ordered_) {
+        const RecentSyncs::Clock::time_point now{std::chrono::microseconds(runtime_.now_us())};
+        if (std::ranges::any_of(message->disk_request().operations(), &pb::DiskOperation::has_sync))
+            syncs_.note(took_us, now);
+        if (reply->disk_reply().total_bytes() != 0) reply->mutable_disk_reply()->set_sync_us(syncs_.fastest_us(now));
+    }
     dispatcher_.reply(reply_to(message), self_, std::move(reply));
     busy_ = false;
     if (!ordered_ || waiting_.empty()) return;

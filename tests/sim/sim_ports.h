@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 
+#include "runtime/disk/recent_syncs.h"
 #include "runtime/sim/sim_runtime.h"
 #include "tests/sim/sim_disk.h"
 
@@ -24,7 +25,7 @@ class SimDiskPort final : public Port {
  private:
     void begin(Message message);
     void try_later(std::shared_ptr<Message> message);
-    void execute(const Message& message);
+    void execute(const Message& message, uint64_t took_us);
 
     SimRuntime& runtime_;
     Dispatcher& dispatcher_;
@@ -33,6 +34,7 @@ class SimDiskPort final : public Port {
     bool ordered_;
     bool busy_ = false;
     std::deque<Message> waiting_;
+    RecentSyncs syncs_;
 };
 
 // etcd's JSON gateway with a scripted content.

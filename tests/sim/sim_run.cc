@@ -83,6 +83,8 @@ SimOptions options_of(const Schedule& schedule) {
     options.inline_bytes = setting("inline_bytes");
     options.part_bytes = setting("part_bytes");
     options.attempt_timeout_ms = setting("attempt_timeout_ms");
+    options.priorities[str_cat("node-", setting("highest_priority"))] = kElectionPriorityMax;
+    options.priorities[str_cat("node-", setting("zero_priority"))] = 0;
     options.random_priorities = setting("priorities") != 0;
     options.lease_reads = setting("lease_reads") != 0;
     options.snapshot_log_bytes = setting("snapshot_log_bytes");

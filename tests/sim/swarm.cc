@@ -57,7 +57,9 @@ class Draw {
         if (one_in(4)) set("encrypts_from", one_in(2) ? 1 : between(2, nodes_ + 4));
         if (one_in(3)) set("pages_state", 1);
         // Probes change the order of all messages, and planted_faults.txt relies on that of the first seeds.
-        if (schedule_.seed > 10'000 && !one_in(3)) set("probe_ms", between(20, 120));
+        if (is_late_seed() && !one_in(3)) set("probe_ms", between(20, 120));
+        if (is_late_seed()) draw_shared_faults();
+        if (is_late_seed()) draw_extreme_priorities();
         std::stable_sort(schedule_.events.begin(), schedule_.events.end(),
                          [](const SimEvent& a, const SimEvent& b) { return a.at_us < b.at_us; });
         return std::move(schedule_);
@@ -66,8 +68,10 @@ class Draw {
  private:
     uint64_t below(uint64_t bound) { return dice_.below(bound); }
     bool one_in(uint64_t times) { return below(times) == 0; }
+    bool is_late_seed() const { return schedule_.seed > 10'000; }
     // Small numbers as likely as large ones.
     uint64_t between(uint64_t least, uint64_t most) {
+        if (is_late_seed() && one_in(8)) return one_in(2) ? least : most;
         const uint64_t span = most - least + 1;
         return least + (one_in(2) ? below(span) : below(below(span) + 1));
     }
@@ -108,6 +112,8 @@ class Draw {
     void draw_kept_directories();
     void draw_counting();
     void draw_hosts();
+    void draw_shared_faults();
+    void draw_extreme_priorities();
     void draw_shrinking(uint64_t counters);
     void draw_operation(SimEventKind kind, uint64_t at_us);
 
@@ -586,6 +592,23 @@ void Draw::draw_shrinking(uint64_t counters) {
 // Some members have no log: they hold chunks and tables, and go by what leaders tell them.
 void Draw::draw_hosts() {
     if (nodes_ >= 4 && one_in(3)) set("voters", 3);
+}
+
+// Several or all nodes are slow in the same way at the same time.
+void Draw::draw_shared_faults() {
+    if (!one_in(5)) return;
+    const SimEventKind kind = one_in(2) ? SimEventKind::kSlowDisk : SimEventKind::kSlowTurns;
+    const uint64_t at_us = any_time();
+    const int64_t delay_us = number(between(kMs, 200 * kMs));
+    const int64_t for_us = number(between(kMs, run_us_));
+    for (uint64_t node = one_in(2) ? nodes_ : between(1, nodes_); node > 0; --node)
+        schedule_.events.push_back({at_us, kind, {number(node), delay_us, for_us}});
+}
+
+// Every majority needs a voter above priority 0.
+void Draw::draw_extreme_priorities() {
+    if (one_in(4)) set("highest_priority", between(1, nodes_));
+    if (nodes_ >= 3 && one_in(3)) set("zero_priority", between(1, nodes_));
 }
 
 void Draw::draw_operation(SimEventKind kind, uint64_t at_us) {

@@ -10,6 +10,8 @@
 #include "runtime/text.h"
 #include "services/objects/blobs.h"
 #include "services/status/problems.h"
+#include "services/status/readiness.h"
+#include "tests/sim/objects/partial_fault.h"
 #include "tests/sim/search/sim_gateways.h"
 
 namespace sandstore::s3 {
@@ -17,12 +19,14 @@ namespace {
 
 class HeldFault {
  public:
+    using Kind = PartialFault::Kind;
     using Story = void (HeldFault::*)();
     static constexpr uint64_t kSecondUs = 1'000'000;
     static constexpr int64_t kMonthUs = int64_t{30} * 86'400'000'000;
 
     // The victim leads the root group with odd seeds.
-    explicit HeldFault(uint64_t seed) : seed_(seed), cluster_(3, seed, options()), worlds_(cluster_, seed) {}
+    explicit HeldFault(uint64_t seed, bool draws_priorities = false)
+        : seed_(seed), cluster_(3, seed, options(draws_priorities ? seed : 0)), worlds_(cluster_, seed) {}
 
     // Returns the violation, or an empty string.
     std::string run(Story story) {
@@ -30,7 +34,7 @@ class HeldFault {
             set_up();
             (this->*story)();
         } catch (const std::runtime_error& error) {
-            return error.what();
+            return str_cat(situation_, error.what(), " at ", now_us() / kSecondUs, " s");
         }
         return "";
     }
@@ -136,9 +140,177 @@ class HeldFault {
             require(worlds_.finish(store.buckets().find("main"))->settings.default_days() == 7, "a change is missed");
     }
 
+    void starved() { hold_partial(Kind::kCpu, 1000, 1); }
+    void lossy() { hold_partial(Kind::kLoss, 500, 1); }
+    void flapping() { hold_partial(Kind::kFlapping, 800, 1); }
+    void all_disks_slow() { hold_partial(Kind::kDisk, seed_ % 2 == 1 ? 1000 : 225, 3); }
+
+    void any_partial_fault() {
+        RandomStream dice(seed_, 93);
+        const uint64_t degree = std::clamp<uint64_t>(dice.below(1300), 101, 1100) - 100;  // Often an end of the range.
+        const uint64_t kinds = static_cast<uint64_t>(Kind::kCount);
+        hold_partial(static_cast<Kind>(seed_ % kinds), degree, 1 + seed_ % 3);
+    }
+
+    // With even seeds the survivors' disks differ, so neither can tell from its own what an election takes.
+    void failover_on_slow_disks() {
+        const std::string leader = cluster_.leader();
+        fault_.emplace(cluster_, Kind::kDisk, 1000, seed_ % 2 == 1 ? cluster_.ids() : std::vector{victim_});
+        expect_failover(20 * kSecondUs);
+        cluster_.runtime().run_for(20 * kSecondUs);
+        work_for(30 * kSecondUs);
+        fault_->heal();
+        cluster_.start(leader);
+        cluster_.runtime().run_for(5 * kSecondUs);
+        expect_failover(2 * kSecondUs);
+    }
+
+    void probation_of_a_needed_node() {
+        fault_.emplace(cluster_, Kind::kCpu, 500, std::vector{victim_});
+        work_for(20 * kSecondUs);
+        require(!is_ready(victim_), "a starved node is ready");
+        stores_.erase(others_[1]);
+        cluster_.kill(others_[1]);
+        cluster_.runtime().run_for(8 * kSecondUs);
+        require(is_ready(victim_) && is_ready(others_[0]), "one of the last two nodes is not ready");
+        work_for(5 * kSecondUs);
+    }
+
+    void one_slow_link() {
+        cluster_.network().slow_down(victim_, others_[0], 200'000);
+        work_for(30 * kSecondUs);
+        expect_service({others_[1]}, "poor_link");
+        require(cluster_.leader() == others_[1], "the leader uses the slow link");
+        require(is_ready(victim_) && is_ready(others_[0]), "an end of the link is blamed");
+    }
+
+    void crash_loop() {
+        stores_.erase(victim_);
+        for (int crashes = 1; crashes <= 4; ++crashes) {
+            cluster_.kill(victim_);
+            cluster_.runtime().run_for(3 * kSecondUs);
+            cluster_.start(victim_);
+            cluster_.runtime().run_for(5 * kSecondUs);
+            require(is_named(victim_, "node_unreliable") == (crashes >= 3), str_cat("after ", crashes, " crashes"));
+        }
+        cluster_.runtime().node(victim_)->send(pb::ACTOR_PEERS, message_of(pb::Drain()));
+        cluster_.runtime().run_for(kSecondUs);
+        cluster_.kill(victim_);
+        cluster_.start(victim_);
+        cluster_.runtime().run_for(5 * kSecondUs);
+        require(!is_named(victim_, "node_unreliable"), "a graceful restart does not end the probation");
+    }
+
+    // The cluster's clocks, disks and network are well, but each node stalls now and then.
+    void passing_stalls() {
+        const uint64_t term = cluster_.core_of(victim_)->term();
+        RandomStream dice(seed_, 94);
+        for (int round = 0; round < 12; ++round) {
+            const std::string& id = cluster_.ids()[dice.below(3)];
+            cluster_.runtime().pause_node(id);
+            cluster_.runtime().run_for(dice.below(800'000));
+            cluster_.runtime().resume_node(id);
+            for (const std::string& node : cluster_.ids()) cluster_.disk(node).set_hung(true);
+            const Task<> write = put(id, "stalled", 100);
+            cluster_.runtime().run_for(dice.below(3 * kSecondUs));
+            for (const std::string& node : cluster_.ids()) cluster_.disk(node).set_hung(false);
+            work_for(3 * kSecondUs);
+            require(problems().empty(), problems_text(problems(), ""));
+        }
+        require(cluster_.core_of(victim_)->term() == term, "a stall has moved the leader");
+    }
+
+    // The ports of a node open before it has read the list of members.
+    void request_before_the_members_are_known() {
+        std::map<std::string, std::string> members;
+        const cluster::World known = worlds_.world(victim_);
+        stores_.erase(victim_);
+        cluster_.kill(victim_);
+        cluster_.start(victim_);
+        ObjectStore store({*cluster_.runtime().node(victim_), members, known.make_client, known.sleep, known.random},
+                          {});
+        Task<BucketPointer> found = store.buckets().find("main");
+        cluster_.runtime().run_for(kSecondUs);
+        members = known.nodes;
+        require(worlds_.finish(std::move(found)) != nullptr, "the bucket is missing");
+    }
+
  private:
-    static SimOptions options() {
+    void hold_partial(Kind kind, uint64_t degree, size_t node_count) {
+        std::vector nodes{victim_, others_[0], others_[1]};
+        nodes.resize(node_count);
+        situation_ = str_cat("fault ", static_cast<int>(kind), " of degree ", degree, " on ", node_count, " nodes: ");
+        work_for(10 * kSecondUs);  // The highest priority takes over.
+        const uint64_t term = cluster_.core_of(victim_)->term();
+        fault_.emplace(cluster_, kind, degree, nodes);
+        work_for(30 * kSecondUs);
+        const bool is_severe = degree >= (kind == Kind::kDisk ? 150 : 500);
+        for (int round = 0; round < 3 && is_severe && node_count == 1; ++round) {
+            expect_prompt_requests(others_);
+            cluster_.runtime().run_until([this] { return !cluster_.runtime().is_paused(victim_); }, 10 * kSecondUs);
+            cluster_.runtime().run_for(kSecondUs / 2);
+            require(cluster_.leader() != victim_, "the bad node leads");
+            require(is_named(victim_), "the bad node is not named");
+            require(kind == Kind::kDisk || !is_ready(victim_), "the bad node is ready");
+            require(is_ready(others_[0]) && is_ready(others_[1]), "a good node is not ready");
+        }
+        if (kind == Kind::kDisk && node_count > 1) {
+            require(cluster_.core_of(victim_)->term() == term, "the leader has left for nothing");
+            for (const std::string& id : nodes) require(is_ready(id), "a node with a slow disk is not ready");
+            for (const std::string& id : nodes) require(!is_severe || is_named(id, "slow_disk"), "a disk is not named");
+        }
+        fault_->heal();
+        const uint64_t healed_us = now_us();
+        do {
+            work_for(5 * kSecondUs);
+            require(now_us() < healed_us + 300 * kSecondUs, "it does not end: " + problems_text(problems(), ""));
+        } while (!problems().empty());
+        expect_prompt_requests(cluster_.ids());
+    }
+
+    // Requests may be slow, but none may fail.
+    void work_for(uint64_t duration_us) {
+        const uint64_t until_us = now_us() + duration_us;
+        for (size_t turn = 0; now_us() < until_us; ++turn) {
+            const std::string& id = cluster_.ids()[turn % 3];
+            const size_t bytes = kSizes[turn / 3 % std::size(kSizes)];
+            if (stores_.contains(id) && !cluster_.runtime().is_paused(id)) {
+                worlds_.finish(put(id, "work", bytes));
+                worlds_.finish(get(id, "work", bytes));
+            }
+            cluster_.runtime().run_for(kSecondUs / 3);
+        }
+    }
+
+    void expect_failover(uint64_t within_us) {
+        const std::string leader = cluster_.leader();
+        stores_.erase(leader);
+        cluster_.kill(leader);
+        require(cluster_.runtime().run_until([this] { return !cluster_.leader().empty(); }, within_us),
+                str_cat("no leader within ", within_us, " us"));
+    }
+
+    bool is_ready(const std::string& id) {
+        return not_ready(worlds_.finish(stores_.at(id).router().status(true)).nodes(0)).empty();
+    }
+
+    std::vector<Problem> problems() {
+        return problems_of(worlds_.finish(stores_.at(others_[0]).router().status(false)));
+    }
+
+    bool is_named(const std::string& id, std::string_view kind = "") {
+        return std::ranges::any_of(problems(), [&](const Problem& problem) {
+            return problem.node == id && (kind.empty() || problem.kind == kind);
+        });
+    }
+
+    static SimOptions options(uint64_t priority_seed) {
         SimOptions options;
+        if (priority_seed != 0) {
+            RandomStream dice(priority_seed, 95);
+            options.priorities[str_cat("node-", 1 + dice.below(4))] = 0;
+            options.priorities[str_cat("node-", 1 + dice.below(4))] = dice.below(2) == 0 ? 1 : kElectionPriorityMax;
+        }
         options.election_min_ms = 1000;
         options.election_max_ms = 1250;
         options.heartbeat_ms = 50;
@@ -198,9 +370,8 @@ class HeldFault {
         require(content == std::string(bytes, 'x'), "an object reads wrong");
     }
 
-    void expect_service(const std::vector<std::string>& gateways, std::string_view problem) {
+    void expect_prompt_requests(const std::vector<std::string>& gateways) {
         constexpr uint64_t kPromptUs = 130'000;  // Each read at a follower may wait for a heartbeat.
-        cluster_.runtime().run_for(5 * kSecondUs);
         for (int round = 0; round < 9; ++round) {
             const size_t bytes = kSizes[round % std::size(kSizes)];
             for (const std::string& id : gateways) {
@@ -213,7 +384,12 @@ class HeldFault {
             }
             cluster_.runtime().run_for(kSecondUs);
         }
-        const std::vector<Problem> found = problems_of(worlds_.finish(stores_.at(others_[0]).router().status(false)));
+    }
+
+    void expect_service(const std::vector<std::string>& gateways, std::string_view problem) {
+        cluster_.runtime().run_for(5 * kSecondUs);
+        expect_prompt_requests(gateways);
+        const std::vector<Problem> found = problems();
         require(problem.empty() ? found.empty() : std::ranges::count(found, problem, &Problem::kind) > 0,
                 "the problems are: " + problems_text(found, ""));
     }
@@ -227,6 +403,8 @@ class HeldFault {
     static constexpr size_t kSizes[] = {100, 20'000, 140'000};  // Inline, replicated and coded.
 
     const uint64_t seed_;
+    std::string situation_;
+    std::optional<PartialFault> fault_;
     SimCluster cluster_;
     SimGateways worlds_;
     std::map<std::string, ObjectStore> stores_;
@@ -235,10 +413,13 @@ class HeldFault {
     std::vector<std::string> others_;
 };
 
-void hold(HeldFault::Story story, const std::string& bug = "") {
+uint64_t held_seeds(uint64_t usual) {
     const char* wanted = std::getenv("SANDSTORE_OBJECT_SEEDS");  // NOLINT(concurrency-mt-unsafe): there is one thread.
-    for (uint64_t seed = 1; seed <= (wanted == nullptr ? 4 : std::stoul(wanted)); ++seed)
-        EXPECT_EQ(HeldFault(seed).run(story), "") << "seed " << seed;
+    return wanted == nullptr ? usual : std::stoul(wanted);
+}
+
+void hold(HeldFault::Story story, const std::string& bug = "") {
+    for (uint64_t seed = 1; seed <= held_seeds(4); ++seed) EXPECT_EQ(HeldFault(seed).run(story), "") << "seed " << seed;
     if (bug.empty()) return;
     planted_fault = bug;
     EXPECT_NE(HeldFault(1).run(story), "") << bug << " was not found";
@@ -279,6 +460,51 @@ TEST(SimHeldFaults, one_clock_does_not_move_the_time) {
 
 TEST(SimHeldFaults, a_majority_of_clocks_moves_the_time) {
     hold(&HeldFault::all_clocks_set);
+}
+
+TEST(SimPartialFaults, a_starved_node_is_avoided_and_named) {
+    hold(&HeldFault::starved, "peers-have-no-record");
+}
+
+TEST(SimPartialFaults, a_lossy_node_is_avoided_and_named) {
+    hold(&HeldFault::lossy, "peers-have-no-record");
+}
+
+TEST(SimPartialFaults, a_flapping_node_is_avoided_and_named) {
+    hold(&HeldFault::flapping, "peers-have-no-record");
+}
+
+TEST(SimPartialFaults, slow_disks_everywhere_serve_and_move_no_leader) {
+    hold(&HeldFault::all_disks_slow);
+}
+
+TEST(SimPartialFaults, an_election_finishes_on_slow_disks) {
+    hold(&HeldFault::failover_on_slow_disks, "elections-ignore-slow-disks");
+}
+
+TEST(SimPartialFaults, a_probation_ends_when_the_node_is_needed) {
+    hold(&HeldFault::probation_of_a_needed_node);
+}
+
+TEST(SimPartialFaults, a_slow_link_blames_neither_end) {
+    hold(&HeldFault::one_slow_link);
+}
+
+TEST(SimPartialFaults, a_crash_loop_is_named) {
+    hold(&HeldFault::crash_loop);
+}
+
+TEST(SimPartialFaults, passing_stalls_raise_no_problem) {
+    hold(&HeldFault::passing_stalls);
+}
+
+TEST(SimPartialFaults, a_request_waits_for_a_starting_node) {
+    hold(&HeldFault::request_before_the_members_are_known);
+}
+
+TEST(SimPartialFaults, any_degree_on_any_number_of_nodes) {
+    for (uint64_t seed = 1; seed <= held_seeds(15); ++seed)
+        EXPECT_EQ(HeldFault(seed, true).run(&HeldFault::any_partial_fault), "") << "seed " << seed;
 }
 
 TEST(SimHeldFaults, a_small_put_takes_three_round_trips) {

@@ -1,0 +1,55 @@
+#include "actors/peers/health_score.h"
+
+#include <algorithm>
+
+namespace sandstore {
+namespace {
+
+constexpr double kSampleWeight = 1.0 / 40;
+constexpr double kPoorScore = 0.1;
+constexpr uint64_t kFirstProbationRounds = 60;  // 15 s
+constexpr uint32_t kProbationsMax = 7;          // The last one takes 16 minutes.
+constexpr uint64_t kMemoryRoundsMin = 480;      // 2 minutes
+
+}  // namespace
+
+void HealthScore::add_sample(double badness) {
+    value_ += (badness - value_) * kSampleWeight;
+}
+
+bool HealthScore::is_poor() const {
+    return value_ >= kPoorScore;
+}
+
+uint64_t HealthScore::probation_rounds() const {
+    return probations_ == 0 ? 0 : kFirstProbationRounds << (probations_ - 1);
+}
+
+void HealthScore::convict(pb::Probation reason) {
+    if (rounds_left_ == 0) probations_ = std::min(probations_ + 1, kProbationsMax);
+    reason_ = std::max(reason, probation());
+    rounds_left_ = probation_rounds();
+    clean_rounds_ = 0;
+}
+
+void HealthScore::note_outage(pb::Probation reason) {
+    clean_rounds_ = 0;
+    // Requests to a crashed node fail at once, while silence stalls them, so one more crash is tolerated.
+    const uint32_t tolerated = reason == pb::PROBATION_CRASHES ? 2 : 1;
+    if (++outages_ <= tolerated) return;
+    // A lossy link also falls silent now and then. That is the same fault, and no relapse.
+    if (probation() != pb::PROBATION_DELAYS) rounds_left_ = 0;
+    convict(reason);
+}
+
+void HealthScore::pass_round() {
+    if (rounds_left_ > 0) {
+        --rounds_left_;
+    } else if (++clean_rounds_ >= std::max(kMemoryRoundsMin, probation_rounds())) {
+        clean_rounds_ = 0;
+        if (probations_ > 0) --probations_;
+        if (probations_ == 0) outages_ = 0;
+    }
+}
+
+}  // namespace sandstore

@@ -1,0 +1,40 @@
+// The record of one peer, or of this node's disks: a decaying score of how badly it has worked, and a probation that
+// doubles with each relapse, as in BGP's route flap damping. Time is counted in rounds of probes, so a pause of this
+// node changes nothing. The times in comments are for four rounds a second.
+#pragma once
+
+#include <cstdint>
+
+#include "messages/peers.pb.h"
+
+namespace sandstore {
+
+class HealthScore {
+ public:
+    // `badness` is from 0 (prompt) to 1. One stall must be one sample, however long it lasts.
+    void add_sample(double badness);
+    double value() const { return value_; }  // The moving average of the samples.
+    bool is_poor() const;                    // About a tenth of the recent samples were bad.
+
+    // Begins the next probation, or restarts the current one.
+    void convict(pb::Probation reason);
+    // A repeated outage begins the next probation, even during the current one. The first one is only remembered.
+    void note_outage(pb::Probation reason);
+    // Call this for each round in which the subject responds. Probations end, and earlier ones are forgotten.
+    void pass_round();
+
+    pb::Probation probation() const { return rounds_left_ > 0 ? reason_ : pb::PROBATION_NONE; }
+    uint64_t rounds_left() const { return rounds_left_; }
+
+ private:
+    uint64_t probation_rounds() const;
+
+    double value_ = 0;
+    uint32_t outages_ = 0;     // Not yet forgotten.
+    uint32_t probations_ = 0;  // Likewise.
+    uint64_t rounds_left_ = 0;
+    uint64_t clean_rounds_ = 0;  // Since the last outage or probation, or since one was forgotten.
+    pb::Probation reason_ = pb::PROBATION_NONE;
+};
+
+}  // namespace sandstore
