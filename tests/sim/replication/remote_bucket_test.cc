@@ -5,6 +5,7 @@
 
 #include "runtime/async/job_runner.h"
 #include "runtime/text.h"
+#include "services/feed/jobs/replica.h"
 #include "tests/sim/search/sim_gateways.h"
 
 namespace sandstore::feed {
@@ -76,6 +77,15 @@ TEST_F(SimRemoteBucket, nothing_is_sent_before_retry_after) {
     call("PUT", "data");
     EXPECT_GE(now_us(), refused_us + 7'000'000);
     EXPECT_EQ(sent.size(), 2U);
+}
+
+// These texts are stored at users' targets, and must never be edited.
+TEST(ReplicaStamps, every_stored_form_is_read) {
+    for (const auto& [identity, inode] : {std::pair{"abc", 0U}, {"abc.e3069283", 0U}, {"abc.e3069283.77", 77U}}) {
+        const Stamp stamp = Stamp::parse(std::string("r1-g1-") + identity + "-1700-5-3-5d41402a", "123456789", 5, "");
+        EXPECT_EQ(stamp.rule + stamp.generation + stamp.fingerprint, "r1g1abc") << identity;
+        EXPECT_EQ(std::tuple(stamp.changed_us, stamp.mark, stamp.inode), std::tuple(1700U, 3U, inode)) << identity;
+    }
 }
 
 }  // namespace
