@@ -6,20 +6,26 @@
 #include <stdexcept>
 #include <thread>
 
+#include <algorithm>
 #include "apps/common/client_flags.h"
 #include "apps/common/subcommands.h"
 #include "apps/search_command/commands.h"
 #include "apps/search_command/search_endpoint.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
+#include "runtime/input_text.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/text/utf8.h"
+#include "search/base/values.h"
 #include "services/search/core/url.h"
 
 DEFINE_uint32(index_shards, 1, "number of shards of the new index");
 DEFINE_bool(index_semantic, false,
             "also find files by their meaning; their text is sent to the nodes' embeddings server");
+DEFINE_string(index_exclude, "", "do not index these names or paths, comma separated: 'node_modules,*.log,/drafts'");
+DEFINE_bool(index_send_secrets, false,
+            "also send version-control folders and files such as .env to the embeddings and Tika servers");
 DEFINE_bool(index_wait, false, "wait until every earlier change of the source is searchable");
 
 namespace sandstore {
@@ -107,6 +113,8 @@ void print_sources(const search::Json& listed) {
         if (row[3] != "-") row[3] = format_duration(source.get("lag_ms").as_int64("lag_ms") * 1000);
         if (source.find("error") != nullptr)
             str_append(&errors, row[0], ": ", one_line(source.get("error").text()), "\n");
+        if (const search::Json* patterns = source.find("exclude"))
+            str_append(&errors, row[0], ": excludes ", one_line(patterns->dump()), "\n");
         if (const search::Json* semantic = source.find("semantic")) errors += semantic_status_of(row[0], *semantic);
     }
     print_table(rows, {"LAG", "DOCUMENTS", "UNREADABLE"});
@@ -118,13 +126,15 @@ int index_attach(int argc, char** argv) {
         .name = "index attach",
         .summary = "Create a search index that follows a directory or a bucket prefix.",
         .usage = "sandstore index attach /DIRECTORY|s3://BUCKET[/PREFIX] [INDEX] [flags]",
-        .groups = {{"Index", {"shards=index_shards", "semantic=index_semantic", "wait=index_wait", "json"}},
+        .groups = {{"Index",
+                    {"shards=index_shards", "semantic=index_semantic", "exclude=index_exclude",
+                     "send_secrets=index_send_secrets", "wait=index_wait", "json"}},
                    search_endpoint_flags()},
         .positionals_min = 1,
         .positionals_max = 2,
         .positionals_name = "SOURCE",
         .notes = "Without INDEX, the index is named after the source. Repeating the command changes nothing.",
-        .command_line_only = {"shards", "semantic", "wait"},
+        .command_line_only = {"shards", "semantic", "exclude", "send_secrets", "wait"},
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -134,7 +144,12 @@ int index_attach(int argc, char** argv) {
         return usage_error(spec, "the first argument must be an absolute path or s3://BUCKET[/PREFIX]");
     if (!is_utf8(source)) return usage_error(spec, "the source must be UTF-8");
     if (index.empty()) return usage_error(spec, "INDEX is empty");
+    if (std::count_if(argv, argv + argc, [](std::string_view word) { return word.starts_with("--exclude"); }) > 1)
+        return usage_error(spec, "give --exclude once, with commas between its patterns");
     search::Json body;
+    for (const std::string& pattern : search::split_list(FLAGS_index_exclude))
+        body["exclude"].push(trim_blanks(pattern));
+    if (FLAGS_index_send_secrets) body.add("send_secrets", true);
     if (source.starts_with('/')) {
         body.add("directory", source);
     } else {
@@ -151,6 +166,12 @@ int index_attach(int argc, char** argv) {
                     response.get("created") == true ? "is now" : "is already",
                     one_line(response.get("source").text()).c_str());
         std::fflush(stdout);
+    }
+    if (FLAGS_index_semantic && response.find("withheld") != nullptr) {
+        std::fputs(
+            "Version-control folders and the usual files of secrets, such as .env and *.pem, are not sent to the "
+            "embeddings server, and are found only by their words. --send-secrets sends them too.\n",
+            stderr);
     }
     if (FLAGS_index_wait || FLAGS_json) print_sources(await_sources(endpoint, index));
     return 0;

@@ -12,6 +12,8 @@ struct SourceSetting {
 constexpr SourceSetting kSourceMembers[] = {{"index.source.bucket", &AttachedSource::bucket},
                                             {"index.source.directory", &AttachedSource::directory},
                                             {"index.source.prefix", &AttachedSource::prefix}};
+constexpr const char* kExcludeSetting = "index.source.exclude";
+constexpr const char* kSendSecretsSetting = "index.source.send_secrets";
 
 }  // namespace
 
@@ -26,6 +28,9 @@ std::optional<AttachedSource> source_in(const FlatSettings& settings) {
     for (const auto& [name, member] : kSourceMembers) {
         if (const auto found = settings.find(name); found != settings.end()) source.*member = found->second.text();
     }
+    if (const auto found = settings.find(kExcludeSetting); found != settings.end())
+        source.exclude = found->second.as_strings(kExcludeSetting);
+    source.sends_secrets = settings.contains(kSendSecretsSetting);
     return source;
 }
 
@@ -38,6 +43,9 @@ void set_source(IndexDefinition* index, const AttachedSource& source) {
     for (const auto& [name, member] : kSourceMembers) {
         if (!(source.*member).empty()) values[name] = source.*member;
     }
+    values.erase(kExcludeSetting);
+    for (const std::string& pattern : source.exclude) values[kExcludeSetting].push(pattern);
+    if (source.sends_secrets) values[kSendSecretsSetting] = "true";
     index->set_settings(std::move(values));
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "search/index/index_definition.h"
 
@@ -20,6 +21,8 @@ struct AttachedSource {
     std::string directory;  // An absolute path without symbolic links. Empty for a bucket.
     std::string bucket;
     std::string prefix;
+    std::vector<std::string> exclude = {};  // Patterns of the paths that have no documents.
+    bool sends_secrets = false;             // No file is withheld from outside servers.
 };
 
 std::optional<AttachedSource> source_in(const FlatSettings& settings);

@@ -167,6 +167,8 @@ class StoredData(CompatTest):
         self.assertIn("needs feature level 14", search.refused(400, "illegal_argument_exception", "PUT", *FOLDING))
         self.assertIn(b"needs feature level 14",
                       cli.attempt("index", "attach", "/notes", "earlier", "--semantic").stderr)
+        self.assertIn(b"needs feature level 15",
+                      cli.attempt("index", "attach", "/notes", "earlier", "--exclude=old").stderr)
         cli("index", "attach", "/notes", "earlier", "--wait")
         self.raise_features(cli.cluster)
         wait_until("the node knows the new level", lambda: search.request("PUT", *FOLDING).status == 200)

@@ -17,6 +17,8 @@ def declared(charset, text, template='<meta charset="{}"><p>'):
 LANGUAGES = {
     "2024年度预算报告.txt": (b"draft", ["预算", "预", "预算*", "2024年", '"年度 预算"', "预算 -会议", "预算报告~1"]),
     "Fenêtre": (b"draft", ["fenetre", "fenet*", "fene\u0302tre"]),
+    "QuarterlyPDFReport2031final.png": (b"draft", ["report", "quarterly 2031", "pdf final", "PDFReport", "repo*",
+                                                   "quarterlypdfreport2031final"]),
     "thai": ("ไม่สามารถอ่านข้อมูลจากแฟ้มได้".encode(), ["ข้อมูล", "ข้อม*", "แฟ้ม อ่าน"]),
     "others": ("ພາສາລາວງ່າຍ ខ្ញុំស្រឡាញ់ភាសាខ្មែរ မြန်မာစာသင်တန်း".encode(), ["ລາວ", "ភាសា", "စာသင်"]),
     "korean": ("계약서를 집에서 울며 보냈습니다".encode(), ["계약서", "계약*", '"계약서를 집에서"']),
@@ -140,10 +142,11 @@ class FileText(ClusterTest):
         node.start()
         self.nodes.await_ready()
         self.nodes.put("/d/large", b"%PDF-200 " + bytes(5 << 20) + "Zürich".encode())
+        self.nodes.put("/d/recovery.key", "%PDF-200 Zürich".encode())
         self.nodes.fs("truncate", "-s", "33M", "/d/huge.docx")
         self.do("index", "status", "--wait")
         self.assertEqual(self.hits("zürich"), ["early.pdf", "large"])
-        for reason in "damaged", "without extractable text", "too large":
+        for reason in "damaged", "without extractable text", "too large", "withheld":
             self.assertIn(f"1 file was not fully read: {reason}", self.notices)
 
         tika.is_down = True

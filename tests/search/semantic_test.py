@@ -158,6 +158,20 @@ class Semantic(AccessTest):
         self.do("index", "attach", "/exact", "--wait")
         self.assertEqual(self.do("search", "-l", "-n2", "puppy").split(), ["/close/best", "/exact/long"])
 
+    def test_secrets_stay_in_the_cluster(self):
+        secrets = {name: f"token number{number}" for number, name in enumerate(
+            (".env", "app/.env.local", "app/.git/config", ".ssh/config", "tls/Server.PEM", "id_ed25519"))}
+        self.put("/project", {**secrets, "environment.txt": "The car."})
+        self.command("index", "attach", "/project", "--semantic")
+        self.assertIn("are not sent to the embeddings server", self.notices)
+        self.assertEqual(self.embedded(), ["The car."])
+        self.assertEqual(self.command("search", "-l", "-n1", "number0"), "/project/.env\n")
+        self.assertIn("6 files are not fully searchable by meaning: withheld", self.notices)
+        self.do("fs", "mv", "/project/.env", "/project/example")
+        self.assertEqual(self.embedded(), [secrets[".env"]])
+        self.do("index", "attach", "/project", "all", "--semantic", "--send-secrets")
+        self.assertEqual(set(self.embedded()), {*secrets.values(), "The car."})
+
     def test_prose_is_searched_by_meaning(self):
         self.attach("asked", NOTES)
         for words in "automobile - or not", "what does --automobile do", "automobile + 1", "automobile " + prose(20):
@@ -322,7 +336,8 @@ class Semantic(AccessTest):
         for bucket in "texts", "saved":
             s3.ok("PUT", bucket)
         s3.ok("PUT", "texts/garage", body=NOTES["garage.txt"].encode())
-        self.do("index", "attach", "s3://texts", "--semantic", "--wait")
+        s3.ok("PUT", "texts/draft.tmp", body=b"A car.")
+        self.do("index", "attach", "s3://texts", "--semantic", "--wait", "--exclude=*.tmp,old")
         self.do("backup", "create", f"{self.folder}/backup")
         self.admin.ok("PUT", "/_snapshot/saved", {"type": "s3", "settings": {"bucket": "saved"}})
         self.admin.ok("PUT", "/_snapshot/saved/one?wait_for_completion=true", {"indices": "texts"})

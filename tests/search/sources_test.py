@@ -151,6 +151,25 @@ class Sources(AccessTest):
         self.assertEqual(sorted(self.run_ok("search", "--index=texts,notes", "-l", "needle").split()),
                          ["/texts/escape", "notes/1"])
 
+    def test_excluded_files_have_no_documents(self):
+        kept = ["a.txt", "app/drafts/b", "log", "node_modules.txt"]
+        names = [*kept, "a.log", "app/b.log", "app/node_modules/x/y", "drafts/c", "app/out/d"]
+        exclude = "--exclude=*.log, node_modules/,/drafts,app/o*"
+        self.upload("/chosen", dict.fromkeys(names, b"x"))
+        self.s3.put("chosen")
+        for name in names:
+            self.s3.put(f"chosen/in/{name}", "x")
+        for source, index, start in ("/chosen", "chosen", "/chosen/"), ("s3://chosen/in/", "chosen-in", "in/"):
+            self.assertIn('excludes ["*.log",', self.run_ok("index", "attach", source, exclude, "--wait"))
+            self.assertEqual(sorted(documents(self.admin, index)), [start + name for name in kept])
+            self.assertIn("already attached", self.run_ok("index", "attach", source, exclude))
+            self.refused("other values of", self.root, "index", "attach", source, "--exclude=a")
+        self.run_ok("fs", "mv", "/chosen/drafts", "/chosen/final")
+        self.run_ok("fs", "mv", "/chosen/a.txt", "/chosen/app/node_modules")
+        await_contents(self.admin, "chosen", {f"/chosen/{name}": "x" for name in [*kept[1:], "final/c"]})
+        self.refused("give --exclude once", self.root, "index", "attach", "/chosen", "--exclude=a", "--exclude=b")
+        self.refused("can match no name", self.root, "index", "attach", "/chosen", "--exclude=/")
+
     def test_bad_sources_are_refused(self):
         self.upload("/plain", {"file": b""})
         self.run_ok("fs", "ln", "-s", "/plain", "/symbolic")

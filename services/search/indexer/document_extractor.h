@@ -12,7 +12,7 @@ namespace sandstore::search {
 inline constexpr uint64_t kExtractedFileBytesMax = uint64_t{32} << 20;  // Also bounds the text that comes back.
 
 struct Extraction {
-    enum class Outcome : uint8_t { kText, kUnparsable, kTooLarge };
+    enum class Outcome : uint8_t { kText, kUnparsable, kTooLarge, kWithheld };
 
     Outcome outcome = Outcome::kText;
     std::string text = {};  // UTF-8.

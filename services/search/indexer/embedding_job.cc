@@ -24,7 +24,7 @@ EmbeddingJob::EmbeddingJob(Shared& shared, AttachedIndex& index, EmbeddingModel 
       source_(source_of(*index.definition()).value()),
       model_(std::move(model)),
       may_write_(std::move(may_write)),
-      reuse_(shared, index, passages_per_file_max(model_)),
+      reuse_(shared, index, passages_per_file_max(model_), source_.sends_secrets),
       review_(shared.router),
       files_(shared.router, {.slots = Embeddings::kFilesAtOnce}, std::bind_front(&EmbeddingJob::embed_file, this)) {
     index.before_write = std::bind_front(&VectorReuse::add_passages, &reuse_);
@@ -163,7 +163,9 @@ Task<EmbeddingJob::Backlog> EmbeddingJob::backlog_of(std::string id) {
     const std::optional<StoredDocument> stored = co_await index_.get(std::move(id));
     if (!stored) co_return backlog;
     const MemoryReservation memory(MemoryUse::kSearchWork, Call::kCopiesOfHeldBytes * stored->source.size());
-    const auto parse = [&] { return PassageDocument(stored->source, passages_per_file_max(model_)); };
+    const auto parse = [&] {
+        return PassageDocument(stored->source, passages_per_file_max(model_), source_.sends_secrets);
+    };
     const PassageDocument document = co_await shared_.pool.run(parse);
     backlog.known = document.stored();
     std::set<std::string> hashes;
@@ -191,7 +193,7 @@ Task<bool> EmbeddingJob::store(std::string id, PassageVectors known) {
     for (size_t passages_max = passages_per_file_max(model_);; passages_max /= 2) {
         bool is_pending = false;
         const auto render = [&] {
-            const PassageDocument document(stored->source, passages_max);
+            const PassageDocument document(stored->source, passages_max, source_.sends_secrets);
             known.insert(document.stored().begin(), document.stored().end());
             is_pending = !document.missing(known).empty();
             return document.render(known);

@@ -25,7 +25,29 @@ constexpr FileAnalyzer kFileAnalyzers[] = {
          "tokenizer.word_parts.tokenize_on_chars": ["whitespace", "punctuation", "symbol"]})"},
 };
 
+// A space is inserted between the two groups of each.
+constexpr std::string_view kNameBreaks[] = {R"((\p{Ll})(\p{Lu}))", R"((\p{Lu})(\p{Lu}\p{Ll}))", R"((\p{L})(\p{Nd}))",
+                                            R"((\p{Nd})(\p{L}))"};
+
 }  // namespace
+
+void add_path_parts(Json* body) {
+    Json& settings = (*body)["settings"];
+    Json filters;
+    for (const std::string_view pattern : kNameBreaks) {
+        const std::string name = str_cat("name_break_", filters.items().size());
+        const std::string prefix = "index.analysis.char_filter." + name;
+        settings[prefix + ".type"] = "pattern_replace";
+        settings[prefix + ".pattern"] = pattern;
+        settings[prefix + ".replacement"] = "$1 $2";
+        filters.push(name);
+    }
+    settings["index.analysis.analyzer.path_parts.char_filter"] = std::move(filters);
+    settings["index.analysis.analyzer.path_parts.tokenizer"] = "file_word_parts";
+    settings["index.analysis.analyzer.path_parts.filter"] = Json::array({"lowercase", "file_folding"});
+    (*body)["mappings"]["properties"]["path"]["fields"]["parts"] =
+        Json::object({{"type", "text"}, {"analyzer", "path_parts"}});
+}
 
 void add_file_analyzers(AnalysisVersion version, Json* settings) {
     for (const FileAnalyzer& analyzer : kFileAnalyzers) {

@@ -3,14 +3,17 @@
 
 #include "actors/fs/limits.h"
 #include "actors/objects/bucket_name.h"
+#include "runtime/features/search.h"
 #include "search/base/values.h"
 #include "search/index/index_changes.h"
+#include "services/objects/directory_store.h"
 #include "services/search/admin/support.h"
 #include "services/search/core/permitted_indices.h"
 #include "services/search/indexer/indexer.h"
 #include "services/search/indexer/source_document.h"
 #include "services/search/semantic/embeddings.h"
 #include "services/search/sources/bucket_reader.h"
+#include "services/search/sources/file_selection.h"
 #include "services/search/sources/source_record.h"
 
 namespace sandstore::search {
@@ -41,6 +44,12 @@ AttachedSource parse_attached_source(const Json& body) {
             if (!is_valid_bucket_name(source.bucket)) illegal_argument("invalid bucket name [", source.bucket, "]");
         } else if (key == "prefix") {
             source.prefix = value.as_string(key);
+        } else if (key == "exclude") {
+            source.exclude = value.as_strings(key);
+            check_exclusions(source.exclude);
+            std::ranges::sort(source.exclude);
+        } else if (key == "send_secrets") {
+            source.sends_secrets = value.as_bool(key);
         } else if (key != "settings" && key != "semantic") {
             fail(400, "parse_exception", "unknown key [", key, "] for a source");
         }
@@ -57,7 +66,12 @@ AttachedSource parse_attached_source(const Json& body) {
          source.is_bucket() ? source.bucket : source.directory, "]");
 }
 
-[[noreturn]] void name_is_taken(const IndexDefinition& index) {
+[[noreturn]] void name_is_taken(const IndexDefinition& index, const AttachedSource& wanted) {
+    if (const std::optional<AttachedSource> source = source_of(index); source && source->text() == wanted.text()) {
+        fail(400, kIndexExists, "index [", index.name,
+             "] is already attached with other values of [exclude] or [send_secrets]; detach it first, or choose "
+             "another index name");
+    }
     fail(400, kIndexExists, "index [", index.name, "/", index.uuid, "] already exists and ",
          source_of(index) ? "is attached to another source" : "is not attached", "; choose another index name");
 }
@@ -123,11 +137,16 @@ Task<> attach_index(Call& call) {
     call.audit(source.text());
     co_await call.authorize_source(source);
     co_await demand_source(call, source);
+    const bool selects_files = co_await call.shared.objects.directories().has_level(feature::kFileSelection);
+    if (!selects_files && !source.exclude.empty()) {
+        illegal_argument("[exclude] needs feature level ", feature::kFileSelection,
+                         ": upgrade all nodes, then run `sandstore cluster raise-features`");
+    }
     Catalog& catalog = call.shared.catalog;
     const MetadataPointer metadata = co_await catalog.read_latest();
     IndexPointer index = metadata->find(name);
     const bool is_new = !index || source_of(*index) != source;
-    if (is_new && index) name_is_taken(*index);
+    if (is_new && index) name_is_taken(*index, source);
     if (is_new) {
         const size_t data_nodes = co_await catalog.count_data_nodes();
         const std::string uuid = catalog.new_uuid();
@@ -143,7 +162,7 @@ Task<> attach_index(Call& call) {
         co_await call.compute(Call::kInlineBytesMax + 1, define);
         co_await call.reauthorize(Permission::kManageIndex, name);
         index = co_await catalog.add_index(index);
-        if (source_of(*index) != source) name_is_taken(*index);
+        if (source_of(*index) != source) name_is_taken(*index, source);
     }
     if (is_semantic && !embedding_model_of(*index)) {
         fail(400, kIndexExists, "index [", name,
@@ -151,6 +170,9 @@ Task<> attach_index(Call& call) {
     }
     Json response = Json::object({{"acknowledged", true}, {"index", name}, {"source", source.text()}});
     response.add("created", is_new);
+    if (selects_files && !source.sends_secrets) {
+        for (const std::string_view secret : kSecretNames) response["withheld"].push(secret);
+    }
     co_await call.respond(std::move(response));
 }
 
@@ -192,6 +214,8 @@ Json describe_source(const IndexDefinition& index, const SourceRecord& record, i
     json.add("type", source.is_bucket() ? "bucket" : "directory");
     json.add(source.is_bucket() ? "bucket" : "directory", source.is_bucket() ? source.bucket : source.directory);
     if (source.is_bucket()) json.add("prefix", source.prefix);
+    if (!source.exclude.empty()) json.add("exclude", admin::to_json_array(source.exclude));
+    if (source.sends_secrets) json.add("send_secrets", true);
     json.add("state", record.state);
     if (!record.error.empty()) json.add("error", record.error);
     json.add("node", record.node.empty() ? Json() : Json(record.node));

@@ -22,7 +22,8 @@ constexpr uint64_t kLatestDateUs = 253'402'300'799'000'000;  // The end of the y
 constexpr std::string_view kAttachedDefaults = R"({
   "settings": {
     "index.highlight.max_analyzed_offset": 4194304,
-    "index.query.default_field": ["content", "content.parts", "name", "path.text", "tags.text", "metadata.text"]
+    "index.query.default_field": ["content", "content.parts", "name", "path.text", "path.parts", "tags.text",
+                                  "metadata.text"]
   },
   "mappings": {"dynamic": "strict", "properties": {
     "type": {"type": "keyword"},
@@ -47,12 +48,6 @@ constexpr std::string_view kAttachedDefaults = R"({
     "sync": {"properties": {"key": {"type": "keyword"}, "stamp": {"type": "keyword"}, "inode": {"type": "keyword"}}}
   }}
 })";
-
-std::string path_of_key(const AttachedSource& source, std::string key) {
-    if (source.is_bucket()) return key;
-    std::ranges::replace(key, kKeySeparator, '/');
-    return str_cat(source.directory == "/" ? "" : source.directory, "/", key);
-}
 
 std::string document_date(uint64_t time_us) {
     std::string text = iso_time(std::min(time_us, kLatestDateUs));
@@ -96,6 +91,7 @@ const char* add_text(std::string text, bool is_cut, uint64_t bytes_max, Json* do
 
 const char* add_extraction(const Extraction& extraction, uint64_t bytes_max, Json* document) {
     if (extraction.outcome == Extraction::Outcome::kTooLarge) return "too_large";
+    if (extraction.outcome == Extraction::Outcome::kWithheld) return "withheld";
     if (extraction.outcome == Extraction::Outcome::kUnparsable) return "unparsable";
     const size_t start = extraction.text.find_first_not_of(" \t\r\n");
     if (start == std::string::npos) return "no_text";
@@ -127,10 +123,17 @@ IndexDefinition define_attached_index(std::string name, std::string uuid, const 
     Json body = Json::parse(kAttachedDefaults);
     for (const auto& [setting, value] : flatten_settings(settings, "index.")) body["settings"][setting] = value;
     add_file_analyzers(analysis, &body["settings"]);
+    if (analysis >= AnalysisVersion::kFoldedAccents) add_path_parts(&body);
     if (model != nullptr) add_passage_mapping(*model, &body["mappings"]);
     IndexDefinition index = IndexDefinition::create(std::move(name), std::move(uuid), body, now_ms, analysis);
     set_source(&index, source);
     return index;
+}
+
+std::string path_of_key(const AttachedSource& source, std::string key) {
+    if (source.is_bucket()) return key;
+    std::ranges::replace(key, kKeySeparator, '/');
+    return str_cat(source.directory == "/" ? "" : source.directory, "/", key);
 }
 
 std::string source_document_id(const AttachedSource& source, const std::string& key) {

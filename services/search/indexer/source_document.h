@@ -25,7 +25,8 @@ IndexDefinition define_attached_index(std::string name, std::string uuid, const 
                                       const Json& settings, int64_t now_ms, AnalysisVersion analysis,
                                       const EmbeddingModel* model = nullptr);
 
-// The file's path or the object's key. If that cannot be an id, "~" and a hash of it.
+std::string path_of_key(const AttachedSource& source, std::string key);  // The file's path or the object's key.
+// The same, or if that cannot be an id, "~" and a hash of it.
 std::string source_document_id(const AttachedSource& source, const std::string& key);
 
 struct ContentOptions {

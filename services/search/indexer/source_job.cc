@@ -29,7 +29,7 @@ std::unique_ptr<SourceReader> make_source_reader(Shared& shared, const AttachedS
                                                  const std::string& uuid) {
     if (source.is_bucket())
         return std::make_unique<BucketReader>(shared.objects, source.bucket, source.prefix, "index/" + uuid);
-    return std::make_unique<DirectoryReader>(shared.router, source.directory);
+    return std::make_unique<DirectoryReader>(shared.router, source.directory, source.exclude);
 }
 
 bool is_key_below(const std::string& key, const std::string& directory) {

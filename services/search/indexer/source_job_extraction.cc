@@ -1,7 +1,9 @@
 // SourceJob: gives pending office documents their text. It runs beside the rounds, so a slow or failing extractor
 // delays no other file. The index remembers which documents are pending.
 #include "runtime/node_memory.h"
+#include "services/search/indexer/source_document.h"
 #include "services/search/indexer/source_job.h"
+#include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
 namespace {
@@ -65,15 +67,17 @@ Task<> SourceJob::extract(std::string key) {
     SourceItem& item = changes[0].item.emplace();
     item.entry = std::move(entries[0]);
     const bool is_too_large = item.entry.attributes.size() > kExtractedFileBytesMax;
-    item.bytes_max = is_too_large ? 1 : item.entry.attributes.size();
+    const bool is_withheld = !source_.sends_secrets && may_hold_secrets(path_of_key(source_, key));
+    const bool is_sent = !is_too_large && !is_withheld;
+    item.bytes_max = is_sent ? item.entry.attributes.size() : 1;
     // The document is copied once on its way out. The share of transfers is not used, because reading needs it too.
     const MemoryReservation memory(MemoryUse::kSearchWork, 2 * item.bytes_max);
     co_await reader_->read(&item);
     if (item.state != SourceItem::State::kRead || item.entry.stamp != document.stamp) co_return;
     Extraction& extraction = changes[0].extraction.emplace();
-    extraction.outcome = Extraction::Outcome::kTooLarge;
+    extraction.outcome = is_withheld ? Extraction::Outcome::kWithheld : Extraction::Outcome::kTooLarge;
     Payload content = std::exchange(item.content, {});
-    if (!is_too_large) extraction = co_await extractor_->extract(std::move(content));
+    if (is_sent) extraction = co_await extractor_->extract(std::move(content));
     changes[0].indexed = std::move(document);
     ++writes_;
     try {

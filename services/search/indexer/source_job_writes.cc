@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "services/search/indexer/source_job.h"
+#include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
 namespace {
@@ -27,6 +28,8 @@ SourceJob::Changes SourceJob::differences(std::vector<SourceEntry> entries, std:
     auto document = indexed.begin();
     for (SourceEntry& entry : entries) {
         if (entry.is_directory()) continue;
+        // A DirectoryReader does not even walk what is excluded.
+        if (source_.is_bucket() && is_excluded(source_.exclude, entry.key.substr(source_.prefix.size()))) continue;
         while (document != indexed.end() && document->key < entry.key)
             changes.emplace_back().indexed = std::move(*document++);
         DocumentChange change;

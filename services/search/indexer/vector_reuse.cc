@@ -50,7 +50,7 @@ Task<> VectorReuse::add_passages(std::vector<WriteItem*> items) {
     const auto divide = [&] {
         for (WriteItem* item : items) {
             if (item->action == WriteItem::Action::kDelete) continue;
-            documents.emplace_back(item, PassageDocument(std::exchange(item->body, {}), passages_max_));
+            documents.emplace_back(item, PassageDocument(std::exchange(item->body, {}), passages_max_, sends_secrets_));
             for (const PassageDocument::Passage& passage : documents.back().second.passages())
                 hashes.insert(passage.hash);
         }
@@ -94,7 +94,9 @@ Task<size_t> VectorReuse::take_from(std::string id, std::set<std::string>* hashe
     const std::optional<StoredDocument> document = co_await index_.get(std::move(id));
     if (!document) co_return 0;
     const MemoryReservation memory(MemoryUse::kSearchWork, Call::kCopiesOfHeldBytes * document->source.size());
-    const auto parse = [&] { return PassageVectors(PassageDocument(document->source, passages_max_).stored()); };
+    const auto parse = [&] {
+        return PassageVectors(PassageDocument(document->source, passages_max_, sends_secrets_).stored());
+    };
     const PassageVectors stored = co_await shared_.pool.run(parse);
     remember(stored);
     co_return take_vectors(stored, hashes, known);

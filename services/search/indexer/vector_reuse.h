@@ -17,8 +17,8 @@ namespace sandstore::search {
 class VectorReuse {
  public:
     // `shared` and `index` must outlive this.
-    VectorReuse(Shared& shared, AttachedIndex& index, size_t passages_max)
-        : shared_(shared), index_(index), passages_max_(passages_max) {}
+    VectorReuse(Shared& shared, AttachedIndex& index, size_t passages_max, bool sends_secrets)
+        : shared_(shared), index_(index), passages_max_(passages_max), sends_secrets_(sends_secrets) {}
 
     // Gives the documents that are about to be written their known vectors and their status.
     Task<> add_passages(std::vector<WriteItem*> items);
@@ -35,6 +35,7 @@ class VectorReuse {
     Shared& shared_;
     AttachedIndex& index_;
     const size_t passages_max_;
+    const bool sends_secrets_;
     PassageVectors cache_;
     std::deque<PassageVectors::iterator> oldest_first_;
     MemoryReservation cache_memory_{MemoryUse::kSearchWork};

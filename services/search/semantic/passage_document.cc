@@ -5,6 +5,7 @@
 
 #include "net/tls/signer.h"
 #include "runtime/hex.h"
+#include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
 namespace {
@@ -65,10 +66,12 @@ size_t passages_per_file_max(const EmbeddingModel& model) {
                     kPassageBytesPerFileMax / (vector_bytes + kPassageBytesMax + kPassageOverheadBytes));
 }
 
-PassageDocument::PassageDocument(std::string_view source, size_t passages_max)
+PassageDocument::PassageDocument(std::string_view source, size_t passages_max, bool sends_secrets)
     : document_(Json::parse(source)), passages_max_(passages_max) {
     const std::string& content = document_.get("content").text();
-    std::vector<TextRange> ranges = split_into_passages(content, passages_max + 1);
+    is_withheld_ = !sends_secrets && !content.empty() && may_hold_secrets(document_.get("path").text());
+    std::vector<TextRange> ranges;
+    if (!is_withheld_) ranges = split_into_passages(content, passages_max + 1);
     is_cut_ = ranges.size() > passages_max;
     if (is_cut_) ranges.pop_back();
     Signer hasher("passage");
@@ -105,7 +108,7 @@ std::vector<PassageDocument::Passage> PassageDocument::missing(const PassageVect
 
 std::string PassageDocument::render(const PassageVectors& known) const {
     std::string text = document_.dump();
-    if (passages_.empty() && !is_cut_) return text;
+    if (passages_.empty() && !is_cut_ && !is_withheld_) return text;
     const size_t count = count_within_limit(known);
     bool is_pending = false;
     bool is_partial = false;
@@ -127,6 +130,7 @@ std::string PassageDocument::render(const PassageVectors& known) const {
     const char* status = is_partial ? kPassagesPartial : "complete";
     if (is_cut_ || count < passages_.size()) status = kPassagesTruncated;
     if (is_pending) status = kPassagesPending;
+    if (is_withheld_) status = kPassagesWithheld;
     Json added = Json::object({{kPassagesStatusField, status}});
     added.add(kPassagesField, std::move(objects));
     text.back() = ',';  // Joining the two texts saves a copy of the content.

@@ -21,6 +21,7 @@ inline constexpr const char* kPassagesStatusField = "passages_status";
 inline constexpr const char* kPassagesPending = "pending";
 inline constexpr const char* kPassagesTruncated = "truncated";
 inline constexpr const char* kPassagesPartial = "partial";
+inline constexpr const char* kPassagesWithheld = "withheld";
 
 // A whole passage, or a part of one that was too long for the model.
 struct PassagePart {
@@ -47,8 +48,8 @@ class PassageDocument {
         std::string hash;
     };
 
-    // `source` is the document as JSON, with or without passages.
-    PassageDocument(std::string_view source, size_t passages_max);
+    // `source` is the document as JSON, with or without passages. A file that may hold secrets gets none, unless `sends_secrets` is set.
+    PassageDocument(std::string_view source, size_t passages_max, bool sends_secrets);
 
     const std::vector<Passage>& passages() const { return passages_; }
     const PassageVectors& stored() const { return stored_; }  // Those that `source` has.
@@ -65,6 +66,7 @@ class PassageDocument {
     size_t passages_max_;
     std::vector<Passage> passages_;
     bool is_cut_ = false;
+    bool is_withheld_ = false;
     PassageVectors stored_;
 };
 

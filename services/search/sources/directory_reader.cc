@@ -7,6 +7,7 @@
 #include "actors/objects/object_keys.h"
 #include "actors/state/change_feed.h"
 #include "runtime/text.h"
+#include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
 namespace {
@@ -75,7 +76,7 @@ Task<pb::QueryResult> DirectoryReader::ask(Message query) {
 }
 
 bool DirectoryReader::is_left_out(std::string_view key) const {
-    if (key.size() > kKeyBytesMax) return true;
+    if (key.size() > kKeyBytesMax || is_excluded(exclude_, key)) return true;
     if (path_ == "/" && key.substr(0, key.find(kKeySeparator)) == kBlobsDirectory.substr(1)) return true;
     const std::string names = str_cat(kKeySeparator, key, kKeySeparator);
     const auto has = [&names](std::string_view name) {

@@ -13,7 +13,8 @@ class DirectoryReader final : public SourceReader {
     static constexpr size_t kKeyBytesMax = 16'000;  // Longer paths are left out: in hexadecimal, a key is one term.
 
     // `path` is absolute and has no symbolic links.
-    DirectoryReader(cluster::Router& router, std::string path) : router_(router), path_(std::move(path)) {}
+    DirectoryReader(cluster::Router& router, std::string path, std::vector<std::string> exclude = {})
+        : router_(router), path_(std::move(path)), exclude_(std::move(exclude)) {}
 
     Task<SourceChanges> poll() override;
     std::string identity() const override;
@@ -36,6 +37,7 @@ class DirectoryReader final : public SourceReader {
 
     cluster::Router& router_;
     const std::string path_;
+    const std::vector<std::string> exclude_;
     uint64_t root_ = 0;   // Its inode. 0: it does not exist.
     uint64_t index_ = 0;  // Of the root group's log, at the last poll.
 };

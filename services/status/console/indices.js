@@ -48,19 +48,27 @@ async function attach() {
   const index = input("", { required: true });
   const source = input("", { required: true, pattern: "/.*|s3://.+" });
   const semantic = checkbox(false);
+  const exclude = input("");
   const action = () => {
+    const patterns = exclude.value.split(",").map((pattern) => pattern.trim()).filter(Boolean);
     const [, bucket, prefix] = /^s3:\/\/([^/]+)\/?(.*)$/s.exec(source.value) ?? [];
     return call("PUT", `/api/search/_sources/${encodeURIComponent(index.value)}`, {
       json: {
         ...(bucket ? { bucket, prefix } : { directory: source.value }),
         ...(semantic.checked && { semantic: true }),
+        ...(patterns.length > 0 && { exclude: patterns }),
       },
     });
   };
   const body = [
     field("Folder or bucket", source, "Such as /projects or s3://photos/2026/. The index follows its changes."),
     field("Index name", index),
-    field("Also find files by their meaning", semantic, "Their text is sent to the cluster's embeddings server."),
+    field("Exclude", exclude, "Names or paths, such as node_modules, *.log, /drafts."),
+    field(
+      "Also find files by their meaning",
+      semantic,
+      "Their text is sent to the cluster's embeddings server, except for .git, .env and other usual places of secrets.",
+    ),
   ];
   if (await dialog({ title: "Index a folder or bucket", body, submit: "Create", action })) await refresh();
 }
