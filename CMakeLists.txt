@@ -130,6 +130,7 @@ sandstore_library(services/search/admin COLD USES services/search/core NEEDS sea
 sandstore_library(services/search/indexer COLD USES services/search/admin services/search/semantic NEEDS search
                   HOT charsets plain_text)
 sandstore_library(services/search USES services/search/admin services/search/semantic NEEDS search)
+sandstore_library(services/search/files COLD USES services/search services/search/indexer NEEDS search)
 sandstore_library(services/search/tasks COLD USES services/search NEEDS search)
 sandstore_library(services/search/lifecycle COLD USES services/search/tasks NEEDS search)
 sandstore_library(services/search/snapshots COLD USES services/s3/protocol services/search/tasks NEEDS search)
@@ -162,7 +163,7 @@ sandstore_library(apps/gateways COLD USES apps/common services/api services/cons
                   NEEDS openssl)
 sandstore_library(apps/minio COLD USES apps/access apps/gateways apps/node apps/s3 NEEDS openssl)
 sandstore_library(apps/setup COLD USES apps/minio NEEDS openssl)
-sandstore_library(apps/search COLD USES apps/common apps/node services/search/indexer services/search/lifecycle
+sandstore_library(apps/search COLD USES apps/common apps/node services/search/files services/search/lifecycle
                   services/search/snapshots net/curl NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/search_command COLD USES apps/common services/search/indexer NEEDS search)

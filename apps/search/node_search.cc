@@ -18,6 +18,7 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/objects/object_store.h"
+#include "services/search/files/file_search_api.h"
 #include "services/search/gateway.h"
 #include "services/search/indexer/indexer.h"
 #include "services/search/lifecycle/policy_runner.h"
@@ -100,6 +101,7 @@ struct SearchApiService {
                std::bind_front(&search::Gateway::serve, &gateway)) {
         gateway.shared().embeddings = embeddings.get();
         gateway.add_routes(search::source_routes());
+        gateway.add_routes(search::file_search_routes());
         for (const auto routes :
              {search::task_routes(), search::by_query_routes(), search::lifecycle_routes(), search::snapshot_routes()})
             gateway.add_routes(routes);

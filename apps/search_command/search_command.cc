@@ -4,23 +4,29 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <span>
 #include <stdexcept>
 
 #include "apps/common/client_flags.h"
 #include "apps/search_command/commands.h"
 #include "apps/search_command/search_endpoint.h"
-#include "apps/search_command/semantic_ranking.h"
 #include "apps/terminal/terminal.h"
 #include "apps/terminal/units.h"
+#include "runtime/input_text.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "search/analysis/unicode.h"
+#include "search/base/values.h"
 #include "services/search/core/url.h"
 #include "services/search/indexer/plain_text.h"
 
 DEFINE_string(search_index, "",
               "indices to search, separated by commas; empty: all attached indices that you may read");
 DEFINE_uint32(search_limit, 10, "maximum number of hits to print");
+DEFINE_string(search_path, "", "search only below this directory or s3://BUCKET[/PREFIX]");
+DEFINE_string(search_type, "", "search only files with these extensions, comma separated: pdf,docx");
+DEFINE_string(search_since, "", "search only files modified at or after this time (UTC): 2026-03-01 or now-7d");
+DEFINE_string(search_before, "", "search only files modified before this time");
 DEFINE_bool(search_words, false, "rank only by words, also in semantic indices");
 DEFINE_bool(search_paths_only, false, "print only the path of each hit");
 
@@ -34,7 +40,8 @@ constexpr int64_t kNotableLagMs = 10'000;
 constexpr std::string_view kMatchStart = "\uFDD0";
 constexpr std::string_view kMatchEnd = "\uFDD1";
 
-constexpr std::pair<std::string_view, std::string_view> kUnreadReasons[] = {
+using StatusReason = std::pair<std::string_view, std::string_view>;
+constexpr StatusReason kUnreadReasons[] = {
     {"binary", "binary (PDF and office documents need --search-tika-url on the nodes)"},
     {"truncated", "too long, so only the beginning is indexed"},
     {"undecodable", "in an undeclared or unsupported encoding, or with invalid bytes; convert to UTF-8"},
@@ -45,64 +52,90 @@ constexpr std::pair<std::string_view, std::string_view> kUnreadReasons[] = {
     {"encrypted", "encrypted with a customer's key"},
     {"unreadable", "unreadable for now"},
     {"rejected", "rejected by the index's analyzer"},
+    {"withheld", "withheld from the Tika server as possible secrets"},
+};
+constexpr StatusReason kUnembeddedReasons[] = {
+    {"pending", "waiting for the embeddings server"},
+    {"truncated", "too long, so only the beginning is embedded"},
+    {"partial", "the embeddings server refuses some passages"},
+    {"withheld", "withheld from the embeddings server as possible secrets"},
 };
 
-// Makes a phrase of each plain word such as 10.0.0.1, whose parts would otherwise match anywhere in a file.
-std::string with_compounds_quoted(std::string_view words) {
-    std::string query;
-    for (bool is_in_phrase = false; !words.empty();) {
-        std::string_view word = words.substr(0, std::max<size_t>(1, words.find_first_of(" \t\r\n|()")));
-        if (word[0] == '-' || word[0] == '+') word = word.substr(0, 1);
-        words.remove_prefix(word.size());
-        const bool is_compound = word.find_first_of(".,:;_'", 1) < word.size() - 1;
-        const char* quote = is_compound && !is_in_phrase && word.find_first_of("\"*~+\\") == word.npos ? "\"" : "";
-        str_append(&query, quote, word, quote);
-        is_in_phrase ^= std::ranges::count(word, '"') % 2 != 0;
-    }
-    return query;
+void print_search_notice(const std::string& text) {
+    std::fprintf(stderr, "sandstore search: %s\n", one_line(text).c_str());
 }
 
-// Says how many files may have the words although they are no hits.
-void report_unread_files(SearchEndpoint& endpoint, const std::vector<std::string>& attached) {
-    std::string indices;
-    for (const std::string& name : attached) str_append(&indices, indices.empty() ? "" : ",", name);
-    const search::Json response = endpoint.call(
-        "POST", str_cat("/", search::percent_encode(indices), "/_search?ignore_unavailable=true"),
-        search::Json::parse(R"({"size": 0, "query": {"bool": {"must_not": {"term": {"content_status": "text"}}}},
-                                "aggs": {"unread": {"terms": {"field": "content_status", "size": 32}}}})"));
-    for (const search::Json& bucket : response.get("aggregations").get("unread").get("buckets").items()) {
-        std::string_view reason = bucket.get("key").text();
-        for (const auto& [status, text] : kUnreadReasons) {
-            if (status == reason) reason = text;
-        }
-        const int64_t count = bucket.get("doc_count").as_int64("doc_count");
-        std::fputs(str_cat("sandstore search: ", count, count == 1 ? " file was" : " files were",
-                           " not fully read: ", one_line(reason), "\n")
-                       .c_str(),
-                   stderr);
+// Says how many files may be missing from the hits, and why.
+void report_unsearched_files(const search::Json& response) {
+    const char* bound = response.get("counts_relation") == "gte" ? "at least " : "";
+    const auto reason_for = [](std::string_view status, std::span<const StatusReason> reasons) {
+        const auto found = std::ranges::find(reasons, status, &StatusReason::first);
+        return found == reasons.end() ? status : found->second;
+    };
+    for (const auto& [status, count] : response.get("unembedded").members()) {
+        print_search_notice(str_cat(bound, count.text(), count == 1 ? " file is" : " files are",
+                                    " not fully searchable by meaning: ", reason_for(status, kUnembeddedReasons)));
+    }
+    for (const auto& [status, count] : response.get("unread").members()) {
+        print_search_notice(str_cat(bound, count.text(), count == 1 ? " file was" : " files were",
+                                    " not fully read: ", reason_for(status, kUnreadReasons)));
+    }
+    if (response.get("incomplete") == true)
+        print_search_notice(
+            "too many permissions had to be checked, so hits may be missing; narrow the search with --path");
+}
+
+// Null if there are none.
+search::Json filters_from_flags() {
+    search::Json filters;
+    if (!FLAGS_search_path.empty()) filters.add("path", FLAGS_search_path);
+    for (const std::string& type : search::split_list(FLAGS_search_type)) filters["types"].push(trim_blanks(type));
+    if (!FLAGS_search_since.empty()) filters.add("since", FLAGS_search_since);
+    if (!FLAGS_search_before.empty()) filters.add("before", FLAGS_search_before);
+    return filters;
+}
+
+// The response has only `sources` if the node is of an earlier release.
+search::Json search_attached_files(SearchEndpoint& endpoint, const std::string& words) {
+    search::Json body = filters_from_flags();
+    body.add("query", words);
+    body.add("size", FLAGS_search_limit);
+    body.add("words_only", FLAGS_search_words);
+    body.add("snippets", !FLAGS_search_paths_only);
+    if (!FLAGS_json) body.add("marks", search::Json::array({kMatchStart, kMatchEnd}));
+    const std::string indices = search::percent_encode(FLAGS_search_index);
+    try {
+        return endpoint.call("POST", str_cat(indices.empty() ? "" : "/", indices, "/_file_search"), body);
+    } catch (const UnknownRoute&) {
+        print_search_notice("searched by words only: the node runs an earlier release");
+        return endpoint.call("GET", "/_sources/" + indices);
     }
 }
 
-search::Json hits_request(const std::string& words, bool are_all_attached) {
+// Returns the `hits` of an ordinary search, which any index and any release can answer.
+search::Json search_documents(SearchEndpoint& endpoint, const std::string& words,
+                              const std::vector<std::string>& attached) {
+    if (!filters_from_flags().is_null())
+        throw std::runtime_error("--path, --type, --since and --before need attached indices on upgraded nodes");
     search::Json body = search::Json::parse(R"({"track_total_hits": true,
         "_source": ["type", "bucket", "path", "path_encoded", "size", "modified"],
         "query": {"simple_query_string": {"default_operator": "and", "lenient": true}},
-        "highlight": {"fragment_size": 120, "number_of_fragments": 3, "order": "score"}})");
+        "highlight": {"fragment_size": 120, "number_of_fragments": 3, "order": "score", "fields": {"*": {}}}})");
     body.add("size", FLAGS_search_limit);
-    search::Json& query = body["query"]["simple_query_string"];
-    query.add("query", are_all_attached ? with_compounds_quoted(words) : words);
-    if (are_all_attached)
-        query.add("fields", search::Json::array(
-                                {"content", "content.parts", "name^2", "path.text", "tags.text", "metadata.text"}));
+    body["query"]["simple_query_string"].add("query", words);
     search::Json& highlight = body["highlight"];
-    highlight["fields"].add(are_all_attached ? "content" : "*", search::Json::object());
-    if (are_all_attached) highlight["fields"].add("content.parts", search::Json::object());
-    if (are_all_attached) highlight["fields"].add("tags.text", search::Json::object());
     highlight.add("pre_tags", search::Json::array({FLAGS_json ? "<em>" : kMatchStart}));
     highlight.add("post_tags", search::Json::array({FLAGS_json ? "</em>" : kMatchEnd}));
     if (FLAGS_json) highlight.add("encoder", "html");
     if (FLAGS_search_paths_only) body.erase("highlight");
-    return body;
+    std::string indices = FLAGS_search_index;  // As it is, so that the filters of its aliases apply.
+    if (indices.empty()) {
+        for (const std::string& name : attached) str_append(&indices, indices.empty() ? "" : ",", name);
+    }
+    const std::string path =
+        str_cat("/", search::percent_encode(indices),
+                "/_search?allow_partial_search_results=false&ignore_unavailable=", attached.empty() ? "false" : "true");
+    return endpoint.call("POST", path, body).get("hits");
 }
 
 std::string location_of_hit(const search::Json& hit, bool is_attached) {
@@ -145,7 +178,7 @@ void print_hit(const search::Json& hit, bool is_attached) {
     if (is_attached && !FLAGS_search_paths_only) {
         const search::Json& source = hit.get("_source");
         str_append(&text, "  (", format_bytes(source.get("size").as_int64("size")), ", ",
-                   source.get("modified").text().substr(0, 10), ")");
+                   source.get("modified").text().substr(0, 10), hit.get("match") == "similar" ? ", similar)" : ")");
     }
     if (const search::Json* passage = FLAGS_search_paths_only ? nullptr : hit.find("passage"))
         str_append(&text, "\n    passage: ", snippet_line(passage->get("text").text(), has_colors));
@@ -184,49 +217,6 @@ std::vector<std::string> attached_indices(const search::Json& listed, std::strin
     return names;
 }
 
-// Says how many files are not, or not wholly, found by their meaning.
-void report_unembedded_files(const search::Json& listed) {
-    for (const auto& [field, reason] : {std::pair{"pending", "waiting for the embeddings server"},
-                                        {"truncated", "too long, so only the beginning is embedded"},
-                                        {"partial", "the embeddings server refuses some passages"}}) {
-        int64_t count = 0;
-        for (const search::Json& source : listed.get("sources").items()) {
-            if (const search::Json* semantic = source.find("semantic")) count += semantic->get(field).as_int64(field);
-        }
-        if (count == 0) continue;
-        std::fputs(str_cat("sandstore search: ", count, count == 1 ? " file is" : " files are",
-                           " not fully searchable by meaning: ", reason, "\n")
-                       .c_str(),
-                   stderr);
-    }
-}
-
-// Returns the response's `hits`: ranked also by meaning if the listed sources and the query allow it.
-search::Json find_hits(SearchEndpoint& endpoint, const std::string& path, const std::string& words,
-                       const search::Json& listed, bool are_all_attached) {
-    const search::Json request = hits_request(words, are_all_attached);
-    const auto is_semantic = [](const search::Json& source) { return source.find("semantic") != nullptr; };
-    if (are_all_attached && !FLAGS_search_words && !has_search_operators(words) &&
-        std::ranges::any_of(listed.get("sources").items(), is_semantic)) {
-        try {
-            search::Json hits = endpoint.call("POST", path, ranked_by_meaning(request, words)).get("hits");
-            tidy_semantic_hits(&hits);
-            report_unembedded_files(listed);
-            return hits;
-        } catch (const EmbeddingsFailure& failure) {
-            std::fprintf(stderr, "sandstore search: searched by words only: %s\n", failure.what());
-        }
-    }
-    return endpoint.call("POST", path, request).get("hits");
-}
-
-bool are_all_searched_indices_attached(SearchEndpoint& endpoint, const std::vector<std::string>& attached) {
-    if (attached.empty() || FLAGS_search_index.empty()) return !attached.empty();
-    const search::Json named =
-        endpoint.call("GET", str_cat("/", search::percent_encode(FLAGS_search_index), "/_settings/index.uuid"));
-    return named.members().size() <= attached.size();
-}
-
 }  // namespace
 
 int search_command(int argc, char** argv) {
@@ -237,6 +227,7 @@ int search_command(int argc, char** argv) {
         .groups = {{"Search",
                     {"index=search_index", "limit=search_limit", "paths_only=search_paths_only", "words=search_words",
                      "json"}},
+                   {"Filters", {"path=search_path", "type=search_type", "since=search_since", "before=search_before"}},
                    search_endpoint_flags()},
         .positionals_min = 1,
         .positionals_max = SIZE_MAX,
@@ -244,11 +235,10 @@ int search_command(int argc, char** argv) {
         .letters = {{'l', "paths_only"}, {'n', "limit"}},
         .notes =
             "A hit has all the words. Also: '\"a phrase\"', 'this | that', 'this -that', 'prefix*', 'fuzzy~1'.\n"
-            "In a semantic index, a query without these operators finds the files that are closest in meaning and "
-            "words.\n"
+            "In a semantic index, a query without these operators also finds similar files, after the exact matches.\n"
             "`sandstore index attach` makes a directory or bucket searchable.\n"
             "Exit status: 0 there are hits, 1 there are none or the search failed, 2 usage error.",
-        .command_line_only = {"index", "limit", "paths_only", "words"},
+        .command_line_only = {"index", "limit", "paths_only", "words", "path", "type", "since", "before"},
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
@@ -258,20 +248,17 @@ int search_command(int argc, char** argv) {
     if (words.find_first_not_of(" \t\r\n") == words.npos) return usage_error(spec, "WORDS is empty");
     SearchEndpoint endpoint;
     std::string outdated;
-    const search::Json listed = endpoint.call("GET", "/_sources/" + search::percent_encode(FLAGS_search_index));
-    const std::vector<std::string> attached = attached_indices(listed, &outdated);
-    if (attached.empty() && FLAGS_search_index.empty())
-        throw std::runtime_error("there is no attached index that you may read; see `sandstore index attach --help`");
-    // --index is sent as it is, so that the filters of its aliases apply.
-    std::string indices = FLAGS_search_index;
-    if (indices.empty()) {
-        for (const std::string& name : attached) str_append(&indices, indices.empty() ? "" : ",", name);
+    const search::Json response = search_attached_files(endpoint, words);
+    const std::vector<std::string> attached = attached_indices(response, &outdated);
+    if (attached.empty() && FLAGS_search_index.empty()) {
+        throw std::runtime_error(str_cat("there is no attached index ",
+                                         FLAGS_search_path.empty() ? "" : "for this --path ",
+                                         "that you may read; see `sandstore index attach --help`"));
     }
-    const search::Json found = find_hits(
-        endpoint,
-        str_cat("/", search::percent_encode(indices),
-                "/_search?allow_partial_search_results=false&ignore_unavailable=", attached.empty() ? "false" : "true"),
-        words, listed, are_all_searched_indices_attached(endpoint, attached));
+    if (const search::Json* error = response.find("meaning_error"))
+        print_search_notice("searched by words only: " + error->text());
+    const bool has_all_hits = response.find("hits") != nullptr && response.find("not_attached") == nullptr;
+    const search::Json found = has_all_hits ? response.get("hits") : search_documents(endpoint, words, attached);
     const auto& hits = found.get("hits").items();
     const int64_t total = found.get("total").get("value").as_int64("total");
     if (FLAGS_json) {
@@ -280,11 +267,15 @@ int search_command(int argc, char** argv) {
         for (const search::Json& hit : hits) print_hit(hit, std::ranges::count(attached, hit.get("_index").text()) > 0);
         std::fflush(stdout);
         if (hits.empty()) std::fputs("sandstore search: no hits\n", stderr);
-        if (total > std::ssize(hits))
-            std::fputs(str_cat(hits.size(), " of ", total, " hits; --limit prints more\n").c_str(), stderr);
+        if (!hits.empty() && hits[0].get("match") == "similar")
+            print_search_notice("no exact match; these files are only similar");
+        if (total > std::ssize(hits) && !hits.empty() && hits.back().get("match") != "similar") {
+            const char* bound = found.get("total").get("relation") == "gte" ? "at least " : "";
+            std::fputs(str_cat(hits.size(), " of ", bound, total, " hits; --limit prints more\n").c_str(), stderr);
+        }
     }
     if (hits.empty() || !search::is_all_ascii(words)) std::fputs(outdated.c_str(), stderr);
-    if (!attached.empty()) report_unread_files(endpoint, attached);
+    report_unsearched_files(response);
     return hits.empty() ? 1 : 0;
 }
 

@@ -17,7 +17,6 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "search/base/error.h"
-#include "services/search/semantic/embeddings.h"
 
 DEFINE_string(search_url, "", "URL of the search API, as http[s]://HOST:PORT; empty: ask the nodes of --servers");
 
@@ -114,8 +113,8 @@ search::Json SearchEndpoint::call(const char* method, const std::string& path, c
     for (size_t tried = 1;; ++tried, next_ = (next_ + 1) % urls_.size()) {
         const HttpAnswer answer = http_request({method, urls_[next_] + path, authorization_, text}, timeout_us / 1000);
         if (answer.code / 100 == 2) return search::Json::parse(answer.body);
-        if (answer.body.find(str_cat(R"("type":")", search::kEmbeddingsError, '"')) != std::string::npos)
-            throw EmbeddingsFailure(one_line(reason_in(answer)));
+        if (answer.code == 405 || (answer.code == 400 && reason_in(answer).starts_with("no handler found")))
+            throw UnknownRoute(one_line(reason_in(answer)));
         const bool is_passing = answer.code == 0 || answer.code == 429 || answer.code == 503;
         const bool has_tried_all = tried >= urls_.size();
         if (!is_passing || (has_tried_all && (answer.code == 0 || std::chrono::steady_clock::now() >= until))) {

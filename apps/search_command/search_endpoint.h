@@ -12,8 +12,8 @@ namespace sandstore {
 
 FlagGroup search_endpoint_flags();
 
-// The embeddings server is unavailable or has another model. Such a request is not retried.
-struct EmbeddingsFailure : std::runtime_error {
+// The node is of an earlier release, which lacks the route.
+struct UnknownRoute : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
@@ -22,7 +22,7 @@ class SearchEndpoint {
     SearchEndpoint();  // After parse_flags(). Throws std::runtime_error if no node responds.
 
     // Returns the response to a request that is safe to repeat. It retries other nodes, 429 and 503 until --timeout.
-    // `body` may be null. Throws std::runtime_error or EmbeddingsFailure with the API's reason.
+    // `body` may be null. Throws std::runtime_error or UnknownRoute with the API's reason.
     search::Json call(const char* method, const std::string& path, const search::Json& body = {});
 
  private:

@@ -89,6 +89,11 @@ void turn_into_knn(const std::vector<float>& vector, Json::Member* query) {
 
 }  // namespace
 
+std::string embeddings_client_of(const Call& call) {
+    const Caller caller = call.caller();
+    return str_cat(caller.user, " ", caller.remote.substr(0, caller.remote.rfind(':')));  // No port.
+}
+
 std::vector<Json::Member*> find_neural_queries(Json* body) {
     std::vector<Json::Member*> found;
     gather_neural_queries("body", body, &found);
@@ -113,10 +118,8 @@ Task<> rewrite_neural_queries(Call& call, const Metadata& metadata, std::string_
         text_numbers.push_back(std::ranges::find(texts, text) - texts.begin());
         if (text_numbers.back() == texts.size()) texts.push_back(text);
     }
-    const Caller caller = call.caller();
-    std::string client = str_cat(caller.user, " ", caller.remote.substr(0, caller.remote.rfind(':')));  // No port.
     const std::vector<std::vector<float>> vectors =
-        co_await embeddings->embed_queries(std::move(client), std::move(texts), std::move(indices));
+        co_await embeddings->embed_queries(embeddings_client_of(call), std::move(texts), std::move(indices));
     const std::function<void()> rewrite = [&] {
         for (size_t at = queries.size(); at-- > 0;) turn_into_knn(vectors[text_numbers[at]], queries[at]);
     };

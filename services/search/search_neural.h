@@ -17,4 +17,7 @@ std::vector<Json::Member*> find_neural_queries(Json* body);
 Task<> rewrite_neural_queries(Call& call, const Metadata& metadata, std::string_view expression, const Json& body,
                               std::vector<Json::Member*> queries);
 
+// The name under which the caller gets a share of the embeddings server.
+std::string embeddings_client_of(const Call& call);
+
 }  // namespace sandstore::search

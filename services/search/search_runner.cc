@@ -241,7 +241,8 @@ Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, std::stri
 
 Task<ShardAnswer> call_search_shard(Call& call, const ChosenShard& shard, std::string request,
                                     ShardCallOptions options) {
-    const bool has_source = call.shared.keeper != nullptr && shard.index && source_of(*shard.index);
+    const bool has_source =
+        call.shared.keeper != nullptr && shard.checks_source && shard.index && source_of(*shard.index);
     return (has_source ? send_if_source_is_readable : send_to_search_shard)(call, shard, std::move(request),
                                                                             std::move(options));
 }

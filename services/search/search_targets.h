@@ -30,6 +30,7 @@ struct ChosenShard {
     SearchTarget target;
     IndexPointer index;               // Null: the index of a scroll or a point in time has been deleted.
     std::string preferred_node = {};  // Tried first, unless the target requires a node.
+    bool checks_source = true;        // False: the caller checks the permissions of each file that it reveals.
 };
 
 // The shards of the indices that `expression` names and the user may read, limited by `routing` and `preference`, in

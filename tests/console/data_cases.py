@@ -112,10 +112,13 @@ class Search(ConsoleTest):
         page.click("Files and objects")
         self.finds("automobile", "garage.txt")
         page.sees("The car needs new brakes. <img src=x", ".snippet")
+        page.sees("No exact match")
         self.addCleanup(store.embeddings.reset)
         store.embeddings.is_down = True
         self.finds("dog", "park.txt")
         page.sees("Searched by words only")
+        page.enter("Types, such as pdf, docx", "pdf")
+        page.sees("No results")
 
     def test_each_user_finds_and_opens_what_they_may_read(self):
         page, store = self.page, self.store

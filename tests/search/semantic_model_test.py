@@ -1,7 +1,9 @@
 """Semantic search over our manual, with llama.cpp and all-MiniLM-L6-v2. `make test-search-clients` runs it.
 
-It prints how often the right page is among the first three hits for the model-labelled manual_questions.tsv.
+It prints how often the right page is among the first three hits for the model-labelled manual_questions.tsv,
+and how many of manual_lookups.tsv are right.
 """
+import json
 import os
 import pathlib
 import shutil
@@ -13,9 +15,15 @@ from harness import SOURCE_DIR, ClusterTest, Process, http_get, main
 
 # It has llama.cpp in env/, and minilm.gguf.
 LLAMA = pathlib.Path(os.environ.get("SANDSTORE_TEST_LLAMA", f"{SOURCE_DIR}/build/llama"))
-LINES = pathlib.Path(__file__).with_name("manual_questions.tsv").read_text().splitlines()
-QUESTIONS = [line.split("\t") for line in LINES if not line.startswith("#")]
 EMBEDDING_S = 1800
+
+
+def labelled(name):
+    lines = pathlib.Path(__file__).with_name(name).read_text().splitlines()
+    return [line.split("\t") for line in lines if not line.startswith("#")]
+
+
+QUESTIONS, LOOKUPS = labelled("manual_questions.tsv"), labelled("manual_lookups.tsv")
 
 
 class RealModel(ClusterTest):
@@ -61,6 +69,13 @@ class RealModel(ClusterTest):
         print(f"\n{len(files)} files, {sum(len(file['passages']) for file in files.values())} passages. "
               f"Of {len(QUESTIONS)} questions, the right page is among the first three for: {right}")
         self.assertGreater(right["hybrid"], max(right["all words"], right["any word"], len(QUESTIONS) // 2))
+
+        def is_right(page, words):
+            [hit] = json.loads(nodes.sandstore("search", "--json", "-n1", words).stdout)["hits"]
+            return hit["match"] == "similar" if page == "-" else hit["_id"] == f"/manual/{page}"
+        wrong = [words for page, words in LOOKUPS if not is_right(page, words)]
+        print(f"Of {len(LOOKUPS)} identifiers, names and nonsense, these are wrong: {wrong}")
+        self.assertLess(len(wrong), len(LOOKUPS) // 4)
 
 
 if __name__ == "__main__":

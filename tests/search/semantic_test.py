@@ -150,6 +150,9 @@ class Semantic(AccessTest):
         reader.refused(403, "security_exception", "POST", "/notes/_search", {"query": neural("secret")})
         self.assertNotIn("query: secret", self.server.texts)
         self.assertEqual(ids(reader.ok("POST", "/no*/_search", {"query": neural("physician")})), [])
+        found = reader.ok("POST", "/_file_search", {"query": "physician on Monday puppy ball"})
+        self.assertEqual(ids(found)[0], "/notes/park.txt")
+        self.assertNotRegex(json.dumps(found), "clinic|Monday")
 
     def test_files_with_all_words_precede_those_that_are_only_somewhat_close(self):
         self.attach("close", {"best": "puppy", "far": "unrelated",
@@ -171,6 +174,24 @@ class Semantic(AccessTest):
         self.assertEqual(self.embedded(), [secrets[".env"]])
         self.do("index", "attach", "/project", "all", "--semantic", "--send-secrets")
         self.assertEqual(set(self.embedded()), {*secrets.values(), "The car."})
+
+    def test_exact_matches_come_first_and_others_are_labelled(self):
+        self.attach("bills", {"minutes": f"{prose(20)} INV-2024-0417 {prose(20, seed=2)}",
+                              "letter": f"Your invoice. {prose(40)} INV-2024-0417",
+                              **{f"bill{n}": f"Invoice INV-2024-05{n}, room 0417." for n in range(10, 14)}})
+        hits = json.loads(self.do("search", "--json", "-n3", "invoice INV-2024-0417?"))["hits"]
+        self.assertEqual([(hit["_id"][7:11], hit["match"]) for hit in hits],
+                         [("lett", "exact"), ("minu", "exact"), ("bill", "similar")])
+        self.assertIn("<em>0417</em>", hits[1]["highlight"]["content"][0])
+        self.assertRegex(self.command("search", "-n1", "invoice INV-2024-0999"), r"^/bills/bill.*, similar\)\n")
+        self.assertIn("no exact match", self.notices)
+
+    def test_filters_apply_before_the_closest_files_are_chosen(self):
+        self.put("/kennel", {"far.md": "dog and many other words", **{str(n): "dog" for n in range(101)}})
+        self.do("index", "attach", "/kennel", "--semantic", "--wait")
+        self.admin.ok("PUT", "/kennel/_alias/narrow", {"filter": {"term": {"extension": "md"}}})
+        for flag in "--type=md", "--index=narrow":
+            self.assertEqual(self.do("search", "-l", flag, "puppy"), "/kennel/far.md\n")
 
     def test_prose_is_searched_by_meaning(self):
         self.attach("asked", NOTES)

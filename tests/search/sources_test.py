@@ -124,7 +124,9 @@ class Sources(AccessTest):
         whole = self.user_with("whole", [*reads, allow(get, "arn:aws:s3:::photos/in/*")])
         self.assertEqual(self.ok(whole, "search", "-l", "alpha"), b"s3://photos/in/a\n")
         part = self.user_with("part", [*reads, allow(get, "arn:aws:s3:::photos/in/a*")])
-        self.refused("s3:GetObject is not allowed for every object", part, "search", "--index=photos-in", "alpha")
+        self.assertIn("s3:GetObject is not allowed for every object",
+                      self.client(part).refused(403, DENIED, "GET", "/photos-in/_search"))
+        self.assertEqual(self.ok(part, "search", "-l", "alpha | word"), b"s3://photos/in/a\n")
         denial = {**allow("s3:GetObject", "arn:aws:s3:::photos/in/large", effect="Deny"), "Principal": "*"}
         self.s3.ok("PUT", "photos", "policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))
         self.client(whole).refused(403, DENIED, "GET", "/photos-in/_search")
@@ -169,6 +171,90 @@ class Sources(AccessTest):
         await_contents(self.admin, "chosen", {f"/chosen/{name}": "x" for name in [*kept[1:], "final/c"]})
         self.refused("give --exclude once", self.root, "index", "attach", "/chosen", "--exclude=a", "--exclude=b")
         self.refused("can match no name", self.root, "index", "attach", "/chosen", "--exclude=/")
+
+    def found(self, client, index, query, **options):
+        """Returns the sorted ids of all hits, and keeps the response."""
+        self.response = client.ok("POST", f"/{index}/_file_search", {"query": query, "size": 100, **options})
+        hits = self.response["hits"]
+        self.assertEqual(hits["total"], {"value": len(hits["hits"]), "relation": "eq"})
+        return sorted(hit["_id"] for hit in hits["hits"])
+
+    def pause(self, index):
+        self.admin.ok("PUT", f"/{index}/_settings", {"index.blocks.write": True})
+        self.addCleanup(self.admin.ok, "DELETE", f"/_sources/{index}")
+        wait_until("it is paused",
+                   lambda: self.admin.ok("GET", f"/_sources/{index}")["sources"][0]["state"] == "paused")
+
+    def test_file_search_filters_and_pages(self):
+        names = ["a.md", "in/b.TXT", "in/c.md", "inner/d.txt"]
+        self.upload("/sieve", dict.fromkeys(names, b"<heron>"))
+        self.run_ok("index", "attach", "/sieve", "--wait")
+        self.run_ok("index", "attach", "/sieve/in", "--wait")
+        for flags, expected in {"--path=/": names, "--path=/sieve//in/": names[1:3], "--type=.txt,PDF": names[1::2],
+                                "--path=/sieve/in --type=md": ["in/c.md"], "--since=2020 --before=now+1d": names,
+                                "--since=now+1d": [], "--before=2020-03-01": [], "--path=/sie": []}.items():
+            printed = self.ask(self.root, "search", "-l", "heron", *flags.split()).stdout.decode()
+            self.assertEqual(sorted(printed.split()), [f"/sieve/{name}" for name in expected], flags)
+        self.assertEqual(len(self.found(self.admin, "sieve*", "heron")), 4)
+        hits = self.response["hits"]["hits"]
+        self.assertEqual(hits[0]["highlight"]["content"], ["&lt;<em>heron</em>&gt;"])
+        page = self.admin.ok("POST", "/sieve*/_file_search", {"query": "heron", "from": 1, "size": 2})
+        self.assertEqual(page["hits"]["hits"], hits[1:3])
+        for wrong in ({"query": " "}, {"size": -1}, {"from": 9999}, {"path": "sieve"}, {"since": "soon"},
+                      {"marks": ["a"]}, {"aggs": {}}):
+            response = self.admin.request("POST", "/sieve/_file_search", {"query": "heron", **wrong})
+            self.assertEqual(response.status, 400, wrong)
+
+    def test_each_user_finds_the_files_that_they_may_read_now(self):
+        names = ["acl", "closed/a", "group", "open", "own", "private", "sub/b", "unlisted/c"]
+        crowd = {f"crowd/{number}": b"egret egret" for number in range(150)}  # They outrank the others.
+        self.upload("/office", {**dict.fromkeys(names, b"an egret stands in the water"), **crowd,
+                                "closed/image": bytes(9), "sub/image": bytes(9)})
+        for change in ("chmod 600 @own @private @acl", "chown 2000:1 @own", "chown 0:77 @group", "chmod 700 @closed",
+                       "chmod 711 @unlisted", "setfacl -m u:2000:r @acl", "chmod 640 @group @" + " @".join(crowd)):
+            self.run_ok("fs", *change.replace("@", "/office/").split())
+        self.run_ok("index", "attach", "/office", "--wait")
+        users = {}
+        for name, flags, expected in (("una", "--uid=2000 --exports=/:ro", "acl open own sub/b"),
+                                      ("gus", "--uid=2001 --gid=77 --exports=/office:ro", "group open sub/b"),
+                                      ("sam", "--uid=2000 --exports=/office:ro:squash", "open sub/b"),
+                                      ("ida", "--uid=2000 --exports=/office/sub:ro", "sub/b")):
+            users[name] = self.client(self.user_with(name, [allow("search:Read")], *flags.split()))
+            self.assertEqual(self.found(users[name], "office", "egret"), [f"/office/{n}" for n in expected.split()])
+            self.assertEqual((self.response["unread"], self.response["hits"]["max_score"]), ({"binary": 1}, 1))
+            self.assertNotIn("documents", self.response["sources"][0])
+            users[name].refused(403, DENIED, "GET", "/office/_search")
+        outsider = self.client(self.user_with("otto", [allow("search:Read")], "--uid=2000", "--exports=/other:ro"))
+        outsider.refused(403, DENIED, "POST", "/office/_file_search", {"query": "egret"})
+        self.assertEqual(outsider.ok("GET", "/_file_search"), {"sources": []})
+
+        # The index is behind: it has a file that is now private, and what another one held while it was private.
+        self.pause("office")
+        self.run_ok("fs", "put", "-", "/office/closed/a", input=b"redacted")
+        self.run_ok("fs", "put", "-", "/office/crowd/1", input=b"redacted")
+        for change in "chmod 755 @closed @crowd/1", "chmod 600 @open", "chmod 700 @sub", "rm @acl":
+            self.run_ok("fs", *change.replace("@", "/office/").split())
+        self.assertEqual(self.found(users["una"], "office", "egret"), ["/office/own"])
+
+    def test_each_user_finds_the_objects_that_they_may_read_now(self):
+        self.s3.put("depot")
+        for key in "a/1", "a/2", "b/1":
+            self.s3.put(f"depot/{key}", "stork")
+        self.s3.put("depot/a/tagged", "stork", x_amz_tagging="class=secret")
+        self.run_ok("index", "attach", "s3://depot", "--wait")
+        self.assertEqual(self.found(self.admin, "depot", "stork", path="s3://depot/b"), ["b/1"])
+        lists, gets = allow("s3:ListBucket", "arn:aws:s3:::depot"), allow("s3:GetObject*", "arn:aws:s3:::depot/*")
+        secret = {**gets, "Effect": "Deny", "Condition": {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}}}
+        for number, (statements, expected) in enumerate((
+                ([gets], []), ([lists, allow("s3:GetObject", "arn:aws:s3:::depot/a/*")], ["a/1", "a/2"]),
+                ([{**lists, "Condition": {"StringLike": {"s3:prefix": "a/*"}}}, gets], ["a/1", "a/2", "a/tagged"]),
+                ([lists, gets, secret], ["a/1", "a/2", "b/1"]))):
+            user = self.client(self.user_with(f"clerk{number}", [allow("search:Read"), *statements]))
+            self.assertEqual(self.found(user, "depot", "stork"), expected)
+        self.pause("depot")
+        self.s3.put("depot/a/tagged", "redacted")
+        self.s3.ok("PUT", "depot/a/2", "tagging", xml(Tagging={"TagSet": {"Tag": {"Key": "class", "Value": "secret"}}}))
+        self.assertEqual(self.found(user, "depot", "stork"), ["a/1", "b/1"])
 
     def test_bad_sources_are_refused(self):
         self.upload("/plain", {"file": b""})

@@ -23,6 +23,7 @@
 namespace sandstore {
 class Gatekeeper;
 class HttpExchange;
+struct Guest;
 namespace s3 {
 class ObjectStore;
 }
@@ -119,6 +120,7 @@ class Call {
     void audit(std::string_view subject);
     std::string user() const;  // Empty without authentication.
     Caller caller() const;
+    const Guest& guest() const;
     // Of background work: sets the outcome in its audit record. Null stands for success.
     void set_outcome(const Error* failure);
 

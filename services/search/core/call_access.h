@@ -32,6 +32,7 @@ class CallAccess {
     void audit(std::string_view subject);
     std::string user() const { return pass_ ? pass_->event.user : ""; }
     Caller caller() const;
+    const Guest& guest() const { return access_.guest; }
 
     // Whether sources need checking at all, and the check of one. `index` and `uuid` are empty before it is attached.
     bool checks_sources() const { return pass_ && shared_.sources != nullptr; }

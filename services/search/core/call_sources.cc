@@ -6,6 +6,10 @@
 
 namespace sandstore::search {
 
+const Guest& Call::guest() const {
+    return access_->guest();
+}
+
 Task<> Call::authorize_source(const IndexDefinition& index) {
     if (!access_->checks_sources()) co_return;
     const std::optional<AttachedSource> source = source_of(index);

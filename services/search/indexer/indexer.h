@@ -17,10 +17,12 @@ namespace sandstore::search {
 class DocumentExtractor;
 class SourceJob;
 class SourcePermissions;
+struct SourceRecord;
 
 inline constexpr size_t kAttachedIndicesMax = 64;
 
-std::span<const Route> source_routes();  // source_api.cc
+std::span<const Route> source_routes();                                                          // source_api.cc
+Json describe_source(const IndexDefinition& index, const SourceRecord& record, int64_t now_ms);  // As in /_sources.
 
 class Indexer {
  public:

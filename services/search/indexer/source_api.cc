@@ -206,28 +206,6 @@ Json describe_embedding(const EmbeddingModel& model, const EmbeddingProgress& pr
     return json;
 }
 
-Json describe_source(const IndexDefinition& index, const SourceRecord& record, int64_t now_ms) {
-    const AttachedSource source = source_of(index).value();
-    Json json;
-    json.add("index", index.name);
-    json.add("source", source.text());
-    json.add("type", source.is_bucket() ? "bucket" : "directory");
-    json.add(source.is_bucket() ? "bucket" : "directory", source.is_bucket() ? source.bucket : source.directory);
-    if (source.is_bucket()) json.add("prefix", source.prefix);
-    if (!source.exclude.empty()) json.add("exclude", admin::to_json_array(source.exclude));
-    if (source.sends_secrets) json.add("send_secrets", true);
-    json.add("state", record.state);
-    if (!record.error.empty()) json.add("error", record.error);
-    json.add("node", record.node.empty() ? Json() : Json(record.node));
-    json.add("lag_ms", lag_since(record.synced_ms, now_ms));
-    json.add("documents", record.documents);
-    json.add("unreadable", record.unreadable);
-    json.add("analysis_version", static_cast<int>(index.settings().analysis_version));
-    if (const std::optional<EmbeddingModel> model = embedding_model_of(index))
-        json.add("semantic", describe_embedding(*model, record.embedding.value_or(EmbeddingProgress()), now_ms));
-    return json;
-}
-
 Task<> list_sources(Call& call) {
     const std::string& expression = call.path_value("index");
     const MetadataPointer metadata = co_await call.shared.catalog.read();
@@ -251,6 +229,28 @@ constexpr Route kSourceRoutes[] = {
 };
 
 }  // namespace
+
+Json describe_source(const IndexDefinition& index, const SourceRecord& record, int64_t now_ms) {
+    const AttachedSource source = source_of(index).value();
+    Json json;
+    json.add("index", index.name);
+    json.add("source", source.text());
+    json.add("type", source.is_bucket() ? "bucket" : "directory");
+    json.add(source.is_bucket() ? "bucket" : "directory", source.is_bucket() ? source.bucket : source.directory);
+    if (source.is_bucket()) json.add("prefix", source.prefix);
+    if (!source.exclude.empty()) json.add("exclude", admin::to_json_array(source.exclude));
+    if (source.sends_secrets) json.add("send_secrets", true);
+    json.add("state", record.state);
+    if (!record.error.empty()) json.add("error", record.error);
+    json.add("node", record.node.empty() ? Json() : Json(record.node));
+    json.add("lag_ms", lag_since(record.synced_ms, now_ms));
+    json.add("documents", record.documents);
+    json.add("unreadable", record.unreadable);
+    json.add("analysis_version", static_cast<int>(index.settings().analysis_version));
+    if (const std::optional<EmbeddingModel> model = embedding_model_of(index))
+        json.add("semantic", describe_embedding(*model, record.embedding.value_or(EmbeddingProgress()), now_ms));
+    return json;
+}
 
 std::span<const Route> source_routes() {
     return kSourceRoutes;

@@ -17,12 +17,9 @@ constexpr uint64_t kRangePollTimeoutUs = 3'000'000;
 constexpr std::string_view kUserMetadata = "x-amz-meta-";
 
 SourceEntry object_entry(const s3::Bucket& bucket, std::string key, const pb::ObjectVersion& object) {
-    std::string tags;
-    for (const pb::NamedValue& tag : object.tags()) tags += tag.SerializeAsString();
     SourceEntry entry;
     entry.key = std::move(key);
-    entry.stamp = str_cat(bucket.settings.id(), " ", object.sequence(), " ", object.modified_us(), " ", object.size(),
-                          " ", crc32c(tags));
+    entry.stamp = object_stamp(bucket, object);
     entry.attributes.set_size(object.size());
     entry.attributes.set_modify_time_us(object.modified_us());
     return entry;
@@ -38,6 +35,13 @@ bool rows_of_prefix(const pb::Group& group, const std::string& prefix, pb::KeyRa
 }
 
 }  // namespace
+
+std::string object_stamp(const s3::Bucket& bucket, const pb::ObjectVersion& object) {
+    std::string tags;
+    for (const pb::NamedValue& tag : object.tags()) tags += tag.SerializeAsString();
+    return str_cat(bucket.settings.id(), " ", object.sequence(), " ", object.modified_us(), " ", object.size(), " ",
+                   crc32c(tags));
+}
 
 Task<s3::BucketPointer> find_source_bucket(s3::ObjectStore& store, std::string name) {
     try {

@@ -11,6 +11,7 @@ namespace sandstore::search {
 
 // Returns null if there is no such bucket.
 Task<s3::BucketPointer> find_source_bucket(s3::ObjectStore& store, std::string name);
+std::string object_stamp(const s3::Bucket& bucket, const pb::ObjectVersion& object);  // For SourceEntry::stamp.
 
 class BucketReader final : public SourceReader {
  public:

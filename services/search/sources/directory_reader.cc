@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <map>
 
+#include <charconv>
 #include "actors/fs/trash.h"
 #include "actors/objects/object_keys.h"
 #include "actors/state/change_feed.h"
 #include "runtime/text.h"
+#include "search/base/values.h"
 #include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
@@ -57,6 +59,23 @@ Task<> collect_entries(PendingEntries* pending, std::vector<SourceEntry>* entrie
 }
 
 }  // namespace
+
+pb::Attributes attributes_in_stamp(std::string_view stamp) {
+    constexpr size_t kStampFields = 7;
+    std::vector<uint64_t> numbers;
+    for (const std::string& text : split_list(stamp, ' '))
+        std::from_chars(text.data(), text.data() + text.size(), numbers.emplace_back());
+    pb::Attributes file;
+    if (numbers.size() != kStampFields) return file;
+    file.set_inode(numbers[0]);
+    file.set_size(numbers[1]);
+    file.set_modify_time_us(numbers[2]);
+    file.set_change_time_us(numbers[3]);
+    file.set_uid(numbers[4]);
+    file.set_gid(numbers[5]);
+    file.set_mode(numbers[6]);
+    return file;
+}
 
 // One directory on the path of a walk.
 struct DirectoryReader::Level {

@@ -8,6 +8,13 @@
 
 namespace sandstore::search {
 
+// What the SourceEntry::stamp of a file records. The inode is 0 if it is no such stamp.
+pb::Attributes attributes_in_stamp(std::string_view stamp);
+// Ends with a slash.
+inline std::string as_directory(const std::string& path) {
+    return path.ends_with('/') ? path : path + "/";
+}
+
 class DirectoryReader final : public SourceReader {
  public:
     static constexpr size_t kKeyBytesMax = 16'000;  // Longer paths are left out: in hexadecimal, a key is one term.

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "runtime/text.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
+#include "services/policy/request_context.h"
 #include "services/search/sources/source_reader.h"
 
 namespace sandstore::search {

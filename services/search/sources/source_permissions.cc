@@ -6,6 +6,7 @@
 #include "services/policy/named_users.h"
 #include "services/policy/whole_prefix.h"
 #include "services/search/sources/bucket_reader.h"
+#include "services/search/sources/file_permissions.h"
 
 namespace sandstore::search {
 namespace {
@@ -20,9 +21,10 @@ constexpr size_t kKnownTreesMax = 256;
     throw_error(403, "security_exception", std::move(why));
 }
 
-// Ends with a slash.
-std::string as_directory(const std::string& path) {
-    return path.ends_with('/') ? path : path + "/";
+Need file_read_need() {
+    Need need;
+    need.rights.push_back({"fs:Read"});
+    return need;
 }
 
 // The export that covers the directory applies, and so may any export within it.
@@ -43,6 +45,15 @@ void check_class(const pb::Caller& caller, const std::string& directory, const s
 
 }  // namespace
 
+// The policy may name an earlier user of this name.
+const Policy* bucket_policy_for(const Account& account, const s3::Bucket* bucket, std::optional<Policy>* edited) {
+    if (bucket == nullptr || !bucket->policy) return nullptr;
+    const std::string& user = account.caller.name();
+    const auto& epochs = bucket->settings.policy_user_epochs();
+    if (account.epoch <= (epochs.count(user) == 0 ? 0 : epochs.at(user))) return &*bucket->policy;
+    return &edited->emplace(for_later_user(*bucket->policy, user));
+}
+
 std::shared_ptr<FileClasses> SourcePermissions::classes_of(const std::string& directory) {
     const uint64_t now_us = store_.router().now_us();
     const bool is_full = trees_.size() >= kKnownTreesMax;
@@ -55,7 +66,6 @@ std::shared_ptr<FileClasses> SourcePermissions::classes_of(const std::string& di
     return tree.classes;
 }
 
-// The result is valid until the next co_await.
 const Account& SourcePermissions::account_of(const Guest& guest) const {
     std::string why;
     const Account* account = keeper_->account_of(guest, &why);
@@ -77,13 +87,18 @@ Task<pb::Status> SourcePermissions::check(const Guest& guest, AttachedSource sou
     co_return pb::Status();
 }
 
+Task<std::unique_ptr<FilePermissions>> SourcePermissions::check_each_file(const Guest& guest, AttachedSource source) {
+    const pb::Caller caller = account_of(guest).caller;
+    if (source.is_bucket()) co_return co_await object_permissions(store_, *this, guest, source);
+    if (keeper_->recheck(guest, file_read_need()).code() != pb::STATUS_OK) co_return nullptr;
+    co_return co_await directory_permissions(store_.router(), caller, source.directory);
+}
+
 Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, std::string uuid) {
     cluster::Router& router = store_.router();
     const pb::Caller caller = account_of(guest).caller;
     if (!source.is_bucket()) {
-        Need need;
-        need.rights.push_back({"fs:Read"});
-        const pb::Status status = keeper_->recheck(guest, need);
+        const pb::Status status = keeper_->recheck(guest, file_read_need());
         if (status.code() != pb::STATUS_OK) deny_source(status.message());
         if (caller.unchecked()) co_return;
     }
@@ -133,14 +148,8 @@ Task<std::string> SourcePermissions::check_directory(pb::Caller caller, std::str
 Task<std::string> SourcePermissions::check_bucket(const Guest& guest, AttachedSource source) {
     const s3::BucketPointer bucket = co_await find_source_bucket(store_, source.bucket);
     const Account& account = account_of(guest);
-    const std::string& user = account.caller.name();
-    const Policy* policy = bucket && bucket->policy ? &*bucket->policy : nullptr;
     std::optional<Policy> edited;
-    if (policy != nullptr) {  // The policy may name an earlier user of this name.
-        const auto& epochs = bucket->settings.policy_user_epochs();
-        if (account.epoch > (epochs.count(user) == 0 ? 0 : epochs.at(user)))
-            policy = &edited.emplace(for_later_user(*policy, user));
-    }
+    const Policy* policy = bucket_policy_for(account, bucket.get(), &edited);
     const std::string arn = "arn:aws:s3:::" + source.bucket;
     AccessRequest request = access_request(account.principal, "", str_cat(arn, "/", source.prefix));
     add_circumstances(guest, store_.router().wall_us(), &request.context);

@@ -14,6 +14,11 @@
 
 namespace sandstore::search {
 
+class FilePermissions;
+
+// The bucket's policy as it applies to the account, or null. `bucket` may be null. The result may point into `*edited`.
+const Policy* bucket_policy_for(const Account& account, const s3::Bucket* bucket, std::optional<Policy>* edited);
+
 class SourcePermissions {
  public:
     // `keeper` is null if the cluster has no authentication. The arguments must outlive this.
@@ -22,6 +27,9 @@ class SourcePermissions {
     // Returns OK, EACCES, EPERM if the key is no longer valid, or UNAVAILABLE if it cannot decide now. `uuid` is that
     // of the index, or empty for one that is yet to be attached. `guest` must outlive the task.
     Task<pb::Status> check(const Guest& guest, AttachedSource source, std::string uuid);
+    // For a user whom check() has refused. Returns null if the user may read no part of the source either.
+    Task<std::unique_ptr<FilePermissions>> check_each_file(const Guest& guest, AttachedSource source);
+    const Account& account_of(const Guest& guest) const;  // Valid until the next co_await. Throws Error 401.
 
     // The node's summary of a directory. It is kept while it is in use, and a while longer.
     std::shared_ptr<FileClasses> classes_of(const std::string& directory);
@@ -36,7 +44,6 @@ class SourcePermissions {
     Task<std::string> check_directory(pb::Caller caller, std::string directory);
     Task<std::string> check_bucket(const Guest& guest, AttachedSource source);
     Task<> check_all(const Guest& guest, AttachedSource source, std::string uuid);
-    const Account& account_of(const Guest& guest) const;
 
     s3::ObjectStore& store_;
     Gatekeeper* const keeper_;

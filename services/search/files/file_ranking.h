@@ -1,0 +1,33 @@
+// Ranks the files of several indices. A file that is in more than one is ranked once.
+#pragma once
+
+#include <list>
+
+#include "services/search/files/index_view.h"
+
+namespace sandstore::search {
+
+struct RankedFile {
+    IndexView* view = nullptr;
+    std::string key;
+    double score = 0;
+    bool is_exact = true;
+    size_t snippet_query = 0;  // A position in Ranking::snippet_queries.
+};
+
+struct Ranking {
+    std::vector<RankedFile> files;      // The best one first.
+    std::vector<Json> snippet_queries;  // A null one gives no snippets.
+    size_t total = 0;
+    bool is_total_exact = true;
+};
+
+// Both rank at least the best `count` files. This one finds those that match the text.
+Task<Ranking> rank_by_words(Call& call, std::list<IndexView>* views, std::string text, size_t count);
+// The files with all words come first, then those with all identifiers, and then those that are only similar.
+Task<Ranking> rank_by_meaning(Call& call, std::list<IndexView>* views, std::string text, size_t count);
+
+// Runs `step` for all views concurrently.
+Task<> for_each_view(std::list<IndexView>* views, const std::function<Task<>(IndexView&)>& step);
+
+}  // namespace sandstore::search

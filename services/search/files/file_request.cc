@@ -1,0 +1,106 @@
+#include "services/search/files/file_request.h"
+
+#include <algorithm>
+
+#include "runtime/hex.h"
+#include "search/base/error.h"
+#include "search/base/values.h"
+#include "services/policy/request_context.h"
+#include "services/search/indexer/plain_text.h"
+#include "services/search/indexer/source_document.h"
+#include "services/search/sources/directory_reader.h"
+
+namespace sandstore::search {
+namespace {
+
+constexpr size_t kFileHitsPerPageMax = 1000;
+constexpr size_t kFileParameterBytesMax = 16 << 10;
+constexpr size_t kFileTypesMax = 64;
+
+const std::string& short_text(const Json& value, const std::string& key) {
+    const std::string& text = value.as_string(key);
+    if (text.size() > kFileParameterBytesMax)
+        illegal_argument("[", key, "] is longer than ", kFileParameterBytesMax, " bytes");
+    return text;
+}
+
+size_t count_up_to(size_t most, const Json& value, const std::string& key) {
+    const auto count = static_cast<size_t>(value.as_int64(key));
+    if (count > most) illegal_argument("[", key, "] must be between 0 and ", most);
+    return count;
+}
+
+// A directory or a whole bucket ends with a slash.
+std::string checked_path_filter(const std::string& given) {
+    if (given.starts_with("s3://")) return given.find('/', 5) == given.npos ? given + "/" : given;
+    if (!given.starts_with('/')) illegal_argument("[path] must be an absolute path or s3://BUCKET[/PREFIX]");
+    std::string path;
+    for (const std::string& name : split_list(given, '/')) str_append(&path, "/", name);
+    return as_directory(path);
+}
+
+}  // namespace
+
+Json field_query(std::string_view kind, std::string_view field, Json value) {
+    Json query;
+    query[kind][field] = std::move(value);
+    return query;
+}
+
+Json key_prefix_query(const std::string& prefix) {
+    if (prefix.empty()) return Json::object({{"match_all", Json::object()}});
+    return field_query("prefix", kSyncKeyField, to_hex(prefix));
+}
+
+FileRequest FileRequest::parse(const Json& body) {
+    FileRequest request;
+    if (body.is_null()) return request;
+    for (const auto& [key, value] : body.as_object("request body")) {
+        if (key == "query") {
+            request.query = extract_text(short_text(value, key), false).value_or("");  // In the form of indexed files.
+            if (request.query.find_first_not_of(" \t\r\n") == std::string::npos) illegal_argument("[query] is empty");
+        } else if (key == "from") {
+            request.from = count_up_to(kFileHitsWindow, value, key);
+        } else if (key == "size") {
+            request.size = count_up_to(kFileHitsPerPageMax, value, key);
+        } else if (key == "words_only") {
+            request.words_only = value.as_bool(key);
+        } else if (key == "snippets") {
+            request.has_snippets = value.as_bool(key);
+        } else if (key == "allow_partial_results") {
+            request.allows_partial_results = value.as_bool(key);
+        } else if (key == "marks") {
+            if (value.items().size() != 2) illegal_argument("[marks] must be an array of two strings");
+            for (const Json& mark : value.items()) request.marks.push_back(short_text(mark, key));
+        } else if (key == "path") {
+            request.path = checked_path_filter(short_text(value, key));
+        } else if (key == "types") {
+            if (value.as_array(key).size() > kFileTypesMax)
+                illegal_argument("[types] has more than ", kFileTypesMax, " entries");
+            for (const Json& type : value.items())
+                request.extensions.push(lower_case(short_text(type, key).substr(type.text().rfind('.') + 1)));
+        } else if (key == "since" || key == "before") {
+            request.modified.add(key == "since" ? "gte" : "lt", short_text(value, key));
+        } else {
+            fail(400, "parse_exception", "unknown key [", key, "] for a file search");
+        }
+    }
+    if (request.from + request.size > kFileHitsWindow)
+        illegal_argument("[from] plus [size] must be at most ", kFileHitsWindow);
+    return request;
+}
+
+Json FileRequest::filters_for(const AttachedSource& source) const {
+    Json filters = Json::array();
+    if (!extensions.is_null()) filters.push(field_query("terms", "extension", extensions));
+    if (!modified.is_null()) filters.push(field_query("range", "modified", modified));
+    const std::string top = source.is_bucket() ? source.text() : as_directory(source.directory);
+    if (top.starts_with(path)) return filters;
+    if (!path.starts_with(top)) return {};
+    std::string prefix = source.prefix + path.substr(top.size());
+    if (!source.is_bucket()) std::ranges::replace(prefix, '/', kKeySeparator);
+    filters.push(key_prefix_query(prefix));
+    return filters;
+}
+
+}  // namespace sandstore::search
