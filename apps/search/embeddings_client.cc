@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 
+#include <chrono>
 #include "apps/operator/http_request.h"
 #include "apps/terminal/units.h"
 #include "net/curl/service_client.h"
@@ -14,7 +15,9 @@
 #include "runtime/one_line.h"
 #include "runtime/text/utf8.h"
 #include "search/base/error.h"
+#include "search/base/values.h"
 #include "search/mapping/vector_field.h"
+#include "services/s3/protocol/words.h"
 #include "services/shards/worker_pool.h"
 
 DEFINE_string(search_embeddings_url, "",
@@ -87,6 +90,19 @@ std::string server_message_in(std::string_view body) {
     }
 }
 
+// Retry-After has seconds or a date. Returns 0 without it.
+uint64_t retry_after_us_in(const ServiceHeaders& headers) {
+    constexpr int64_t kSecondUs = 1'000'000;
+    constexpr int64_t kRetryAfterMaxS = 3600;
+    const auto header = headers.find("retry-after");
+    if (header == headers.end()) return 0;
+    int64_t seconds = search::parse_int64(header->second).value_or(0);
+    if (const std::optional<uint64_t> date_us = s3::parse_http_time(header->second))
+        seconds = static_cast<int64_t>(*date_us) / kSecondUs -
+                  std::chrono::system_clock::now().time_since_epoch() / std::chrono::seconds(1);
+    return std::clamp<int64_t>(seconds, 0, kRetryAfterMaxS) * kSecondUs;
+}
+
 EmbeddingReply embedding_reply_of(const ServiceResponse& response, size_t count) {
     using Outcome = EmbeddingReply::Outcome;
     const int code = response.code;
@@ -103,7 +119,8 @@ EmbeddingReply embedding_reply_of(const ServiceResponse& response, size_t count)
         reply.error += "; check --search-embeddings-key-file";  // The server's message may quote the key.
         return reply;
     }
-    if (code == 429) reply.outcome = Outcome::kBusy;
+    if (code == 429 || code == 503) reply.retry_after_us = retry_after_us_in(response.headers);
+    if (code == 429 || reply.retry_after_us != 0) reply.outcome = Outcome::kBusy;
     // llama.cpp refuses a text that is too long with 500.
     if (code == 400 || code == 413 || code == 422 || code == 500) reply.outcome = Outcome::kRefused;
     reply.server_message = server_message_in(response.body);

@@ -2,7 +2,9 @@
 import http.server
 import json
 import re
+import select
 import threading
+import time
 import zlib
 
 SYNONYMS = {"automobile": "car", "physician": "doctor", "puppy": "dog", "silica": "quartz"}
@@ -25,7 +27,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if "SLOW" in words:
             server.held.append(texts)
             server.release.wait()
-        if server.is_silent or "HANG" in words:
+        if server.load_s:  # As Ollama does, it gives up loading the model if the client leaves.
+            if select.select([self.connection], [], [], server.load_s)[0]:
+                return
+            server.load_s = 0
+        if "BUSY" in words:
+            server.busy_times.append(time.monotonic())
+        if "BUSY" in words and len(server.busy_times) == 1:
+            self.respond(429, {}, retry_after=server.retry_after())
+        elif server.is_silent or "HANG" in words:
             server.is_hanging = True
             self.rfile.read()  # Until the node closes the connection.
         elif (self.path, self.headers["Authorization"]) != ("/v1/embeddings", server.authorization):
@@ -36,12 +46,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.respond(500, {"error": {"message": "input is too large"}})  # As llama.cpp does.
         else:
             server.texts += [text for text in texts if PROBE not in text and "NAN" not in text]
+            server.batches.append(texts)
             data = [{"index": index, "embedding": [None] if "NAN" in text else vector_of(text, **server.model)}
                     for index, text in enumerate(texts)]
             self.respond(200, {"data": data[::-1]})
 
-    def respond(self, status, body):
+    def respond(self, status, body, retry_after=None):
         self.send_response(status)
+        if retry_after:
+            self.send_header("Retry-After", retry_after)
         self.end_headers()
         self.wfile.write(json.dumps(body).encode())
 
@@ -64,6 +77,7 @@ class FakeEmbeddings(http.server.ThreadingHTTPServer):
     def reset(self):
         self.texts, self.model, self.bytes_max = [], {}, 2000
         self.held, self.release = [], threading.Event()
+        self.batches, self.busy_times, self.retry_after, self.load_s = [], [], lambda: None, 0
         self.is_down = self.is_silent = self.is_hanging = False
 
     def close(self):

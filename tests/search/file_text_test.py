@@ -67,6 +67,7 @@ class FakeTika(http.server.BaseHTTPRequestHandler):
     def do_PUT(self):
         document = self.rfile.read(int(self.headers["Content-Length"]))
         status, text = int(document[5:8]), document[9:].lstrip(b"\0")
+        self.server.texts.append(text)
         if (self.path, self.headers["Accept"]) != ("/tika", "text/plain"):
             status = 406
         if status == 0:  # Hangs until the node closes the connection.
@@ -82,8 +83,8 @@ class FakeTika(http.server.BaseHTTPRequestHandler):
 
 
 class FileText(ClusterTest):
-    def attach(self, files):
-        self.nodes = serve_search(self.cluster(size=1)).start()
+    def attach(self, files, **flags):
+        self.nodes = serve_search(self.cluster(size=1, **flags)).start()
         self.nodes.await_ready()
         self.nodes.fs("mkdir", "/d")
         for name, content in files.items():
@@ -102,6 +103,13 @@ class FileText(ClusterTest):
 
     def source(self):
         return json.loads(self.do("index", "status", "--json"))["sources"][0]
+
+    def start_tika(self):
+        tika = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), FakeTika))
+        tika.is_down, tika.is_hanging, tika.texts = False, False, []
+        threading.Thread(target=tika.serve_forever, daemon=True).start()
+        self.addCleanup(tika.shutdown)
+        return tika
 
     def test_words_in_text_files(self):
         line = b"=" * 1000 + b" fine\n"
@@ -128,14 +136,29 @@ class FileText(ClusterTest):
         self.assertIn(f"{len(UNDECODABLE)} files were not fully read: in an undeclared", self.notices)
         self.assertIn("1 file was not fully read: too long", self.notices)
 
+    def test_unchanged_bytes_are_not_extracted_again(self):
+        tika = self.start_tika()
+        large = b"%PDF-200 " + bytes(5 << 20)
+        self.attach({"a.pdf": b"%PDF-200 Oslo", "b.pdf": large + b"Oslo", "c.pdf": b"%PDF-422 "},
+                    **{"search-tika-url": f"http://127.0.0.1:{tika.server_port}"})
+        for change in ("fs chmod 664 /d/a.pdf /d/b.pdf /d/c.pdf", "fs mkdir /d/old", "fs mv /d/a.pdf /d/b.pdf /d/old",
+                       "fs mv /d/old /d/renamed", "fs cp /d/renamed/a.pdf /d/copy.pdf", "index attach /d second",
+                       "index detach d"):
+            self.do(*change.split())
+            self.do("index", "status", "--wait")
+            self.assertEqual(len(tika.texts), 3, change)
+        self.assertEqual(self.hits("oslo"), ["copy.pdf", "renamed/a.pdf", "renamed/b.pdf"])
+        self.assertIn("1 file was not fully read: damaged", self.notices)
+        self.nodes.put("/d/renamed/a.pdf", b"%PDF-200 Bern")
+        self.nodes.put("/d/renamed/b.pdf", large + b"Bern")
+        self.do("index", "status", "--wait")
+        self.assertEqual(self.hits("bern"), ["renamed/a.pdf", "renamed/b.pdf"])
+
     def test_documents_are_read_by_tika_and_its_failures_are_lag(self):
         self.attach({"early.pdf": "%PDF-200 Zürich".encode(), "locked.pdf": b"%PDF-422 ", "scan.pdf": b"%PDF-200 \n"})
         self.assertEqual(self.hits("zürich"), [])
         self.assertIn("3 files were not fully read: binary", self.notices)
-        tika = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), FakeTika))
-        tika.is_down, tika.is_hanging = False, False
-        threading.Thread(target=tika.serve_forever, daemon=True).start()
-        self.addCleanup(tika.shutdown)
+        tika = self.start_tika()
         node = self.nodes.nodes[0]
         node.terminate()
         node.flags["search-tika-url"] = f"http://127.0.0.1:{tika.server_port}"

@@ -1,10 +1,12 @@
 """Semantic indices and the neural query, against a stand-in for the embeddings server."""
 import base64
 import concurrent.futures
+import email.utils
 import json
 import pathlib
 import random
 import struct
+import time
 import unittest
 
 from embeddings_kit import FakeEmbeddings, vector_of
@@ -192,6 +194,36 @@ class Semantic(AccessTest):
         self.admin.ok("PUT", "/kennel/_alias/narrow", {"filter": {"term": {"extension": "md"}}})
         for flag in "--type=md", "--index=narrow":
             self.assertEqual(self.do("search", "-l", flag, "puppy"), "/kennel/far.md\n")
+
+    def test_short_files_share_batches(self):
+        files = {str(number): f"note{number}" for number in range(40)}
+        self.attach("short", files)
+        self.assertEqual(sorted(self.embedded()), sorted(files.values()))
+        self.assertGreater(max(sum("note" in text for text in batch) for batch in self.server.batches), 1)
+
+    def test_retry_after_is_obeyed(self):
+        self.attach("busy", NOTES)
+        for number, header in enumerate((lambda: "2", lambda: email.utils.formatdate(time.time() + 3, usegmt=True))):
+            self.server.reset()
+            self.server.retry_after = header
+            self.put("/busy", {"new": f"BUSY {number}"})
+            self.assertEqual(self.embedded(), [f"BUSY {number}"])
+            self.assertGreater(self.server.busy_times[1] - self.server.busy_times[0], 1.9)  # Slowness only adds.
+
+    def test_a_model_may_load_for_longer_than_a_query_waits(self):
+        self.attach("cold", NOTES)
+        self.server.load_s = 3
+        wait_until("the model is loaded", lambda: "garage" in self.command("search", "-l", "automobile"))
+
+    def test_searches_go_on_while_the_model_is_changed(self):
+        self.attach("first", NOTES)
+        self.server.model = {"dimension": 300}
+        self.assertEqual(self.do("search", "-l", "brakes"), "/first/garage.txt\n")
+        self.do("index", "attach", "/first", "second", "--semantic")
+        self.assertEqual(self.do("search", "-l", "brakes").count("garage"), 1)
+        self.do("index", "status", "second", "--wait")
+        self.assertEqual(self.command("search", "-l", "-n1", "automobile"), "/first/garage.txt\n")
+        self.assertIn("index [first]: the embedding model is not", self.notices)
 
     def test_prose_is_searched_by_meaning(self):
         self.attach("asked", NOTES)

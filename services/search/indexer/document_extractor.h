@@ -15,7 +15,9 @@ struct Extraction {
     enum class Outcome : uint8_t { kText, kUnparsable, kTooLarge, kWithheld };
 
     Outcome outcome = Outcome::kText;
-    std::string text = {};  // UTF-8.
+    std::string text = {};         // UTF-8.
+    bool is_cut = false;           // The document has more.
+    std::string fingerprint = {};  // The job sets it, if the outcome is worth keeping (text_reuse.h).
 };
 
 class DocumentExtractor {

@@ -28,6 +28,7 @@ EmbeddingJob::EmbeddingJob(Shared& shared, AttachedIndex& index, EmbeddingModel 
       review_(shared.router),
       files_(shared.router, {.slots = Embeddings::kFilesAtOnce}, std::bind_front(&EmbeddingJob::embed_file, this)) {
     index.before_write = std::bind_front(&VectorReuse::add_passages, &reuse_);
+    batcher_.emplace(keep_batching());
 }
 
 std::string EmbeddingJob::problem() const {
@@ -48,13 +49,14 @@ Task<> EmbeddingJob::end_round(int64_t synced_ms, bool has_changes, EmbeddingPro
         behind_ms_.clear();
         listed_after_.clear();
         queued_ms_ = counted_ms = synced_ms;
-    } else if (files_.waiting() < kWaitingEmbeddingsMin && files_.size() < kQueuedEmbeddingsMax) {
+    } else if (waiting() < kWaitingEmbeddingsMin && files_.size() < kQueuedEmbeddingsMax) {
         co_await queue_pending();
     }
-    const bool is_idle = files_.waiting() == 0 && progress->pending <= std::ssize(files_.set_aside());
+    const bool is_idle = waiting() == 0 && progress->pending <= std::ssize(files_.set_aside());
     if (is_idle && progress->partial + progress->truncated > 0 && problem().empty()) co_await queue_refused();
     progress->embedded_ms = oldest_behind_ms(std::min(queued_ms_, counted_ms));
     progress->error = problem();
+    if (progress->error.empty() && progress->pending > 0) progress->error = shared_.embeddings->pause_reason();
     if (progress->error.empty() && progress->pending > 0) progress->error = files_.failure();
     round_ended_.notify_all();
 }
@@ -97,9 +99,10 @@ Task<> EmbeddingJob::queue_pending() {
     Json query;
     query["term"].add(kPassagesStatusField, kPassagesPending);
     const std::vector<IndexedEntry> page = co_await index_.find(std::move(query), listed_after_);
+    const std::set<std::string> queued(new_files_.begin(), new_files_.end());
     for (const IndexedEntry& document : page) {
         behind_ms_.try_emplace(document.key, queued_ms_);
-        if (!files_.contains(document.key)) files_.add(document.key);
+        if (!files_.contains(document.key) && !queued.contains(document.key)) new_files_.push_back(document.key);
     }
     listed_after_ = page.size() < AttachedIndex::kPageEntries ? "" : page.back().key;
     if (listed_after_.empty()) queued_ms_ = std::max(queued_ms_, listing_ms_);
@@ -114,6 +117,43 @@ Task<> EmbeddingJob::queue_refused() {
         if (!files_.contains(document.key)) files_.add(document.key);
     }
     review_.end_page(page.size() < AttachedIndex::kPageEntries ? "" : page.back().key);
+}
+
+Task<> EmbeddingJob::keep_batching() {
+    const Deadline never(shared_.router);
+    while (true) {
+        while (files_.waiting() >= kWaitingEmbeddingsMin) co_await files_.wait_for_attempt(never);
+        while (new_files_.empty() || !may_write_() || !problem().empty()) co_await round_ended_.wait(never);
+        size_t taken = 1;
+        try {
+            if (new_files_.size() > 1) co_await embed_together(&taken);
+        } catch (const std::exception&) {
+            // Each file then embeds its own passages, and reports its own failure.
+        }
+        for (; taken > 0; --taken, new_files_.pop_front()) files_.add(new_files_.front());
+    }
+}
+
+// Embeds in one request what the first `*taken` new files lack, except the long ones. They find the vectors in the cache.
+Task<> EmbeddingJob::embed_together(size_t* taken) {
+    Embeddings& embeddings = *shared_.embeddings;
+    const Semaphore::Permit turn = co_await embeddings.file_turns.acquire(1, Deadline(shared_.router));
+    const size_t capacity = embeddings.batch_size();
+    std::vector<PassageEmbedder::Input> batch;
+    for (size_t next = 0; next < std::min(new_files_.size(), capacity); *taken = ++next) {
+        Backlog backlog = co_await backlog_of(source_document_id(source_, new_files_[next]));
+        if (backlog.missing.size() >= capacity) continue;
+        if (batch.size() + backlog.missing.size() > capacity) break;
+        for (PassageEmbedder::Input& input : backlog.missing) {
+            if (std::ranges::count(batch, input.hash, &PassageEmbedder::Input::hash) == 0)
+                batch.push_back(std::move(input));
+        }
+    }
+    if (batch.empty()) co_return;
+    PassageVectors vectors;
+    PassageEmbedder embedder(embeddings, model_, &vectors);
+    co_await embedder.embed_shared(batch);
+    reuse_.remember(vectors);
 }
 
 Task<> EmbeddingJob::embed_file(std::string key) {

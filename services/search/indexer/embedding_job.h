@@ -37,6 +37,9 @@ class EmbeddingJob {
     void forget_future_times();
     Task<> queue_pending();
     Task<> queue_refused();
+    size_t waiting() const { return new_files_.size() + files_.waiting(); }
+    Task<> keep_batching();
+    Task<> embed_together(size_t* taken);
     Task<> embed_file(std::string key);
     Task<Backlog> backlog_of(std::string id);
     Task<bool> store(std::string id, PassageVectors known);
@@ -56,7 +59,9 @@ class EmbeddingJob {
     int64_t queued_ms_ = 0;                     // Every change before this time has its vectors, or is in `behind_ms_`.
     std::map<std::string, int64_t> behind_ms_;  // By key: the changes before this time have their vectors.
     ConditionVariable round_ended_;
+    std::deque<std::string> new_files_;  // Keys. Short files share a batch on their way to `files_`.
     ItemQueue files_;
+    std::optional<Task<>> batcher_;
 };
 
 }  // namespace sandstore::search

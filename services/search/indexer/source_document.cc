@@ -96,7 +96,8 @@ const char* add_extraction(const Extraction& extraction, uint64_t bytes_max, Jso
     const size_t start = extraction.text.find_first_not_of(" \t\r\n");
     if (start == std::string::npos) return "no_text";
     const std::string_view text = std::string_view(extraction.text).substr(start);
-    return add_text(tidy_text(text.substr(0, bytes_max)), text.size() > bytes_max, bytes_max, document);
+    return add_text(tidy_text(text.substr(0, bytes_max)), extraction.is_cut || text.size() > bytes_max, bytes_max,
+                    document);
 }
 
 const char* add_content(const SourceItem& item, const ContentOptions& options, Json* document) {
@@ -143,6 +144,15 @@ std::string source_document_id(const AttachedSource& source, const std::string& 
     return "~" + to_hex(Signer("path").sign(path));
 }
 
+bool needs_extraction(const AttachedSource& source, const SourceItem& item) {
+    constexpr size_t kSignatureBytes = 16;
+    if (item.state != SourceItem::State::kRead) return false;
+    Json fields;
+    add_path_fields(path_of_key(source, item.entry.key), &fields);
+    return is_office_document(fields.get("extension").text(), item.content_type,
+                              item.content.slice(0, kSignatureBytes).to_string());
+}
+
 std::string render_source_document(const AttachedSource& source, const SourceItem& item,
                                    const ContentOptions& options) {
     const pb::Attributes& attributes = item.entry.attributes;
@@ -153,6 +163,8 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
     document.add("size", attributes.size());
     document.add("modified", document_date(attributes.modify_time_us()));
     Json sync = Json::object({{"key", to_hex(item.entry.key)}, {"stamp", item.entry.stamp}});
+    if (options.extraction != nullptr && !options.extraction->fingerprint.empty())
+        sync["stamp"] = Json::array({item.entry.stamp, options.extraction->fingerprint});
     if (source.is_bucket()) {
         if (!item.owner.empty()) document.add("owner", item.owner);
         if (!item.etag.empty()) document.add("etag", item.etag);

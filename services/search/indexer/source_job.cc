@@ -17,7 +17,7 @@ constexpr uint64_t kScanTimePerRoundUs = 500'000;
 constexpr uint64_t kFullScanIntervalMinUs = 600'000'000;
 constexpr uint64_t kFullScanIntervalFactor = 100;  // Times the duration of the last one.
 constexpr uint64_t kCountIntervalUs = 10'000'000;
-// The new name of a moved directory is scanned first, so that its files find their vectors under the old one.
+// The new name of a moved directory is scanned first, so that its files find text and vectors under the old one.
 constexpr uint64_t kRemovalDelayMaxUs = 60'000'000;
 constexpr size_t kKeysPerComparison = 128;
 constexpr size_t kInodesPerSearch = 1024;
@@ -123,7 +123,12 @@ Task<> SourceJob::run_round() {
     if (!is_prepared_) co_await prepare();
     co_await record_requirements();
     co_await find_changed_inodes();
-    while (!changed_keys_.empty()) co_await compare_changed_keys();
+    // The two names of a renamed file may be in different comparisons.
+    for (bool defers = reuses_documents() && changed_keys_.size() > kKeysPerComparison; !changed_keys_.empty();
+         defers = false) {
+        for (std::string from; !changed_keys_.empty() && from <= changed_keys_.rbegin()->first;)
+            co_await compare_changed_keys(&from, defers);
+    }
     if (replaced_keys_.empty()) compared_ms_ = polled_ms_;
     const uint64_t until_us = router.now_us() + kScanTimePerRoundUs;
     while (!scans_.empty() && router.now_us() < until_us) {
@@ -209,10 +214,12 @@ Task<> SourceJob::find_changed_inodes() {
     }
 }
 
-Task<> SourceJob::compare_changed_keys() {
+// Compares some keys from `*from` on, and advances that. A key whose deletion is deferred stays among the changed ones.
+Task<> SourceJob::compare_changed_keys(std::string* from, bool defers_deletions) {
     const Mutex::Lock lock = co_await index_.writer.lock(Deadline(shared_.router));
     std::vector<std::string> keys;
-    for (auto at = changed_keys_.begin(); at != changed_keys_.end() && keys.size() < kKeysPerComparison; ++at)
+    for (auto at = changed_keys_.lower_bound(*from); at != changed_keys_.end() && keys.size() < kKeysPerComparison;
+         ++at)
         keys.push_back(at->first);
     std::vector<IndexedEntry> indexed = co_await index_.find_keys(keys, !source_.is_bucket());
     // Behind a full page, nothing is known of the index.
@@ -221,7 +228,7 @@ Task<> SourceJob::compare_changed_keys() {
         const auto next = std::ranges::upper_bound(indexed, key, {}, &IndexedEntry::key);
         if (source_.is_bucket() || next == indexed.end() || !is_key_below(next->key, key)) continue;
         add_scan(key, compared_ms_);
-        if (embedding_) scans_.at(key).yields_until_us = shared_.router.now_us() + kRemovalDelayMaxUs;
+        if (reuses_documents()) scans_.at(key).yields_until_us = shared_.router.now_us() + kRemovalDelayMaxUs;
     }
     std::erase_if(indexed, [&keys](const IndexedEntry& entry) { return !std::ranges::binary_search(keys, entry.key); });
     std::vector<SourceEntry> entries = co_await reader_->look_up(keys);
@@ -230,7 +237,12 @@ Task<> SourceJob::compare_changed_keys() {
         add_scan(entry.key, compared_ms_);
         scans_.at(entry.key).yields_until_us = 0;
     }
-    co_await apply(differences(std::move(entries), std::move(indexed)), false);
+    *from = keys.back() + '\0';
+    Changes changes = differences(std::move(entries), std::move(indexed));
+    std::erase_if(changes, [&](const DocumentChange& change) {
+        return defers_deletions && !change.item && std::erase(keys, change.indexed->key) > 0;
+    });
+    co_await apply(std::move(changes), false);
     for (const std::string& key : keys) changed_keys_.erase(key);
 }
 

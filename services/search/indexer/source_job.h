@@ -47,7 +47,7 @@ class SourceJob {
     Task<> prepare();
     Task<> poll();
     Task<> find_changed_inodes();
-    Task<> compare_changed_keys();
+    Task<> compare_changed_keys(std::string* from, bool defers_deletions);
     Task<> advance_scan(std::string below);
     Task<> end_round();
     Task<> keep_retrying_unreadable();
@@ -60,11 +60,13 @@ class SourceJob {
     void add_scan(const std::string& below, int64_t since_ms);
     Changes differences(std::vector<SourceEntry> entries, std::vector<IndexedEntry> indexed) const;
     Task<> apply(Changes changes, bool is_retry);
+    Task<> write_with_known_text(Changes changes);
     Task<> read_items(Changes* changes, uint64_t timeout_us);
     Task<Requirements> current_requirements();
     Task<> record_requirements();
     Task<> demand_lease(bool is_retry);
     bool is_paused() const;
+    bool reuses_documents() const { return embedding_ || extractor_ != nullptr; }  // For their text or vectors.
 
     Shared& shared_;
     DocumentExtractor* const extractor_;

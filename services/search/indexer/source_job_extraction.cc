@@ -3,6 +3,7 @@
 #include "runtime/node_memory.h"
 #include "services/search/indexer/source_document.h"
 #include "services/search/indexer/source_job.h"
+#include "services/search/indexer/text_reuse.h"
 #include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
@@ -76,8 +77,14 @@ Task<> SourceJob::extract(std::string key) {
     if (item.state != SourceItem::State::kRead || item.entry.stamp != document.stamp) co_return;
     Extraction& extraction = changes[0].extraction.emplace();
     extraction.outcome = is_withheld ? Extraction::Outcome::kWithheld : Extraction::Outcome::kTooLarge;
-    Payload content = std::exchange(item.content, {});
-    if (is_sent) extraction = co_await extractor_->extract(std::move(content));
+    if (is_sent) {
+        std::string fingerprint = co_await fingerprint_of(shared_, item);
+        Payload content = std::exchange(item.content, {});
+        std::optional<Extraction> known = co_await find_extraction_nearby(shared_, index_, fingerprint);
+        if (!known) known = co_await extractor_->extract(std::move(content));
+        extraction = std::move(*known);
+        extraction.fingerprint = std::move(fingerprint);
+    }
     changes[0].indexed = std::move(document);
     ++writes_;
     try {

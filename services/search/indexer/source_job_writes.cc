@@ -1,7 +1,9 @@
 // SourceJob: reads what differs, records who may see it, and writes it to the index.
 #include <algorithm>
 
+#include "services/search/indexer/source_document.h"
 #include "services/search/indexer/source_job.h"
+#include "services/search/indexer/text_reuse.h"
 #include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
@@ -49,6 +51,8 @@ SourceJob::Changes SourceJob::differences(std::vector<SourceEntry> entries, std:
 Task<> SourceJob::apply(Changes changes, bool is_retry) {
     if (changes.empty()) co_return;
     co_await record_requirements();
+    // Deletions come last, so that a renamed file finds its text under the old name.
+    std::ranges::stable_partition(changes, [](const DocumentChange& change) { return change.item.has_value(); });
     uint64_t timeout_us = is_retry ? shared_.router.world().timeout_us : kContentTimeoutUs;
     for (size_t next = 0; next < changes.size();) {
         Changes batch;
@@ -65,7 +69,21 @@ Task<> SourceJob::apply(Changes changes, bool is_retry) {
             if (is_replaced) replaced_keys_.insert(change.item->entry.key);
             return is_replaced || (is_retry && has_item_in_state(change, SourceItem::State::kUnreadable));
         });
-        if (batch.empty()) continue;
+        co_await write_with_known_text(std::move(batch));
+    }
+}
+
+// A text can be far larger than its document, so the changes may need several writes.
+Task<> SourceJob::write_with_known_text(Changes changes) {
+    for (size_t next = 0; next < changes.size();) {
+        Changes batch;
+        for (uint64_t bytes = 0; next < changes.size() && bytes < kContentBytesPerWrite; ++next) {
+            DocumentChange& change = batch.emplace_back(std::move(changes[next]));
+            if (extractor_ == nullptr || !change.item || !needs_extraction(source_, *change.item)) continue;
+            std::string fingerprint = co_await fingerprint_of(shared_, *change.item);
+            change.extraction = co_await find_extraction(index_, std::move(fingerprint));
+            if (change.extraction) bytes += change.extraction->text.size();
+        }
         ++writes_;
         co_await index_.write(std::move(batch));
         ++writes_;

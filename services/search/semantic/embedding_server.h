@@ -21,6 +21,7 @@ struct EmbeddingReply {
     std::vector<std::vector<float>> vectors = {};  // One for each text: finite, not zero, and of one dimension.
     std::string error = {};                        // It never quotes the texts,
     std::string server_message = {};               // but this may.
+    uint64_t retry_after_us = 0;                   // Of kBusy, if the server has named a time.
 };
 
 class EmbeddingServer {

@@ -14,6 +14,8 @@ constexpr size_t kEmbeddedQueriesPerClientMax = kEmbeddedQueriesMax / 2;
 constexpr size_t kPassagesPerBatchMax = 31;  // Some servers accept at most 32 texts, and one is the probe.
 constexpr uint64_t kBatchTargetUs = 300'000;
 constexpr uint64_t kDocumentTimeoutFactor = 12;
+constexpr uint64_t kModelLoadTimeoutUs = 600'000'000;
+constexpr uint64_t kIdentifyTimeoutFactor = 3;
 constexpr uint64_t kRecoveryPatienceUs = 300'000;  // How long a query waits to learn that an outage has ended.
 constexpr uint64_t kProbeIntervalUs = 30'000'000;
 constexpr uint64_t kProbeIntervalAfterFailureUs = 1'000'000;
@@ -43,20 +45,22 @@ Task<> store_reply(Task<EmbeddingReply> given, EmbeddingReply* reply) {
 Embeddings::Embeddings(const AsyncClock& clock, std::unique_ptr<EmbeddingServer> server, EmbeddingOptions options)
     : clock_(clock), server_(std::move(server)), options_(with_spaced_prefixes(std::move(options))) {}
 
-Task<EmbeddingReply> Embeddings::ask(std::vector<std::string> texts, Lane lane) {
+Task<EmbeddingReply> Embeddings::ask(std::vector<std::string> texts, Lane lane, uint64_t timeout_us) {
     const bool is_query = lane == Lane::kQueries;
     for (std::string& text : texts) text.insert(0, is_query ? options_.query_prefix : options_.document_prefix);
     texts.push_back(options_.document_prefix + kProbeSentence);
-    const uint64_t timeout_us = options_.timeout_us * (is_query ? 1 : kDocumentTimeoutFactor);
     const uint64_t start_us = clock_.now_us();
     const Deadline deadline(clock_, timeout_us);
     EmbeddingReply reply;
     reply.error = str_cat("no response within ", timeout_us / 1000, " ms (--search-embeddings-timeout)");
-    co_await ends_before(deadline, store_reply(server_->embed(std::move(texts), lane), &reply));
+    const bool is_in_time = co_await ends_before(deadline, store_reply(server_->embed(std::move(texts), lane), &reply));
+    if (!is_in_time && (!model_wait_ || model_wait_->is_done())) model_wait_.emplace(await_model());
+    if (reply.retry_after_us > paused_.left_us()) paused_ = Deadline(clock_, reply.retry_after_us);
     if (reply.outcome != Outcome::kVectors) co_return reply;
     contact_us_ = clock_.now_us();
     fastest_us_ = std::min(fastest_us_, contact_us_ - start_us);
     outage_.clear();
+    if (timeout_us != kModelLoadTimeoutUs) model_wait_.reset();
     current_ = EmbeddingModel{options_.model, options_.document_prefix, std::move(reply.vectors.back())};
     reply.vectors.pop_back();
     co_return reply;
@@ -76,9 +80,23 @@ void Embeddings::demand_server() const {
 // It has two texts, as has the smallest other request.
 Task<> Embeddings::run_probe() {
     std::vector<std::string> texts(1, kProbeSentence);
-    const EmbeddingReply reply = co_await ask(std::move(texts), Lane::kQueries);
+    const EmbeddingReply reply = co_await ask(std::move(texts), Lane::kQueries, options_.timeout_us);
     if (reply.outcome != Outcome::kVectors) note_outage(with_server_message(reply));
     probed_.notify_all();
+}
+
+// A server may load its model for the first request, and give up if that client leaves. So after a timeout one probe
+// stays, while the short ones still find out soon if the server has only lost a request.
+Task<> Embeddings::await_model() {
+    std::vector<std::string> texts(1, kProbeSentence);
+    co_await ask(std::move(texts), Lane::kQueries, kModelLoadTimeoutUs);
+    probed_.notify_all();
+}
+
+std::string Embeddings::pause_reason() const {
+    if (paused_.has_passed()) return "";
+    return str_cat("the embeddings server at ", server_->address(),
+                   " is busy, and has asked for a pause (Retry-After)");
 }
 
 void Embeddings::start_probe() {
@@ -95,6 +113,7 @@ Task<> Embeddings::probe(uint64_t patience_us) {
 }
 
 void Embeddings::watch(const EmbeddingModel& model) {
+    if (!paused_.has_passed()) return;
     const uint64_t interval_us = problem_with(model).empty() ? kProbeIntervalUs : kProbeIntervalAfterFailureUs;
     if (contact_us_ == 0 || clock_.now_us() >= contact_us_ + interval_us) start_probe();
 }
@@ -104,11 +123,14 @@ std::string Embeddings::problem_with(const EmbeddingModel& model) const {
     const std::string difference = model.difference_to(*current_);
     if (difference.empty()) return "";
     return str_cat("the embedding model is not the one with which the index was attached: ", difference,
-                   "; restore the model, or detach the index and attach it again");
+                   "; restore the model, or attach a second index and then detach this one");
 }
 
 Task<EmbeddingModel> Embeddings::identify() {
     co_await probe();
+    const Deadline deadline(clock_, kIdentifyTimeoutFactor * options_.timeout_us);
+    while (!outage_.empty() && model_wait_ && !model_wait_->is_done() && !deadline.has_passed())
+        co_await probed_.wait(deadline);
     demand_server();
     co_return current_.value();
 }
@@ -134,7 +156,7 @@ Task<std::vector<std::vector<float>>> Embeddings::embed_queries(std::string clie
     demand_server();
     if (!turn) fail(429, kEmbeddingsError, kCrowded);
     const uint64_t start_us = clock_.now_us();
-    EmbeddingReply reply = co_await ask(std::move(texts), Lane::kQueries);
+    EmbeddingReply reply = co_await ask(std::move(texts), Lane::kQueries, options_.timeout_us);
     if (reply.outcome == Outcome::kRefused) {
         co_await probe();
         demand_server();
@@ -155,10 +177,22 @@ Task<std::vector<std::vector<float>>> Embeddings::embed_queries(std::string clie
 }
 
 Task<EmbeddingReply> Embeddings::embed_documents(std::vector<std::string> texts, const EmbeddingModel& model) {
-    const uint64_t start_us = clock_.now_us();
-    EmbeddingReply reply = co_await ask(std::move(texts), Lane::kDocuments);
+    EmbeddingReply reply = co_await embed_batch(std::move(texts), model, kDocumentTimeoutFactor * options_.timeout_us);
     if (reply.outcome == Outcome::kBusy)
         throw Outage(str_cat("the embeddings server at ", server_->address(), " is busy: ", reply.error));
+    co_return reply;
+}
+
+Task<EmbeddingReply> Embeddings::embed_shared_batch(std::vector<std::string> texts, const EmbeddingModel& model) {
+    return embed_batch(std::move(texts), model, options_.timeout_us);
+}
+
+Task<EmbeddingReply> Embeddings::embed_batch(std::vector<std::string> texts, const EmbeddingModel& model,
+                                             uint64_t timeout_us) {
+    while (!paused_.has_passed()) co_await clock_.sleep(paused_.left_us());
+    const uint64_t start_us = clock_.now_us();
+    EmbeddingReply reply = co_await ask(std::move(texts), Lane::kDocuments, timeout_us);
+    if (reply.outcome == Outcome::kBusy) co_return reply;
     if (reply.outcome == Outcome::kVectors) {
         // A server may work on one request at a time, and a query then waits for the batches before it.
         const uint64_t took_us = std::max<uint64_t>(1, clock_.now_us() - start_us);

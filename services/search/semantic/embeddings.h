@@ -44,6 +44,9 @@ class Embeddings {
                                                         std::vector<IndexPointer> indices);
     // Throws Outage unless the server is up and has `model`, so the texts are the likely cause of any other failure.
     Task<EmbeddingReply> embed_documents(std::vector<std::string> texts, const EmbeddingModel& model);
+    // The same for the passages of several files. It gives up sooner, and returns kBusy instead of throwing.
+    Task<EmbeddingReply> embed_shared_batch(std::vector<std::string> texts, const EmbeddingModel& model);
+    std::string pause_reason() const;                  // Not empty while documents wait because of Retry-After.
     size_t batch_size() const { return batch_size_; }  // So many documents keep the server busy only briefly.
 
     void watch(const EmbeddingModel& model);  // Starts a probe if one is due, which is sooner while there is a problem.
@@ -60,7 +63,9 @@ class Embeddings {
         Semaphore texts{kQueryTextsPerClient};
     };
 
-    Task<EmbeddingReply> ask(std::vector<std::string> texts, EmbeddingServer::Lane lane);
+    Task<EmbeddingReply> ask(std::vector<std::string> texts, EmbeddingServer::Lane lane, uint64_t timeout_us);
+    Task<EmbeddingReply> embed_batch(std::vector<std::string> texts, const EmbeddingModel& model, uint64_t timeout_us);
+    Task<> await_model();
     Task<> probe(uint64_t patience_us = Deadline::kNever);
     void start_probe();
     Task<> run_probe();
@@ -72,6 +77,7 @@ class Embeddings {
     const EmbeddingOptions options_;
     std::optional<EmbeddingModel> current_;  // As of the last response with vectors.
     std::string outage_;
+    Deadline paused_{clock_, 0};  // By Retry-After.
     uint64_t contact_us_ = 0;
     uint64_t fastest_us_ = UINT64_MAX;  // Of all requests, which estimates the round trip.
     size_t batch_size_ = 2;
@@ -80,6 +86,7 @@ class Embeddings {
     uint64_t probe_started_us_ = 0;
     ConditionVariable probed_;
     std::optional<Task<>> probe_;
+    std::optional<Task<>> model_wait_;
 };
 
 }  // namespace sandstore::search

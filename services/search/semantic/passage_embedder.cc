@@ -8,9 +8,27 @@ namespace sandstore::search {
 namespace {
 
 constexpr int kPassageDivisionsMax = 3;  // An eighth of a passage fits the smallest models in any script.
+constexpr int kSharedBatchAttemptsMax = 3;
 constexpr const char* kPassageFailure = "the embeddings server fails on one of its passages: ";
 
 }  // namespace
+
+void PassageEmbedder::add_vectors(std::span<const Input> batch, const EmbeddingReply& reply) {
+    for (size_t at = 0; at < batch.size(); ++at) {
+        const PassagePart whole = {{0, batch[at].text.size()}, encode_base64_vector(reply.vectors[at])};
+        (*vectors_)[batch[at].hash] = std::make_shared<std::vector<PassagePart>>(1, whole);
+    }
+}
+
+Task<> PassageEmbedder::embed_shared(std::span<const Input> batch) {
+    std::vector<std::string> texts;
+    for (const Input& input : batch) texts.push_back(input.text);
+    for (int attempt = 0; attempt < kSharedBatchAttemptsMax; ++attempt) {
+        const EmbeddingReply reply = co_await embeddings_.embed_shared_batch(texts, model_);
+        if (reply.outcome == EmbeddingReply::Outcome::kVectors) add_vectors(batch, reply);
+        if (reply.retry_after_us == 0) break;
+    }
+}
 
 Task<> PassageEmbedder::embed(std::span<const Input> batch) {
     std::vector<std::string> texts;
@@ -18,10 +36,7 @@ Task<> PassageEmbedder::embed(std::span<const Input> batch) {
     const EmbeddingReply reply = co_await embeddings_.embed_documents(std::move(texts), model_);
     const bool is_refused = reply.outcome == EmbeddingReply::Outcome::kRefused;
     if (reply.outcome == EmbeddingReply::Outcome::kVectors) {
-        for (size_t at = 0; at < batch.size(); ++at) {
-            const PassagePart whole = {{0, batch[at].text.size()}, encode_base64_vector(reply.vectors[at])};
-            (*vectors_)[batch[at].hash] = std::make_shared<std::vector<PassagePart>>(1, whole);
-        }
+        add_vectors(batch, reply);
     } else if (batch.size() > 1) {
         // Other failures may each take until the timeout, so they are not repeated at every level.
         const size_t step = is_refused ? (batch.size() + 1) / 2 : 1;

@@ -24,11 +24,15 @@ class PassageEmbedder {
     // Divides a refused batch, and then a refused passage. A passage on which the server fails in another way is left
     // out, and failure() then says why. Throws Outage.
     Task<> embed(std::span<const Input> batch);
+    // For the passages of several files: adds all vectors or none, and repeats only what a busy server has put off.
+    // Throws Outage.
+    Task<> embed_shared(std::span<const Input> batch);
     // Offers the server the text that it has refused of a passage in `*vectors`. Throws Outage.
     Task<> embed_refused(const Input& passage);
     const std::string& failure() const { return failure_; }
 
  private:
+    void add_vectors(std::span<const Input> batch, const EmbeddingReply& reply);
     Task<std::string> vector_of(std::string_view text);  // Empty: the server refuses the text, or fails on it.
     Task<bool> embed_halves(std::string_view text, TextRange range, int divisions, std::vector<PassagePart>* parts);
 
