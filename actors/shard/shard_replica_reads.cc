@@ -104,6 +104,7 @@ void ShardReplica::serve(Call call, Context& context) {
     work.set_hold(request.hold());
     work.set_file(request.file());
     work.set_offset(request.offset());
+    work.set_search_id(request.search_id());
     // A merge goes on when its caller has stopped waiting.
     if (call.asker.deadline_us != 0 && work.kind() == pb::ShardJob::SERVE)
         work.set_timeout_us(call.asker.deadline_us - context.now_us());

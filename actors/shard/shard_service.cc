@@ -40,6 +40,12 @@ void ShardService::receive(Message message, Context& context) {
             }
             return;
         case pb::Envelope::kShardCall: {
+            if (const uint64_t cancelled = message->shard_call().cancelled_search_id(); cancelled != 0) {
+                pb::ShardJob job;
+                job.set_kind(pb::ShardJob::SERVE);
+                job.set_cancelled_search_id(cancelled);
+                context.send(pb::PORT_SEARCH, message_of(std::move(job)));
+            }
             const auto replica = replicas_.find(message->shard_call().group());
             if (replica != replicas_.end()) return replica->second.on_call(std::move(message), context);
             pb::ShardReply reply;

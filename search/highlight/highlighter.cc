@@ -4,6 +4,7 @@
 
 #include "search/analysis/unicode.h"
 #include "search/base/error.h"
+#include "search/highlight/excerpts.h"
 #include "search/highlight/matcher.h"
 #include "search/highlight/options.h"
 #include "search/highlight/passages.h"
@@ -120,14 +121,18 @@ Json Highlighter::highlight(const Json& source, Budget* budget) const {
         const HighlightOptions& options = *target.options;
         const Json fetched = plan_->mapping->fetch(*target.field, source);
         std::vector<std::string_view> values;
+        for (const Json& value : fetched.items()) values.push_back(value.text());
+        const bool keeps_values_whole = options.fragment_count == 0 || target.field->type == FieldType::kKeyword;
+        if (options.uses_excerpts && !keeps_values_whole && values.size() == 1 && target.searches.size() == 1) {
+            values = find_excerpts(values[0], *target.searches[0].field, *target.searches[0].matcher,
+                                   static_cast<size_t>(options.fragment_count), budget);
+        }
         std::vector<std::string_view> analyzed;
         size_t size = 0;
-        for (const Json& value : fetched.items()) {
-            values.push_back(value.text());
+        for (const std::string_view value : values) {
             const auto limit = static_cast<size_t>(options.analyzed_size);
-            if (limit == 0 || size < limit)
-                analyzed.push_back(limit == 0 ? values.back() : utf16_prefix(values.back(), limit - size));
-            size += utf16_length(value.text()) + 1;
+            if (limit == 0 || size < limit) analyzed.push_back(limit == 0 ? value : utf16_prefix(value, limit - size));
+            size += utf16_length(value) + 1;
         }
         if (size > plan_->analyzed_size_max + 1 && !target.field->has_offsets &&
             (options.analyzed_size == 0 || static_cast<size_t>(options.analyzed_size) > plan_->analyzed_size_max)) {
@@ -142,7 +147,6 @@ Json Highlighter::highlight(const Json& source, Budget* budget) const {
         for (const HighlightedField::Search& search : target.searches) {
             search.matcher->find(*search.field, analyzed, budget, &matches);
         }
-        const bool keeps_values_whole = options.fragment_count == 0 || target.field->type == FieldType::kKeyword;
         Json fragments = make_fragments(values, std::move(matches), options, keeps_values_whole, budget);
         if (!fragments.is_null()) result.add(std::string(name), std::move(fragments));
     }

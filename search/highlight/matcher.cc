@@ -20,6 +20,14 @@ void HighlightMatcher::add(const HighlightTerms& terms) {
     }
 }
 
+std::vector<std::string_view> HighlightMatcher::literals() const {
+    std::vector<std::string_view> all;
+    all.reserve(terms_.size() + prefixes_.size());
+    for (const auto& term : terms_) all.emplace_back(term.first);
+    for (const Prefix& prefix : prefixes_) all.emplace_back(prefix.text);
+    return all;
+}
+
 size_t HighlightMatcher::list_of(const std::vector<std::string>& terms, bool are_prefixes) {
     const auto [entry, is_new] = lists_.try_emplace({terms, are_prefixes}, lists_.size());
     if (!is_new) return entry->second;

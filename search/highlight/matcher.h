@@ -29,6 +29,9 @@ class HighlightMatcher {
     void find(const Field& field, const std::vector<std::string_view>& values, Budget* budget,
               std::vector<HighlightMatch>* out) const;
 
+    std::vector<std::string_view> literals() const;  // The terms and the prefixes.
+    bool has_patterns() const { return !predicates_.empty(); }
+
  private:
     struct TermUse {
         bool matches_alone = false;

@@ -12,7 +12,7 @@ constexpr size_t kHighlightTagBytesMax = 4096;
 // These tune the `plain` and `fvh` highlighters. OpenSearch's `unified` highlighter accepts them without effect too.
 constexpr std::string_view kHighlightHints =
     " boundary_chars boundary_max_scan boundary_scanner_locale force_source fragment_offset fragmenter "
-    "highlight_filter options phrase_limit ";
+    "highlight_filter phrase_limit ";
 
 std::string first_tag(const Json& tags, std::string_view key) {
     if (tags.as_array(key).empty()) illegal_argument("[", key, "] must not be empty");
@@ -46,6 +46,8 @@ bool read_highlight_option(const std::string& key, const Json& value, HighlightO
     } else if (key == "highlight_query") {
         check_query_syntax(value);
         options->query = &value;
+    } else if (key == "options") {
+        options->uses_excerpts = value.get("excerpts") == true;
     } else if (key == "type") {
         const std::string& type = value.as_string(key);
         if (type != "unified" && type != "plain" && type != "fvh")

@@ -22,6 +22,7 @@ struct HighlightOptions {
     bool escapes_html = false;
     bool requires_field_match = true;
     bool breaks_at_words = false;
+    bool uses_excerpts = false;   // Our own `options.excerpts`: of a long value, only likely parts are analyzed.
     const Json* query = nullptr;  // Points into the request.
     std::vector<std::string> matched_fields;
 };

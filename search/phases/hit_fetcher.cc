@@ -32,11 +32,12 @@ HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, con
       reader_(reader),
       mapping_(*search.definition->mapping()),
       budget_(budget),
+      root_(scope.root != nullptr ? scope.root : &own_root_),
       named_(named_queries(search.user_query)),
       explained_(scope.query ? scope.query : search.query) {
     if (scope.nested != nullptr) objects_.emplace(*scope.nested, reader, budget);
     const QueryPtr queries[] = {objects_ ? scope.query : search.user_query, objects_ ? nullptr : search.post_filter};
-    inner_hits_ = InnerHitsFetcher::make(search, queries, reader, budget);
+    inner_hits_ = InnerHitsFetcher::make(search, queries, reader, budget, root_);
     const SourceOptions& source = mapping_.source_options();
     mapping_filter_ = {source.is_enabled, source.includes, source.excludes};
     if (!source.is_enabled && (!options.fields.empty() || (options.source.enabled && !options.source.selects_all()))) {
@@ -128,7 +129,7 @@ std::vector<Json> HitFetcher::matched_queries(std::span<const Hit> hits) {
 // Reads only columns, which is much faster, if neither the source nor a routing value is needed.
 StoredDocument HitFetcher::read_document(const DocAddress& address) const {
     const SegmentReader& segment = *reader_.segments()[address.segment].reader;
-    if (options_.source.enabled || parses_source_ || segment.field("_routing") != nullptr) {
+    if (options_.source.enabled || segment.field("_routing") != nullptr) {
         return segment.document(address.doc);
     }
     StoredDocument document;
@@ -203,8 +204,7 @@ Json HitFetcher::field_values(const DocAddress& address, const Json& source) con
 }
 
 // Adds `_source`, `fields` and `highlight`.
-void HitFetcher::add_content(const DocAddress& address, std::string source, Json* hit) const {
-    const Json parsed = parses_source_ ? Json::parse(source) : Json();
+void HitFetcher::add_content(const DocAddress& address, std::string source, const Json& parsed, Json* hit) const {
     if (options_.source.enabled && mapping_filter_.enabled) {
         if (!mapping_filter_.selects_all()) source = mapping_filter_.apply(std::move(source)).dump();
         hit->add("_source", options_.source.apply(std::move(source)));
@@ -219,8 +219,19 @@ void HitFetcher::add_content(const DocAddress& address, std::string source, Json
 Json HitFetcher::render(const Hit& hit, Json matched) {
     const DocAddress address = reader_.address_of(hit.document);
     NestedSources::Object object;
-    if (objects_) object = objects_->read(address);
-    StoredDocument document = objects_ ? std::move(object.document) : read_document(address);
+    if (objects_) object = objects_->read(address, root_);
+    // A large source is parsed once, and only the selected part of it is filtered further.
+    const bool narrows = options_.source.enabled && !options_.source.includes.empty();
+    const bool uses_root =
+        !objects_ && (parses_source_ || (narrows && (inner_hits_ || !mapping_filter_.selects_all())));
+    if (uses_root) {
+        root_->load(reader_, address, budget_);
+        object.document = root_->document;
+        if (options_.source.enabled)
+            object.document.source = narrows ? options_.source.narrow(root_->source) : root_->text;
+    }
+    StoredDocument document = objects_ || uses_root ? std::move(object.document) : read_document(address);
+    const Json parsed_object = objects_ && parses_source_ ? Json::parse(document.source) : Json();
     budget_->work(kWorkPerFetch + document.source.size() / 16);
     Json json = Json::object();
     json.members().reserve(6);
@@ -235,7 +246,7 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
     json.add("_score", options_.tracks_scores || sort_.sorts_by_score() ? Json(hit.score) : Json());
     if (options_.shows_id && !document.routing.empty()) json.add("_routing", std::move(document.routing));
     if (options_.shows_id) add_ignored_fields(*reader_.segments()[address.segment].reader, address.doc, budget_, &json);
-    add_content(address, std::move(document.source), &json);
+    add_content(address, std::move(document.source), uses_root ? root_->source : parsed_object, &json);
     if (Json* source = objects_ ? json.find("_source") : nullptr) *source = objects_->unwrap(*source);
     if (!hit.values.empty()) json.add("sort", sort_.values_to_json(hit));
     if (!matched.is_null()) json.add("matched_queries", std::move(matched));
@@ -271,7 +282,8 @@ std::string HitFetcher::explain(std::string_view id) {
     Json& get = json.add("get", Json::object({{"_seq_no", document.seq_no}, {"_primary_term", kHitPrimaryTerm}}));
     if (!document.routing.empty()) get.add("_routing", document.routing);
     get.add("found", true);
-    add_content(*address, std::move(document.source), &get);
+    const Json parsed = parses_source_ ? Json::parse(document.source) : Json();
+    add_content(*address, std::move(document.source), parsed, &get);
     return json.dump();
 }
 

@@ -20,6 +20,7 @@ class Highlighter;
 struct HitScope {
     const Field* nested = nullptr;  // The hits are its objects, and the reader is that of its level.
     QueryPtr query;                 // Of inner hits: the query that found them.
+    ParsedRoot* root = nullptr;     // Of inner hits: that of the outer fetcher.
 };
 
 // For one thread. The constructor's arguments must outlive it. Every function throws Error.
@@ -53,7 +54,7 @@ class HitFetcher {
     Json explanation(const DocAddress& address, bool* is_match);
     Json column_values(const Wanted& wanted, const DocAddress& address) const;
     Json field_values(const DocAddress& address, const Json& source) const;
-    void add_content(const DocAddress& address, std::string source, Json* hit) const;
+    void add_content(const DocAddress& address, std::string source, const Json& parsed, Json* hit) const;
     Json render(const Hit& hit, Json matched);
 
     const ShardSearch& search_;
@@ -62,6 +63,8 @@ class HitFetcher {
     const ShardReader& reader_;
     const Mapping& mapping_;
     Budget* budget_;
+    ParsedRoot own_root_;
+    ParsedRoot* root_;
     SourceFilter mapping_filter_;  // The mapping's `_source`.
     std::vector<Wanted> wanted_;
     bool parses_source_ = false;

@@ -57,7 +57,17 @@ void check_inner_hits(const Query& query, const IndexSettings& settings) {
     }
 }
 
-NestedSources::Object NestedSources::read(const DocAddress& address) {
+void ParsedRoot::load(const ShardReader& reader, const DocAddress& root, Budget* budget) {
+    if (root.segment == address.segment && root.doc == address.doc) return;
+    *this = {};
+    document = reader.segments()[root.segment].reader->document(root.doc);
+    text = std::exchange(document.source, {});
+    budget->work(text.size() / 4);
+    source = Json::parse(text);
+    address = root;
+}
+
+NestedSources::Object NestedSources::read(const DocAddress& address, ParsedRoot* parsed) {
     Object object;
     DocAddress root = address;
     std::vector<std::pair<const Field*, int64_t>> steps;  // From the innermost.
@@ -70,17 +80,12 @@ NestedSources::Object NestedSources::read(const DocAddress& address) {
         object.identity = std::move(identity);
         root.doc = NestedRanges(parents, 1).parent_of(root.doc);
     }
-    if (root.segment != root_.segment || root.doc != root_.doc) {
-        document_ = reader_.at_level(0).segments()[address.segment].reader->document(root.doc);
-        budget_->work(document_.source.size() / 4);
-        source_ = Json::parse(std::exchange(document_.source, {}));
-        root_ = root;
-    }
-    const Json* found = &source_;
+    parsed->load(reader_.at_level(0), root, budget_);
+    const Json* found = &parsed->source;
     for (size_t at = steps.size(); at-- > 0 && found != nullptr;) {
         found = nth_nested_object(*found, *steps[at].first, steps[at].second);
     }
-    object.document = document_;
+    object.document = parsed->document;
     std::string& source = object.document.source;
     const std::vector<std::string> names = split_list(nested_.path, '.');
     for (const std::string& name : names) str_append(&source, '{', Json(name).dump(), ':');
@@ -98,7 +103,7 @@ Json NestedSources::unwrap(const Json& source) const {
 class InnerHitsFetcher::Definition {
  public:
     Definition(const ShardSearch& search, const NestedClause& clause, const Field& nested, const ShardReader& parents,
-               Budget* budget)
+               Budget* budget, ParsedRoot* root)
         : parents_(parents),
           objects_(parents.at_level(nested.nested_level)),
           levels_(nested.nested_level - parents.level()),
@@ -108,7 +113,7 @@ class InnerHitsFetcher::Definition {
           keys_(sort_, objects_, budget),
           weight_(nested_objects_query(clause.path, clause.query), objects_, Scoring::kAll, budget,
                   search.statistics()),
-          fetcher_(search, options_.hits, sort_, objects_, budget, {&nested, clause.query}) {
+          fetcher_(search, options_.hits, sort_, objects_, budget, {&nested, clause.query, root}) {
         if (!options_.name) options_.name = clause.path;
     }
 
@@ -190,7 +195,7 @@ InnerHitsFetcher::InnerHitsFetcher() = default;
 InnerHitsFetcher::~InnerHitsFetcher() = default;
 
 std::unique_ptr<InnerHitsFetcher> InnerHitsFetcher::make(const ShardSearch& search, std::span<const QueryPtr> queries,
-                                                         const ShardReader& reader, Budget* budget) {
+                                                         const ShardReader& reader, Budget* budget, ParsedRoot* root) {
     std::unique_ptr<InnerHitsFetcher> fetcher;
     for (const QueryPtr& query : queries) {
         if (query == nullptr) continue;
@@ -199,7 +204,7 @@ std::unique_ptr<InnerHitsFetcher> InnerHitsFetcher::make(const ShardSearch& sear
             if (clause->inner_hits.is_null() || nested.nested_level <= reader.level()) continue;
             if (fetcher == nullptr) fetcher = std::make_unique<InnerHitsFetcher>();
             budget->reserve(sizeof(Definition), "inner_hits");
-            auto added = std::make_unique<Definition>(search, *clause, nested, reader, budget);
+            auto added = std::make_unique<Definition>(search, *clause, nested, reader, budget, root);
             // A name in the post filter replaces the same name in the query.
             std::erase_if(fetcher->definitions_, [&](const auto& known) { return known->name() == added->name(); });
             fetcher->definitions_.push_back(std::move(added));

@@ -15,6 +15,17 @@ namespace sandstore::search {
 // Throws 400 if the `inner_hits` in a query are invalid or exceed a limit of the index.
 void check_inner_hits(const Query& query, const IndexSettings& settings);
 
+// The top-level document that was last parsed. A hit shares it with its inner hits, as neighboring objects do.
+struct ParsedRoot {
+    // `reader` is that of the top level.
+    void load(const ShardReader& reader, const DocAddress& root, Budget* budget);
+
+    DocAddress address = {UINT32_MAX, 0};
+    StoredDocument document;  // Without its source,
+    std::string text;         // which is here,
+    Json source;              // and parsed.
+};
+
 // Finds the objects of one nested field in the sources of their documents.
 class NestedSources {
  public:
@@ -27,7 +38,7 @@ class NestedSources {
     NestedSources(const Field& nested, const ShardReader& reader, Budget* budget)
         : nested_(nested), reader_(reader), budget_(budget) {}
 
-    Object read(const DocAddress& address);
+    Object read(const DocAddress& address, ParsedRoot* parsed);
     // The object within a source from read() that has been filtered.
     Json unwrap(const Json& source) const;
 
@@ -35,9 +46,6 @@ class NestedSources {
     const Field& nested_;
     const ShardReader& reader_;
     Budget* budget_;
-    DocAddress root_ = {UINT32_MAX, 0};  // The last one, since neighboring hits often share it.
-    StoredDocument document_;
-    Json source_;
 };
 
 // The `inner_hits` of the hits of one reader.
@@ -45,7 +53,7 @@ class InnerHitsFetcher {
  public:
     // Null unless one of the queries, which may be null, asks for inner hits.
     static std::unique_ptr<InnerHitsFetcher> make(const ShardSearch& search, std::span<const QueryPtr> queries,
-                                                  const ShardReader& reader, Budget* budget);
+                                                  const ShardReader& reader, Budget* budget, ParsedRoot* root);
     InnerHitsFetcher();
     ~InnerHitsFetcher();
 

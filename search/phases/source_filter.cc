@@ -127,6 +127,15 @@ Json SourceFilter::to_json() const {
     return json;
 }
 
+std::string SourceFilter::narrow(const Json& source) const {
+    Json kept = Json::object();
+    uint64_t work = 0;
+    for (const auto& [key, value] : source.members()) {
+        if (selects_path(includes, key, 0, &work) || may_select_inside(includes, key + ".")) kept.add(key, value);
+    }
+    return kept.dump();
+}
+
 Json SourceFilter::apply(std::string source) const {
     if (includes.empty() && excludes.empty()) return Json::raw(std::move(source));
     std::string path;

@@ -26,6 +26,8 @@ struct SourceFilter {
     // The value of the response's `_source` member. `source` must be a JSON object. If selects_all(), the result is
     // raw JSON with exactly the bytes of `source`. Does not look at `enabled` otherwise.
     Json apply(std::string source) const;
+    // The text of `source` without the top-level members of which apply() would keep nothing. Needs `includes`.
+    std::string narrow(const Json& source) const;
 
     bool enabled = true;                // If false, the response has no `_source`.
     std::vector<std::string> includes;  // Empty: everything.

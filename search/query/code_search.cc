@@ -12,7 +12,9 @@ namespace sandstore::search::queries {
 namespace {
 
 constexpr size_t kCandidatesMin = 512;
-constexpr size_t kCandidatesMax = 65'536;   // Several times the largest k.
+constexpr size_t kCandidatesMax = 65'536;  // Several times the largest k.
+constexpr size_t kBestFirstMin = 128;
+constexpr size_t kCandidatesPerBatch = 128;
 constexpr float kDeviationsLeftMin = 0.5F;  // Of the margin by which estimates lie below the distances.
 constexpr uint64_t kWorkPerCodeBlock = 8;
 constexpr uint64_t kWorkPerCandidate = 256;  // It usually misses the cache.
@@ -60,10 +62,7 @@ void CodeSearch::scan(uint32_t segment, const NestedRanges& ranges, const Vector
 void CodeSearch::make_room() {
     const size_t capacity = candidates_.capacity();
     if (candidates_.size() > k_) {
-        std::ranges::nth_element(candidates_, candidates_.begin() + static_cast<ptrdiff_t>(k_));
-        rescore(std::span(candidates_).first(k_));
-        candidates_.erase(candidates_.begin(), candidates_.begin() + static_cast<ptrdiff_t>(k_));
-        std::erase_if(candidates_, [&](const Candidate& candidate) { return candidate.distance > reach_; });
+        rescore_best(k_);
     }
     if (candidates_.size() < capacity / 2) return;
     if (capacity >= kCandidatesMax) return finish();
@@ -72,13 +71,42 @@ void CodeSearch::make_room() {
     candidates_.reserve(larger);
 }
 
+// Scores the best `count` candidates in the order of their estimates. Those others that stay in reach keep their order.
+void CodeSearch::rescore_best(size_t count) {
+    std::vector<Candidate> best(std::min(count, candidates_.size()));
+    std::partial_sort_copy(candidates_.begin(), candidates_.end(), best.begin(), best.end());
+    for (std::span<const Candidate> rest = best; !rest.empty() && rest[0].distance <= reach_;) {
+        const size_t some = std::min(rest.size(), k_);
+        rescore(rest.first(some));
+        rest = rest.subspan(some);
+    }
+    std::erase_if(candidates_,
+                  [&](const Candidate& candidate) { return candidate.distance > reach_ || candidate <= best.back(); });
+}
+
+// Where the codes cannot tell many vectors apart, as within a tight cluster, the order of the estimates saves nothing.
+// Those vectors are read in the order of the file and in batches, as an exact search reads them.
 void CodeSearch::finish() {
-    std::ranges::sort(candidates_);
-    std::span<const Candidate> rest = candidates_;
-    while (!rest.empty() && rest[0].distance <= reach_) {
-        const size_t count = std::min(rest.size(), k_);
-        rescore(rest.first(count));
-        rest = rest.subspan(count);
+    if (candidates_.empty()) return;
+    rescore_best(std::max(2 * k_, kBestFirstMin));
+    std::array<DocId, kCandidatesPerBatch> docs;
+    std::array<float, kCandidatesPerBatch> scores;
+    float least = nearest_->trim();
+    for (auto next = candidates_.begin(); next != candidates_.end();) {
+        const uint32_t number = next->source;
+        size_t count = 0;
+        for (; next != candidates_.end() && next->source == number && count < docs.size(); ++next) {
+            if (next->distance <= reach_) docs[count++] = next->doc;
+        }
+        Source& source = *sources_[number];
+        source.scorer.score({docs.data(), count}, scores.data());
+        for (size_t at = 0; at < count; ++at) {
+            if (scores[at] == VectorScorer::kNoVector) corrupt("a vector code of [", target_.field, "] has no vector");
+            if (scores[at] >= least)
+                nearest_->offer({source.segment, docs[at], source.ranges.parent_of(docs[at]), scores[at]});
+        }
+        least = nearest_->limit();
+        reach_ = greatest_distance_at(target_.space, least) + slack_;
     }
     candidates_.clear();
 }

@@ -39,6 +39,7 @@ class CodeSearch {
     };
 
     void make_room();
+    void rescore_best(size_t count);
     void rescore(std::span<const Candidate> candidates);
 
     const VectorTarget& target_;
@@ -47,7 +48,7 @@ class CodeSearch {
     Planner* planner_;
     std::optional<VectorRotation> rotation_;
     std::vector<std::unique_ptr<Source>> sources_;
-    std::vector<Candidate> candidates_;
+    std::vector<Candidate> candidates_;  // In the order of the scan.
     float slack_ = 0;  // By how much the estimates have proved to be too high. It is a part of reach_.
     float reach_;      // A vector at a greater distance is not among the nearest.
 };

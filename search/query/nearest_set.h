@@ -17,7 +17,8 @@ class NearestSet {
     void offer(const Neighbor& next);
     // Returns the k-th best score, or VectorScorer::kNoVector while there are fewer documents.
     float trim();
-    std::vector<Neighbor> take();  // In document order.
+    float limit() const { return limit_; }  // The last result of trim(), which offer() also calls now and then.
+    std::vector<Neighbor> take();           // In document order.
 
  private:
     size_t k_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <cstring>
+#include "net/http_stream/http_door.h"
 #include "search/base/json_size.h"
 #include "search/base/values.h"
 #include "search/index/attached_source.h"
@@ -20,6 +22,9 @@ constexpr size_t kTermsLookupsMax = 100;
 constexpr size_t kLookupBytesMax = size_t{16} << 20;  // Of all sources that one search looks up.
 constexpr size_t kShardCallsInFlightMax = 256;
 constexpr int64_t kSearchTimeMsMax = 3'600'000;
+// A client that has only closed its sending side still gets the response to a quick search.
+constexpr uint64_t kAbandonedAfterMs = 1000;
+constexpr uint64_t kAbandonmentCheckUs = 250'000;
 constexpr int64_t kFetchAllowanceMs = 10'000;  // A shard that has reached the search's timeout still has to reply.
 
 // Subtracts an estimate of the value's size from `*bytes_left`, and stops once that is negative.
@@ -143,6 +148,23 @@ Task<> call_for_coordinator(Call& call, Coordinator* coordinator, size_t number,
         coordinator->abort(error);
     }
     coordinator->on_reply(number, answer.node, std::move(answer.body));
+}
+
+bool is_abandoned(const Call& call) {
+    try {
+        if (call.elapsed_ms() >= kAbandonedAfterMs) call.demand_client();
+        return false;
+    } catch (const ConnectionLost&) {
+        return true;
+    }
+}
+
+// Runs until it is destroyed.
+Task<> cancel_when_abandoned(Call& call, uint64_t search_id) {
+    while (true) {
+        co_await call.shared.router.sleep(kAbandonmentCheckUs);
+        if (is_abandoned(call)) call.shared.shards.cancel(search_id);
+    }
 }
 
 void refuse_with_point_in_time(std::string_view expression, const SearchParameters& parameters) {
@@ -281,10 +303,15 @@ Task<std::string> run_rounds(Call& call, Coordinator* coordinator, const std::ve
     const std::function<Task<>(size_t)> step = [&](size_t at) {
         return call_for_coordinator(call, coordinator, round[at], shards[round[at]], options, &held);
     };
+    std::memcpy(&options.search_id, call.shared.router.world().random(sizeof(uint64_t)).data(), sizeof(uint64_t));
+    const Task<> watcher = cancel_when_abandoned(call, options.search_id);
     do {
+        // The remaining rounds then only release what the shards keep.
+        if (is_abandoned(call)) coordinator->abort(Error(400, "task_cancelled_exception", "the client disconnected"));
         co_await run_search_work(call, !coordinator->is_next_round_light(), plan);
         co_await for_each_concurrently(round.size(), calls_max, step);
     } while (!round.empty());
+    if (is_abandoned(call)) call.demand_client();
     const uint64_t took_ms = call.elapsed_ms() - start_ms;
     std::string response;
     const std::function<void()> finish = [&] { response = coordinator->finish(took_ms); };

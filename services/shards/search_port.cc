@@ -64,7 +64,14 @@ class SearchPort final : public Port {
     }
 
     void handle(Message message) override {
-        auto job = std::make_shared<Job>(Job{std::move(message), {}, Clock::now()});
+        if (const uint64_t id = message->shard_job().cancelled_search_id(); id != 0) {
+            for (auto [at, end] = searches_.equal_range(id); at != end; ++at) at->second->is_cancelled = true;
+            return;
+        }
+        const auto job = std::make_shared<Job>();
+        job->request = std::move(message);
+        if (const uint64_t id = job->request->shard_job().search_id(); id != 0)
+            job->entry = searches_.emplace(id, job.get());
         jobs_.set(static_cast<double>(++job_count_));
         if (!JobRunner::is_ordered(job->request)) return start(job);
         std::deque<std::shared_ptr<Job>>& queue = ordered_[job->request->shard_job().group()];
@@ -77,14 +84,17 @@ class SearchPort final : public Port {
     struct Job {
         Message request;
         std::optional<Message> reply;
-        Clock::time_point arrived;
+        Clock::time_point arrived = Clock::now();
+        std::atomic<bool> is_cancelled = false;
+        std::optional<std::multimap<uint64_t, Job*>::iterator> entry;  // In `searches_`.
     };
 
     void start(const std::shared_ptr<Job>& job) {
         const auto work = [this, job] {
             const std::chrono::microseconds timeout(job->request->shard_job().timeout_us());
             const auto is_expired = [&] {
-                return is_stopping_ || (timeout.count() != 0 && Clock::now() - job->arrived > timeout);
+                return is_stopping_ || job->is_cancelled ||
+                       (timeout.count() != 0 && Clock::now() - job->arrived > timeout);
             };
             const auto clock_ms = [] { return Clock::now().time_since_epoch() / std::chrono::milliseconds(1); };
             job->reply = runner_.run(job->request, is_expired, clock_ms);
@@ -95,6 +105,7 @@ class SearchPort final : public Port {
     }
 
     void finish(Job* job) {
+        if (job->entry) searches_.erase(*job->entry);
         jobs_.set(static_cast<double>(--job_count_));
         host_.reply(reply_to(job->request), {pb::PORT_SEARCH}, std::move(*job->reply));
         if (!JobRunner::is_ordered(job->request)) return;
@@ -123,6 +134,7 @@ class SearchPort final : public Port {
     const MemoryProbe indexing_probe_{MemoryUse::kIndexing, [this](uint64_t) { return runner_.indexing_bytes_used(); }};
     size_t job_count_ = 0;
     std::atomic<bool> is_stopping_ = false;
+    std::multimap<uint64_t, Job*> searches_;  // The jobs that can be cancelled, by their search_id.
     std::map<uint32_t, std::deque<std::shared_ptr<Job>>> ordered_;  // By group. The first job of each is running.
 };
 

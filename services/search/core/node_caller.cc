@@ -20,6 +20,16 @@ Task<Message> NodeCaller::ask(std::string node, Message call, uint64_t timeout_u
     return calls_.ask(std::move(node), kShardService, std::move(call), timeout_us);
 }
 
+void NodeCaller::cancel(const std::string& node, uint64_t search_id) {
+    pings_.add(send_cancellation(node == world_.dispatcher.node_id() ? "" : node, search_id));
+}
+
+Task<> NodeCaller::send_cancellation(std::string node, uint64_t search_id) {
+    Message call;
+    call->mutable_shard_call()->set_cancelled_search_id(search_id);
+    co_await ask_once(world_, std::move(node), kShardService, std::move(call), kPingTimeoutUs);
+}
+
 Task<> NodeCaller::ping(std::string node) {
     const uint64_t pinged_us = world_.dispatcher.now_us();
     Message call;

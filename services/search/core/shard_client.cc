@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "actors/table/search_tables.h"
+#include "runtime/async/scope_exit.h"
 #include "search/index/index_definition.h"
 #include "services/cluster/router.h"
 #include "services/search/core/node_caller.h"
@@ -133,6 +134,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
         is_write ? 0 : std::min({options.recovery_us, options.timeout_us, cluster::kElectionWaitUs});
     const ShardRequest request{delivery.kind, index.version, {}, delivery.body};
     pb::ShardCall call;
+    call.set_search_id(options.search_id);
     const pb::ShardCall::Kind kind = shard_call_kind(delivery.kind, options.realtime);
     ShardFailures failures;
     ShardAnswer answer;
@@ -167,6 +169,8 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 const uint64_t attempt_us = std::min(left_us, 2 * (router_.now_us() - since_us));
                 const uint64_t timeout_us =
                     is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : deadline.left_us() + 1;
+                const ScopeExit forget(
+                    [this, entry = searching_.emplace(options.search_id, node)] { searching_.erase(entry); });
                 const Message reply = co_await ask_replica(*nodes_, node, call, index, request, timeout_us);
                 const pb::Status& status = cluster::status_of(reply);
                 if (reply->has_shard_reply() && status.code() == pb::STATUS_OK) {
@@ -212,6 +216,10 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
 Task<ShardAnswer> ShardClient::call(IndexPointer index, uint32_t shard, ShardRequest::Kind kind, std::string body,
                                     ShardCallOptions options) {
     return deliver({std::move(index), shard, kind, std::move(body), std::move(options), {}, nullptr});
+}
+
+void ShardClient::cancel(uint64_t search_id) {
+    for (auto [at, end] = searching_.equal_range(search_id); at != end; ++at) nodes_->cancel(at->second, search_id);
 }
 
 Task<std::vector<ShardAnswer>> ShardClient::call_all(IndexPointer index, uint32_t shard, ShardRequest::Kind kind,

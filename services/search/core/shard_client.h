@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,7 +33,8 @@ struct ShardCallOptions {
     uint64_t retry_us = 2'000'000;     // How long to keep trying while no replica is available.
     // How long a read waits instead for a shard that is electing a leader or starting. At most kElectionWaitUs.
     uint64_t recovery_us = UINT64_MAX;
-    bool realtime = true;  // Of kGet: as in its GetRequest.
+    bool realtime = true;    // Of kGet: as in its GetRequest.
+    uint64_t search_id = 0;  // Random, for ShardClient::cancel(). 0: the call cannot be cancelled.
 };
 
 // For default arguments, where g++ 12 would miscompile `{}` in a statement with co_await.
@@ -76,6 +78,9 @@ class ShardClient {
     // error and no node. A node that is known to be unreachable fails at once.
     Task<std::vector<ShardAnswer>> call_all(IndexPointer index, uint32_t shard, ShardRequest::Kind kind,
                                             std::string body, ShardCallOptions options = shard_call_defaults());
+    // Asks the replicas that work on the calls with this id to fail them as if they had timed out. A request that has
+    // not reached a worker's queue yet is not affected, so repeat it.
+    void cancel(uint64_t search_id);
     // Applies the items in order, in as many requests as they need. Without items and with `options.refresh` it
     // refreshes the shard on all replicas. It throws only what the guard throws other than Error.
     Task<ShardWriteOutcome> write(IndexPointer index, uint32_t shard, std::vector<WriteItem> items,
@@ -97,7 +102,8 @@ class ShardClient {
     cluster::Router& router_;
     const MappingUpdater update_mapping_;
     const std::unique_ptr<NodeCaller> nodes_;
-    std::string sender_;  // With the counter, it makes WriteRequest::request_id.
+    std::multimap<uint64_t, std::string> searching_;  // The nodes that are being asked, by search_id.
+    std::string sender_;                              // With the counter, it makes WriteRequest::request_id.
     uint64_t write_requests_ = 0;
 };
 

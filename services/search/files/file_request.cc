@@ -91,7 +91,7 @@ FileRequest FileRequest::parse(const Json& body) {
 }
 
 Json FileRequest::filters_for(const AttachedSource& source) const {
-    Json filters = Json::array();
+    Json filters = Json::array({key_prefix_query("")});
     if (!extensions.is_null()) filters.push(field_query("terms", "extension", extensions));
     if (!modified.is_null()) filters.push(field_query("range", "modified", modified));
     const std::string top = source.is_bucket() ? source.text() : as_directory(source.directory);

@@ -46,6 +46,26 @@ TEST(Highlight, many_candidates_do_not_fail_the_search) {
               std::string::npos);
 }
 
+TEST(Highlight, excerpts_find_a_match_anywhere_and_analyze_little) {
+    const auto mapping = Mapping::make(Json::parse(R"({"properties": {"t": {"type": "text"}}})"));
+    std::string filler;
+    while (filler.size() < 12'000) filler += "the red hen ";
+    for (const auto& [query, text] :
+         {std::pair{"fox", "FOX"}, {"\"red fox\"", "red fox"}, {"fo*", "Fox"}, {"лиса", "ЛИСА"}, {"the fox", "fox"}}) {
+        Json request = Json::parse(
+            R"({"highlight": {"options": {"excerpts": true}, "number_of_fragments": 2, "fields": {"t": {}}}})");
+        request["query"]["simple_query_string"].add("query", query);
+        const std::string last_word = std::string(text).substr(std::string_view(text).rfind(' ') + 1);
+        for (size_t at = 0; at <= filler.size(); at += at >= 1000 && at < 1200 ? 4 : 200) {
+            const Json document = Json::object({{"t", std::string(filler).insert(at, str_cat(text, " "))}});
+            // The limit would refuse the whole text.
+            EXPECT_NE(highlight_document(*mapping, document, request, 4000).dump().find(last_word + "</em>"),
+                      std::string::npos)
+                << query << " " << at;
+        }
+    }
+}
+
 TEST(Highlight, long_fields_and_unknown_options_are_refused) {
     const auto mapping = Mapping::make(Json::parse(R"({"properties": {"t": {"type": "text"}}})"));
     const Json document = Json::object({{"t", "fox one fox"}});

@@ -212,6 +212,30 @@ TEST(Knn, a_query_reads_the_codes_and_few_vectors) {
     EXPECT_LT(10 * approximate, misses_of(true));
 }
 
+TEST(Knn, tight_clusters_take_no_more_page_lookups_than_the_exact_search) {
+    std::mt19937 random(5);
+    TestShard shard(str_cat(R"({"properties": {"v": )", vector_mapping(64, "l2"), "}}"), "null", with_codes_from(100));
+    const auto near = [&](float center) {
+        Values values = vector_of(Shape::kRandom, 64, random);
+        for (float& value : values) value = center + value / 100;
+        return values;
+    };
+    for (int i = 0; i < 12'000; ++i)
+        shard.put(str_cat(i), Json::object({{"v", json_of(near(i < 6000 ? 1 : -1))}}).dump());
+    shard.store().commit("");
+    const Values target = near(1);
+    const BlockCache& cache = shard.reader()->segments()[0].reader->file().cache();
+    const auto search = [&](bool is_exact) {
+        const uint64_t before = cache.stats().hits + cache.stats().misses;
+        const Hits hits = hits_of(shard, *shard.reader(), knn_of("v", target, R"("k": 10)", is_exact));
+        return std::pair(hits, cache.stats().hits + cache.stats().misses - before);
+    };
+    const auto approximate = search(false);
+    const auto exact = search(true);
+    EXPECT_EQ(approximate.first, exact.first);
+    EXPECT_LE(approximate.second, exact.second);
+}
+
 TEST(Knn, vector_instructions_give_the_portable_estimates_which_rarely_exceed_the_distance) {
     using queries::CodeScanner;
     for (const size_t size : {32, 384, 5000}) {

@@ -27,6 +27,7 @@ class SimSearchPort final : public Port {
                   kIndexingBytes << seed % 8) {}
 
     void handle(Message message) override {
+        if (message->shard_job().cancelled_search_id() != 0) return;  // A job takes no time here.
         uint64_t at_us = runtime_.now_us() + delay_us();
         if (JobRunner::is_ordered(message)) {
             uint64_t& last_us = ordered_until_us_[message->shard_job().group()];
