@@ -23,7 +23,8 @@ Task<CheckedSearch> check_search(Call& call, const Metadata& metadata, std::stri
 // Returns the response to a search of the indices that `expression` names, or of the point in time in `body`.
 Task<std::string> run_search(Call& call, const Metadata& metadata, std::string_view expression,
                              const SearchParameters& parameters, Json body, SearchOptions options);
-// Runs the coordinator's rounds, and returns the response. `shards` are its targets. If the client leaves, it stops the shards' work and throws ConnectionLost.
+// Runs the coordinator's rounds, and returns the response. `shards` are its targets. If the client leaves, it
+// stops the shards' work and throws ConnectionLost.
 Task<std::string> run_rounds(Call& call, Coordinator* coordinator, const std::vector<ChosenShard>& shards,
                              size_t calls_max = kShardCallsInFlight, ShardCallOptions options = shard_call_defaults());
 

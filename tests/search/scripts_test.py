@@ -1,11 +1,12 @@
 """Painless scripts: the recorded answers of OpenSearch, refusals, limits, and scripts on a replicated index."""
 import concurrent.futures
 import json
+import re
 import time
 import unittest
 
 from script_cases import APPLICATION_CASES, CASES, answer, read_cases
-from search_kit import SearchTest, ndjson
+from search_kit import SearchTest, ndjson, wait_until
 
 EXECUTE = "/_scripts/painless/_execute"
 # It soon reaches the limit on steps, because startsWith() is charged for the length of its argument.
@@ -170,6 +171,21 @@ class ScriptsOnASmallNode(SearchTest):
 
 class ReplicatedScripts(SearchTest):
     SIZE = 3
+
+    def test_a_search_ends_on_all_nodes_when_its_client_leaves(self):
+        def jobs():
+            return sum(int(re.search(r"\nsandstore_search_jobs\S* (\d+)", node.get("/metrics")[1])[1])
+                       for node in self.nodes.nodes)
+        self.search.ok("PUT", "/endless", {"settings": {"number_of_shards": 3, "number_of_replicas": 0}})
+        self.search.load("endless", dict.fromkeys(range(1000), {}))
+        slow = [{"script": {"script": f"int i = {n}; while (i < 900000) {{ i++ }} true"}} for n in range(100)]
+        client = self.client(self.nodes.nodes[0])
+        client.connection.request("POST", "/endless/_search", json.dumps(
+            {"timeout": "1h", "query": {"bool": {"filter": slow}}}), {"Content-Type": "application/json"})
+        wait_until("the shards search", lambda: jobs() >= 3)
+        client.close()
+        wait_until("they have stopped", lambda: jobs() == 0)
+        self.assertEqual(self.search.ok("GET", "/endless/_count")["count"], 1000)
 
     def test_each_update_counts_once_on_every_replica_and_stored_scripts_survive_a_restart(self):
         self.search.ok("PUT", "/counters", {"settings": {"number_of_replicas": 2}})

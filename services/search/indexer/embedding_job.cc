@@ -134,7 +134,7 @@ Task<> EmbeddingJob::keep_batching() {
     }
 }
 
-// Embeds in one request what the first `*taken` new files lack, except the long ones. They find the vectors in the cache.
+// Embeds in one request what the first `*taken` new files lack, unless they are long, and caches the vectors.
 Task<> EmbeddingJob::embed_together(size_t* taken) {
     Embeddings& embeddings = *shared_.embeddings;
     const Semaphore::Permit turn = co_await embeddings.file_turns.acquire(1, Deadline(shared_.router));

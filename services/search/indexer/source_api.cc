@@ -171,7 +171,7 @@ Task<> attach_index(Call& call) {
     Json response = Json::object({{"acknowledged", true}, {"index", name}, {"source", source.text()}});
     response.add("created", is_new);
     if (selects_files && !source.sends_secrets) {
-        for (const std::string_view secret : kSecretNames) response["withheld"].push(secret);
+        response.add("withheld", admin::to_json_array(split_list(kSecretNames, ' ')));
     }
     co_await call.respond(std::move(response));
 }

@@ -39,11 +39,13 @@ Task<std::string> fingerprint_of(Shared& shared, const SourceItem& item) {
 Task<std::optional<Extraction>> find_extraction_nearby(Shared& shared, AttachedIndex& index, std::string fingerprint) {
     std::optional<Extraction> found = co_await find_extraction(index, fingerprint);
     const IndexPointer own = index.definition();
-    const std::optional<AttachedSource> source = source_of(*own);
+    const std::string source = source_of(*own).value().text();
     const MetadataPointer metadata = shared.catalog.last_known();
     for (const auto& entry : metadata->indices()) {
         if (found) break;
-        if (entry.second->uuid == own->uuid || !entry.second->is_open() || source_of(*entry.second) != source) continue;
+        if (entry.second->uuid == own->uuid || !entry.second->is_open() ||
+            source_of(*entry.second).value_or(AttachedSource()).text() != source)
+            continue;
         AttachedIndex other(shared, entry.second, nullptr, true);
         try {
             found = co_await find_extraction(other, fingerprint);

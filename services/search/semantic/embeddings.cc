@@ -189,7 +189,7 @@ Task<EmbeddingReply> Embeddings::embed_shared_batch(std::vector<std::string> tex
 
 Task<EmbeddingReply> Embeddings::embed_batch(std::vector<std::string> texts, const EmbeddingModel& model,
                                              uint64_t timeout_us) {
-    while (!paused_.has_passed()) co_await clock_.sleep(paused_.left_us());
+    while (!paused_.has_passed()) co_await probed_.wait(paused_);  // Another response may extend the pause.
     const uint64_t start_us = clock_.now_us();
     EmbeddingReply reply = co_await ask(std::move(texts), Lane::kDocuments, timeout_us);
     if (reply.outcome == Outcome::kBusy) co_return reply;

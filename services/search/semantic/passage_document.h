@@ -48,7 +48,8 @@ class PassageDocument {
         std::string hash;
     };
 
-    // `source` is the document as JSON, with or without passages. A file that may hold secrets gets none, unless `sends_secrets` is set.
+    // `source` is the document as JSON, with or without passages. A file that may hold secrets gets none, unless
+    // `sends_secrets` is set.
     PassageDocument(std::string_view source, size_t passages_max, bool sends_secrets);
 
     const std::vector<Passage>& passages() const { return passages_; }

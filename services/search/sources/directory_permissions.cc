@@ -1,4 +1,4 @@
-// FilePermissions of a directory. The cluster itself decides, for queries in the user's name. A hit reveals its path, so
+// FilePermissions of a directory. The cluster decides, for queries in the user's name. A hit reveals its path, so
 // the user must also be able to list each directory from the source, or from an export within it, down to the file.
 #include <algorithm>
 

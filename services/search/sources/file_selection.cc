@@ -29,9 +29,9 @@ bool matches_exclusion(std::string glob, const std::string& path, const std::vec
 }  // namespace
 
 bool may_hold_secrets(std::string_view path) {
-    return std::ranges::any_of(split_list(lower_case(path), '/'), [](const std::string& name) {
-        return std::ranges::any_of(kSecretNames,
-                                   [&name](std::string_view secret) { return matches_pattern(secret, name); });
+    const std::vector<std::string> secrets = split_list(kSecretNames, ' ');
+    return std::ranges::any_of(split_list(lower_case(path), '/'), [&secrets](const std::string& name) {
+        return std::ranges::any_of(secrets, [&name](std::string_view secret) { return matches_pattern(secret, name); });
     });
 }
 

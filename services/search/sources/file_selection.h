@@ -8,45 +8,10 @@
 namespace sandstore::search {
 
 // Names of version-control folders, and of files and folders that usually hold secrets. They are in lower case.
-inline constexpr std::string_view kSecretNames[] = {".git",
-                                                    ".hg",
-                                                    ".svn",
-                                                    ".bzr",
-                                                    ".jj",
-                                                    ".ssh",
-                                                    ".gnupg",
-                                                    ".aws",
-                                                    ".azure",
-                                                    ".kube",
-                                                    ".docker",
-                                                    "*.env",
-                                                    ".env.*",
-                                                    ".envrc",
-                                                    ".netrc",
-                                                    ".npmrc",
-                                                    ".pypirc",
-                                                    ".pgpass",
-                                                    ".my.cnf",
-                                                    ".s3cfg",
-                                                    ".htpasswd",
-                                                    ".git-credentials",
-                                                    ".vault-token",
-                                                    ".*_history",
-                                                    "id_rsa*",
-                                                    "id_dsa*",
-                                                    "id_ecdsa*",
-                                                    "id_ed25519*",
-                                                    "*.pem",
-                                                    "*.key",
-                                                    "*.ppk",
-                                                    "*.tfstate*",
-                                                    "*.tfvars",
-                                                    "credentials",
-                                                    "credentials.json",
-                                                    "secrets.json",
-                                                    "secrets.y*ml",
-                                                    "kubeconfig",
-                                                    "rclone.conf"};
+inline constexpr std::string_view kSecretNames =
+    ".git .hg .svn .bzr .jj .ssh .gnupg .aws .azure .kube .docker *.env .env.* .envrc .netrc .npmrc .pypirc .pgpass "
+    ".my.cnf .s3cfg .htpasswd .git-credentials .vault-token .*_history id_rsa* id_dsa* id_ecdsa* id_ed25519* *.pem "
+    "*.key *.ppk *.tfstate* *.tfvars credentials credentials.json secrets.json secrets.y*ml kubeconfig rclone.conf";
 
 // Whether a component of `path` matches one of kSecretNames, in any case.
 bool may_hold_secrets(std::string_view path);
@@ -54,8 +19,8 @@ bool may_hold_secrets(std::string_view path);
 // Throws 400 unless the patterns are usable and within the limits.
 void check_exclusions(const std::vector<std::string>& patterns);
 
-// Whether a glob matches `path`, a path or key relative to the source, or a directory above it. A glob with a slash before
-// its end is matched from the top of the source, and any other against each name.
+// Whether a glob matches `path`, a path or key relative to the source, or a directory above it. A glob with a slash
+// before its end is matched from the top of the source, and any other against each name.
 bool is_excluded(const std::vector<std::string>& patterns, std::string_view path);
 
 }  // namespace sandstore::search
