@@ -80,6 +80,13 @@ class Server:
     def cpu_s(self) -> float:
         return sum(int(ticks) for pid in self.pids for ticks in stat_fields(pid)[11:13]) / os.sysconf("SC_CLK_TCK")
 
+    def await_idle(self) -> None:
+        """Merges are a part of indexing."""
+        before = -1.0
+        while self.cpu_s() - before > 0.1:
+            before = self.cpu_s()
+            time.sleep(3)
+
     def memory_bytes(self, name: str) -> int:
         """`name` is that of a line of /proc/PID/status."""
         lines = (line.split() for pid in self.pids for line in Path(f"/proc/{pid}/status").read_text().splitlines())

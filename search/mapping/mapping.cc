@@ -41,7 +41,7 @@ Json fetched_value(const Field& field, const Json& value, const DateOptions& dat
     if (field.type == FieldType::kRange) return fetched_range(field, value, dates);
     if (!value.is_scalar()) return {};
     if (field.is_string() || field.type == FieldType::kBinary) {
-        if (utf16_length(value.text()) > field.ignore_above) return {};
+        if (value.text().size() > field.ignore_above && utf16_length(value.text()) > field.ignore_above) return {};
         return field.term_of(value);
     }
     if (field.type == FieldType::kIp) return format_ip_address(document_address(value));

@@ -3,7 +3,7 @@ import http.server
 import json
 import threading
 
-from search_kit import serve_search, wait_until
+from search_kit import Search, serve_search, wait_until
 
 # isort: split
 from harness import ClusterTest, main
@@ -153,6 +153,17 @@ class FileText(ClusterTest):
         self.nodes.put("/d/renamed/b.pdf", large + b"Bern")
         self.do("index", "status", "--wait")
         self.assertEqual(self.hits("bern"), ["renamed/a.pdf", "renamed/b.pdf"])
+
+        # Many other changes lie between the two names.
+        search = Search(self.nodes.nodes[0].search_port)
+        self.addCleanup(search.close)
+        search.ok("PUT", "/second/_settings", {"index.blocks.write": True})
+        wait_until("the job is paused", lambda: self.source()["state"] == "paused")
+        self.do("fs", "mkdir", *(f"/d/m{number}" for number in range(130)))
+        self.do("fs", "mv", "/d/copy.pdf", "/d/z.pdf")
+        search.ok("PUT", "/second/_settings", {"index.blocks.write": False})
+        self.do("index", "status", "--wait")
+        self.assertEqual((self.hits("oslo"), len(tika.texts)), (["z.pdf"], 5))
 
     def test_documents_are_read_by_tika_and_its_failures_are_lag(self):
         self.attach({"early.pdf": "%PDF-200 Zürich".encode(), "locked.pdf": b"%PDF-422 ", "scan.pdf": b"%PDF-200 \n"})

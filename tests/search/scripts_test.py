@@ -174,7 +174,7 @@ class ReplicatedScripts(SearchTest):
 
     def test_a_search_ends_on_all_nodes_when_its_client_leaves(self):
         def jobs():
-            return sum(int(re.search(r"\nsandstore_search_jobs\S* (\d+)", node.get("/metrics")[1])[1])
+            return sum(int(re.search(rb"\nsandstore_search_jobs\S* (\d+)", node.get("/metrics")[1])[1])
                        for node in self.nodes.nodes)
         self.search.ok("PUT", "/endless", {"settings": {"number_of_shards": 3, "number_of_replicas": 0}})
         self.search.load("endless", dict.fromkeys(range(1000), {}))

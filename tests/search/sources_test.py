@@ -211,7 +211,8 @@ class Sources(AccessTest):
         self.upload("/office", {**dict.fromkeys(names, b"an egret stands in the water"), **crowd,
                                 "closed/image": bytes(9), "sub/image": bytes(9)})
         for change in ("chmod 600 @own @private @acl", "chown 2000:1 @own", "chown 0:77 @group", "chmod 700 @closed",
-                       "chmod 711 @unlisted", "setfacl -m u:2000:r @acl", "chmod 640 @group @" + " @".join(crowd)):
+                       "chmod 711 @unlisted", "setfacl -m u:2000:r @acl", "chmod 640 @group @" + " @".join(crowd),
+                       "chown 0:78 @" + " @".join(crowd)):
             self.run_ok("fs", *change.replace("@", "/office/").split())
         self.run_ok("index", "attach", "/office", "--wait")
         users = {}
@@ -224,6 +225,10 @@ class Sources(AccessTest):
             self.assertEqual((self.response["unread"], self.response["hits"]["max_score"]), ({"binary": 1}, 1))
             self.assertNotIn("documents", self.response["sources"][0])
             users[name].refused(403, DENIED, "GET", "/office/_search")
+        member = self.client(self.user_with("max", [allow("search:Read")], "--uid=2002", "--gid=78", "--exports=/:ro"))
+        for start, value, relation in (0, 100, "gte"), (150, 152, "eq"):
+            page = member.ok("POST", "/office/_file_search", {"query": "egret", "from": start})["hits"]
+            self.assertEqual(page["total"], {"value": value, "relation": relation})
         outsider = self.client(self.user_with("otto", [allow("search:Read")], "--uid=2000", "--exports=/other:ro"))
         outsider.refused(403, DENIED, "POST", "/office/_file_search", {"query": "egret"})
         self.assertEqual(outsider.ok("GET", "/_file_search"), {"sources": []})
