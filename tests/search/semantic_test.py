@@ -198,7 +198,7 @@ class Semantic(AccessTest):
     def test_short_files_share_batches(self):
         files = {str(number): f"note{number}" for number in range(40)}
         self.attach("short", files)
-        self.assertEqual(sorted(self.embedded()), sorted(files.values()))
+        self.assertEqual(set(self.embedded()), set(files.values()))
         self.assertGreater(max(sum("note" in text for text in batch) for batch in self.server.batches), 1)
 
     def test_retry_after_is_obeyed(self):

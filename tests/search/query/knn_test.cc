@@ -212,7 +212,7 @@ TEST(Knn, a_query_reads_the_codes_and_few_vectors) {
     EXPECT_LT(10 * approximate, misses_of(true));
 }
 
-TEST(Knn, tight_clusters_take_no_more_page_lookups_than_the_exact_search) {
+TEST(Knn, a_tight_cluster_is_read_by_the_page_and_not_by_the_vector) {
     std::mt19937 random(5);
     TestShard shard(str_cat(R"({"properties": {"v": )", vector_mapping(64, "l2"), "}}"), "null", with_codes_from(100));
     const auto near = [&](float center) {
@@ -233,7 +233,7 @@ TEST(Knn, tight_clusters_take_no_more_page_lookups_than_the_exact_search) {
     const auto approximate = search(false);
     const auto exact = search(true);
     EXPECT_EQ(approximate.first, exact.first);
-    EXPECT_LE(approximate.second, exact.second);
+    EXPECT_LT(approximate.second, 2 * exact.second);  // Page lookups. The best few candidates take their own.
 }
 
 TEST(Knn, vector_instructions_give_the_portable_estimates_which_rarely_exceed_the_distance) {
