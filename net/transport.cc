@@ -290,6 +290,8 @@ std::unique_ptr<Link> Transport::make_server_link(const std::string& node) {
 void Transport::begin_race(const std::string& node) {
     const bool needs_proofs = options_.security != nullptr || options_.credentials != nullptr;
     first_server_ = node;
+    // An operator's first server is also the point of view that they have asked for.
+    if (options_.client_kind == pb::Hello::OPERATOR) return race_timer_.start_us(kNextRivalUs);
     race_timer_.start_us(needs_proofs ? kSecureHeadStartUs : kHeadStartUs);
 }
 
@@ -311,7 +313,9 @@ void Transport::end_race(const Link& winner) {
     race_timer_.stop();
     const auto first = servers_.find(std::exchange(first_server_, {}));
     if (first == servers_.end()) return;
-    for (const Message& request : first->second->take_pending(pb::ACTOR_FILES)) {
+    std::vector<Message> waiting = first->second->take_pending(pb::ACTOR_FILES);
+    std::ranges::move(first->second->take_pending(pb::ACTOR_STATUS), std::back_inserter(waiting));
+    for (const Message& request : waiting) {
         Message redirect = request_failed(pb::STATUS_NOT_LEADER, "another server responded first");
         redirect->mutable_request_failed()->set_not_sent(true);
         redirect->mutable_request_failed()->mutable_status()->set_leader_address(winner.node().substr(1));

@@ -172,7 +172,8 @@ std::string MetricsRegistry::render() const {
             str_append(&out, name, with_labels(labels), " ", counter.value(), "\n");
         }
         for (const auto& [labels, gauge] : family->gauges) {
-            str_append(&out, name, with_labels(labels), " ", str_format("%.17g", gauge.value()), "\n");
+            const std::string value = std::isnan(gauge.value()) ? "NaN" : str_format("%.17g", gauge.value());
+            str_append(&out, name, with_labels(labels), " ", value, "\n");
         }
         for (const auto& [labels, histogram] : family->histograms) render_histogram(&out, name, labels, histogram);
     }

@@ -16,6 +16,7 @@ PoolSizes count_pools(const pb::RaftConfiguration& members, const std::set<std::
     const auto voters = static_cast<uint32_t>(members.voters_size() + members.rejoining_size());
     PoolSizes sizes{{kVoterPool, voters}, {kMasterPool, 0}, {kDataPool, 0}, {kWitnessPool, 0}, {search_pool(""), 0}};
     for (const std::string& node : nodes) {
+        if (node == members.standby()) continue;
         const auto found = profiles.find(node);
         const pb::NodeProfile& profile = found == profiles.end() ? pb::NodeProfile::default_instance() : *found->second;
         if (!profile.no_master()) ++sizes[kMasterPool];
@@ -34,6 +35,7 @@ std::string placement_inputs(const pb::RaftConfiguration& configuration) {
     *inputs.mutable_leaving() = configuration.leaving();
     *inputs.mutable_profiles() = configuration.profiles();
     *inputs.mutable_addresses() = configuration.addresses();
+    inputs.set_standby(configuration.standby());
     return inputs.SerializeAsString();
 }
 

@@ -49,4 +49,13 @@ constexpr std::string_view condition_text(pb::ReplicaCondition condition) {
     }
 }
 
+// A new leader's match index is 0 until the follower accepts an entry. The follower's own commit index counts then.
+inline uint64_t entries_held(uint64_t match_index, const pb::RaftStatus& follower) {
+    return match_index != 0 ? match_index : follower.commit_index();
+}
+
+inline bool is_lag_known(const pb::RaftPeerStatus& peer) {
+    return peer.match_index() != 0 || peer.state() != pb::RaftPeerStatus::PROBE;
+}
+
 }  // namespace sandstore

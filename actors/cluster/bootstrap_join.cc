@@ -91,6 +91,7 @@ void Bootstrap::start_self_join(Context& context) {
     request.set_address(is_member(node_.node_id()) ? own_address() : node_.address());
     *request.mutable_profile() = node_.profile();
     request.set_voters(node_.voters());
+    request.set_may_stand_by(node_.may_stand_by());
     request.set_has_log(identity_->begun());
     request.set_has_domain(std::ranges::any_of(view_->members(), [this](const pb::Member& member) {
         return member.id() == node_.node_id() && !(member.zone().empty() && member.rack().empty());

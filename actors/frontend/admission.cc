@@ -176,6 +176,7 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
             return Effect::kFrees;
         case pb::Mutation::kRename:
         case pb::Mutation::kPublishFile:
+        case pb::Mutation::kLeaderNotes:
         case pb::Mutation::kReplaceExtents:
             return Effect::kKeepsSize;
         case pb::Mutation::kChangeFileObject:

@@ -256,9 +256,10 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     if (outcome.ok()) outcome = check_known(mutation);
     if (outcome.ok()) outcome = check_chunk_lengths(mutation);
     if (outcome.ok()) outcome = check_search_access(message);
-    // What takes the cluster's clock along comes this way (GroupHost, Balancer); the rest goes to the log at once.
-    const bool is_own = message->from_node().empty() &&
-                        (message->from_actor() == pb::ACTOR_GROUPS || message->from_actor() == pb::ACTOR_BALANCER);
+    // What takes the cluster's clock along comes this way; the rest goes to the log at once.
+    const pb::ActorKind sender = message->from_actor();
+    const bool is_own = message->from_node().empty() && (sender == pb::ACTOR_GROUPS || sender == pb::ACTOR_BALANCER ||
+                                                         sender == pb::ACTOR_MOVER || sender == pb::ACTOR_CODER);
     if (mutation.has_change_identities()) {
         if (!is_from_gate(message)) outcome = {pb::STATUS_INVALID_ARGUMENT, "only cluster nodes may change identities"};
     } else if (is_of_the_cluster(mutation) && !is_own && !(mutation.has_change_group() && is_from_gate(message))) {

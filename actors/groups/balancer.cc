@@ -49,6 +49,8 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kChunkStats:
             if (!message->from_node().empty()) return context.unexpected(message);
             return labels_.set_reported(message->chunk_stats());
+        case pb::Envelope::kLeaderNotes:
+            return down_.set_recorded(message->leader_notes().down(), context.now_us());
         case pb::Envelope::kSplitWanted:
             return on_split_wanted(message->split_wanted(), context);
         case pb::Envelope::kMutation:
@@ -115,7 +117,7 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     merges_.forget();
     moved_.clear();
     chosen_.clear();
-    away_since_us_.clear();  // Whoever is away has been so for as long as this leader knows: since now.
+    down_.forget_observations();
     go_on_soon(kSoonUs, context);
 }
 
@@ -123,11 +125,11 @@ void Balancer::on_peer(const std::string& node, bool up, Context& context) {
     storages_.erase(node);  // It may have a new disk.
     if (up) {
         up_.insert(node);
-        away_since_us_.erase(node);
+        down_.note_working(node);
         tell_hosts(context);
     } else {
         up_.erase(node);
-        away_since_us_.try_emplace(node, context.now_us());
+        down_.note_failing(node, context);
     }
     go_on_soon(kSoonUs, context);
 }
@@ -139,14 +141,15 @@ GroupNodes Balancer::known_nodes(Context& context) {
         node.is_member = true;
         node.is_up = up_.contains(name);
         node.set_profile(profile_of(members_, name));
+        if (name == members_.standby()) node.is_master = node.is_data = false;
         const auto full = full_until_us_.find(name);
         node.is_full = full != full_until_us_.end() && full->second > context.now_us();
         NodeLabels::Labels labels = labels_.of(name);
         node.zone = std::move(labels.zone);
         node.rack = std::move(labels.rack);
         if (node.is_up) continue;
-        const uint64_t since_us = away_since_us_.try_emplace(name, context.now_us()).first->second;
-        node.is_away = !maintenance_ && context.now_us() - since_us >= settings_->replace_delay_us();
+        down_.note_failing(name, context);
+        node.is_away = !maintenance_ && down_.has_lasted(name, settings_->replace_delay_us(), context.now_us());
     }
     for (const std::string& name : members_.leaving()) nodes[name].is_leaving = true;
     return nodes;

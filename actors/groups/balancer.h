@@ -6,6 +6,7 @@
 //       TimerFired; RaftStatus, MembershipChanged, ProposeReply, MutationResult and RequestFailed, to its own requests
 //       Mutation (RecoverGroup), a request of the FileService: which replica goes on?
 //       Mutation (MakeTable), likewise: which nodes get the new table? (balancer_create.cc)
+//       LeaderNotes (from the StateMachine): how long nodes have been down. The Mover records that.
 //       ChunkStats (from the Mover): the zone and rack that a node reports
 //       GroupsCensus, a request of a StatusService: how healthy are the groups? (groups_report.h)
 //       ClusterStatus, to its own request: has a node room for a replica?
@@ -36,6 +37,7 @@
 #include "actors/groups/merge_plan.h"
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/group_plan.h"
+#include "actors/placement/outages.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/features.h"
@@ -164,7 +166,7 @@ class Balancer final : public Actor {
     pb::RaftConfiguration members_;
     NodeLabels labels_;
     std::set<std::string> up_;
-    std::map<std::string, uint64_t> away_since_us_;
+    Outages down_;
 
     TimerId timer_ = 0;
     uint64_t timer_due_us_ = 0;

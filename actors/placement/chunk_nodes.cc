@@ -32,6 +32,7 @@ void ChunkNodes::set_configuration(const pb::RaftConfiguration& configuration) {
     for (auto& [id, node] : nodes_) node.is_configured = node.is_leaving = false;
     for (const std::string& id : members_of(configuration)) nodes_[id].is_configured = true;
     for (const std::string& id : configuration.leaving()) nodes_[id].is_leaving = true;
+    if (!configuration.standby().empty()) nodes_[configuration.standby()].is_leaving = true;
     for (const pb::NodeProfile& profile : configuration.profiles()) {
         if (profile.no_data()) nodes_[profile.id()].is_leaving = true;  // Whatever it still holds moves away.
     }

@@ -16,6 +16,10 @@ namespace sandstore {
 
 void Mover::receive(Message message, Context& context) {
     using Body = pb::Envelope;
+    if (notes_request_ != 0 && message->reply_to() == notes_request_) {
+        notes_request_ = 0;
+        return plan_notes(context);
+    }
     switch (message->body_case()) {
         case Body::kStartMover:
             return on_start_mover(message->start_mover(), context);
@@ -37,6 +41,8 @@ void Mover::receive(Message message, Context& context) {
                 return context.unexpected(message);
             }
             return on_chunk_stats(message->chunk_stats(), context);
+        case Body::kLeaderNotes:
+            return on_leader_notes(message->leader_notes(), context);
         case Body::kEarlierChunks:
             return on_earlier_chunks(context);
         case Body::kReadIndexReply:
@@ -87,6 +93,7 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
                                        "On the leader: chunks that still have a replica on a draining node.");
     copies_.set_rate(settings_.repair_bytes_per_s());
     up_.insert(settings_.node_id());
+    down_.note_working(settings_.node_id());
     nodes_.set_up(settings_.node_id(), true);
     placement_.set_strategy(settings_.placement());
     if (leads_) begin_anew(kEarlyRoundUs, context);
@@ -97,8 +104,10 @@ void Mover::on_role_changed(const pb::RoleChanged& role, Context& context) {
     if (leads == leads_) return;
     leads_ = leads;
     report_.Clear();
-    // Whoever is away has been so for as long as this leader knows: since now.
-    away_since_us_.clear();
+    down_.forget_observations();
+    without_disk_.forget_observations();
+    bookmark_.forget_unrecorded();
+    has_current_notes_ = false;
     copied_bytes_ = balanced_bytes_ = 0;
     job_.reset();
     if (started_ && !leads_) report(context);
@@ -111,7 +120,7 @@ void Mover::on_configuration_changed(const pb::ConfigurationChanged& change, Con
         configuration_ = change;
         if (report_.current()) report_.set_configuration_index(change.index());
         if (started_ && leads_) report(context);
-        return;
+        return plan_notes(context);  // The feature level may have risen.
     }
     if (members_of(before) != members_of(change.configuration()) ||
         data_nodes_of(before) != data_nodes_of(change.configuration()) ||
@@ -136,6 +145,7 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
     if (stats_.size() >= kNodesKeptMax && !stats_.contains(stats.node_id())) return;
     const pb::ChunkStats before = std::exchange(stats_[stats.node_id()], stats);
     note_labels(before, stats, context);
+    if (stats.problem().empty()) without_disk_.note_working(stats.node_id());
     const auto disks_out = [](const pb::ChunkStats& of) {
         return std::ranges::count_if(of.disks(), [](const auto& disk) { return !disk.problem().empty(); });
     };
@@ -157,10 +167,10 @@ void Mover::on_peer(const std::string& node, bool up, Context& context) {
         up_.insert(node);
         // It may have come back with an empty disk.
         if (members_of(configuration_.configuration()).contains(node)) report_.set_outdated(true);
-        away_since_us_.erase(node);
+        down_.note_working(node);
     } else {
         up_.erase(node);
-        away_since_us_.try_emplace(node, context.now_us());
+        down_.note_failing(node, context);
     }
     begin_anew(kEarlyRoundUs, context);
 }
@@ -188,6 +198,8 @@ void Mover::begin_anew(uint64_t delay_us, Context& context) {
     if (!started_) return;
     report_.set_current(false);
     if (leads_) {
+        observe_nodes(context);
+        bookmark_.begin_attempt(context.now_us());
         report(context);
         return plan_round(delay_us, context);
     }
@@ -215,6 +227,7 @@ void Mover::plan_round(uint64_t delay_us, Context& context) {
 }
 
 void Mover::on_timer_fired(const pb::TimerFired& fired, Context& context) {
+    if (fired.tag() == kNotesTimer) return write_notes(context);
     if (fired.tag() == kPageTimer) {
         page_timer_ = 0;
         SANDSTORE_CHECK(round_, "a page without a round");
@@ -246,7 +259,6 @@ void Mover::on_read_index_reply(const Message& message, Context& context) {
     if (reply.status().code() != pb::STATUS_OK) return fail_round("read index", reply.status(), context);
     round_->index = reply.index();
     if (changed_index_ == 0) changed_index_ = reply.index();
-    know_nodes(*round_, context);
     ask_page(context);
 }
 
@@ -255,15 +267,11 @@ void Mover::know_nodes(Round& round, Context& context) {
     CopyHomes& nodes = round.nodes;
     nodes.homes = data_nodes_of(members);
     if (members.voters().empty()) nodes.homes = listed_;
+    observe_nodes(context);
     for (const std::string& node : nodes.homes) {
-        // A node keeps listing the chunks of its last disk after that has failed. It is replaced like one that is down.
-        const auto stats = stats_.find(node);
-        if (up_.contains(node) && (stats == stats_.end() || stats->second.problem().empty())) {
-            away_since_us_.erase(node);
-            continue;
+        for (const Outages* outages : {&down_, &without_disk_}) {
+            if (outages->has_lasted(node, settings_.repair_delay_us(), context.now_us())) nodes.gone.insert(node);
         }
-        const uint64_t since_us = away_since_us_.try_emplace(node, context.now_us()).first->second;
-        if (context.now_us() - since_us >= settings_.repair_delay_us()) nodes.gone.insert(node);
     }
     for (const std::string& node : members.leaving()) nodes.homes.erase(node);
     nodes.answering = up_;
@@ -368,6 +376,8 @@ void Mover::on_query_result(const Message& message, Context& context) {
     const pb::QueryResult& result = message->query_result();
     if (result.status().code() != pb::STATUS_OK) return fail_round("query", result.status(), context);
     Round& round = *round_;
+    has_current_notes_ = true;
+    if (round.after == ChunkKey{}) know_nodes(round, context);
     note_jobs(result, context);
     if (round.after == ChunkKey{}) {
         // Counting many chunks takes long. While nothing has happened that could have changed the count, a round ends
@@ -384,6 +394,8 @@ void Mover::on_query_result(const Message& message, Context& context) {
         settled_inputs_ = 0;
         // All are on this page, which puts them in their order.
         if (!result.more()) round.intact_max = SIZE_MAX;
+        if (result.more()) resume_at_bookmark(round);
+        if (round.after != ChunkKey{}) return ask_page(context);
     }
     round.page.clear();
     round.page_changed = false;
@@ -450,6 +462,11 @@ void Mover::end_listing(const std::string& node, Context& context) {
 void Mover::end_page(Context& context) {
     count_page();
     Round& round = *round_;
+    advance_bookmark(round, context);
+    if (round.is_resumed && (round.done || context.now_us() - round.began_us >= RepairBookmark::kResumeForUs)) {
+        drop_round(context);
+        return plan_round(kSoonUs, context);
+    }
     if (round.done) return end_round(context);
     round.after = round.last;
     if (round.page_changed) return ask_page(context);

@@ -5,18 +5,20 @@
 //       RoleChanged, ConfigurationChanged    from RaftNode: who leads, who is a member, who is leaving
 //       ClusterView, PeerUp, PeerDown, ChunkStats    for the choice of new homes, and who is away
 //       EarlierChunks    from the FileService: the count does not know all
+//       LeaderNotes      from the StateMachine
 //       ReadIndexReply, QueryResult, ChunkListReply, StatusReply, ProposeReply, RequestFailed    to its own requests
 //       TimerFired
 // Out   ReadIndex and Propose (MoveChunks) to RaftNode; Query to the StateMachine; ChunkList and ChunkFetch to the
 //       ChunkServices of all nodes that are up; CopiesReport to the StatusService of its node
 //       ChunkStats with only the labels that a node reports, to the Balancer of its node
+//       Mutation (LeaderNotes) to the FileService of its node
 // Disk  nothing
 //
 // A round walks all chunks of the namespace, page by page. For each page all nodes are asked what they hold, whoever
 // lacks a copy that it should have is made to fetch it, and then the places of the page are changed through the log
 // where they must be (copy_plan.h), until there is nothing left to do on that page. All that counts is in the log and
-// on the nodes: a round that is broken off has done no harm, and the next leader goes on from what is there. Since when
-// a node is away is the leader's own observation; a new one begins to count anew.
+// on the nodes: a round that is broken off has done no harm, and the next leader goes on from what is there. The log
+// also has how long each node has been down (outages.h) and how far a long repair has come (repair_bookmark.h).
 //
 // The most endangered chunks come first, over the whole namespace and without a list of them: a round leaves those
 // alone that have more intact copies than it is for, and the next round is for the least of what was left. A namespace
@@ -43,7 +45,9 @@
 #include "actors/placement/chunk_nodes.h"
 #include "actors/placement/copy_plan.h"
 #include "actors/placement/copy_queue.h"
+#include "actors/placement/outages.h"
 #include "actors/placement/placement.h"
+#include "actors/placement/repair_bookmark.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/metrics.h"
@@ -64,6 +68,7 @@ class Mover final : public Actor {
     static constexpr uint64_t kRestTimes = 9;             // After a round with nothing to do, as long as it took.
     static constexpr uint64_t kTellEveryUs = 1'000'000;   // While copies are made.
     static constexpr uint64_t kRecountUs = 3'600'000'000;
+    static constexpr uint64_t kNotesEveryUs = 1'000'000;  // At most, and only if they have changed.
     static constexpr size_t kNodesKeptMax = 4096;
     static constexpr uint64_t kRaftTimeoutUs = 10'000'000;
     static constexpr uint64_t kListTimeoutUs = 10'000'000;
@@ -74,7 +79,7 @@ class Mover final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
-    enum TimerTag : uint32_t { kRoundTimer = 1, kPageTimer = 2, kRateTimer = 3 };
+    enum TimerTag : uint32_t { kRoundTimer = 1, kPageTimer = 2, kRateTimer = 3, kNotesTimer = 4 };
     enum class Step { kIndex, kPage, kList, kFetch, kMove };
     struct Asked {
         Step step = Step::kIndex;
@@ -106,6 +111,7 @@ class Mover final : public Actor {
         bool misses_blobs = false;  // A block from before the last change among the nodes is still open.
         size_t intact_max = 1;      // Chunks with more intact copies are left for later.
         size_t least_left = 0;      // The least of those that were left; 0: none was.
+        bool is_resumed = false;    // It began at the bookmark, and yields no count.
         bool balancing = false;     // It follows a plan,
         uint64_t balanced = 0;      // and began to move so many chunks.
         ChunkKey after;             // Everything up to here has been looked at.
@@ -196,11 +202,17 @@ class Mover final : public Actor {
     void spread(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places, Context& context);
     void count_exposure(const ChunkKey& key, const Chunk& chunk);
 
-    // --- mover_jobs.cc: rebalancing, and what is told
+    // --- mover_jobs.cc: rebalancing, reports, and notes for the next leader
     void note_jobs(const pb::QueryResult& page, Context& context);
     void balance(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places);
     void plan_balance(Round& round, Context& context);
     void report(Context& context);
+    void on_leader_notes(const pb::LeaderNotes& notes, Context& context);
+    void observe_nodes(Context& context);
+    void plan_notes(Context& context);
+    void write_notes(Context& context);
+    void resume_at_bookmark(Round& round);
+    void advance_bookmark(const Round& round, Context& context);
 
     Address chunks_of(const std::string& node) const;
     std::optional<Asked> take_asked(const Message& message);
@@ -216,7 +228,13 @@ class Mover final : public Actor {
     std::set<std::string> listed_;                 // By discovery: the members, where there is no configuration.
     std::map<std::string, pb::ChunkStats> stats_;  // Of members.
     std::set<std::string> up_;
-    std::map<std::string, uint64_t> away_since_us_;
+
+    Outages down_;
+    Outages without_disk_;
+    RepairBookmark bookmark_;
+    bool has_current_notes_ = false;  // The state machine has applied the entries of earlier leaders.
+    TimerId notes_timer_ = 0;
+    RequestId notes_request_ = 0;
 
     TimerId timer_ = 0;
     uint64_t timer_due_us_ = 0;

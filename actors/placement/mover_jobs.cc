@@ -1,8 +1,11 @@
-// Mover: jobs that stand in the log, and what is told of all that it does.
+// Mover: the jobs and notes that are stored in the log, and what is told of all that it does.
 #include <algorithm>
 #include <utility>
 
 #include "actors/placement/mover.h"
+#include "actors/state/state_hasher.h"
+#include "runtime/features/membership.h"
+#include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "runtime/redundancy.h"
@@ -27,6 +30,13 @@ uint64_t estimate_drain(const pb::RaftConfiguration& members, uint64_t created, 
         left += node.places();
     }
     return left;
+}
+
+// Nodes that are down only briefly do not change which replicas have to be created.
+uint64_t hash_of_homes(const CopyHomes& nodes) {
+    StateHasher hasher(StateHasher::Kind::kChunk);
+    for (const std::string& node : nodes.homes) hasher.add(node).add(nodes.stays(node) ? 1 : 0);
+    return hasher.value();
 }
 
 }  // namespace
@@ -94,6 +104,76 @@ void Mover::plan_balance(Round& round, Context& context) {
     pb::Mutation mutation;
     mutation.mutable_end_job()->set_job_id(job_->id());
     propose(std::move(mutation), context);  // Without an answer the next round, or the next leader, does it again.
+}
+
+// --- Notes for the next leader ---------------------------------------------------------------------------------------
+
+void Mover::on_leader_notes(const pb::LeaderNotes& notes, Context& context) {
+    down_.set_recorded(notes.down(), context.now_us());
+    without_disk_.set_recorded(notes.without_disk(), context.now_us());
+    bookmark_.set_recorded(notes.repair());
+    plan_notes(context);
+}
+
+void Mover::observe_nodes(Context& context) {
+    const pb::RaftConfiguration& configuration = configuration_.configuration();
+    const std::set<std::string> members = configuration.voters().empty() ? listed_ : members_of(configuration);
+    down_.keep_only(members);
+    without_disk_.keep_only(members);
+    for (const std::string& node : members) {
+        if (!up_.contains(node)) down_.note_failing(node, context);
+        // A node keeps listing the chunks of its last disk after that has failed. It is replaced like one that is down.
+        const auto stats = stats_.find(node);
+        if (stats != stats_.end() && !stats->second.problem().empty()) without_disk_.note_failing(node, context);
+    }
+    plan_notes(context);
+}
+
+void Mover::plan_notes(Context& context) {
+    if (!started_ || !leads_ || notes_timer_ != 0 || notes_request_ != 0) return;
+    if (configuration_.configuration().feature_level() < feature::kLeaderNotes) return;
+    if (down_.empty() && without_disk_.empty() && !bookmark_.next_record()) return;
+    notes_timer_ = context.arm_timer(kNotesEveryUs, kNotesTimer);
+}
+
+// The FileService adds the cluster's clock. The result arrives as LeaderNotes, and the next timer repeats a failure.
+void Mover::write_notes(Context& context) {
+    notes_timer_ = 0;
+    if (!leads_ || !(has_current_notes_ || settings_.interval_ms() == 0)) return plan_notes(context);
+    const std::set<std::string> members = members_of(configuration_.configuration());
+    pb::Mutation mutation;
+    pb::LeaderNotes& notes = *mutation.mutable_leader_notes();
+    if (auto record = down_.next_record(members, settings_.repair_delay_us(), context.now_us()))
+        *notes.mutable_down() = std::move(*record);
+    if (auto record = without_disk_.next_record(members, settings_.repair_delay_us(), context.now_us()))
+        *notes.mutable_without_disk() = std::move(*record);
+    if (auto record = bookmark_.next_record()) *notes.mutable_repair() = std::move(*record);
+    if (notes.ByteSizeLong() == 0) return plan_notes(context);
+    notes_request_ = context.ask(pb::ACTOR_FILES, message_of(std::move(mutation)), kRaftTimeoutUs);
+}
+
+void Mover::resume_at_bookmark(Round& round) {
+    const std::optional<RepairBookmark::Position> position = bookmark_.resume(hash_of_homes(round.nodes));
+    if (!position) return;
+    round.is_resumed = true;
+    round.after = key_of(position->after());
+    round.intact_max = position->intact_max();
+    round.least_left = position->least_left();
+}
+
+void Mover::advance_bookmark(const Round& round, Context& context) {
+    // A mere count leaves no bookmark, so that an idle cluster writes nothing.
+    const bool has_work = round.intact_max > 1 || round.least_left > 0 || round.copies > 0 || bookmark_.is_set();
+    const bool loses_node = !round.nodes.gone.empty() || !configuration_.configuration().leaving().empty();
+    if (!round.balancing && (has_work || (loses_node && !report_.current()))) {
+        RepairBookmark::Position reached;
+        reached.set_nodes(hash_of_homes(round.nodes));
+        reached.set_intact_max(round.intact_max);
+        *reached.mutable_after() = id_of(round.last);
+        reached.set_least_left(round.least_left);
+        bookmark_.advance(std::move(reached), round.done, context.now_us());
+        plan_notes(context);
+    }
 }
 
 // --- What is told ----------------------------------------------------------------------------------------------------

@@ -6,6 +6,8 @@
 #include <set>
 
 #include "actors/raft/quorum.h"
+#include "runtime/features/membership.h"
+#include "runtime/members.h"
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
@@ -159,6 +161,7 @@ using NodeSet = std::set<std::string>;
 struct NodeSets {
     NodeSet voters, learners, leaving, rejoining, hosts, candidates;
     bool has_candidates_level = false;
+    std::string standby;
 };
 
 // Each candidate receives the log.
@@ -166,15 +169,36 @@ constexpr size_t kVoteCandidatesMax = 8;
 constexpr int kDeclaredPoolsMax = 16;
 constexpr size_t kPoolNameBytesMax = 32;
 
+// Returns the node that is or becomes the standby. A cluster that has lost nodes needs a second replica at once.
+std::string standby_for(const pb::RaftConfiguration& now, const pb::ChangeMembership& request) {
+    if (request.changes_size() != 1 || now.feature_level() < feature::kStandby) return now.standby();
+    const Change& change = request.changes(0);
+    const bool is_second = change.kind() == Change::JOIN && change.may_stand_by() && members_of(now).size() == 1 &&
+                           pool_size(expected_nodes(now), kVoterPool) == 1;
+    return is_second ? change.node_id() : now.standby();
+}
+
+// A node stands by while it waits for its vote, and a single voter is the only other node that can store data.
+bool keeps_standing_by(const std::string& node, const pb::RaftConfiguration& planned) {
+    if (planned.voters_size() != 1 || std::ranges::count(planned.candidates(), node) == 0) return false;
+    NodeSet others = data_nodes_of(planned);
+    others.erase(node);
+    return others == NodeSet{planned.voters(0)} && std::ranges::count(planned.leaving(), planned.voters(0)) == 0;
+}
+
 // A future voter enters as a learner that the leader promotes once it has caught up. A node that has the log keeps
 // receiving it, because it would otherwise go on trusting its outdated configuration.
 void add_joining_node(const Change& change, NodeSets* nodes) {
     const bool is_master = !change.profile().no_master();
-    const size_t votes = nodes->voters.size() + nodes->rejoining.size();
+    // Two voters fail if either does, so the second and the third get their votes together (VotePromoter).
+    const bool needs_partner =
+        nodes->voters.size() == 1 && (!nodes->candidates.empty() || change.node_id() == nodes->standby);
+    const size_t votes =
+        nodes->voters.size() + nodes->rejoining.size() + (needs_partner ? nodes->candidates.size() : 0);
     const bool wants_vote = is_master && votes < change.voters();
     // Only the vote of a node with a label can weaken a failure domain (runtime/vote_domains.h).
     const bool has_domain = change.has_domain() || !change.profile().zone().empty() || !change.profile().rack().empty();
-    const bool must_wait = has_domain && votes >= kRootVotersWanted && nodes->has_candidates_level;
+    const bool must_wait = needs_partner || (has_domain && votes >= kRootVotersWanted && nodes->has_candidates_level);
     const bool gets_vote = wants_vote && (!must_wait || nodes->candidates.size() < kVoteCandidatesMax);
     if (gets_vote) (must_wait ? nodes->candidates : nodes->rejoining).insert(change.node_id());
     (gets_vote || (is_master && change.has_log()) ? nodes->learners : nodes->hosts).insert(change.node_id());
@@ -319,7 +343,8 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
                    set_of(now.message().rejoining()),
                    set_of(now.hosts()),
                    set_of(now.message().candidates()),
-                   now.feature_level() >= kCandidatesLevel};
+                   now.feature_level() >= kCandidatesLevel,
+                   standby_for(now.message(), request)};
     const NodeSet& voters = nodes.voters;
     *problem =
         request.changes().empty() && request.expected_nodes().empty() ? "no membership change was specified" : "";
@@ -343,6 +368,7 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     carry_over(now.message(), planned);
     *problem = plan_profiles(now, request, planned);
     if (!problem->empty()) return false;
+    if (keeps_standing_by(nodes.standby, *planned)) planned->set_standby(nodes.standby);
     const Configuration next(*planned);
     for (const Change& change : request.changes()) {
         const bool adds = change.kind() == Change::ADD_LEARNER || change.kind() == Change::ADD_HOST ||

@@ -343,6 +343,7 @@ void StateMachine::refuse(const Message& request, const ReplyTo& asker, pb::Stat
 }
 
 void StateMachine::answer_held(Context& context) {
+    if (!held_.empty()) tell_leader_notes(context);  // A new leader needs them before its first page of chunks.
     const auto answerable = [this] { return !held_.empty() && (is_stuck_ || ready_for(held_.begin()->first)); };
     for (uint64_t work = 0; answerable() && work < kWorkPerTurn;) {
         work += serve(std::move(held_.extract(held_.begin()).mapped()), context);
@@ -351,12 +352,12 @@ void StateMachine::answer_held(Context& context) {
 }
 
 void StateMachine::report(Context& context) {
+    tell_leader_notes(context);
     if (pager_ != nullptr && (!pager_->is_ready(report_wait_) || report_wait_.miss.is_damaged)) return;
     attempt(&report_wait_, true, [&] {
         if (damaged_database_ != 0) tell_groups(context);  // The other groups must start, whatever else is unreadable.
         tell_unfinished(context);
         tell_groups(context);
-        tell_leader_notes(context);
         tell_shape(context);
         if (const uint64_t backup_s = state_->last_backup_us() / 1'000'000; backup_s != told_backup_s_) {
             context.metrics()

@@ -1,8 +1,10 @@
 #include "actors/status/raft_gauges.h"
 
 #include <algorithm>
+#include <limits>
 
 #include "runtime/metrics.h"
+#include "runtime/replica_condition.h"
 
 namespace sandstore {
 
@@ -75,8 +77,8 @@ void RaftGauges::on_raft_status(const std::string& node_id, const pb::RaftStatus
                                    "Entries that a peer has yet to acknowledge, on the leader.",
                                    {{"peer", peer.node_id()}});
         }
-        const bool behind = raft.last_index() > peer.match_index();
-        lag->set(behind ? static_cast<double>(raft.last_index() - peer.match_index()) : 0);
+        const uint64_t behind = raft.last_index() - std::min(raft.last_index(), peer.match_index());
+        lag->set(is_lag_known(peer) ? static_cast<double>(behind) : std::numeric_limits<double>::quiet_NaN());
     }
 }
 

@@ -213,6 +213,7 @@ void StatusService::on_role_changed(Message message, Context& context) {
     const pb::RoleChanged& change = message->role_changed();
     watch_.on_role(change, context);
     raft_gauges_.on_role_changed(change);
+    if (change.role() != pb::RoleChanged::LEADER && std::exchange(seconds_led_, 0) > 0) set_range_gauges({}, context);
     operators_.set_leader(change.leader_id());
     registrar_.set_leader(change.leader_id());
     address_check_.set_has_leader(!change.leader_id().empty());
@@ -293,6 +294,8 @@ void StatusService::set_range_gauges(const pb::GroupsReport& report, Context& co
                  count_short_of_replicas(configuration_.configuration(), report.demands())));
     set("sandstore_ranges_exposed", "On the leader: ranges whose majority is avoidably in one rack or zone.",
         report.exposed().count());
+    set("sandstore_replicas_counted", "Whether this node is the leader and has counted chunks and ranges.",
+        seconds_led_ > 0 && copies_report_.rounds() > 0 ? 1 : 0);
     set_redundancy_gauges(report, context);
 }
 

@@ -105,7 +105,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     if (memory_account_.limit_bytes() != 0) *line.mutable_memory()->mutable_account() = memory_account_;
     if (disk_account_.total_bytes() != 0) *line.mutable_disk() = disk_account_;
     if (groups_here_.hosted() > 0 || groups_here_.has_replicas()) *line.mutable_groups() = groups_here_;
-    if (copies_report_.rounds() > 0) *line.mutable_copies_report() = copies_report_;
+    if (copies_report_.rounds() > 0 || copies_report_.maintenance()) *line.mutable_copies_report() = copies_report_;
     if (history_.newest() != nullptr) *line.mutable_figures() = *history_.newest();
     history_.copy_newest(request.samples_max(), &line);
     watch_.events().copy_newest(request.events_max(), &line);
@@ -232,6 +232,7 @@ std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
     }
     if (!raft.leader_id().empty() && std::ranges::count(raft.configuration().candidates(), self_id()) > 0 &&
         static_cast<uint32_t>(raft.voters_size()) < config_.voters()) {
+        if (raft.voters_size() == 1) return "gets a vote together with a third node";
         return "gets a vote once that does not make the cluster depend on one zone or rack";
     }
     return "";

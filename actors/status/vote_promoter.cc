@@ -5,6 +5,7 @@
 
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
+#include "runtime/redundancy.h"
 #include "runtime/replica_condition.h"
 
 namespace sandstore {
@@ -19,11 +20,19 @@ void VotePromoter::promote(const pb::RaftStatus& leader, const NodeDomains& doma
         const bool has_caught_up = peer != leader.peers().end() && peer->reachable() && peer->match_index() != 0 &&
                                    peer->match_index() + kEntriesBehindMax >= leader.last_index();
         const bool stays = std::ranges::count(members.leaving(), node) == 0;
-        if (has_caught_up && stays && domains.contains(node)) ready.push_back(node);
+        const bool needs_labels = !domains.empty() && std::cmp_greater_equal(members.voters_size(), kRootVotersWanted);
+        if (has_caught_up && stays && (!needs_labels || domains.contains(node))) ready.push_back(node);
     }
     pb::ChangeMembership request;
     const std::vector<std::string> voters(members.voters().begin(), members.voters().end());
-    for (const std::string& node : choose_new_voters(voters, ready, voters_max, domains)) {
+    std::vector<std::string> chosen = choose_new_voters(voters, ready, voters_max, domains);
+    if (voters.size() == 1 && chosen.size() == 1) {  // Two voters fail if either does.
+        std::erase(ready, chosen.front());
+        const auto third = choose_new_voters({voters.front(), chosen.front()}, ready, voters_max, domains);
+        if (third.empty()) return;
+        chosen.push_back(third.front());
+    }
+    for (const std::string& node : chosen) {
         pb::ChangeMembership::Change& change = *request.add_changes();
         change.set_kind(pb::ChangeMembership::Change::PROMOTE);
         change.set_node_id(node);

@@ -1,5 +1,5 @@
-// On the leader, gives votes to the root group's candidates: nodes with a zone or rack that have joined a cluster with
-// fewer than --voters voters. A part of the StatusService, which knows the labels of all members.
+// On the leader, gives votes to the root group's candidates: nodes that have joined a cluster with fewer than --voters
+// voters, and whose vote alone could weaken it. A part of the StatusService, which knows the labels of all members.
 #pragma once
 
 #include <cstdint>

@@ -5,6 +5,7 @@
 #include "actors/fs/protection.h"
 #include "actors/stripe/stripe_checks.h"
 #include "runtime/check.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -26,12 +27,16 @@ void Coder::receive(Message message, Context& context) {
             return plan_round(settings_.interval_ms() * 1000, context);
         case Body::kRoleChanged:
             return on_role_changed(message->role_changed(), context);
+        case Body::kLeaderNotes:
+            recorded_ = message->leader_notes().coding();
+            return;
         case Body::kTimerFired:
             return on_timer_fired(message->timer_fired(), context);
         case Body::kReadIndexReply:
         case Body::kQueryResult:
         case Body::kAllocateChunksReply:
         case Body::kStatusReply:
+        case Body::kMutationResult:
         case Body::kProposeReply:
         case Body::kRequestFailed:
             return on_answer(std::move(message), context);
@@ -52,7 +57,8 @@ void Coder::on_role_changed(const pb::RoleChanged& role, Context& context) {
     if (leads == leads_) return;
     leads_ = leads;
     drop_round(context);
-    if (started_) plan_round(settings_.interval_ms() * 1000, context);
+    is_first_walk_ = true;
+    if (started_) plan_round(std::min(settings_.interval_ms() * 1000, kFirstRoundUs), context);
 }
 
 // --- Rounds ----------------------------------------------------------------------------------------------------------
@@ -80,7 +86,7 @@ void Coder::on_timer_fired(const pb::TimerFired& fired, Context& context) {
         return ranges_.empty() ? ask_ranges(context) : go_on(context);
     }
     round_timer_ = 0;
-    began_us_ = context.now_us();
+    began_us_ = recorded_at_us_ = context.now_us();
     found_some_ = false;
     walk_ = {};
     pb::ReadIndex read;
@@ -118,6 +124,10 @@ void Coder::on_answer(Message message, Context& context) {
                 return fail_round(message->read_index_reply().status(), context);
             }
             index_ = message->read_index_reply().index();
+            if (std::exchange(is_first_walk_, false) && recorded_.ByteSizeLong() > 0) {
+                next_ = recorded_;
+                walk_.is_empty = false;  // It says nothing about the files that it skips.
+            }
             return ask_ranges(context);
         case Step::kQuery:
             return take_ranges(message->query_result(), context);
@@ -190,8 +200,19 @@ void Coder::take_ranges(const pb::QueryResult& result, Context& context) {
     go_on(context);
 }
 
+// A record that fails only makes the next leader repeat a part of the walk.
+void Coder::record_position(Context& context) {
+    const bool is_due = more_ ? context.now_us() - recorded_at_us_ >= kRecordEveryUs : recorded_.ByteSizeLong() > 0;
+    if (!is_due || feature_level_ < feature::kLeaderNotes) return;
+    recorded_at_us_ = context.now_us();
+    pb::Mutation mutation;
+    *mutation.mutable_leader_notes()->mutable_coding() = more_ ? next_ : pb::FileCursor();
+    context.ask(pb::ACTOR_FILES, message_of(std::move(mutation)), kRaftTimeoutUs);
+}
+
 void Coder::go_on(Context& context) {
     if (ranges_.empty()) {
+        record_position(context);
         if (more_) {
             rate_timer_ = context.arm_timer(kPagePauseUs, kRateTimer);
             return;

@@ -3,6 +3,7 @@
 //
 // In    StartCoder                    from Bootstrap
 //       RoleChanged                   from RaftNode
+//       LeaderNotes                   from the StateMachine
 //       ConfigurationChanged, PeerUp, PeerDown    members come and go
 //       ReadIndexReply, QueryResult, AllocateChunksReply, StatusReply, ProposeReply, RequestFailed    to its requests
 //       TimerFired
@@ -16,6 +17,7 @@
 // is broken off before that step has done no harm: the parts belong to no file, and are removed.
 //
 // A walk that found nothing is not repeated until the files change or one that it skipped has become old enough.
+// A long walk records its position (a Mutation to the FileService), and the next leader continues from there.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +39,9 @@ class Coder final : public Actor {
     // After a round that found nothing, at least so many times as long as it took, but not longer than this.
     static constexpr uint64_t kRestTimes = 9;
     static constexpr uint64_t kRestMaxUs = 3600'000'000;
-    static constexpr uint64_t kPagePauseUs = 10'000;  // Between queries: the state machine has other things to do.
+    static constexpr uint64_t kPagePauseUs = 10'000;      // Between queries: the state machine has other things to do.
+    static constexpr uint64_t kFirstRoundUs = 2'000'000;  // After an election, at most.
+    static constexpr uint64_t kRecordEveryUs = 5'000'000;
     static constexpr uint64_t kRaftTimeoutUs = 10'000'000;
     static constexpr uint64_t kWriteTimeoutUs = 20'000'000;
 
@@ -79,6 +83,7 @@ class Coder final : public Actor {
     bool repeats_empty_walk(const pb::QueryResult& page, Context& context);
     uint64_t changed_before_us(Context& context) const;
     void go_on(Context& context);
+    void record_position(Context& context);
     void allocate(uint64_t number, Context& context);
     void write(uint64_t number, const pb::AllocateChunksReply& parts, Context& context);
     void code(uint64_t number, Context& context);
@@ -95,6 +100,9 @@ class Coder final : public Actor {
     TimerId round_timer_ = 0;
     TimerId rate_timer_ = 0;
     Walk last_walk_;  // The last complete one.
+    pb::FileCursor recorded_;
+    uint64_t recorded_at_us_ = 0;
+    bool is_first_walk_ = false;  // Of this leader.
 
     // The round at hand.
     uint64_t index_ = 0;

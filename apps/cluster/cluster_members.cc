@@ -15,6 +15,7 @@
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
 #include "runtime/flags.h"
+#include "runtime/replica_condition.h"
 #include "runtime/text.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
@@ -106,14 +107,15 @@ void print_members(const pb::ClusterStatus& status) {
         const pb::NodeStatus& node = *line.node;
         const bool known = node.up() && node.has_raft();
         const bool seen = line.peer != nullptr;
-        rows.push_back({node.id(), node.address(), std::string(standing_name(line.standing)),
-                        std::string(known ? role_name(node) : "-"),
-                        node.up()     ? "yes"
-                        : node.slow() ? "slow"
-                                      : "no",
-                        seen ? str_cat(last - std::min(last, line.peer->match_index())) : "-",
-                        seen ? progress_text(*line.peer) : "-", known ? str_cat(node.raft().election_priority()) : "-",
-                        remark(status, node)});
+        rows.push_back(
+            {node.id(), node.address(), std::string(standing_name(line.standing)),
+             std::string(known ? role_name(node) : "-"),
+             node.up()     ? "yes"
+             : node.slow() ? "slow"
+                           : "no",
+             seen && is_lag_known(*line.peer) ? str_cat(last - std::min(last, line.peer->match_index())) : "-",
+             seen ? progress_text(*line.peer) : "-", known ? str_cat(node.raft().election_priority()) : "-",
+             remark(status, node)});
     }
     print_table(rows);
     if (const std::string hint = feature_hint(status); !hint.empty()) std::printf("\n%s\n", hint.c_str());

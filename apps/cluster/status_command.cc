@@ -306,10 +306,12 @@ HttpAnswer check_servers(bool are_guesses) {
     HttpAnswer all;
     for (const std::string& server : servers) {
         HttpAnswer one;
-        const std::optional<pb::NodeStatus> node = endpoints_of(server, kHealthTimeoutMs * 1000, &one.error);
+        const bool any_will_do = FLAGS_fault_tolerant && server == servers.front();
+        const std::optional<pb::NodeStatus> node =
+            endpoints_of(any_will_do ? servers : std::vector{server}, kHealthTimeoutMs * 1000, &one.error);
         if (!node && are_guesses && !is_denied(one.error)) continue;
         if (node) {
-            const std::string address = reachable_address(node->http_address(), server);
+            const std::string address = reachable_address(node->http_address(), node->address());
             one.error = "its HTTP address is unknown; use --http";
             if (!node->http_address().empty()) one = ask_for_health(address);
             one.error = str_cat(address, ": ", one.error);

@@ -108,6 +108,7 @@ class Mounted {
         dispatcher.add_actor({LocalAddress{pb::ACTOR_CLIENT}, [] { return std::make_unique<ClientActor>(); }});
         dispatcher.add_actor({LocalAddress{pb::ACTOR_MOUNT}, [] { return std::make_unique<MountActor>(); }});
         TransportOptions transport = TransportOptions::of_client(pb::Hello::CLIENT);
+        transport.equal_servers = settings_.servers;
         // Once mounted it keeps retrying, so that a renewed certificate loses no buffered write.
         transport.give_up_after_dial = [this, counter = RefusalCounter(settings_.servers)](const std::string& address,
                                                                                            bool refused) mutable {

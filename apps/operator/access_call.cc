@@ -59,7 +59,7 @@ Json::Value access_call(const std::vector<std::string>& servers, uint64_t timeou
     if (!body.isNull()) call.set_json(json_line(body));
     uint64_t until_us = 0;
     for (size_t tried = 1;; ++tried) {
-        NodeCalls node({servers[(tried - 1) % servers.size()]});
+        NodeCalls node(tried == 1 ? servers : std::vector{servers[(tried - 1) % servers.size()]});
         if (tried == 1) until_us = node.now_us() + timeout_us;
         const Message looked = ask(node, look, kLookUs, until_us);
         if (looked->has_access_reply()) return value_of(ask(node, call, kCallUs, until_us), method != "GET");

@@ -307,6 +307,15 @@ std::string ClusterOperator::await_caught_up(const std::string& node) {
     }
 }
 
+// The standby has to take over before the only voter can leave.
+std::string ClusterOperator::promote_standby_for(const std::string& node) {
+    const pb::RaftConfiguration members = leader().configuration();
+    const bool is_only_voter = members.voters_size() == 1 && members.voters(0) == node;
+    if (!is_only_voter || members.candidates().empty() || departure_options_.dry_run) return "";
+    const std::string problem = promote(members.candidates(0));
+    return problem.empty() ? look_with_leader() : problem;
+}
+
 // Somebody who is about to lose the vote should not lead: then there is no pause for an election.
 std::string ClusterOperator::give_up_leadership_of(const std::string& node) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
@@ -345,6 +354,7 @@ std::string ClusterOperator::promote(const std::string& node) {
 
 std::string ClusterOperator::remove(const std::string& node, bool force) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    if (std::string problem = promote_standby_for(node); !problem.empty()) return problem;
     if (!announce(node, Departure::kRemove)) return "";
     if (std::string problem = move_chunks_off(node, force); !problem.empty()) return problem;
     warn_of_departure();  // The count of chunks is newer now.
@@ -367,6 +377,7 @@ std::string ClusterOperator::remove(const std::string& node, bool force) {
 
 std::string ClusterOperator::demote(const std::string& node) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    if (std::string problem = promote_standby_for(node); !problem.empty()) return problem;
     if (!announce(node, Departure::kDemote)) return "";
     if (std::string problem = give_up_leadership_of(node); !problem.empty()) return problem;
     std::string problem = change({{Change::DEMOTE, node, ""}}, [&](const pb::RaftConfiguration& now) {
@@ -431,6 +442,7 @@ std::string ClusterOperator::replace(const std::string& old_node, const std::str
     }
     if (std::string problem = add_learner(new_node, new_address); !problem.empty()) return problem;
     if (std::string problem = await_caught_up(new_node); !problem.empty()) return problem;
+    if (std::string problem = promote_standby_for(old_node); !problem.empty()) return problem;
     announce_replacement(old_node, new_node, first);
     if (std::string problem = move_chunks_off(old_node, force); !problem.empty()) return problem;
     if (std::string problem = give_up_leadership_of(old_node); !problem.empty()) return problem;

@@ -123,6 +123,7 @@ class ClusterOperator {
     std::string await_drained(const std::string& node, std::string* stuck);
     std::string say_what_is_lost(const std::string& node);
     std::string take_back(const std::string& node);
+    std::string promote_standby_for(const std::string& node);
     std::string give_up_leadership_of(const std::string& node);
     std::string out_of_time(std::string_view doing) const;
     bool time_is_over() const;

@@ -95,12 +95,14 @@ std::string ClusterOperator::begin_leaving(const std::string& node) {
 
 std::string ClusterOperator::drain(const std::string& node) {
     if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+    if (std::string problem = promote_standby_for(node); !problem.empty()) return problem;
     const pb::RaftConfiguration& members = leader().configuration();
     if (standing_of(members, node) == Standing::kNone) {
         return str_cat(node, " is not a member; see `sandstore cluster members`");
     }
     const auto is_drained = [&](const std::string& id) { return id == node || is_leaving(members, id); };
-    if (is_data_node(members, node) && std::ranges::all_of(data_nodes_of(members), is_drained)) {
+    if (is_data_node(members, node) && members.standby().empty() &&
+        std::ranges::all_of(data_nodes_of(members), is_drained)) {
         return str_cat("no other node accepts chunks, so the chunks on ", node, " cannot be moved; add a node first");
     }
     const bool is_whole_operation = !plan_;

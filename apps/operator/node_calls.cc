@@ -20,6 +20,7 @@ struct NodeCalls::Inside {
     explicit Inside(const std::vector<std::string>& servers) : runtime({.node_id = ""}, logger, metrics) {
         TransportOptions options = TransportOptions::of_client(pb::Hello::OPERATOR);
         options.give_up_after_dial = RefusalCounter(servers);
+        options.equal_servers = servers;
         runtime.own_port({pb::PORT_TRANSPORT},
                          std::make_unique<Transport>(runtime.base(), runtime.dispatcher(), std::move(options)));
     }
@@ -42,9 +43,17 @@ void NodeCalls::pause(uint64_t microseconds) {
 }
 
 Message NodeCalls::ask(Message request, uint64_t timeout_us) {
-    std::vector<Question> questions;
-    questions.push_back({server(), pb::ACTOR_STATUS, std::move(request)});
-    return std::move(ask_all(std::move(questions), timeout_us).front());
+    const auto attempt = [&] {
+        std::vector<Question> questions;
+        questions.push_back({server(), pb::ACTOR_STATUS, request.clone()});
+        return std::move(ask_all(std::move(questions), timeout_us).front());
+    };
+    Message reply = attempt();
+    // The transport returns a first request unsent if another server has completed its handshake sooner.
+    const auto winner = std::ranges::find(servers_, reply->request_failed().status().leader_address());
+    if (!reply->request_failed().not_sent() || winner == servers_.end()) return reply;
+    current_ = static_cast<size_t>(winner - servers_.begin());
+    return attempt();
 }
 
 std::vector<Message> NodeCalls::ask_all(std::vector<Question> questions, uint64_t timeout_us) {

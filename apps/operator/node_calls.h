@@ -33,7 +33,7 @@ class NodeCalls {
     // The server waits `node_timeout_ms` for each other node, but at most half of `timeout_us`.
     std::optional<pb::ClusterStatus> cluster_status(bool state_hash, uint64_t timeout_us, std::string* error,
                                                     uint32_t node_timeout_ms = kStatusNodeTimeoutDefaultMs);
-    // Of the server that answered last: its reply, or RequestFailed.
+    // Of the server that answered last, or at first of the one that connects first: its reply, or RequestFailed.
     Message ask(Message request, uint64_t timeout_us);
     // Of actors of any nodes, all at once; the answers in the order of the questions.
     struct Question {

@@ -6,8 +6,9 @@
 
 namespace sandstore {
 
-std::optional<pb::NodeStatus> endpoints_of(const std::string& server, uint64_t timeout_us, std::string* error) {
-    NodeCalls node({server});
+namespace {
+
+std::optional<pb::NodeStatus> ask_for_endpoints(NodeCalls& node, uint64_t timeout_us, std::string* error) {
     pb::ClusterStatusRequest request;
     request.set_local(true);
     const std::optional<pb::ClusterStatus> status = node.cluster_status(request, timeout_us, error);
@@ -25,6 +26,16 @@ std::optional<pb::NodeStatus> endpoints_of(const std::string& server, uint64_t t
     endpoints.set_s3_url(json_string(*json, "s3_url").value_or(""));
     endpoints.set_s3_region(json_string(*json, "s3_region").value_or(""));
     return endpoints;
+}
+
+}  // namespace
+
+std::optional<pb::NodeStatus> endpoints_of(const std::vector<std::string>& servers, uint64_t timeout_us,
+                                           std::string* error) {
+    NodeCalls calls(servers);
+    std::optional<pb::NodeStatus> node = ask_for_endpoints(calls, timeout_us, error);
+    if (node) node->set_address(calls.server());
+    return node;
 }
 
 std::string reachable_address(std::string listener, const std::string& node_address) {

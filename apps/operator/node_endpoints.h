@@ -4,14 +4,17 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "messages/cluster.pb.h"
 
 namespace sandstore {
 
-// Returns a status with at least http_address, s3_url and s3_region, as far as the node has them. Any user may ask.
-// Returns nothing, and sets `*error`, if the node does not respond or does not accept the caller.
-std::optional<pb::NodeStatus> endpoints_of(const std::string& server, uint64_t timeout_us, std::string* error);
+// Returns the status of the first server that responds, with its address from `servers` and at least http_address,
+// s3_url and s3_region, as far as the node has them. Any user may ask. Returns nothing, and sets `*error`, if no node
+// responds or the caller is not accepted.
+std::optional<pb::NodeStatus> endpoints_of(const std::vector<std::string>& servers, uint64_t timeout_us,
+                                           std::string* error);
 
 // `listener` is [SCHEME://]HOST:PORT. If it stands for all addresses, the result has the host of `node_address`
 // instead.

@@ -60,6 +60,7 @@ Endpoint::Endpoint(Options options)
       client_(url().starts_with("https:") ? options_.ca_file : ""),
       policy_(std::chrono::milliseconds(parse_duration_us(FLAGS_retry_for).value_or(0) / 1000)) {
     if (options_.url.ends_with('/')) options_.url.pop_back();
+    gateway_ = url();
     std::string error;
     const std::optional<HttpUrl> server = HttpUrl::parse(url(), &error);
     if (!server || server->target != "/" || url().ends_with('/')) {
@@ -77,7 +78,7 @@ AwsKeys Endpoint::current_keys() const {
 BucketRoute Endpoint::route_of(const std::string& bucket) const {
     const std::lock_guard lock(mutex_);
     const auto found = routes_.find(bucket);
-    return found == routes_.end() ? BucketRoute{url(), options_.who.region} : found->second;
+    return found == routes_.end() ? BucketRoute{gateway_, options_.who.region} : found->second;
 }
 
 // Sets `keys` to those that it has signed with.
@@ -120,6 +121,14 @@ bool Endpoint::wait_after(const Reply& failure, Retries* retries) {
     return retries->wait(std::chrono::seconds(retry_after_s(failure)), interrupted);
 }
 
+// The lock makes concurrent requests wait for one search.
+std::string Endpoint::gateway_after(const Reply& failure, const std::string& origin) {
+    const std::lock_guard lock(mutex_);
+    if (!options_.find_gateway || origin != gateway_ || error_in(failure)["Code"].text == "SlowDown") return gateway_;
+    if (std::string found = options_.find_gateway(); !found.empty()) gateway_ = std::move(found);
+    return gateway_;
+}
+
 Reply Endpoint::call(const std::string& bucket, const std::string& key, const Ask& ask) {
     // Under Object Lock, AWS requires a checksum even of an empty upload.
     const bool is_upload =
@@ -147,7 +156,7 @@ Reply Endpoint::call(const std::string& bucket, const std::string& key, const As
         } else if (options_.credentials && may_blame_keys(reply) && !std::exchange(has_renewed, true)) {
             options_.credentials->discard(keys);
         } else if (wait_after(reply, &retries)) {
-            route = {url(), route.region};  // The redirect may have been temporary.
+            route = {gateway_after(reply, route.origin), route.region};  // The redirect may have been temporary.
             detours = 1;
             has_renewed = false;
         } else {

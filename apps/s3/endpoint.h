@@ -44,6 +44,8 @@ class Endpoint {
         std::string ca_file;                               // Is trusted beside the system's authorities.
         std::shared_ptr<AwsCredentials> credentials = {};  // If set, they replace the keys and the token above.
         bool is_direct = false;  // The cluster's own service, which is reached without a proxy.
+        // Returns the URL of a working node of the same service, or "". It is called after a transient failure.
+        std::function<std::string()> find_gateway = {};
     };
 
     explicit Endpoint(Options options);  // All here throws std::runtime_error,
@@ -58,12 +60,14 @@ class Endpoint {
     BucketRoute route_of(const std::string& bucket) const;
     Reply attempt(Request request, std::string_view body, const BucketRoute& route, AwsKeys* keys);
     bool wait_after(const Reply& failure, Retries* retries);
+    std::string gateway_after(const Reply& failure, const std::string& origin);
 
     Options options_;
     ServiceClient client_;
     RetryPolicy policy_;
     std::atomic<bool> has_reported_outage_ = false;
     mutable std::mutex mutex_;
+    std::string gateway_;                        // Where requests go: url(), until that node fails.
     std::map<std::string, BucketRoute> routes_;  // Of the buckets that are not where the options say.
 };
 

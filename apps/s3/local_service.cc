@@ -1,5 +1,8 @@
 #include "apps/s3/local_service.h"
 
+#include <chrono>
+#include <thread>
+
 #include "apps/common/client_flags.h"
 #include "apps/common/demo_socket.h"
 #include "apps/common/key_flags.h"
@@ -42,41 +45,83 @@ std::optional<Endpoint::Options> service_of_demo() {
     return std::nullopt;
 }
 
+struct GatewaySearch {
+    std::optional<pb::NodeStatus> found;
+    bool has_response = false;
+    bool is_complete = false;  // Asking again would find no more.
+};
+
+bool serves_s3(const pb::NodeStatus& node) {
+    return !node.s3_url().empty() && !node.view().cut_off() && !node.view().condition().stopping();
+}
+
 // The nodes of --servers come first, because the addresses that the others advertise may be unreachable from here.
-pb::NodeStatus node_with_s3() {
-    const ClientOptions cluster = client_options_from_flags();
+GatewaySearch find_gateway(std::vector<std::string> servers, uint64_t timeout_us) {
+    GatewaySearch search;
     std::vector<std::string> responding;
     std::string error;
-    for (const std::string& server : cluster.servers) {
-        std::optional<pb::NodeStatus> node = endpoints_of(server, cluster.timeout_us, &error);
+    while (!servers.empty()) {
+        const std::optional<pb::NodeStatus> node = endpoints_of(servers, timeout_us, &error);
         if (!node && is_denied(error)) throw std::runtime_error(error);
-        if (!node) continue;
-        node->set_address(server);
-        const bool serves = !node->view().cut_off() && !node->view().condition().stopping();
-        if (serves && !node->s3_url().empty()) return *node;
-        responding.push_back(server);
+        if (!node) break;
+        search.has_response = true;
+        if (!node->s3_url().empty())
+            search.found = node;  // Even a node that is cut off may serve reads, or soon again.
+        if (serves_s3(*node)) return search;
+        responding.push_back(node->address());
+        std::erase(servers, node->address());
     }
-    if (!responding.empty()) {
-        const pb::ClusterStatus all =
-            NodeCalls(responding).cluster_status(false, cluster.timeout_us, &error).value_or(pb::ClusterStatus());
-        for (const pb::NodeStatus& node : all.nodes()) {
-            if (node.up() && !node.s3_url().empty()) return node;
-        }
+    if (responding.empty()) return search;
+    const std::optional<pb::ClusterStatus> all = NodeCalls(responding).cluster_status(false, timeout_us, &error);
+    search.is_complete =
+        all ? std::ranges::all_of(all->nodes(), &pb::NodeStatus::up) : is_denied(error) && servers.empty();
+    if (!all) return search;
+    for (const pb::NodeStatus& node : all->nodes()) {
+        if (!node.up() || node.s3_url().empty()) continue;
+        if (!search.found || (serves_s3(node) && !serves_s3(*search.found))) search.found = node;
     }
-    throw std::invalid_argument(str_cat("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL; ",
-                                        responding.empty() ? "no node of --servers responds"
-                                                           : "no node of the cluster reports an --s3-listen address"));
+    return search;
+}
+
+// Waits for nodes that are restarting or busy, but not if every connection is refused.
+pb::NodeStatus await_gateway(const ClientOptions& cluster) {
+    using Clock = std::chrono::steady_clock;
+    constexpr std::chrono::milliseconds kPause(200), kRefusedWithin(1000);
+    const Clock::time_point began = Clock::now();
+    for (bool has_response = false;; std::this_thread::sleep_for(kPause)) {
+        const GatewaySearch search = find_gateway(cluster.servers, cluster.timeout_us);
+        if (search.found) return *search.found;
+        has_response = has_response || search.has_response;
+        const Clock::duration waited = Clock::now() - began;
+        const bool is_hopeless = search.is_complete || (!has_response && waited < kRefusedWithin);
+        if (!is_hopeless && waited < std::chrono::microseconds(cluster.timeout_us)) continue;
+        throw std::invalid_argument(str_cat("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL; ",
+                                            !has_response ? "no node of --servers responds"
+                                            : search.is_complete
+                                                ? "no node of the cluster reports an --s3-listen address"
+                                                : "some nodes are down, and no other has an --s3-listen address"));
+    }
+}
+
+std::string gateway_url(const pb::NodeStatus& node) {
+    std::string url = reachable_address(node.s3_url(), node.address());
+    return program_security() ? url.replace(0, url.find(':'), "https") : url;
 }
 
 Endpoint::Options service_of_cluster(const Environment& environment, Credential who) {
-    const pb::NodeStatus node = node_with_s3();
+    const ClientOptions cluster = client_options_from_flags();
+    const pb::NodeStatus node = await_gateway(cluster);
     if (const std::optional<AccessKey> key = access_key_from_flags(); key && who.access_key.empty())
         who = {key->id, key->secret, ""};
     if (who.access_key.empty()) who = root_of_node(environment);
     who.region = node.s3_region();
-    std::string url = reachable_address(node.s3_url(), node.address());
-    if (program_security()) url.replace(0, url.find(':'), "https");
-    return {url, who, "", program_security() ? flag_value("tls_ca") : ""};
+    Endpoint::Options options{gateway_url(node), who, "", program_security() ? flag_value("tls_ca") : ""};
+    if (FLAGS_servers.empty()) return options;  // The default servers may belong to different clusters.
+    options.find_gateway = [servers = cluster.servers, timeout_us = cluster.timeout_us] {
+        const GatewaySearch search = find_gateway(servers, timeout_us);
+        return search.found ? gateway_url(*search.found) : "";
+    };
+    return options;
 }
 
 }  // namespace

@@ -309,13 +309,14 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
     if ((has_aws_profile && !means_saved) || (!options.url.empty() && options.who.access_key.empty()))
         apply_aws_profile(&options);
     const bool is_local = options.url.empty();
+    const Endpoint::Options local = is_local ? local_service(options.who) : Endpoint::Options();
     if (is_local) {
-        const Endpoint::Options local = local_service(options.who);
         options = {local.url, local.who, "", first_not_empty({FLAGS_ca_bundle, local.ca_file, options.ca_file})};
     }
     options.who.region = first_not_empty({region, options.who.region, kFirstRegion});
     if (FLAGS_no_sign_request) options = {options.url, {"", "", options.who.region}, "", options.ca_file};
     options.is_direct = is_local;
+    options.find_gateway = local.find_gateway;
     if (options.who.secret.empty() && !options.credentials && !FLAGS_no_sign_request)
         throw std::invalid_argument(
             "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use --no-sign-request");

@@ -69,7 +69,8 @@ SearchEndpoint::SearchEndpoint() {
     if (!FLAGS_search_url.empty()) {
         urls_.push_back(FLAGS_search_url.substr(0, FLAGS_search_url.find_last_not_of('/') + 1));
     } else if (!authorization_.empty()) {
-        ask_for_own_endpoints();
+        unasked_ = servers_from_flags();
+        find_next_endpoint();
     }
     if (urls_.empty()) find_in_status();
     // Without authentication, a node that has an S3 root key requires that key for searches on its HTTP port.
@@ -79,16 +80,19 @@ SearchEndpoint::SearchEndpoint() {
 }
 
 // Unlike the cluster's status, this needs no permission.
-void SearchEndpoint::ask_for_own_endpoints() {
+void SearchEndpoint::find_next_endpoint() {
     pb::AccessCall request;
     request.set_method("GET");
     request.set_path("endpoints");
-    for (const std::string& server : servers_from_flags()) {
-        const Message reply = NodeCalls({server}).ask(message_of(request), kEndpointsTimeoutUs);
+    while (!unasked_.empty()) {
+        NodeCalls calls(unasked_);
+        const Message reply = calls.ask(message_of(request), kEndpointsTimeoutUs);
+        const std::string& server = calls.server();
+        std::erase(unasked_, server);
         if (reply->access_reply().code() != 200) continue;
         const search::Json own = search::Json::parse(reply->access_reply().json());
         std::string url = search_url_of(server, own.get("search_url").text(), own.get("http_address").text());
-        if (!url.empty()) urls_.push_back(std::move(url));
+        if (!url.empty()) return urls_.push_back(std::move(url));
     }
 }
 
@@ -116,6 +120,7 @@ search::Json SearchEndpoint::call(const char* method, const std::string& path, c
         if (answer.code == 405 || (answer.code == 400 && reason_in(answer).starts_with("no handler found")))
             throw UnknownRoute(one_line(reason_in(answer)));
         const bool is_passing = answer.code == 0 || answer.code == 429 || answer.code == 503;
+        if (is_passing) find_next_endpoint();
         const bool has_tried_all = tried >= urls_.size();
         if (!is_passing || (has_tried_all && (answer.code == 0 || std::chrono::steady_clock::now() >= until))) {
             if (answer.code != 0) throw std::runtime_error(one_line(reason_in(answer)));

@@ -26,9 +26,10 @@ class SearchEndpoint {
     search::Json call(const char* method, const std::string& path, const search::Json& body = {});
 
  private:
-    void ask_for_own_endpoints();
+    void find_next_endpoint();
     void find_in_status();
 
+    std::vector<std::string> unasked_;  // Servers whose URLs are looked up only when the known ones fail.
     std::vector<std::string> urls_;
     size_t next_ = 0;
     std::string authorization_;

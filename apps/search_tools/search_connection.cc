@@ -46,6 +46,7 @@ std::string system_random_bytes(size_t count) {
 
 SearchConnection::SearchConnection(const ClientOptions& options) {
     TransportOptions transport = TransportOptions::of_client(pb::Hello::CLIENT);
+    transport.equal_servers = options.servers;
     if (const ClientStatus status = configure_security(options, &transport); !status.ok()) {
         illegal_argument(status.text());
     }

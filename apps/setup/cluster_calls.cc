@@ -13,7 +13,6 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kCaTimeoutMs = 10'000;
 constexpr uint64_t kPinnedCallTimeoutMs = 30'000;  // Longer than a node waits for an election.
 
 std::string body_from_node(const std::string& address, const ServiceRequest& request) {
@@ -35,9 +34,9 @@ std::string body_from_node(const std::string& address, const ServiceRequest& req
 
 }  // namespace
 
-std::string fetch_unverified_ca(const std::string& address) {
+std::string fetch_unverified_ca(const std::string& address, uint64_t timeout_ms) {
     std::string ca = certificates_only(body_from_node(address, {.url = str_cat("https://", address, "/ca.crt"),
-                                                                .timeout_ms = kCaTimeoutMs,
+                                                                .timeout_ms = timeout_ms,
                                                                 .is_direct = true,
                                                                 .skips_verification = true}));
     if (ca.empty()) throw std::runtime_error(str_cat(address, " is not the HTTP port of a Sandstore node"));

@@ -15,7 +15,7 @@ struct NodeRefusal : std::runtime_error {
 
 // Returns the CA certificates that the HTTP port at `address` names. Anybody could have sent them, so the
 // caller must check their fingerprint.
-std::string fetch_unverified_ca(const std::string& address);
+std::string fetch_unverified_ca(const std::string& address, uint64_t timeout_ms = 10'000);
 
 // Sends GET, or POST with a body, to a node that proves a certificate from `ca` (PEM) and from no other CA.
 Json::Value call_pinned_node(const std::string& address, const std::string& ca, const std::string& path,

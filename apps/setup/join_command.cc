@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include <algorithm>
 #include "apps/common/settings_file.h"
 #include "apps/setup/cluster_calls.h"
 #include "apps/setup/join_token.h"
@@ -59,9 +60,20 @@ Json::Value request_grant(const JoinToken& token, const std::string& address, co
                               "; open that port in the firewall, or set --advertise. Nothing was changed"));
 }
 
+bool responds_quickly(const std::string& address) {
+    constexpr uint64_t kQuickMs = 500;
+    try {
+        return !fetch_unverified_ca(address, kQuickMs).empty();
+    } catch (const std::runtime_error&) {
+        return false;
+    }
+}
+
 Json::Value grant_from_any_node(const JoinToken& token, const NodeSettings& settings) {
+    std::vector<std::string> addresses = token.addresses;
+    if (addresses.size() > 1) std::ranges::rotate(addresses, std::ranges::find_if(addresses, responds_quickly));
     std::string problems;
-    for (const std::string& address : token.addresses) {
+    for (const std::string& address : addresses) {
         try {
             return request_grant(token, address, settings);
         } catch (const NodeRefusal&) {
@@ -122,8 +134,10 @@ void join_cluster(const std::vector<std::string>& arguments) {
                     installer.path_of(""), " and ", settings.get("data_dir")));
     }
     installer.start();
-    std::printf("\nVotes and replicas follow automatically. Once there are three nodes, this waits for them:\n    %s\n",
-                installer.command("health --fault-tolerant --wait=10m").c_str());
+    std::printf(
+        "\nVotes and replicas follow automatically once there are three nodes; until then, only the first\n"
+        "node stores data. This waits for them:\n    %s\n",
+        installer.command("health --fault-tolerant --wait=10m").c_str());
 }
 
 }  // namespace

@@ -171,6 +171,7 @@ class NodeUpkeep {
 }  // namespace
 
 void add_recorded_members(NodeOptions* options) {
+    options->may_stand_by = !FLAGS_members_file.empty();  // Only `init` and `join` set that flag.
     std::vector<pb::Member>& peers = options->peers;
     const auto is_self = [options](const pb::Member& member) { return member.id() == options->node_id; };
     // One of several founders asks the others before it creates a cluster, and its list is the operator's own.

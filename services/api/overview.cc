@@ -144,6 +144,7 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     capacity["data_bytes"] = data;
     Json::Value& replication = json["replication"];
     replication["intact"] = copies_are_intact(status).yes;
+    replication["counted"] = copies.rounds() > 0;
     replication["chunks"] = copies.chunks();
     replication["under_replicated_chunks"] = under_replicated_chunks(status);
     replication["unreadable_chunks"] = copies.none();

@@ -53,6 +53,7 @@ pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, cons
     };
     pb::RaftConfiguration after = members;
     after.clear_old_voters();
+    if (!departs(members.standby())) after.clear_standby();
     if (departure == Departure::kDrain) after.mutable_leaving()->Add(nodes.begin(), nodes.end());
     if (departure == Departure::kDemote) after.mutable_learners()->Add(nodes.begin(), nodes.end());
     if (departure != Departure::kDrain) {

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "runtime/members.h"
+#include "runtime/replica_condition.h"
 #include "runtime/text.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
@@ -212,7 +213,8 @@ std::optional<uint64_t> lag_of(const pb::ClusterStatus& status, const pb::NodeSt
     if (node.id() == leader->id()) return behind(node.raft().commit_index(), node.raft().applied_index());
     const auto& peers = leader->raft().peers();
     const auto peer = std::ranges::find(peers, node.id(), &pb::RaftPeerStatus::node_id);
-    return behind(leader->raft().last_index(), peer == peers.end() ? node.raft().last_index() : peer->match_index());
+    return behind(leader->raft().last_index(),
+                  peer == peers.end() ? node.raft().last_index() : entries_held(peer->match_index(), node.raft()));
 }
 
 }  // namespace sandstore

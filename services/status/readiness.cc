@@ -36,8 +36,8 @@ std::string unacknowledged(const std::string& node_id, const pb::RaftStatus& raf
     if (standing.silent_us() > kSilenceMaxUs) {
         return str_cat("the leader has had no response from this node for ", seconds(standing.silent_us()));
     }
-    const uint64_t lacks =
-        standing.commit_index() > standing.match_index() ? standing.commit_index() - standing.match_index() : 0;
+    const uint64_t held = entries_held(standing.match_index(), raft);
+    const uint64_t lacks = standing.commit_index() - std::min(standing.commit_index(), held);
     return lacks > kEntriesBehindMax ? str_cat("the node is ", lacks, " entries behind") : "";
 }
 

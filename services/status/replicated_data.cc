@@ -43,7 +43,7 @@ std::string out_of_sync(const LedCluster& cluster, const pb::NodeStatus& node) {
     if (peer != nullptr && peer->state() == pb::RaftPeerStatus::SNAPSHOT) {
         return str_cat(node.id(), " is receiving a snapshot");
     }
-    const uint64_t has = peer == nullptr ? node.raft().last_index() : peer->match_index();
+    const uint64_t has = peer == nullptr ? node.raft().last_index() : entries_held(peer->match_index(), node.raft());
     const uint64_t committed = cluster.leader.raft().commit_index();
     if (committed > has + kEntriesBehindMax) return str_cat(node.id(), " is ", committed - has, " entries behind");
     return "";
@@ -216,6 +216,11 @@ class RootGroupData final : public ReplicatedData {
     std::string remains_on(const LedCluster& /*cluster*/, const std::string& /*node_id*/) const override { return ""; }
 
     std::string exposed(const LedCluster& cluster) const override {
+        if (const std::string& standby = cluster.members().standby(); !standby.empty()) {
+            return str_cat(standby,
+                           " has no vote and stores no data until a third node joins; `sandstore cluster promote ",
+                           standby, "` keeps two replicas instead, but then every write needs both nodes");
+        }
         const std::string& exposure = cluster.status.groups().voters_exposure();
         return exposure.empty() ? "" : str_cat("the root group depends on one failure domain: ", exposure);
     }

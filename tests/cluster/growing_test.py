@@ -87,7 +87,7 @@ class Growing(SetupTest):
 
         def to_three():
             second = self.joined("second", token)
-            await_voters(first, 2)
+            self.assertEqual(status_of(first)["configuration"]["voters"], ["first"])
             self.assertFalse(status_of(first)["fault_tolerant"]["yes"])
             third = self.joined("third", token)
             self.assertIn("survives the loss of any one node", await_tolerance(first))
@@ -115,6 +115,22 @@ class Growing(SetupTest):
         await_tolerance(first.serve())
         third.kill()
         self.assert_serves_everything(fifth)
+
+    def test_the_second_node_may_fail_and_can_take_over(self):
+        first = self.founder()
+        self.key, self.written = first.user("ops", "--role=admin"), []
+        first.ok("s3", "mb", "s3://bucket")
+        second = self.joined("second", first.token())
+        self.write_round(second)
+        self.assertIn("second has no vote and stores no data", first.ok("status"))
+        wait_until("it may be stopped", lambda: second.ask("health", "--maintenance").returncode == 0)
+        second.kill()
+        first.kill()
+        self.assert_serves_everything(first.serve())
+
+        second.serve().ok("cluster", "remove", "first", "--shrink")
+        first.kill()
+        self.assert_serves_everything(second)
 
     def test_from_sandstore_server(self):
         first = self.host("node-1")

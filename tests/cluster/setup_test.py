@@ -195,6 +195,7 @@ class Join(SetupTest):
     def test_a_data_node_forgets_a_removed_peer(self):
         first, data = self.founder(), self.host("data")
         second = self.joined("second", first.token())
+        first.ok("cluster", "promote", "second")
         wait_until("it votes", lambda: "voters first, second" in first.ok("status"))
         data.settings.write_text("SANDSTORE_ROLES=data\n")
         output_of(data.set_up("join", first.token()))

@@ -17,6 +17,7 @@ import make_identities
 import make_journals
 import make_mirror
 import make_mounts
+import make_outages
 import make_packed_backup
 import make_paged_state
 import make_search_backup
@@ -301,6 +302,17 @@ class StoredData(CompatTest):
             with self.subTest(variant):
                 cli = Cli(SANDSTORE, start(self.cluster_from(make_mounts.NAME, variant, 1)))
                 self.assertIn(make_mounts.HOST.encode(), cli("cluster", "mounts"))
+
+    def test_a_recorded_outage_continues(self):
+        for variant in make_grants.VARIANTS:
+            with self.subTest(variant):
+                first, second, third = self.cluster_from(make_outages.NAME, variant, 3, **make_outages.FLAGS).nodes
+                first.start()
+                second.start()
+                for finding in "start or replace node-3", "1 of 1 chunks have fewer than 3 replicas":
+                    wait_until(finding, lambda node=first, finding=finding: finding in str(node.get("/health")))
+                third.start()
+                wait_until("it is healthy", lambda node=first: node.get("/health")[0] == 200)
 
     def test_a_recorded_mirror_replaces_the_lost_pages(self):
         for fixture, name, path, content in ((make_mirror.NAME, "pages", make_mirror.PATH, make_mirror.CONTENT),

@@ -71,7 +71,10 @@ groups:
           description: "Their disks are full. Reads and deletes continue."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreUnderReplicatedRanges
-        expr: max by (job) (sandstore_ranges_under_replicated{job="sandstore"}) > 0
+        expr: >-
+          max by (job) (sandstore_ranges_under_replicated{job="sandstore"}) > 0 or
+          max by (job) (max_over_time(sandstore_ranges_under_replicated{job="sandstore"}[4m])) > 0
+          and on () sandstore:recounting:max == 1
         for: 5m
         labels:
           severity: warning
@@ -80,7 +83,10 @@ groups:
           description: "Do not stop another node. `sandstore status` names the replicas that are not in sync."
           runbook: docs/operations/troubleshooting.md#under-replicated-tables
       - alert: SandstoreTooFewNodes
-        expr: max by (job) (sandstore_nodes_missing{job="sandstore"}) > 0
+        expr: >-
+          max by (job) (sandstore_nodes_missing{job="sandstore"}) > 0 or
+          max by (job) (max_over_time(sandstore_nodes_missing{job="sandstore"}[4m])) > 0
+          and on () sandstore:recounting:max == 1
         for: 5m
         labels:
           severity: warning
@@ -277,7 +283,10 @@ groups:
           description: "Without snapshots the log grows until the disk is full."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreUnderReplicatedChunks
-        expr: sandstore:under_replicated_chunks:max > 0
+        expr: >-
+          sandstore:under_replicated_chunks:max > 0 or
+          max by (job) (max_over_time(sandstore_chunks_too_few_copies{job="sandstore"}[4m])) > 0
+          and on () sandstore:recounting:max == 1
         for: 15m
         labels:
           severity: warning
@@ -288,7 +297,10 @@ groups:
             blocks the repair, or how long it will take.
           runbook: docs/operations/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreChunksWithoutCopy
-        expr: max by (job) (sandstore_chunks_without_copy{job="sandstore"}) > 0
+        expr: >-
+          max by (job) (sandstore_chunks_without_copy{job="sandstore"}) > 0 or
+          max by (job) (max_over_time(sandstore_chunks_without_copy{job="sandstore"}[4m])) > 0
+          and on () sandstore:recounting:max == 1
         for: 5m
         labels:
           severity: critical
@@ -364,7 +376,10 @@ groups:
           description: "There is no free space for the log. No data is lost, but this node cannot accept writes."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreProblem
-        expr: max by (kind, level, member) (sandstore_problems{job="sandstore"}) > 0
+        expr: >-
+          max by (kind, level, member) (sandstore_problems{job="sandstore"}) > 0 or
+          max by (kind, level, member) (max_over_time(sandstore_problems{job="sandstore"}[4m])) > 0
+          and on () sandstore:recounting:max == 1
         for: 5m
         labels:
           severity: warning

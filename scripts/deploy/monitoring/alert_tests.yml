@@ -435,9 +435,14 @@ tests:
     interval: 1m
     input_series:
       - series: 'sandstore_chunks_too_few_copies{job="sandstore", instance="node-1"}'
-        values: '0x10 5x10 0x10 5x40'
+        values: '0x10 5x10 0x10 5x6 0x30'
+      # It is elected at 40m, and has counted two minutes later.
       - series: 'sandstore_chunks_too_few_copies{job="sandstore", instance="node-2"}'
-        values: '0x70'
+        values: '0x41 5x28'
+      - series: 'sandstore_replicas_counted{job="sandstore", instance="node-1"}'
+        values: '1x39 0x30'
+      - series: 'sandstore_replicas_counted{job="sandstore", instance="node-2"}'
+        values: '0x41 1x28'
     promql_expr_test:
       - expr: count(ALERTS{alertname="SandstoreUnderReplicatedChunks", alertstate="firing"}) or vector(0)
         eval_time: 29m

@@ -41,3 +41,6 @@ groups:
       # The leader counts them on all nodes; the others say 0.
       - record: sandstore:under_replicated_chunks:max
         expr: max by (job) (sandstore_chunks_too_few_copies{job="sandstore"})
+      # 1 while a new leader's gauges are still 0. Alerts on them then use the values of the previous leader.
+      - record: sandstore:recounting:max
+        expr: max(min_over_time(sandstore_replicas_counted{job="sandstore"}[30s])) == bool 0

@@ -220,7 +220,12 @@ Task<> add_indices(Call& call, Indices indices, ClusterView* view) {
     if (!indices.empty() && view->select_nodes("cluster_manager:true").empty()) view->demand_manager();
     const auto groups = co_await list_shard_groups(call.shared.router, indices, view->status.leader_id().empty());
     const ReplicasByNode nodes = replicas_by_node(view->status);
-    const auto data_nodes = static_cast<size_t>(std::ranges::count_if(view->status.nodes(), holds_shards));
+    const pb::NodeStatus* leader = view->find_node(view->status.leader_id());
+    const std::string standby = leader == nullptr ? "" : leader->raft().configuration().standby();
+    const auto takes_shards = [&standby](const pb::NodeStatus& node) {
+        return holds_shards(node) && node.id() != standby;
+    };
+    const auto data_nodes = static_cast<size_t>(std::ranges::count_if(view->status.nodes(), takes_shards));
     for (IndexPointer& definition : indices) {
         IndexView& index = view->indices.emplace_back();
         index.index = std::move(definition);

@@ -83,6 +83,7 @@ Task<size_t> Catalog::count_data_nodes() {
     const Message reply = co_await parts_->router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
     const pb::RaftConfiguration& configuration = reply->raft_status().configuration();
     std::set<std::string> nodes = members_of(configuration);
+    nodes.erase(configuration.standby());
     for (const pb::NodeProfile& profile : configuration.profiles()) {
         if (profile.no_data() || profile.no_search()) nodes.erase(profile.id());
     }

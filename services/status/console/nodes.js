@@ -19,7 +19,7 @@ import { actions, badge, button, card, heading, named, polled, progress, table, 
  * @property {string} not_ready
  * @property {"active" | "draining" | "drained" | "outside"} state
  * @property {string} [waits_for]
- * @property {{chunks: number, ranges: number}} [remaining]
+ * @property {{counted?: boolean, chunks: number, ranges: number}} [remaining]
  * @property {number} disk_total_bytes
  * @property {number} disk_free_bytes
  * @property {MemoryUsage & {shares: (MemoryUsage & {use: string})[]} | null} [memory]
@@ -87,6 +87,7 @@ function details(node) {
       )
     );
   }
+  if (node.remaining?.counted === false) return h("small", "", sentence(node.waits_for ?? ""));
   const { chunks = 0, ranges = 0 } = node.remaining ?? {};
   const total = Math.max(drainTotals.get(node.id) ?? 0, chunks + ranges);
   drainTotals.set(node.id, total);

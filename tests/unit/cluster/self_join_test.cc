@@ -1,5 +1,7 @@
 // A node that is not a member when it starts asks to become one.
 #include "actors/raft/configuration.h"
+#include "runtime/features/membership.h"
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "tests/unit/cluster/bootstrap_fixture.h"
 
@@ -89,6 +91,48 @@ TEST(PlanJoin, concurrent_joiners_do_not_exceed_the_number_of_voters) {
     EXPECT_EQ(text(members.rejoining()), "b, c");
     EXPECT_EQ(text(members.learners()), "b, c, e");
     EXPECT_EQ(text(members.hosts()), "d");
+}
+
+using ChangeOfMember = pb::ChangeMembership::Change;
+
+pb::RaftConfiguration after_change(const pb::RaftConfiguration& now, ChangeOfMember::Kind kind,
+                                   const std::string& node) {
+    pb::ChangeMembership request;
+    ChangeOfMember& change = *request.add_changes();
+    change.set_kind(kind);
+    change.set_node_id(node);
+    change.set_voters(3);
+    change.set_may_stand_by(node != "by-hand");
+    pb::RaftConfiguration planned;
+    std::string problem;
+    EXPECT_TRUE(plan_change(Configuration(now), request, &planned, &problem)) << problem;
+    return planned;
+}
+
+TEST(PlanJoin, the_second_node_stands_by_until_it_is_needed) {
+    pb::RaftConfiguration one;
+    one.set_feature_level(feature::kStandby);
+    one.add_voters("a");
+    const pb::RaftConfiguration two = after_change(one, ChangeOfMember::JOIN, "b");
+    EXPECT_EQ(data_nodes_of(two), std::set<std::string>{"a"});
+    EXPECT_EQ(expected_nodes(two), expected_nodes(one));
+    EXPECT_EQ(after_change(two, ChangeOfMember::SET_PROFILE, "b").standby(), "b");
+    EXPECT_EQ(after_change(two, ChangeOfMember::PROMOTE, "b").standby(), "");
+    EXPECT_EQ(after_change(two, ChangeOfMember::REMOVE, "b").standby(), "");
+    EXPECT_EQ(after_change(two, ChangeOfMember::LEAVE, "a").standby(), "");
+
+    const pb::RaftConfiguration three = after_change(two, ChangeOfMember::JOIN, "c");
+    EXPECT_EQ(three.candidates_size(), 2);
+    EXPECT_EQ(data_nodes_of(three).size(), 3U);
+    EXPECT_EQ(after_change(three, ChangeOfMember::JOIN, "d").hosts_size(), 1);
+    EXPECT_EQ(after_change(three, ChangeOfMember::REMOVE, "c").standby(), "") << "it may hold data by now";
+
+    EXPECT_EQ(after_change(one, ChangeOfMember::JOIN, "by-hand").rejoining_size(), 1);
+    pb::RaftConfiguration recovered = one;
+    *recovered.mutable_expected_nodes() = recorded_pools({{kVoterPool, 3}});
+    EXPECT_EQ(after_change(recovered, ChangeOfMember::JOIN, "b").rejoining_size(), 1);
+    one.set_feature_level(feature::kStandby - 1);
+    EXPECT_EQ(after_change(one, ChangeOfMember::JOIN, "b").rejoining_size(), 1);
 }
 
 }  // namespace

@@ -45,6 +45,7 @@ class MoverTest : public testing::Test {
         pb::ConfigurationChanged change;
         change.set_index(++configuration_index);
         change.set_committed(true);
+        change.mutable_configuration()->set_feature_level(feature_level);
         for (const std::string& node : members) {
             change.mutable_configuration()->add_voters(node);
             pb::RaftMember* address = change.mutable_configuration()->add_addresses();
@@ -186,6 +187,7 @@ class MoverTest : public testing::Test {
 
     StepKit kit{std::make_unique<Mover>(), {pb::ACTOR_MOVER}};
     uint64_t configuration_index = 0;
+    uint32_t feature_level = 0;
     uint64_t rounds = 0;  // Of the report that round() gave last.
     int page_chunks = 1000;
     pb::Job job;  // 0: there is none.

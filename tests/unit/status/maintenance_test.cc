@@ -71,6 +71,18 @@ TEST(Maintenance, any_one_of_three_healthy_nodes_may_be_stopped) {
     EXPECT_EQ(cluster_serves(status).why, "the cluster is available; node-1 is the leader in term 4");
 }
 
+TEST(Maintenance, followers_that_a_new_leader_has_not_heard_are_not_behind) {
+    pb::ClusterStatus status = cluster_of(3);
+    for (const int follower : {1, 2}) {
+        status.mutable_nodes(0)->mutable_raft()->add_peers()->set_node_id(status.nodes(follower).id());
+        status.mutable_nodes(follower)->mutable_raft()->mutable_standing()->set_commit_index(5000);
+    }
+    EXPECT_TRUE(cluster_health(status).yes) << cluster_health(status).why;
+    EXPECT_EQ(lag_of(status, status.nodes(1)), 0U);
+    status.mutable_nodes(1)->mutable_raft()->set_commit_index(2000);
+    EXPECT_EQ(awaited_repairs(status), "the root group is under-replicated: node-2 is 3000 entries behind");
+}
+
 TEST(Maintenance, a_stop_must_leave_enough_nodes_with_space) {
     pb::ClusterStatus status = cluster_of(3);
     status.mutable_nodes(2)->mutable_chunks()->set_disk_total_bytes(1 << 30);

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "actors/chunk/chunk_key.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/kit/step_kit.h"
@@ -140,9 +141,10 @@ TEST_F(CoderTest, only_the_leader_works) {
 
 TEST_F(CoderTest, an_empty_walk_is_repeated_only_when_files_change_or_come_of_age) {
     constexpr int kPages = 3;
+    uint64_t pause_us = Coder::kFirstRoundUs;
     // Runs one round over files with nothing to code; returns how many pages the Coder read.
     const auto pages_read = [&](uint64_t fingerprint, uint64_t change_time_us) {
-        kit.advance(kIntervalUs);
+        kit.advance(std::exchange(pause_us, kIntervalUs));
         kit.answer(kit.take(Body::kReadIndex), message_of(pb::ReadIndexReply()));
         int pages = 0;
         for (; kit.has(Body::kQuery); kit.advance(Coder::kPagePauseUs)) {
@@ -165,6 +167,29 @@ TEST_F(CoderTest, an_empty_walk_is_repeated_only_when_files_change_or_come_of_ag
     EXPECT_EQ(pages_read(2, changed_us), 1);
     EXPECT_EQ(pages_read(2, changed_us), kPages);
     EXPECT_EQ(pages_read(2, changed_us), 1);
+}
+
+TEST_F(CoderTest, a_new_leader_continues_a_long_walk) {
+    pb::ConfigurationChanged members;
+    members.mutable_configuration()->set_feature_level(feature::kLeaderNotes);
+    kit.deliver(message_of(members), {pb::ACTOR_RAFT});
+    uint64_t directory = 0;
+    for (const bool has_more : {true, true, false}) {
+        lead();
+        kit.advance(Coder::kFirstRoundUs);
+        kit.answer(kit.take(Body::kReadIndex), message_of(pb::ReadIndexReply()));
+        const Message query = kit.take(Body::kQuery);
+        EXPECT_EQ(query->query().ranges_to_code().from().directory(), directory);
+        kit.advance(Coder::kRecordEveryUs);
+        pb::QueryResult page;
+        page.set_more(has_more);
+        page.mutable_next()->set_directory(++directory);
+        kit.answer(query, message_of(page));
+        const pb::LeaderNotes notes = kit.take(Body::kMutation)->mutation().leader_notes();
+        EXPECT_EQ(notes.coding().directory(), has_more ? directory : 0);
+        lead(false);
+        kit.deliver(message_of(notes), {pb::ACTOR_STATE_MACHINE});
+    }
 }
 
 }  // namespace
