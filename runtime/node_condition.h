@@ -15,6 +15,13 @@ inline bool stalls_clients(const pb::NodeCondition& condition) {
     return condition.probation() > pb::PROBATION_CRASHES;
 }
 
+// Completes a sentence that begins with the node.
+inline const char* symptom_of(pb::Probation reason) {
+    if (reason == pb::PROBATION_CRASHES) return "has crashed or lost its connections repeatedly";
+    return reason == pb::PROBATION_OUTAGES ? "has stopped responding repeatedly"
+                                           : "responds far more slowly than the other nodes";
+}
+
 // However slow the node's disks are, the cluster cannot do without slow ones.
 inline bool shares_slow_disks(const pb::NodeStatus& node) {
     return node.view().slow_sync_us() > 0 && !node.view().condition().slow();

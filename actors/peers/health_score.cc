@@ -32,14 +32,14 @@ void HealthScore::convict(pb::Probation reason) {
     clean_rounds_ = 0;
 }
 
-void HealthScore::note_outage(pb::Probation reason) {
+void HealthScore::note_outage(Outage outage) {
+    constexpr uint32_t kPointsMax = 6;
     clean_rounds_ = 0;
-    // Requests to a crashed node fail at once, while silence stalls them, so one more crash is tolerated.
-    const uint32_t tolerated = reason == pb::PROBATION_CRASHES ? 2 : 1;
-    if (++outages_ <= tolerated) return;
+    outage_points_ = std::min(kPointsMax, outage_points_ + (outage == Outage::kSilence ? 3 : 2));
+    if (outage_points_ < kPointsMax) return;
     // A lossy link also falls silent now and then. That is the same fault, and no relapse.
     if (probation() != pb::PROBATION_DELAYS) rounds_left_ = 0;
-    convict(reason);
+    convict(outage == Outage::kCrash ? pb::PROBATION_CRASHES : pb::PROBATION_OUTAGES);
 }
 
 void HealthScore::pass_round() {
@@ -48,7 +48,7 @@ void HealthScore::pass_round() {
     } else if (++clean_rounds_ >= std::max(kMemoryRoundsMin, probation_rounds())) {
         clean_rounds_ = 0;
         if (probations_ > 0) --probations_;
-        if (probations_ == 0) outages_ = 0;
+        if (probations_ == 0) outage_points_ = 0;
     }
 }
 

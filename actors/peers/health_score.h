@@ -11,6 +11,8 @@ namespace sandstore {
 
 class HealthScore {
  public:
+    enum class Outage : uint8_t { kCrash, kStall, kSilence };  // A stall is long enough for an election.
+
     // `badness` is from 0 (prompt) to 1. One stall must be one sample, however long it lasts.
     void add_sample(double badness);
     double value() const { return value_; }  // The moving average of the samples.
@@ -18,8 +20,8 @@ class HealthScore {
 
     // Begins the next probation, or restarts the current one.
     void convict(pb::Probation reason);
-    // A repeated outage begins the next probation, even during the current one. The first one is only remembered.
-    void note_outage(pb::Probation reason);
+    // From the second silence or the third outage of any kind, each begins the next probation, even during one.
+    void note_outage(Outage outage);
     // Call this for each round in which the subject responds. Probations end, and earlier ones are forgotten.
     void pass_round();
 
@@ -30,8 +32,8 @@ class HealthScore {
     uint64_t probation_rounds() const;
 
     double value_ = 0;
-    uint32_t outages_ = 0;     // Not yet forgotten.
-    uint32_t probations_ = 0;  // Likewise.
+    uint32_t outage_points_ = 0;  // Not yet forgotten.
+    uint32_t probations_ = 0;     // Likewise.
     uint64_t rounds_left_ = 0;
     uint64_t clean_rounds_ = 0;  // Since the last outage or probation, or since one was forgotten.
     pb::Probation reason_ = pb::PROBATION_NONE;

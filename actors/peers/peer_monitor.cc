@@ -41,6 +41,7 @@ Message peer_news(const std::string& node, bool is_up) {
 }  // namespace
 
 void PeerMonitor::receive(Message message, Context& context) {
+    if (context.now_us() > round_due_us_ + settings_.late_us()) stalled_until_us_ = context.now_us();
     if (message->reply_to() != 0) {
         if (disks_.on_reply(message, context)) return;
         if (message->reply_to() == status_request_) status_request_ = 0;
@@ -97,7 +98,7 @@ void PeerMonitor::on_peer_down(const std::string& node, Context& context) {
     if (peer.condition.stopping()) {
         peer.score = {};  // A graceful restart is how an operator ends a probation.
     } else if (has_crashed) {
-        score_outage(peer, pb::PROBATION_CRASHES);
+        score_outage(peer, HealthScore::Outage::kCrash);
     }
     peer.clock_base_us = peer.confirmed_base_us = std::nullopt;
     publish(false, context);
@@ -123,7 +124,8 @@ void PeerMonitor::on_own_status(const pb::NodeStatus& own) {
 void PeerMonitor::begin_round(Context& context) {
     // Regular probes could always miss the stalls of a peer whose CPU quota has the same period.
     const uint64_t jitter_us = settings_.interval_us() / 5;
-    context.arm_timer(settings_.interval_us() - jitter_us + context.random() % (2 * jitter_us + 1), 0);
+    round_due_us_ = context.now_us() + settings_.interval_us() - jitter_us + context.random() % (2 * jitter_us + 1);
+    context.arm_timer(round_due_us_ - context.now_us(), 0);
     const bool is_report_due = rounds_++ % kRoundsPerReport == 0;
     if (status_request_ == 0 && (is_report_due || members_.empty())) {
         pb::ClusterStatusRequest request;
@@ -138,7 +140,8 @@ void PeerMonitor::begin_round(Context& context) {
     for (auto& [node, peer] : peers_) {
         if (peer.is_connected && (!peer.takes_probes || planted("silent-peer-not-noticed"))) continue;
         if (++peer.unanswered_rounds <= settings_.silent_rounds() || !peer.is_connected) continue;
-        if (!std::exchange(peer.is_silent, true) && peer.reply.is_reply()) score_outage(peer, pb::PROBATION_OUTAGES);
+        if (!std::exchange(peer.is_silent, true) && peer.reply.is_reply())
+            score_outage(peer, HealthScore::Outage::kSilence);
     }
     judge_peers(context);
     adopt_verdicts();
@@ -215,9 +218,9 @@ void PeerMonitor::on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context
     if (!peer.is_connected) return;
     const bool had_clock = peer.clock_base_us.has_value();
     if (!reply.over_bulk()) {
+        score_reply(peer, reply.sent_us(), context.now_us());
         peer.unanswered_rounds = 0;
         peer.reply = reply;
-        score_reply(peer, reply.sent_us(), context.now_us());
         const uint64_t round_trip_us = context.now_us() - reply.sent_us();
         // The peer read its clock somewhere within the round trip. Probes that waited out a pause say nothing.
         if (round_trip_us <= kClockToleranceUs) {

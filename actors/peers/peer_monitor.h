@@ -52,7 +52,8 @@ class PeerMonitor final : public Actor {
         uint64_t scored_us = 0;                      // When the score got its last sample.
         pb::Probation verdict = pb::PROBATION_NONE;  // That of the score, unless no majority is left without the peer.
         pb::Probation verdict_on_us = pb::PROBATION_NONE;
-        uint32_t disputed_rounds = 0;  // Since one of the two verdicts has stood without a majority behind it.
+        // Since one of the two verdicts has stood. Empty: a majority has blamed one of the nodes in that time.
+        std::optional<uint32_t> disputed_rounds = 0;
 
         bool is_reachable() const { return route == pb::PeerView::DIRECT || route == pb::PeerView::RELAYED; }
         bool is_probed() const { return is_connected && takes_probes && !is_silent; }
@@ -72,7 +73,7 @@ class PeerMonitor final : public Actor {
     // peer_monitor_scores.cc
     bool is_majority(int64_t nodes) const;
     void score_reply(Peer& peer, uint64_t sent_us, uint64_t now_us);
-    void score_outage(Peer& peer, pb::Probation reason);
+    void score_outage(Peer& peer, HealthScore::Outage outage);
     void judge_peers(Context& context);
     bool adopt_verdicts();  // Returns whether this node's condition has changed.
     void judge_disks(Context& context);
@@ -86,6 +87,8 @@ class PeerMonitor final : public Actor {
 
     pb::StartPeers settings_;
     uint64_t rounds_ = 0;
+    uint64_t round_due_us_ = 0;
+    uint64_t stalled_until_us_ = 0;      // When this node itself last ran late.
     std::map<std::string, Peer> peers_;  // The other members, and any other connected node.
     std::set<std::string> members_;
     std::set<std::string> voters_;

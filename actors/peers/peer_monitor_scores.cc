@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "actors/peers/peer_monitor.h"
+#include "runtime/node_condition.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -25,8 +26,10 @@ bool PeerMonitor::is_majority(int64_t nodes) const {
 // --- Peers
 
 void PeerMonitor::score_reply(Peer& peer, uint64_t sent_us, uint64_t now_us) {
-    // The probes that have waited out one stall are one sample.
-    if (settings_.late_us() == 0 || sent_us < peer.scored_us) return;
+    if (!peer.is_silent && peer.reply.is_reply() && peer.unanswered_rounds > settings_.silent_rounds() / 2)
+        score_outage(peer, HealthScore::Outage::kStall);
+    // The probes that have waited out one stall are one sample, and none if the stall was this node's.
+    if (settings_.late_us() == 0 || sent_us < std::max(peer.scored_us, stalled_until_us_)) return;
     peer.scored_us = now_us;
     const uint64_t round_trip_us = now_us - sent_us;
     peer.baseline_us = std::min(round_trip_us, peer.baseline_us.value_or(round_trip_us) + kBaselineDriftUs);
@@ -41,9 +44,9 @@ void PeerMonitor::score_reply(Peer& peer, uint64_t sent_us, uint64_t now_us) {
         peer.score.convict(pb::PROBATION_DELAYS);
 }
 
-void PeerMonitor::score_outage(Peer& peer, pb::Probation reason) {
+void PeerMonitor::score_outage(Peer& peer, HealthScore::Outage outage) {
     const auto responds = [](const auto& entry) { return entry.second.responds(); };
-    if (is_majority(1 + std::ranges::count_if(peers_, responds))) peer.score.note_outage(reason);
+    if (is_majority(1 + std::ranges::count_if(peers_, responds))) peer.score.note_outage(outage);
 }
 
 void PeerMonitor::judge_peers(Context& context) {
@@ -59,23 +62,27 @@ void PeerMonitor::judge_peers(Context& context) {
         if (peer.responds()) peer.score.pass_round();
         const pb::Probation verdict = has_substitutes ? peer.score.probation() : pb::PROBATION_NONE;
         if (verdict != peer.verdict && verdict == pb::PROBATION_NONE) {
-            context.info("A peer is no longer on probation", {{"peer", node}});
+            context.info(
+                has_substitutes ? "A peer is no longer on probation" : "A peer is needed despite its probation",
+                {{"peer", node}});
         } else if (verdict != peer.verdict) {
             context.warn("A peer is on probation; requests avoid it",
                          {{"peer", node},
-                          {"reason", pb::Probation_Name(verdict)},
+                          {"reason", symptom_of(verdict)},
                           {"seconds", peer.score.rounds_left() * settings_.interval_us() / 1'000'000}});
         }
         peer.verdict = verdict;
         const bool is_distrusted = verdict != pb::PROBATION_NONE || peer.verdict_on_us != pb::PROBATION_NONE;
         const bool is_explained =
             condition_.probation() != pb::PROBATION_NONE || peer.condition.probation() != pb::PROBATION_NONE;
-        peer.disputed_rounds = is_distrusted && !is_explained ? peer.disputed_rounds + uint32_t{peer.is_probed()} : 0;
+        if (is_distrusted && peer.disputed_rounds && peer.is_probed()) ++*peer.disputed_rounds;
+        if (is_explained) peer.disputed_rounds.reset();
+        if (!is_distrusted && peer.score.probation() == pb::PROBATION_NONE) peer.disputed_rounds = 0;
     }
 }
 
 bool PeerMonitor::Peer::has_poor_link() const {
-    return is_probed() && disputed_rounds > kPoorLinkRounds;
+    return is_probed() && std::max(verdict, verdict_on_us) != pb::PROBATION_NONE && disputed_rounds > kPoorLinkRounds;
 }
 
 // A peer's verdict stands while that peer is unreachable, which may well be this node's fault. If the peer has really
@@ -104,6 +111,7 @@ void PeerMonitor::judge_disks(Context& context) {
     };
     const bool is_slower = own_us >= kSlowDiskMinUs && is_majority(std::ranges::count_if(peers_, is_faster)) &&
                            !planted("slow-disk-not-noticed");
+    if (stalls_clients(condition_)) disk_score_ = {};  // The probes of a starved process measure its own pauses.
     disk_score_.add_sample(is_slower ? 1 : 0);
     disk_score_.pass_round();
     if (is_slower && disk_score_.is_poor()) disk_score_.convict(pb::PROBATION_DELAYS);

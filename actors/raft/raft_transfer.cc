@@ -222,7 +222,7 @@ void RaftCore::look_after_leadership() {
     for (const auto& [node, progress] : peers_) {
         const bool has_room = disk_full_ && !progress.health.disk_full;
         const bool goes_before = progress.health.election_priority > options_.election_priority &&
-                                 !progress.health.disk_full && !disk_full_ && progress.health.sync_us == 0;
+                                 !progress.health.disk_full && !disk_full_ && progress.health.sync_us < timeout_us;
         const bool is_close = progress.match() + options_.append_window >= commit_index_;
         if ((!has_room && !goes_before) || !can_lead(node, progress) || !is_close) continue;
         begin_transfer(node);

@@ -102,6 +102,7 @@ class NodeProblems {
             add("disk_failed", str_cat("the disk ", disk.directory(), " of ", id_, " is out of use: ", disk.problem()),
                 "Replace or remount the disk, and restart the node. Its chunks are rebuilt automatically.");
         }
+        if (stalls_clients(node_.view().condition()) && !has_hung_disk(node_)) return;  // Pauses delay the probes too.
         constexpr uint64_t kSlowAnywhereUs = 200'000, kFastUs = 50'000;
         if (!node_.view().condition().slow() && measures_.lasting_disk_latency_us() < kSlowAnywhereUs) return;
         add("slow_disk",
@@ -130,12 +131,9 @@ class NodeProblems {
     void add_probation() {
         const pb::Probation reason = node_.view().condition().probation();
         if (reason == pb::PROBATION_NONE) return;
-        const char* symptom = reason == pb::PROBATION_CRASHES   ? " has crashed or lost its connections repeatedly"
-                              : reason == pb::PROBATION_OUTAGES ? " has stopped responding repeatedly"
-                                                                : " responds far more slowly than the other nodes";
         add("node_unreliable",
-            str_cat(id_, symptom, ", and is on probation for at least ", measures_.probation_left_us() / 1'000'000 + 1,
-                    " s"),
+            str_cat(id_, " ", symptom_of(reason), ", and is on probation for at least ",
+                    measures_.probation_left_us() / 1'000'000 + 1, " s"),
             "Check its log, CPU, swapping and packet loss. Once it is fixed, wait, or restart it gracefully.");
     }
 

@@ -57,7 +57,10 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     std::string disk;
     if (!started) disk = waits;
     const pb::ReplicasHere& replicas = node.groups().replicas();
-    if (has_stalled_log(node) || has_hung_disk(node)) disk = "the disk is not responding";
+    const pb::NodeCondition& condition = node.view().condition();
+    // One long sync is no reason to disconnect the clients. Nodes before 0.5 have no view.
+    if ((has_stalled_log(node) && (condition.slow() || !node.has_view())) || has_hung_disk(node))
+        disk = "the disk is not responding";
     const bool is_full = disk.empty() && has_full_log(node);
     const bool stops = node.view().condition().stopping();
     const std::string& chunks = node.chunks().problem();
@@ -81,7 +84,11 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         {"deletions", true, brake ? node.repair().problem() : "ok", brake},
         check("tables", started ? replicas.not_ready() : waits, "ok"),
         {"memory", true, memory.empty() ? "ok" : memory, !memory.empty()},
-        check("probation", stalls_clients(node.view().condition()) ? "the other nodes have it on probation" : "", "ok"),
+        check("probation",
+              stalls_clients(condition)
+                  ? str_cat("the node ", symptom_of(condition.probation()), ", and is on probation")
+                  : "",
+              "ok"),
     };
 }
 

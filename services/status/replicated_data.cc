@@ -57,8 +57,11 @@ std::string hindrance(const LedCluster& cluster, const std::string& id) {
     if (has_full_log(*node)) return str_cat("the disk of ", id, " is full");
     if (has_stalled_log(*node)) return str_cat("the disk of ", id, " is not responding");
     if (std::string why = out_of_sync(cluster, *node); !why.empty()) return why;
-    const std::string why = not_ready(*node, "tables");
-    return why.empty() ? "" : str_cat(id, " is not ready: ", why);
+    for (const ReadyCheck& check : ready_checks(*node)) {
+        if (!check.passed && check.name != "tables" && check.name != "probation")
+            return str_cat(id, " is not ready: ", check.detail);
+    }
+    return "";
 }
 
 // A majority of the voters without `leaving` could commit; otherwise the reason.

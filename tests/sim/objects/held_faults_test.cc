@@ -9,6 +9,7 @@
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/objects/blobs.h"
+#include "services/status/maintenance.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
 #include "tests/sim/objects/partial_fault.h"
@@ -142,7 +143,7 @@ class HeldFault {
 
     void starved() { hold_partial(Kind::kCpu, 1000, 1); }
     void lossy() { hold_partial(Kind::kLoss, 500, 1); }
-    void flapping() { hold_partial(Kind::kFlapping, 800, 1); }
+    void flapping() { hold_partial(Kind::kFlapping, seed_ <= 2 ? 800 : 300, 1); }
     void all_disks_slow() { hold_partial(Kind::kDisk, seed_ % 2 == 1 ? 1000 : 225, 3); }
 
     void any_partial_fault() {
@@ -169,6 +170,8 @@ class HeldFault {
         fault_.emplace(cluster_, Kind::kCpu, 500, std::vector{victim_});
         work_for(20 * kSecondUs);
         require(!is_ready(victim_), "a starved node is ready");
+        const Verdict stop = may_be_stopped(worlds_.finish(stores_.at(others_[0]).router().status(false)), others_[1]);
+        require(stop.why.find("probation") == std::string::npos, "a node on probation does not count as a voter");
         stores_.erase(others_[1]);
         cluster_.kill(others_[1]);
         cluster_.runtime().run_for(8 * kSecondUs);
@@ -243,14 +246,16 @@ class HeldFault {
         work_for(10 * kSecondUs);  // The highest priority takes over.
         const uint64_t term = cluster_.core_of(victim_)->term();
         fault_.emplace(cluster_, kind, degree, nodes);
-        work_for(30 * kSecondUs);
-        const bool is_severe = degree >= (kind == Kind::kDisk ? 150 : 500);
+        work_for((kind == Kind::kFlapping && degree < 500 ? 35 : 30) *
+                 kSecondUs);  // Short stalls count from the third.
+        const bool is_severe = degree >= (kind == Kind::kDisk ? 150 : kind == Kind::kFlapping ? 300 : 500);
         for (int round = 0; round < 3 && is_severe && node_count == 1; ++round) {
             expect_prompt_requests(others_);
             cluster_.runtime().run_until([this] { return !cluster_.runtime().is_paused(victim_); }, 10 * kSecondUs);
             cluster_.runtime().run_for(kSecondUs / 2);
             require(cluster_.leader() != victim_, "the bad node leads");
             require(is_named(victim_), "the bad node is not named");
+            require(kind == Kind::kDisk || !is_named(victim_, "slow_disk"), "its disk is blamed");
             require(kind == Kind::kDisk || !is_ready(victim_), "the bad node is ready");
             require(is_ready(others_[0]) && is_ready(others_[1]), "a good node is not ready");
         }

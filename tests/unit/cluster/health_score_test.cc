@@ -26,14 +26,23 @@ TEST(HealthScore, rare_stalls_are_not_poor_and_frequent_ones_are) {
 TEST(HealthScore, each_relapse_doubles_the_probation_up_to_a_limit_and_good_work_is_rewarded) {
     HealthScore score;
     for (const uint64_t rounds : {0u, 60u, 120u, 240u, 480u, 960u, 1920u, 3840u, 3840u}) {
-        score.note_outage(pb::PROBATION_OUTAGES);
+        score.note_outage(HealthScore::Outage::kSilence);
         EXPECT_EQ(serve_probation(&score), rounds);
     }
     for (int round = 0; round < 4 * 3600; ++round) score.pass_round();
     for (const uint64_t rounds : {0u, 60u}) {
-        score.note_outage(pb::PROBATION_OUTAGES);
+        score.note_outage(HealthScore::Outage::kSilence);
         EXPECT_EQ(serve_probation(&score), rounds);
     }
+}
+
+TEST(HealthScore, one_crash_and_one_silence_are_no_pattern) {
+    HealthScore score;
+    score.note_outage(HealthScore::Outage::kCrash);
+    score.note_outage(HealthScore::Outage::kSilence);
+    EXPECT_EQ(score.probation(), pb::PROBATION_NONE);
+    score.note_outage(HealthScore::Outage::kStall);
+    EXPECT_EQ(score.probation(), pb::PROBATION_OUTAGES);
 }
 
 TEST(HealthScore, a_lasting_fault_is_one_probation) {
@@ -41,7 +50,7 @@ TEST(HealthScore, a_lasting_fault_is_one_probation) {
     for (int round = 0; round < 1000; ++round) {
         score.pass_round();
         score.convict(pb::PROBATION_DELAYS);
-        if (round % 100 == 0) score.note_outage(pb::PROBATION_OUTAGES);
+        if (round % 100 == 0) score.note_outage(HealthScore::Outage::kSilence);
     }
     EXPECT_EQ(serve_probation(&score), 60u);
 }
