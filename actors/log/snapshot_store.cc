@@ -212,7 +212,7 @@ const KeptSnapshot* SnapshotStore::find(uint64_t index, uint64_t term) const {
 }
 
 // A new file is durable under its name: what is too old goes. Whoever reads that gets ENOENT.
-void SnapshotStore::keep(KeptSnapshot snapshot, Context& context) {
+void SnapshotStore::keep(KeptSnapshot snapshot, std::span<const uint64_t> pinned, Context& context) {
     std::erase_if(kept_, [&](const KeptSnapshot& kept) {
         return kept.meta.index() == snapshot.meta.index() && kept.meta.term() == snapshot.meta.term();
     });
@@ -220,16 +220,22 @@ void SnapshotStore::keep(KeptSnapshot snapshot, Context& context) {
     std::sort(kept_.begin(), kept_.end(), [](const KeptSnapshot& a, const KeptSnapshot& b) {
         return std::pair(a.meta.index(), a.meta.term()) > std::pair(b.meta.index(), b.meta.term());
     });
-    for (; kept_.size() > kSnapshotsKept; kept_.pop_back()) {
-        retired_.push_back(path(snapshot_file(kept_.back().meta.index(), kept_.back().meta.term())));
-    }
-    retire_next(context);
+    retire_from(kSnapshotsKept, pinned, context);
 }
 
 void SnapshotStore::on_remove_older_snapshots(const pb::RemoveOlderSnapshots& remove, Context& context) {
-    if (find(remove.index(), remove.term()) == nullptr) return;
-    for (; kept_.back().meta.index() < remove.index(); kept_.pop_back()) {
-        retired_.push_back(path(snapshot_file(kept_.back().meta.index(), kept_.back().meta.term())));
+    if (const KeptSnapshot* newest = find(remove.index(), remove.term()))
+        retire_from(newest - kept_.data() + 1, {remove.pinned().data(), static_cast<size_t>(remove.pinned_size())},
+                    context);
+}
+
+void SnapshotStore::retire_from(size_t place, std::span<const uint64_t> pinned, Context& context) {
+    SANDSTORE_CHECK(place > 0, "the newest snapshot would be removed");
+    for (size_t older = kept_.size(); older-- > place;) {
+        const pb::SnapshotMeta& meta = kept_[older].meta;
+        if (std::ranges::count(pinned, meta.index()) != 0) continue;
+        retired_.push_back(path(snapshot_file(meta.index(), meta.term())));
+        kept_.erase(kept_.begin() + static_cast<ptrdiff_t>(older));
     }
     retire_next(context);
 }

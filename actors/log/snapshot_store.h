@@ -15,8 +15,8 @@
 //      DiskRequest to PORT_CHUNK_DISK
 //      For checkpoints: PageJob to PORT_STATE, PagesInUse to STATE_MACHINE, StateDamaged to RAFT
 //
-// Persists: the two newest snapshots, and what has arrived of the one that is being received, in snapshots/;
-// snapshot_format.h and docs/reference/formats.md have the layout.
+// Persists: the two newest snapshots, those that are being sent, and what has arrived of the one that is being
+// received, in snapshots/; snapshot_format.h and docs/reference/formats.md have the layout.
 //
 // One snapshot is saved and one is received at a time; each has one disk request on its way, so that its writes keep
 // their order in the disk's pool. At most two pieces of the state are in memory.
@@ -29,6 +29,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -88,7 +89,8 @@ class SnapshotStore final : public Actor {
     // Files.
     std::string path(std::string_view name) const;
     const KeptSnapshot* find(uint64_t index, uint64_t term) const;
-    void keep(KeptSnapshot snapshot, Context& context);
+    void keep(KeptSnapshot snapshot, std::span<const uint64_t> pinned, Context& context);
+    void retire_from(size_t place, std::span<const uint64_t> pinned, Context& context);
     void on_remove_older_snapshots(const pb::RemoveOlderSnapshots& remove, Context& context);
     void retire_next(Context& context);
     void on_retire_reply(const pb::DiskReply& reply, Context& context);
@@ -119,6 +121,8 @@ class SnapshotStore final : public Actor {
     void on_read_back(const Payload& payload, Context& context);
     void finish_receiving(Context& context);
     void end_arrival(const pb::Status& status, bool complete, Context& context);
+    void discard_overtaken(Context& context);
+    void remove_incoming(Context& context);
     void give_up_receiving(pb::Status status, Context& context);
     void reply_received(const Arrival& arrival, const pb::Status& status, uint64_t next_offset, bool complete,
                         Context& context);

@@ -12,7 +12,8 @@ namespace sandstore {
 pb::Status status_of_failure(const DiskCall& call, const pb::DiskReply& reply);
 
 struct SnapshotStore::Saving {
-    ReplyTo reply_to;  // Nobody: it is the group's first one.
+    std::vector<uint64_t> pinned;  // As in SaveSnapshot.
+    ReplyTo reply_to;              // Nobody: it is the group's first one.
     uint32_t from_group = 0;
     pb::SnapshotMeta meta;
     std::string temporary_file;
@@ -31,7 +32,7 @@ struct SnapshotStore::Saving {
 };
 
 struct SnapshotStore::Receiving {
-    enum class Step { kTaking, kReadingBack, kNaming, kImporting, kNamingCheckpoint, kGivingUp };
+    enum class Step { kTaking, kReadingBack, kNaming, kImporting, kNamingCheckpoint, kGivingUp, kDiscarding };
     pb::SnapshotMeta meta;
     Step step = Step::kTaking;
     uint64_t next_offset = 0;

@@ -111,6 +111,12 @@ void SnapshotStore::take_bytes(Context& context) {
 
 void SnapshotStore::on_receive_reply(const pb::DiskReply& reply, const Payload& payload, Context& context) {
     using Step = Receiving::Step;
+    if (receiving_->step == Step::kDiscarding) {
+        receiving_.reset();
+        tasks_[kReceive] = {};
+        retire_next(context);  // Which ends by dropping its database.
+        return take_next_arrival(context);
+    }
     if (receiving_->step == Step::kGivingUp) {
         const pb::Status failure = receiving_->failure;
         // A failure to name the file may have come after the rename, so its database stays for now.
@@ -168,7 +174,7 @@ void SnapshotStore::on_read_back(const Payload& payload, Context& context) {
 
 void SnapshotStore::finish_receiving(Context& context) {
     const std::unique_ptr<Receiving> done = std::move(receiving_);
-    keep({done->meta, done->checker ? done->checker->header_bytes() : 0}, context);
+    keep({done->meta, done->checker ? done->checker->header_bytes() : 0}, {}, context);
     if (arrivals_.front().repairs) {
         pb::RemoveOlderSnapshots damaged;
         damaged.set_index(done->meta.index());
@@ -184,6 +190,19 @@ void SnapshotStore::give_up_receiving(pb::Status status, Context& context) {
     context.warn("Cannot receive a snapshot", {{"index", receiving_->meta.index()}, {"why", status.message()}});
     receiving_->failure = std::move(status);
     receiving_->step = Receiving::Step::kGivingUp;
+    remove_incoming(context);
+}
+
+// A replica that caught up from another leader's log never receives the rest of the snapshot.
+void SnapshotStore::discard_overtaken(Context& context) {
+    if (receiving_ == nullptr || tasks_[kReceive].busy() || receiving_->meta.index() >= kept_.front().meta.index() ||
+        find(receiving_->meta.index(), receiving_->meta.term()) != nullptr)
+        return;
+    receiving_->step = Receiving::Step::kDiscarding;
+    remove_incoming(context);
+}
+
+void SnapshotStore::remove_incoming(Context& context) {
     DiskCall call;
     call.remove(path(kIncomingFile));
     call.remove(path(kIncomingMetaFile));

@@ -29,6 +29,7 @@ void SnapshotStore::begin_save(const pb::SaveSnapshot& request, const ReplyTo& t
     saving_ = std::make_unique<Saving>();
     saving_->reply_to = to;
     saving_->meta = meta;
+    saving_->pinned.assign(request.pinned().begin(), request.pinned().end());
     saving_->from_group = request.from_group();
     saving_->temporary_file =
         path(str_cat(snapshot_file(meta.index(), meta.term()), ".", next_temporary_++, kTemporarySuffix));
@@ -134,7 +135,8 @@ void SnapshotStore::on_save_reply(const pb::DiskReply& reply, Context& context) 
 void SnapshotStore::finish_save(Context& context) {
     const std::unique_ptr<Saving> done = std::move(saving_);
     tasks_[kSave] = {};
-    keep({done->meta, done->header_bytes}, context);
+    keep({done->meta, done->header_bytes}, done->pinned, context);
+    discard_overtaken(context);
     reply_saved(done->reply_to, {}, done->meta, context);
 }
 

@@ -70,6 +70,7 @@ void GroupResources::report_usage(uint64_t log_memory_bytes, uint64_t saved_snap
         has_drifted(state_.dirty_bytes(), reported_.state().dirty_bytes(), kLogReportShare, kLogReportBytesMin) ||
         has_drifted(state_.memory_bytes(), reported_.state().memory_bytes(), kStateReportShare, kStateReportBytesMin) ||
         disk_.checkpoint_bytes != reported_.checkpoint_bytes() || disk_.incoming_bytes != reported_.incoming_bytes() ||
+        has_drifted(disk_.transfer_page_bytes, reported_.transfer_page_bytes(), kLogReportShare, 0) ||
         has_drifted(disk_.reclaimable_bytes, reported_.reclaimable_bytes(), kStateReportShare,
                     4 * kLogReportBytesMin) ||
         has_drifted(log_memory_bytes, reported_.log_memory_bytes(), kLogReportShare, kLogReportBytesMin);
@@ -83,6 +84,7 @@ void GroupResources::report_usage(uint64_t log_memory_bytes, uint64_t saved_snap
     reported_.set_checkpoint_bytes(disk_.checkpoint_bytes);
     reported_.set_reclaimable_bytes(disk_.reclaimable_bytes);
     reported_.set_incoming_bytes(disk_.incoming_bytes);
+    reported_.set_transfer_page_bytes(disk_.transfer_page_bytes);
     context.send(pb::ACTOR_RESOURCES, message_of(pb::GroupUsage(reported_)));
 }
 

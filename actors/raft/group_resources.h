@@ -43,6 +43,7 @@ class GroupResources {
         uint64_t checkpoint_bytes = 0;
         uint64_t reclaimable_bytes = 0;
         uint64_t incoming_bytes = 0;
+        uint64_t transfer_page_bytes = 0;
     };
     DiskUse& disk_use() { return disk_; }  // For the next report.
 

@@ -124,6 +124,8 @@ class RaftNode final : public Actor {
     void drop_older_data(Context& context);
     bool is_paged() const { return resources_.state_size().database() != 0; }
     bool reclaims_disk() const { return core_->resources().disk_low || is_reclaiming_; }
+    uint64_t bytes_since_snapshot() const;  // Of log and pages.
+    bool can_trim(uint64_t now_us) const;
     bool keeps_two_snapshots() const;
     void trim(Context& context);
     void on_release_disk_space(Context& context);
@@ -188,11 +190,17 @@ class RaftNode final : public Actor {
     void on_install_reply(const Message& message, Context& context);
     void on_snapshot_bytes(const Message& message, const std::string& peer, Context& context);
     void look_after_transfers(Context& context);
-    std::optional<uint64_t> transferred_index(uint64_t now_us) const;
-    bool is_older_one_travelling(uint64_t now_us) const;
     bool is_kept(const pb::SnapshotMeta& meta) const;
 
     // raft_node_pacing.cc
+    std::optional<uint64_t> transferred_index(uint64_t now_us) const;
+    bool is_older_one_travelling(uint64_t now_us) const;
+    bool is_pinned(const pb::SnapshotMeta& meta, uint64_t now_us) const;
+    WritePosition write_position() const;
+    PinnedSpace pinned_space(uint64_t now_us) const;
+    void hurry_transfers();
+    void follow_catch_ups();
+    void limit_pinned_space(Context& context);
     struct PieceReply {
         Sender sender;
         pb::InstallSnapshotReply reply;
@@ -298,7 +306,11 @@ class RaftNode final : public Actor {
     std::map<std::string, SnapshotTransfer> transfers_;     // By peer, on the leader.
     std::map<std::string, TransferBackoff> backoffs_;       // Of peers whose last transfer failed.
     std::map<RequestId, std::string> reads_for_transfers_;  // By peer.
-    std::map<RequestId, std::string> verifies_;             // By peer.
+    std::map<std::string, uint64_t> catch_ups_;             // By peer: for how long a lag its log is kept.
+    bool had_pins_ = false;
+    uint64_t checkpointed_page_bytes_ = 0;  // Written for all checkpoints so far.
+    uint64_t received_page_bytes_ = 0;      // Of a leader's checkpoint that is still arriving.
+    std::map<RequestId, std::string> verifies_;  // By peer.
 };
 
 }  // namespace sandstore

@@ -1,4 +1,5 @@
-// RaftNode: counts a snapshot that this node receives against its --repair-rate (actors/chunk/repair_budget.h).
+// RaftNode: the pace of snapshot transfers. The receiver's --repair-rate (actors/chunk/repair_budget.h) slows them
+// down, unless the leader needs the disk space that they pin.
 //
 // The leader keeps a few pieces in flight, so withholding the acknowledgement pauses the transfer.
 #include <algorithm>
@@ -16,6 +17,8 @@ constexpr uint64_t kChargeTimeoutUs = 5'000'000;
 constexpr uint64_t kSnapshotBurstUs = 500'000;
 // The leader keeps the snapshot, and the log after it, only for a transfer that moves.
 constexpr uint64_t kSnapshotPauseMaxUs = SnapshotTransfer::kPatienceUs * 3 / 4;
+constexpr uint64_t kPinnedShareOfSnapshot = 32;  // Half of what the delete reserve has for pages.
+constexpr uint64_t kCatchUpLagGrowthMax = 2;
 
 }  // namespace
 
@@ -64,6 +67,88 @@ bool RaftNode::is_needed_for_quorum(const pb::SnapshotMeta& meta, const Context&
         return members.is_voter(self) && !members.is_quorum(is_other_and_up);
     };
     return needs_self(Configuration(meta.configuration())) || needs_self(core_->configuration());
+}
+
+// --- Pinned space
+//
+// A transfer pins its snapshot and the log after it, and nothing else. When the leader needs that space, the transfer
+// first ignores the repair rate, and then starts again.
+
+bool RaftNode::is_pinned(const pb::SnapshotMeta& meta, uint64_t now_us) const {
+    return std::ranges::any_of(transfers_, [&](const auto& entry) {
+        return entry.second.is_moving(now_us) && entry.second.meta().index() == meta.index();
+    });
+}
+
+// Another snapshot of a state in memory would be a third copy of it, and would let none of the log go.
+bool RaftNode::is_older_one_travelling(uint64_t now_us) const {
+    return !is_paged() && snapshots_.size() >= 2 && is_pinned(snapshots_.back(), now_us);
+}
+
+std::optional<uint64_t> RaftNode::transferred_index(uint64_t now_us) const {
+    std::optional<uint64_t> lowest;
+    for (const auto& [peer, transfer] : transfers_) {
+        if (!transfer.is_moving(now_us)) continue;
+        if (!lowest || transfer.meta().index() < *lowest) lowest = transfer.meta().index();
+    }
+    return lowest;
+}
+
+WritePosition RaftNode::write_position() const {
+    return {applier_.sent_bytes(), checkpointed_page_bytes_, resources_.state_size().snapshot_bytes()};
+}
+
+// The oldest transfer pins about all that the others do.
+PinnedSpace RaftNode::pinned_space(uint64_t now_us) const {
+    PinnedSpace most;
+    for (const auto& [peer, transfer] : transfers_) {
+        const PinnedSpace pinned = transfer.pinned(write_position());
+        if (transfer.is_moving(now_us) && pinned.log_bytes > most.log_bytes) most = pinned;
+    }
+    return most;
+}
+
+// The peer needs the log too. Once that is the larger part, pacing the snapshot only adds to the traffic.
+void RaftNode::hurry_transfers() {
+    for (auto& [peer, transfer] : transfers_) {
+        const uint64_t left_bytes = transfer.meta().file_bytes() - transfer.acknowledged_bytes();
+        if (transfer.pinned(write_position()).log_bytes > left_bytes) transfer.set_urgent();
+    }
+}
+
+// A peer that has installed its snapshot keeps the log after it unless it falls further behind. Otherwise a transfer
+// that outlasts two checkpoints would be followed by another one, for ever.
+void RaftNode::follow_catch_ups() {
+    for (const auto& [name, transfer] : transfers_) {
+        const auto peer = core_->peers().find(name);
+        if (peer != core_->peers().end() && peer->second.match() >= transfer.meta().index())
+            catch_ups_.try_emplace(name, kCatchUpLagGrowthMax * (core_->last_index() - transfer.meta().index()));
+    }
+    std::erase_if(catch_ups_, [this](const auto& entry) {
+        const auto peer = core_->peers().find(entry.first);
+        return peer == core_->peers().end() || disk_full_ || peer->second.match() >= snapshot_index() ||
+               core_->last_index() - peer->second.match() > entry.second;
+    });
+}
+
+void RaftNode::limit_pinned_space(Context& context) {
+    follow_catch_ups();
+    const bool has_pins =
+        !catch_ups_.empty() || transferred_index(context.now_us()).value_or(UINT64_MAX) < snapshot_index();
+    if (std::exchange(had_pins_, has_pins) && !has_pins) {
+        rest_.note_leftovers();
+        watch_for_rest(context);
+    }
+    if (!core_->is_leader() || !core_->resources().disk_low) return;
+    for (auto& [peer, transfer] : transfers_) {
+        const PinnedSpace pinned = transfer.pinned(write_position());
+        const uint64_t bytes_max = std::max(delete_bytes_, transfer.meta().file_bytes() / kPinnedShareOfSnapshot);
+        if (pinned.log_bytes + pinned.state_bytes <= bytes_max) continue;
+        transfer.set_urgent();
+        if (disk_full_ && transfer.meta().index() < snapshot_index())
+            return transfer_failed(std::string(peer), "this node's disk is full; a newer snapshot will follow",
+                                   context);
+    }
 }
 
 }  // namespace sandstore

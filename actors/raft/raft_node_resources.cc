@@ -62,8 +62,9 @@ void RaftNode::look_after_resources(Context& context) {
         context.send(context.self(), message_of(pb::Flush()));
     }
     resources_.disk_use().checkpoint_bytes = snapshots_.empty() ? 0 : snapshots_.front().checkpoint().bytes();
-    resources_.disk_use().reclaimable_bytes =
-        applier_.sent_bytes() - sent_bytes_at_snapshot_ + resources_.state_size().written_bytes();
+    const PinnedSpace pinned = pinned_space(context.now_us());
+    resources_.disk_use().reclaimable_bytes = std::max(pinned.log_bytes, bytes_since_snapshot());
+    resources_.disk_use().transfer_page_bytes = received_page_bytes_ + (is_paged() ? pinned.state_bytes : 0);
     const uint64_t log_bytes = core_->cache().memory_bytes() + index_memory_bytes(core_->first_index() - 1, context);
     resources_.report_usage(log_bytes, snapshots_.empty() ? 0 : snapshots_.front().file_bytes(),
                             take_request_ != 0 || save_request_ != 0, context);
@@ -139,7 +140,7 @@ bool RaftNode::has_memory_for(const pb::SnapshotMeta& meta, Context& context) {
 // --- Checkpoints
 
 bool RaftNode::is_checkpoint_due(uint64_t log_bytes) const {
-    if (!is_paged() || !transfers_.empty()) return false;
+    if (!is_paged()) return false;
     const pb::StateSize& state = resources_.state_size();
     const uint64_t page_bytes = core_->resources().disk_low ? kCheckpointPageBytesOnLowDisk : kCheckpointPageBytes;
     if (rations_pages() && state.written_bytes() + state.dirty_bytes() >=
@@ -180,7 +181,7 @@ void RaftNode::on_rest_timer(Context& context) {
     // needed.
     const bool is_alone = core_->voters().size() == 1;
     if (!has_waste && !(is_paged() && is_alone && applier_.applied_index() > snapshot_index())) return;
-    const bool is_busy = is_saving() || applier_.paused() || !transfers_.empty() || (!damage_.empty() && !is_alone);
+    const bool is_busy = !can_trim(context.now_us()) || (!damage_.empty() && !is_alone);
     const bool is_due = (rest_.is_quiet(position) || (has_shrunk && is_paged())) &&
                         (has_waste || !rest_.was_trimmed_recently(context.now_us()));
     if (is_busy || !is_due) return watch_for_rest(context);
@@ -191,8 +192,18 @@ void RaftNode::on_rest_timer(Context& context) {
 void RaftNode::on_release_disk_space(Context& context) {
     if (core_ == nullptr || core_->options().snapshot_log_bytes == 0) return;
     const uint64_t cost_bytes = is_paged() ? 0 : resources_.state_size().snapshot_bytes();
-    const bool is_busy = is_saving() || applier_.paused() || !transfers_.empty() || collect_request_ != 0;
-    if (!is_busy && resources_.disk_use().reclaimable_bytes > rest_log_bytes_ + cost_bytes) trim(context);
+    const bool is_busy = !can_trim(context.now_us()) || collect_request_ != 0;
+    hurry_transfers();
+    if (!is_busy && bytes_since_snapshot() > rest_log_bytes_ + cost_bytes) trim(context);
+}
+
+uint64_t RaftNode::bytes_since_snapshot() const {
+    return applier_.sent_bytes() - sent_bytes_at_snapshot_ + resources_.state_size().written_bytes();
+}
+
+// A state in memory has nothing to free while its snapshot travels.
+bool RaftNode::can_trim(uint64_t now_us) const {
+    return !is_saving() && !applier_.paused() && (is_paged() || !transferred_index(now_us));
 }
 
 void RaftNode::trim(Context& context) {
@@ -290,12 +301,15 @@ void RaftNode::on_newest_verified(const Message& message, Context& context) {
 // The newest snapshot has been verified. Entries that a peer is about to receive stay until the next attempt.
 void RaftNode::drop_older_data(Context& context) {
     const uint64_t travelling = transferred_index(context.now_us()).value_or(snapshot_index());
-    if (snapshots_.size() > 1 && travelling >= snapshot_index()) {
+    const auto is_unused = [&, newest = snapshot_index()](const pb::SnapshotMeta& meta) {
+        return meta.index() < newest && !is_pinned(meta, context.now_us());
+    };
+    if (std::erase_if(snapshots_, is_unused) != 0) {
         pb::RemoveOlderSnapshots remove;
         remove.set_index(snapshots_.front().index());
         remove.set_term(snapshots_.front().term());
+        for (size_t older = 1; older < snapshots_.size(); ++older) remove.add_pinned(snapshots_[older].index());
         context.send(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(remove));
-        snapshots_.resize(1);
         collect_pages(context);
     } else if (is_reclaiming_ && collect_request_ == 0 && !core_->resources().disk_low) {
         collect_pages(context);
@@ -308,7 +322,7 @@ void RaftNode::drop_older_data(Context& context) {
         if (progress.state() == Progress::State::kReplicate || !core_->resources().disk_low)
             index = std::min(index, progress.match());
     }
-    if (index == snapshot_index() || (!core_->resources().disk_low && snapshots_.size() == 1)) is_reclaiming_ = false;
+    if (index == snapshot_index() || !core_->resources().disk_low) is_reclaiming_ = false;
     compact_up_to(index, context);
 }
 

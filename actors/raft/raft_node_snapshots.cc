@@ -15,8 +15,7 @@ namespace {
 
 constexpr uint64_t kAnswerTimeoutUs = 60'000'000;
 constexpr uint64_t kWholeTimeoutUs = 3'600'000'000;  // Of writing or restoring a whole snapshot.
-// While a snapshot travels, the next one is put off, up to a log of so many times the usual size: the peer must find
-// the entries after it, or it would be sent snapshots for ever.
+// While a snapshot file travels, the next one is put off, up to a log of so many times the usual size.
 constexpr uint64_t kLogGrowthDuringTransfer = 4;
 // On a full disk snapshots are what makes the log shrink: they are taken so often, until it holds no more than what
 // came after the older one, and then when it has grown by so much.
@@ -69,18 +68,10 @@ void RaftNode::consider_snapshot(Context& context) {
                         (log_can_shrink() || log_bytes >= kReliefLogBytes);
     if (relief && applier_.applied_index() > snapshot_index()) return take_snapshot(context);
     if (is_older_one_travelling(context.now_us())) return;
-    const uint64_t limit = core_->options().snapshot_log_bytes * (transfers_.empty() ? 1 : kLogGrowthDuringTransfer);
+    const bool is_put_off = !is_paged() && transferred_index(context.now_us());
+    const uint64_t limit = core_->options().snapshot_log_bytes * (is_put_off ? kLogGrowthDuringTransfer : 1);
     if (log_bytes >= limit && applier_.applied_index() > snapshot_index()) return take_snapshot(context);
     if (is_checkpoint_due(log_bytes)) take_fresh_snapshot(context);
-}
-
-// A third snapshot would take the place of the one on its way, and a slow peer would begin anew with each.
-bool RaftNode::is_older_one_travelling(uint64_t now_us) const {
-    if (snapshots_.size() < 2) return false;
-    return std::ranges::any_of(transfers_, [&](const auto& entry) {
-        const SnapshotTransfer& transfer = entry.second;
-        return transfer.is_moving(now_us) && transfer.meta().index() <= snapshots_.back().index();
-    });
 }
 
 // With two snapshots it holds what the older one does not.
@@ -105,6 +96,7 @@ void RaftNode::relieve_disk(Context& context) {
 }
 
 void RaftNode::take_snapshot(Context& context) {
+    checkpointed_page_bytes_ += resources_.state_size().written_bytes() + resources_.state_size().dirty_bytes();
     sent_bytes_at_snapshot_ = applier_.sent_bytes();
     snapshot_began_us_ = context.now_us();
     take_request_ =
@@ -158,6 +150,9 @@ void RaftNode::on_snapshot_taken(const Message& message, Context& context) {
     const ConfigurationHistory::Entry& in_force = core_->configurations().at(taken.index());
     *meta->mutable_configuration() = in_force.configuration.message();
     meta->set_configuration_index(in_force.index);
+    for (const pb::SnapshotMeta& kept : snapshots_) {
+        if (is_pinned(kept, context.now_us())) save.add_pinned(kept.index());
+    }
     save_request_ = context.ask(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(std::move(save)), kWholeTimeoutUs);
 }
 
@@ -170,6 +165,8 @@ void RaftNode::on_snapshot_saved(const Message& message, Context& context) {
         return snapshot_failed(status, context);
     }
     snapshots_.assign(saved.kept().begin(), saved.kept().end());
+    // The store has discarded what had arrived of an older one.
+    if (snapshot_index() > installing_index_) resources_.disk_use().incoming_bytes = received_page_bytes_ = 0;
     metrics_->snapshot_save.observe_us(context.now_us() - snapshot_began_us_);
     context.info("Snapshot taken", {{"index", saved.meta().index()},
                                     {"bytes", saved.meta().file_bytes()},
@@ -206,6 +203,8 @@ void RaftNode::compact_log(Context& context) {
     uint64_t index = snapshots_.back().index();
     if (const std::optional<uint64_t> travelling = transferred_index(context.now_us()))
         index = std::min(index, *travelling);
+    follow_catch_ups();
+    for (const auto& [peer, lag_max] : catch_ups_) index = std::min(index, core_->peers().at(peer).match());
     // The quorum of a new configuration may lack committed entries, and must not come to depend on a snapshot.
     if (core_->is_leader() && !core_->is_configuration_committed() && !disk_full_) {
         const auto match_of = [&](const std::string& voter) {
@@ -248,8 +247,8 @@ void RaftNode::on_install_snapshot(const Message& message, Context& context) {
     receive.set_repairs(repairs);
     const Address store = neighbour(pb::ACTOR_SNAPSHOTS, context);
     receiving_[context.ask(store, message_of(std::move(receive), message.payload), kAnswerTimeoutUs)] = {
-        message->from_node(), request.term(), request.sequence(), is_needed_for_quorum(request.meta(), context),
-        repairs};
+        message->from_node(), request.term(), request.sequence(),
+        request.is_urgent() || is_needed_for_quorum(request.meta(), context), repairs};
 }
 
 void RaftNode::on_snapshot_received(const Message& message, const Sender& sender, Context& context) {
@@ -258,6 +257,7 @@ void RaftNode::on_snapshot_received(const Message& message, const Sender& sender
     const bool goes_on = status.code() == pb::STATUS_OK && !received.complete() && received.next_offset() != 0;
     const uint64_t file_bytes = received.meta().file_bytes();
     resources_.disk_use().incoming_bytes = goes_on ? file_bytes - std::min(file_bytes, received.next_offset()) : 0;
+    received_page_bytes_ = goes_on && received.meta().has_checkpoint() ? received.next_offset() : 0;
     // What arrived is thrown away: it is of no use to send it again at once.
     const bool is_bad = status.code() == pb::STATUS_CORRUPTED || status.code() == pb::STATUS_ENOSPC;
     if (status.code() != pb::STATUS_OK && !is_bad) {
@@ -362,7 +362,8 @@ void RaftNode::begin_transfer(const std::string& peer, Context& context) {
     }
     transfers_.erase(peer);
     const pb::SnapshotMeta& meta = snapshots_.front();
-    transfers_.try_emplace(peer, as_sent(meta), core_->options().snapshot_piece_bytes, context.now_us());
+    transfers_.try_emplace(peer, as_sent(meta), core_->options().snapshot_piece_bytes, context.now_us(),
+                           write_position());
     pb::SnapshotVerify verify;
     verify.set_index(meta.index());
     verify.set_term(meta.term());
@@ -429,6 +430,7 @@ void RaftNode::ask_how_far(const std::string& peer, const SnapshotTransfer& tran
     question.set_sequence(core_->next_sequence());
     question.set_known_start(core_->configuration().start_of(peer));
     *question.mutable_meta() = transfer.meta();
+    question.set_is_urgent(transfer.is_urgent());
     context.send(peer_address(peer, context), message_of(std::move(question)));
 }
 
@@ -469,6 +471,7 @@ void RaftNode::on_snapshot_bytes(const Message& message, const std::string& peer
         install.set_known_start(core_->configuration().start_of(peer));
         *install.mutable_meta() = meta;
         install.set_offset(piece->first);
+        install.set_is_urgent(transfer->second.is_urgent());
         context.send(peer_address(peer, context), message_of(std::move(install), std::move(piece->second)));
     }
 }
@@ -496,6 +499,7 @@ void RaftNode::on_install_reply(const Message& message, Context& context) {
 // Transfers end with the peer's need for them, or when the log does not go on from what they bring; a peer that is out
 // of sight is waited for. Those that failed begin anew in their time, those that hear nothing ask again.
 void RaftNode::look_after_transfers(Context& context) {
+    limit_pinned_space(context);
     const auto state_of = [this](const std::string& name) {
         if (repair_index_of(name) != 0) return Progress::State::kSnapshot;
         const auto peer = core_->peers().find(name);
@@ -521,15 +525,6 @@ void RaftNode::look_after_transfers(Context& context) {
         transfer.begin_again(context.now_us());
         ask_how_far(peer, transfer, context);
     }
-}
-
-std::optional<uint64_t> RaftNode::transferred_index(uint64_t now_us) const {
-    std::optional<uint64_t> lowest;
-    for (const auto& [peer, transfer] : transfers_) {
-        if (!transfer.is_moving(now_us)) continue;
-        if (!lowest || transfer.meta().index() < *lowest) lowest = transfer.meta().index();
-    }
-    return lowest;
 }
 
 }  // namespace sandstore

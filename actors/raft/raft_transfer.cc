@@ -67,7 +67,9 @@ std::string RaftCore::why_no_room() const {
         // A voter that is down cannot replace a full one in the quorum. A sleeping leader expects no responses.
         const bool is_down = peer != peers_.end() && !asleep_ &&
                              input_.now_us - peer->second.last_contact_us() >= options_.election_timeout_max_us;
-        return !is_full && !is_down;
+        // Nor can one that waits for a snapshot: the writes would use up the full one's reserve for deletes.
+        const bool needs_snapshot = peer != peers_.end() && peer->second.state() == Progress::State::kSnapshot;
+        return !is_full && !is_down && !needs_snapshot;
     };
     if (configuration().is_quorum(has_room) || full.empty()) return "";
     return str_cat("the disks of ", full,

@@ -13,6 +13,19 @@
 
 namespace sandstore {
 
+// How much a replica has written since its process started, and the size of its state.
+struct WritePosition {
+    uint64_t log_bytes = 0;
+    uint64_t page_bytes = 0;
+    uint64_t state_bytes = 0;
+};
+
+// An estimate of what the leader could delete if it did not send a snapshot.
+struct PinnedSpace {
+    uint64_t log_bytes = 0;
+    uint64_t state_bytes = 0;  // The part of the snapshot that has been replaced or deleted since.
+};
+
 class SnapshotTransfer {
  public:
     static constexpr uint64_t kPiecesInFlight = 4;  // Read or sent, and not acknowledged.
@@ -24,11 +37,22 @@ class SnapshotTransfer {
         uint64_t length;
     };
 
-    SnapshotTransfer(pb::SnapshotMeta meta, uint64_t piece_bytes, uint64_t now_us)
-        : meta_(std::move(meta)), piece_bytes_(piece_bytes), moved_at_us_(now_us), progress_at_us_(now_us) {}
+    SnapshotTransfer(pb::SnapshotMeta meta, uint64_t piece_bytes, uint64_t now_us, WritePosition began = {})
+        : meta_(std::move(meta)),
+          piece_bytes_(piece_bytes),
+          moved_at_us_(now_us),
+          progress_at_us_(now_us),
+          began_(began) {}
 
     const pb::SnapshotMeta& meta() const { return meta_; }
     uint64_t acknowledged_bytes() const { return acknowledged_; }
+    PinnedSpace pinned(const WritePosition& now) const {
+        const uint64_t stored = began_.state_bytes + now.page_bytes - began_.page_bytes;
+        return {now.log_bytes - began_.log_bytes,
+                std::min(meta_.file_bytes(), stored - std::min(stored, now.state_bytes))};
+    }
+    void set_urgent() { is_urgent_ = true; }  // As in InstallSnapshot.
+    bool is_urgent() const { return is_urgent_; }
 
     // The file was read back and is right: the peer may be asked how far it is.
     void set_verified(uint64_t now_us) {
@@ -92,6 +116,8 @@ class SnapshotTransfer {
     bool asking_ = true;
     uint64_t moved_at_us_;  // When the peer last said that it has more than before.
     uint64_t progress_at_us_;
+    WritePosition began_;
+    bool is_urgent_ = false;
 };
 
 // When a peer may be sent a snapshot again, after transfers that failed: each time it waits twice as long.

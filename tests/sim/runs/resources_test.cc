@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -226,6 +227,100 @@ TEST_P(FullDiskOfPages, deleting_everything_in_any_order_restores_writes) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, FullDiskOfPages, testing::Range(1, 7));
+
+// node-3 has missed all rows of a paged table, and receives them at a few KiB a second.
+class SlowTransfer : public testing::Test {
+ protected:
+    static constexpr int kRows = 200;
+
+    void SetUp() override {
+        cluster.kill("node-3");
+        for (int row = 0; row < kRows; ++row) {
+            ASSERT_EQ(limited.put(group, row).message(), "");
+            if (row < kRows - 2) continue;
+            for (const char* id : {"node-1", "node-2"}) take_snapshot(id);
+        }
+        cluster.on_deliver = [this](const std::string& id, const Message& message) {
+            if (id != "node-3" || !message->has_install_snapshot() || message->to_instance() != group) return;
+            sender = message->from_node();
+            sent.insert(message->install_snapshot().meta().index());
+            was_urgent = was_urgent || message->install_snapshot().is_urgent();
+        };
+        for (const char* id : {"node-1", "node-2"}) cluster.network().slow_down(id, "node-3", 100'000);
+        cluster.start("node-3");
+        ASSERT_TRUE(cluster.runtime().run_until([this] { return !sent.empty(); }, 20 * kSecond));
+    }
+    void take_snapshot(const std::string& id) {
+        cluster.runtime().node(id)->ask({pb::ACTOR_RAFT, group}, message_of(pb::RequestSnapshot()), kSecond,
+                                        [](Message) {});
+        limited.wait(kSecond / 5);
+    }
+    const RaftNode& raft(const std::string& id) {
+        return *static_cast<RaftNode*>(cluster.runtime().node(id)->actor({pb::ACTOR_RAFT, group}));
+    }
+    bool has_caught_up() {
+        return limited.core("node-3", group).commit_index() == limited.core(sender, group).commit_index();
+    }
+
+    LimitedCluster limited{1,
+                           {.append_window = 1,
+                            .disk_reserve_bytes = uint64_t{4} << 20,
+                            .snapshot_piece_bytes = 512,
+                            .priorities = {{"node-3", 0}},
+                            .pages_state = true}};
+    SimCluster& cluster = limited.cluster();
+    const uint32_t group = limited.make_table("rows");
+    std::string sender;
+    std::set<uint64_t> sent;
+    bool was_urgent = false;
+};
+
+TEST_F(SlowTransfer, pins_one_checkpoint_while_others_come_and_go) {
+    for (int round = 0; round < 4; ++round) {
+        const uint64_t before = raft(sender).snapshot_index();
+        for (int row = 0; row < 20; ++row) ASSERT_EQ(limited.put(group, row).message(), "");
+        limited.wait(15 * kSecond);
+        EXPECT_GT(raft(sender).snapshot_index(), before);
+        ASSERT_EQ(raft(sender).snapshots().size(), 2U);
+        EXPECT_EQ(raft(sender).snapshots().back().index(), *sent.begin());
+    }
+    // Checkpoints right after the transfer leave the log that node-3 needs next.
+    ASSERT_TRUE(cluster.runtime().run_until([this] { return raft("node-3").snapshot_index() >= *sent.begin(); },
+                                            900 * kSecond));
+    for (int row = 0; row < 4; ++row) {
+        ASSERT_EQ(limited.put(group, row).message(), "");
+        take_snapshot(sender);
+    }
+    limited.wait(60 * kSecond);
+    EXPECT_TRUE(has_caught_up());
+    EXPECT_EQ(sent.size(), 1U);
+    EXPECT_FALSE(was_urgent);
+    EXPECT_EQ(raft(sender).snapshots().size(), 1U);
+    EXPECT_GT(limited.core(sender, group).first_index(), raft(sender).snapshot_index());
+}
+
+TEST_F(SlowTransfer, gives_way_to_deletes_on_a_full_disk) {
+    for (const char* id : {"node-1", "node-2"}) {
+        DiskCall foreign;  // The reserves are fractions of the whole disk.
+        foreign.replace("foreign", Payload(std::string(size_t{28} << 20, 'f')));
+        Payload unused;
+        cluster.disk(id).execute(foreign.request, foreign.payload, &unused);
+        cluster.disk(id).set_capacity(cluster.disk(id).used_bytes() + (uint64_t{5} << 20));
+    }
+    int rows = kRows;
+    const auto fill = [&] {
+        for (int refusals = 0; refusals < 3; ++refusals) {
+            while (limited.put(group, rows).code() == pb::STATUS_OK) ++rows;
+            limited.wait(10 * kSecond);
+        }
+        return rows;
+    };
+    const int stored = fill();
+    EXPECT_TRUE(was_urgent);
+    ASSERT_EQ(limited.remove_before(group, stored / 4).message(), "");
+    EXPECT_GT(fill() - stored, stored / 8);
+    EXPECT_TRUE(cluster.runtime().run_until([this] { return has_caught_up(); }, 900 * kSecond));
+}
 
 }  // namespace
 }  // namespace sandstore

@@ -499,6 +499,20 @@ TEST(SnapshotReceive, goes_on_with_whoever_has_the_same_file_and_begins_anew_wit
     EXPECT_TRUE(store.receive(one.meta, 5000, one.bytes.substr(5000)).complete());
 }
 
+TEST(SnapshotReceive, an_unfinished_file_is_removed_when_a_newer_snapshot_is_saved) {
+    const Remote remote = remote_snapshot(50);
+    SimDisk disk(2);
+    SnapshotBench store(&disk);
+    store.start();
+    store.receive(remote.meta, 0, remote.bytes.substr(0, 5000));
+    store.save(40);
+    EXPECT_EQ(store.receive(remote.meta, 0, "").next_offset(), 5000u);
+    store.save(60);
+    EXPECT_EQ(disk.files().size(), 2u);
+    const Remote later = remote_snapshot(70);
+    EXPECT_TRUE(store.receive_all(later.meta, later.bytes).complete());
+}
+
 TEST(SnapshotReceive, a_bad_byte_throws_the_file_away_and_it_can_be_sent_again) {
     const Remote remote = remote_snapshot(50);
     for (size_t offset = 0; offset < remote.bytes.size(); offset += 211) {
