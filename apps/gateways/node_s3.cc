@@ -37,13 +37,15 @@ DEFINE_string(
     s3_advertise, "",
     "S3 address for browsers and commands, as host:port or :port; empty: the node's host with the --s3-listen port");
 DEFINE_string(s3_cache, "auto",
-              "size of the cache for recently read objects of up to 1 MiB; auto: 1/16 of --memory-limit");
+              "size of the cache for recently read objects of up to 1 MiB; auto: 1/16 of --memory-limit; 0: no cache");
 DEFINE_string(s3_region, "us-east-1", "region that S3 clients use in request signatures");
 DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
-DEFINE_string(s3_inline_size, "4KiB", "objects up to this size are stored inline: one round trip and one fsync");
+DEFINE_string(s3_inline_size, "4KiB",
+              "objects up to this size are stored inline: one round trip and one fsync; 0: only empty objects");
 DEFINE_string(s3_inline_memory, "256MiB",
-              "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes");
+              "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes; 0: "
+              "never inline larger ones");
 DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");
 DEFINE_string(s3_journal_size, "16MiB",
               "how many bytes of changes a key range or directory keeps for each new webhook or replication rule");

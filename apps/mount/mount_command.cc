@@ -30,10 +30,11 @@ DEFINE_string(mount_options, "",
 DEFINE_bool(mount_sloppy, false, "ignore unknown mount options instead of failing, as mount -s does");
 DEFINE_string(subdir, "", "directory of the cluster to mount, such as /projects/a; empty: the root");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
-DEFINE_string(cache_time, "60s",
-              "how long directory entries and attributes are cached, unless another client changes them");
+DEFINE_string(
+    cache_time, "60s",
+    "how long directory entries and attributes are cached, unless another client changes them; 0: no caching");
 DEFINE_string(cache_write, "64MiB", "size of the write-back cache; writers block when it is full");
-DEFINE_string(cache_read, "8MiB", "read-ahead size for sequential reads");
+DEFINE_string(cache_read, "8MiB", "read-ahead size for sequential reads; 0: no read-ahead");
 DEFINE_bool(async_close, false,
             "let close return before a small file in a new directory is stored; only fsync then guarantees durability");
 DEFINE_string(mount_http_listen, "", "listen address (host:port) for /metrics; empty: no listener");

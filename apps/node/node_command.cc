@@ -55,10 +55,11 @@ DEFINE_bool(keep_copy_on_write, false,
 DEFINE_string(snapshot_log_size, "256MiB",
               "take a Raft snapshot when the log has grown by this size; 0: only on request");
 DEFINE_string(disk_reserve, "256MiB",
-              "disk space reserved for the log and snapshots, capped at an eighth of the disk; 0: no reserve");
+              "disk space reserved for the log and snapshots, capped at an eighth of the disk; 0: no reserve and no "
+              "disk account, so a full disk may refuse deletes");
 DEFINE_string(volume_size, "1GiB", "size of the volume files in which chunks are stored");
 DEFINE_uint32(vacuum_garbage, 30,
-              "percentage of deleted data above which a volume is compacted; 0: compact on any deleted data");
+              "percentage of deleted data above which a volume is compacted; 0: never compact, even on a full disk");
 DEFINE_string(vacuum_rate, "64MiB", "rate limit for volume compaction, in bytes per second; 0: no limit");
 DEFINE_string(scrub_rate, "1MiB",
               "rate of background checksum verification (scrubbing), in bytes per second; 0: no scrubbing");
@@ -73,14 +74,14 @@ DEFINE_string(memory_budget, "auto",
               "1/8 to 1/16 of --memory-limit");
 DEFINE_string(state_cache, "auto",
               "the part of --state-memory that caches replicated state from disk; auto: two thirds; all: keep all "
-              "state in memory, and refuse writes at the limit");
+              "state in memory, and refuse writes at the limit; 0: no cache");
 DEFINE_bool(read_damaged_state, false,
             "on a single node whose damaged state stops writes, serve reads although they may be out of date");
 DEFINE_string(state_memory, "auto",
               "memory limit for replicated state (metadata, rows, inline content); auto: derive it from "
               "--memory-limit; 0: no limit");
 DEFINE_string(code_after, "1h",
-              "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`)");
+              "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`); 0: no delay");
 DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");
 DEFINE_uint64(range_rows, 0, "split a table's key range when it exceeds this number of rows; 0: no row limit");
 DEFINE_string(repair_interval, "10s", "pause between rounds of the chunk audit, replica repair and erasure coding");

@@ -33,6 +33,12 @@ class HelpTest(unittest.TestCase):
                 done = run(PROGRAM, *shlex.split(example[1].partition(" -- ")[0]), "--version")
                 self.assertEqual((done.returncode, done.stderr), (0, ""))
 
+    def test_a_flag_of_a_server_that_accepts_zero_says_what_it_means(self):
+        flags = [flag for command in read_program(PROGRAM, "sandstore").walk() for flag in command.flags
+                 if command.words[1:] and command.words[1] in ("node", "mount") and re.search(r"\b0\b", flag.value)]
+        self.assertGreater(len(flags), 20)
+        self.assertEqual([flag.name for flag in flags if not re.search(r"\b0s?: ", flag.description)], [])
+
     def test_help_takes_a_subcommand(self):
         self.assertIn("Example: sandstore fs ls", run(PROGRAM, "help", "fs", "ls").stdout)
 
