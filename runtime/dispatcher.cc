@@ -20,6 +20,8 @@ namespace {
 constexpr size_t kMessagesPerActorAndTurn = 16;
 constexpr uint64_t kActorSliceUs = 1'000;  // A shorter one would break up the batches of Raft and its log.
 constexpr size_t kStaleDuesKept = 4096;
+// One cell with this instance stands for all ended actors of a kind, so that dropped groups leave none behind.
+constexpr uint32_t kEndedInstance = UINT32_MAX;
 // Shorter slow turns are only counted: they are normal at start-up and on a busy machine, and cause no election.
 constexpr uint64_t kSlowTurnWarningUs = 100'000;
 
@@ -202,13 +204,17 @@ Dispatcher::~Dispatcher() = default;
 
 void Dispatcher::add_actor(ActorSpec spec) {
     const LocalAddress address = spec.address;
-    if (Cell* ended = find(address); ended != nullptr && ended->has_ended) {
+    Cell* ended = find(address);
+    if (ended != nullptr && ended->has_ended && ended->spec.address.instance != kEndedInstance) {
         ended->has_ended = false;
         ended->spec = std::move(spec);
         ended->actor = ended->spec.make();
         return;
     }
-    auto cell = std::make_unique<Cell>(std::move(spec), options_.root_seed);
+    // The requests, timers and random numbers of an earlier actor at this address must not repeat.
+    const uint64_t salt = ended == nullptr ? 0 : mix64(++next_order_);
+    auto cell = std::make_unique<Cell>(std::move(spec), options_.root_seed ^ salt);
+    cell->incarnation += static_cast<uint32_t>(salt);
     const auto kind = static_cast<size_t>(address.actor);
     if (cell_table_.size() <= kind) cell_table_.resize(kind + 1);
     if (cell_table_[kind].size() <= address.instance) cell_table_[kind].resize(address.instance + 1);
@@ -219,9 +225,14 @@ void Dispatcher::add_actor(ActorSpec spec) {
 
 void Dispatcher::end_actor(LocalAddress address) {
     Cell* cell = find(address);
-    if (cell == nullptr || cell->has_ended) return;
-    cell->has_ended = true;
-    clear(*cell);
+    if (cell == nullptr || cell->spec.address.instance == kEndedInstance) return;
+    if (!std::exchange(cell->has_ended, true)) clear(*cell);
+    if (cell->is_ready) return;  // A queue points to it, so run_slice() calls this again.
+    cell->spec.address.instance = kEndedInstance;
+    std::unique_ptr<Cell>& shared = cells_[cell->spec.address];
+    if (shared == nullptr) shared = std::move(cells_.at(address));
+    cell_table_[address.actor][address.instance] = shared.get();
+    cells_.erase(address);
 }
 
 void Dispatcher::add_port(LocalAddress address, Port* port) {
@@ -369,9 +380,10 @@ bool Dispatcher::close_request(const Message& message) {
 void Dispatcher::enqueue(Cell& cell, Message message) {
     if (cell.actor == nullptr) {
         count_drop("actor_restarting", message);
-        reply(reply_to(message), cell.spec.address,
+        const LocalAddress to{message->to_actor(), message->to_instance()};
+        reply(reply_to(message), to,
               request_failed(pb::STATUS_UNAVAILABLE,
-                             cell.has_ended ? str_cat("this node no longer has ", to_string(Address(cell.spec.address)))
+                             cell.has_ended ? str_cat("this node no longer has ", to_string(Address(to)))
                                             : str_cat(actor_name(cell.spec.address.actor), " is being restarted")));
         return;
     }
@@ -483,6 +495,7 @@ size_t Dispatcher::run_slice(Cell& cell, size_t messages_max) {
                        {"last", field == nullptr ? std::string("empty") : field->name()}});
     }
     turn_now_us_ = started_us + took_us;
+    if (cell.has_ended) end_actor(cell.spec.address);
     return taken;
 }
 

@@ -73,6 +73,37 @@ TEST_F(DispatcherTest, messages_of_a_lane_keep_their_order_and_control_goes_firs
     EXPECT_EQ(seen, (std::vector<uint64_t>{101, 102, 103, 1, 2, 3}));
 }
 
+TEST_F(DispatcherTest, an_actor_that_is_added_again_gets_nothing_of_its_predecessors) {
+    std::vector<ReplyTo> askers;
+    add(pb::ACTOR_LOG, [&](Message message, Context&) { askers.push_back(reply_to(message)); });
+    std::set<uint64_t> draws;
+    int events = 0;
+    for (int life = 0; life < 4; ++life) {
+        add(pb::ACTOR_RAFT, [&](Message message, Context& context) {
+            if (!message->has_flush()) return void(++events);
+            draws.insert(context.random());
+            context.arm_timer(1000, 0);
+            context.ask(pb::ACTOR_LOG, message_of(pb::Drain()), 1000);
+        });
+        dispatcher.send(pb::ACTOR_RAFT, message_of(pb::Flush()));
+        run();
+        if (life == 3) break;
+        if (life == 1) dispatcher.send(pb::ACTOR_RAFT, message_of(pb::Flush()));  // It ends with a message waiting.
+        dispatcher.end_actor({pb::ACTOR_RAFT, 0});
+        std::string refusal;
+        dispatcher.ask(pb::ACTOR_RAFT, message_of(pb::Drain()), 1000,
+                       [&](Message reply) { refusal = reply->request_failed().status().message(); });
+        run();
+        EXPECT_EQ(refusal, "this node no longer has " + to_string(Address(pb::ACTOR_RAFT)));
+    }
+    clock.now += 1000;
+    dispatcher.fire_due();
+    run();
+    EXPECT_EQ(events, 2);
+    EXPECT_EQ(draws.size(), 4U);
+    EXPECT_EQ(std::ranges::count(askers, askers.back().request_id, &ReplyTo::request_id), 1);
+}
+
 TEST_F(DispatcherTest, a_request_ends_with_its_reply_and_a_second_reply_is_dropped) {
     int replies = 0;
     add(pb::ACTOR_LOG, [](Message message, Context& context) {
