@@ -14,7 +14,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kBlockBytes = 64 << 10;
+constexpr size_t kBlockBytes = 60 << 10;  // With its last record it fits 64 KiB. Beyond that its buffer would double.
 constexpr size_t kBusyLifeBytes = size_t{8} << 20;  // Of actors on the way of every commit.
 constexpr size_t kQuietLifeBytes = size_t{1} << 20;
 constexpr size_t kRecordingsKept = 8;
