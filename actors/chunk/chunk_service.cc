@@ -31,6 +31,7 @@ void ChunkService::dispatch(Message message, Context& context) {
         case Body::kChunkFetch:
             return on_request(std::move(message), context);
         case Body::kDiskAccount:
+            has_disk_account_ = true;
             return disks_.keep_free(message->disk_account().delete_reserve_bytes() +
                                     message->disk_account().reserved_bytes());
         case Body::kRepairTraffic:

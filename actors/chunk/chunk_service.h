@@ -280,6 +280,7 @@ class ChunkService final : public Actor {
     DiskSet disks_;
     ChunkParts parts_{disks_};
     uint64_t scrub_bytes_per_s_ = 0;
+    bool has_disk_account_ = false;  // The node runs a ResourceMonitor.
     TableCache tables_{kMemoryBytesDefault / kTableCacheShare};
 
     // Starting.

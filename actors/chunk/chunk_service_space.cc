@@ -41,6 +41,7 @@ void ChunkService::tell_stats(Context& context) {
                    "Unix time at which the last full scrub pass finished, or 0 if none has.")
             .set(static_cast<double>(scrub->ended_wall_us()) / 1e6);
     }
+    if (has_disk_account_) context.send(pb::ACTOR_RESOURCES, message_of(disks_.garbage_in_data_directory()));
     std::set<std::string> listeners(members_.begin(), members_.end());
     listeners.insert(peers_up_.begin(), peers_up_.end());
     for (const pb::ActorKind actor : {pb::ACTOR_FILES, pb::ACTOR_MOVER, pb::ACTOR_STATUS}) {

@@ -74,6 +74,13 @@ void DiskSet::keep_free(uint64_t bytes) {
     if (!disks_.empty()) disks_.front()->space.keep_free(bytes);
 }
 
+pb::ChunkStats DiskSet::garbage_in_data_directory() const {
+    pb::ChunkStats stats;
+    stats.set_garbage_bytes(disks_.front()->volumes.garbage_bytes());
+    stats.set_garbage_bytes_max(disks_.front()->volumes.garbage_bytes_max());
+    return stats;
+}
+
 // With several, the data directory keeps what it has.
 bool DiskSet::takes_chunks(const Disk& disk) const {
     return disk.state == State::kServing && (!has_several() || &disk != disks_.front().get());
@@ -328,7 +335,11 @@ void DiskSet::flush(VolumeStore::Removed done, Context& context) {
 
 void DiskSet::try_again(Context& context) {
     for (const auto& disk : disks_) {
-        if (disk->state != State::kOut) disk->volumes.try_again(context);
+        if (disk->state == State::kOut) continue;
+        const DiskSpace& space = disk->space;
+        if (space.total_bytes() != 0)
+            disk->volumes.note_space(space.free_bytes(), space.reserve_bytes(), context.now_us());
+        disk->volumes.try_again(context);
     }
 }
 

@@ -63,6 +63,7 @@ class DiskSet {
     uint64_t damaged() const;
     size_t memory_bytes() const;
     void keep_free(uint64_t bytes);  // In the data directory, for the replicated state.
+    pb::ChunkStats garbage_in_data_directory() const;
 
     // The indexes of all disks hold at most so many chunks; beyond that no disk has room. 0: no limit.
     void set_chunk_count_max(uint64_t count) { chunk_count_max_ = count; }

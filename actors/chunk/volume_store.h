@@ -11,6 +11,7 @@
 // Where the disk has a key, new volumes are encrypted, and those that are not are rewritten like that, too.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -25,6 +26,7 @@
 #include "actors/chunk/record_place.h"
 #include "actors/chunk/volume_format.h"
 #include "actors/chunk/volume_loader.h"
+#include "actors/log/space_pressure.h"
 
 namespace sandstore {
 
@@ -51,6 +53,9 @@ class VolumeStore {
     static constexpr size_t kVacuumPieceRecords = 256;
     static constexpr uint64_t kPatience = 10;             // Of so much time, vacuum takes one part while others write.
     static constexpr uint64_t kSealedAtBytes = 16 << 20;  // With much garbage, the open volume is sealed from here on.
+    // Where space is short, a volume is rewritten for this much garbage.
+    static constexpr uint64_t kScarcePercent = 2;
+    static constexpr uint64_t kScarceGarbageBytesMin = 64 << 10;
 
     struct Options {
         uint64_t volume_bytes = kVolumeBytesDefault;
@@ -81,6 +86,8 @@ class VolumeStore {
     void flush(Removed done, Context& context);
     void on_vacuum_timer(Context& context);
     void try_again(Context& context);  // From time to time.
+    // The disk's free space, and the part of it that is not for chunks. Takes effect with the next try_again().
+    void note_space(uint64_t free_bytes, uint64_t reserve_bytes, uint64_t now_us);
 
     // --- A chunk that comes in parts (volume_room.cc)
     // Room for one record in a volume, that of a chunk which is not here yet. Whoever has made it ends it: with
@@ -106,6 +113,7 @@ class VolumeStore {
 
     size_t volumes() const { return volumes_.size(); }
     uint64_t garbage_bytes() const;
+    uint64_t garbage_bytes_max() const;  // What compaction may leave while the disk has space.
     uint64_t unencrypted_bytes() const;  // That are yet to be: of volumes that are not, with their garbage.
     uint64_t moved_bytes() const { return moved_bytes_; }  // By vacuum.
     bool idle() const { return queue_.empty() && writes_in_flight_ == 0; }
@@ -118,14 +126,15 @@ class VolumeStore {
         bool sealed = false;                // Nothing is appended any more.
         uint64_t end = kVolumeHeaderBytes;  // The next record goes here.
         uint64_t zeroed_to = 0;
-        uint64_t busy_to = 0;          // Groups that end before this offset write no zeros.
-        uint64_t live_bytes = 0;       // Of records that the index has,
-        uint64_t live = 0;             // and their number.
-        uint64_t returned_bytes = 0;   // Of garbage: where there are holes now.
-        std::set<uint64_t> in_flight;  // Where groups begin that are being written.
-        bool vacuum_in_vain = false;   // What is left cannot be moved; until something of it goes.
-        bool vacuum_later = false;     // Something was short: tried again after a while.
-        bool dropping = false;         // Its files are being removed.
+        uint64_t busy_to = 0;                      // Groups that end before this offset write no zeros.
+        uint64_t emptied_to = kVolumeHeaderBytes;  // Compaction has punched what it can before this offset.
+        uint64_t live_bytes = 0;                   // Of records that the index has,
+        uint64_t live = 0;                         // and their number.
+        uint64_t returned_bytes = 0;               // Of garbage: where there are holes now.
+        std::set<uint64_t> in_flight;              // Where groups begin that are being written.
+        bool vacuum_in_vain = false;               // What is left cannot be moved; until something of it goes.
+        bool vacuum_later = false;                 // Something was short: tried again after a while.
+        bool dropping = false;                     // Its files are being removed.
         // Its files stay until the next start: not all that is in them is known, or the disk may still write to them.
         bool kept = false;
         bool unreadable = false;  // And its index must not say that it knows more of it.
@@ -208,6 +217,8 @@ class VolumeStore {
 
     // --- volume_vacuum.cc
     void consider_vacuum(Context& context);
+    bool exceeds_garbage_limit(const Volume& volume) const;
+    bool is_worth_compacting(const Volume& volume) const;
     bool is_to_be_encrypted(const Volume& volume) const { return encrypts_ && !volume.encrypted; }
     void begin_vacuum(uint32_t number, Context& context);
     void vacuum_on(Context& context);
@@ -254,21 +265,25 @@ class VolumeStore {
     bool open_ = false;
 
     struct Vacuum {
+        void keep_piece() { stuck_to = std::max(stuck_to, piece_end); }
+
         uint32_t volume = 0;
         std::vector<ChunkIndex::Entry> left;  // Records that may still be there, the last one first.
         uint64_t piece_bytes = 0;
         uint64_t begun_at_us = 0;
-        uint64_t emptied_to = kVolumeHeaderBytes;  // All before it has been moved, or is garbage.
+        uint64_t stuck_to = 0;  // The records that cannot be moved end before this offset.
         uint64_t piece_end = 0;
         size_t storing = 0;
         std::vector<ChunkIndex::Entry> failed;   // Of the piece at hand.
         std::set<ChunkKey> moving;               // Likewise,
         std::vector<Removed> removed_meanwhile;  // and who waits for those of them that are to go.
-        bool in_vain = false;
-        bool all_known = true;  // Of what is left in the volume: holes may be made.
+        bool all_known = true;                   // Of what is left in the volume: holes may be made.
     };
     std::optional<Vacuum> vacuum_;
     bool written_meanwhile_ = false;  // By others, since the last piece.
+    SpacePressure pressure_;
+    bool is_space_short_ = false;
+    uint64_t free_bytes_ = 0;
 };
 
 }  // namespace sandstore

@@ -11,6 +11,39 @@
 
 namespace sandstore {
 
+// Garbage never takes more than is left for new chunks, so compaction begins before writes are refused.
+void VolumeStore::note_space(uint64_t free_bytes, uint64_t reserve_bytes, uint64_t now_us) {
+    free_bytes_ = free_bytes;
+    pressure_.update(free_bytes < 2 * reserve_bytes, now_us);
+    is_space_short_ = pressure_.is_on(now_us) || free_bytes < reserve_bytes + garbage_bytes();
+    garbage_came_ = garbage_came_ || is_space_short_;
+}
+
+uint64_t VolumeStore::garbage_bytes_max() const {
+    if (options_.vacuum_percent == 0) return garbage_bytes();
+    uint64_t bytes = 0;
+    for (const auto& [number, volume] : volumes_) {
+        const uint64_t share = volume.end * options_.vacuum_percent / 100;
+        bytes += volume.sealed ? share : std::max(share, std::min(volume.end, kSealedAtBytes));
+    }
+    return bytes;
+}
+
+bool VolumeStore::exceeds_garbage_limit(const Volume& volume) const {
+    return garbage_of(volume) * 100 > (volume.end - kVolumeHeaderBytes) * options_.vacuum_percent &&
+           (volume.sealed || volume.end >= std::min(kSealedAtBytes, options_.volume_bytes / 4));
+}
+
+bool VolumeStore::is_worth_compacting(const Volume& volume) const {
+    if (options_.vacuum_percent == 0) return false;
+    if (exceeds_garbage_limit(volume)) return true;
+    // Without holes, the space returns only when the whole volume has been copied.
+    if (!can_punch_ && volume.live_bytes > free_bytes_ / 2) return false;
+    const bool was_interrupted = volume.emptied_to > kVolumeHeaderBytes;
+    const uint64_t bytes_min = std::max(kScarceGarbageBytesMin, volume.live_bytes * kScarcePercent / 100);
+    return was_interrupted || (is_space_short_ && garbage_of(volume) >= bytes_min);
+}
+
 // The one with the largest share of garbage.
 void VolumeStore::consider_vacuum(Context& context) {
     for (const uint32_t number : std::exchange(emptied_, {})) drop_when_empty(number, context);
@@ -23,13 +56,8 @@ void VolumeStore::consider_vacuum(Context& context) {
         if (!own_files_.empty() && !own_files_later_) begin_vacuum(ChunkIndex::kOwnFile, context);
         return;
     }
-    const auto too_much = [this](const Volume& volume) {
-        return options_.vacuum_percent > 0 &&
-               garbage_of(volume) * 100 > (volume.end - kVolumeHeaderBytes) * options_.vacuum_percent;
-    };
     const auto open = volumes_.find(open_volume_);
-    if (open != volumes_.end() && open->second.in_flight.empty() && too_much(open->second) &&
-        open->second.end >= std::min(kSealedAtBytes, options_.volume_bytes / 4)) {
+    if (open != volumes_.end() && open->second.in_flight.empty() && is_worth_compacting(open->second)) {
         return seal(open->second, context);  // And comes here again.
     }
     // To encrypt one gains no room: where one has found none, the next would not either.
@@ -39,7 +67,8 @@ void VolumeStore::consider_vacuum(Context& context) {
     for (const auto& [number, volume] : volumes_) {
         if (!volume.sealed || volume.dropping || volume.kept || volume.live == 0) continue;
         if (volume.vacuum_in_vain || volume.vacuum_later) continue;
-        if (!volume.in_flight.empty() || !(too_much(volume) || (is_to_be_encrypted(volume) && !is_short))) continue;
+        if (!volume.in_flight.empty() || !(is_worth_compacting(volume) || (is_to_be_encrypted(volume) && !is_short)))
+            continue;
         const double share = static_cast<double>(garbage_of(volume)) / static_cast<double>(volume.end);
         if (share <= most) continue;
         most = share;
@@ -105,8 +134,8 @@ void VolumeStore::vacuum_on(Context& context) {
             entries.push_back(entry);
             vacuum.piece_bytes += bytes;
         }
-        vacuum.in_vain = vacuum.in_vain || (lives && there->damaged);  // Its intact blocks stay until it is repaired.
         vacuum.piece_end = entry.offset() + record_bytes(entry.length, !place.name.empty());
+        if (lives && there->damaged) vacuum.keep_piece();  // Its intact blocks stay until it is repaired.
         vacuum.left.pop_back();
     }
     if (entries.empty()) return end_vacuum(context);
@@ -134,7 +163,7 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
         // Where a chunk was that has been removed since there may be a hole, which no seal fits.
         const ChunkIndex::Entry* there = guilty < entries.size() ? index_.find(entries[guilty].key) : nullptr;
         if (there == nullptr || there->place() != entries[guilty].place()) return vacuum_on(context);
-        vacuum.in_vain = true;
+        vacuum.keep_piece();
         if (is_unreadable(outcome.error())) on_damage_(there->key, status.message(), context);
         return vacuum_on(context);
     }
@@ -158,7 +187,7 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
                         ". The data directory was written by a newer version of Sandstore; run that version"));
         }
         if (!whole) {
-            vacuum.in_vain = true;
+            vacuum.keep_piece();
             if (decoded.why.empty()) decoded.why = "checksum mismatch";
             on_damage_(entry.key, decoded.why, context);
             continue;
@@ -201,9 +230,14 @@ void VolumeStore::end_vacuum_piece(const pb::Status& status, Context& context) {
     moved_bytes_ += vacuum.piece_bytes;
     vacuum.left.insert(vacuum.left.end(), vacuum.failed.begin(), vacuum.failed.end());
     if (!is_ok(status) || !std::exchange(vacuum.failed, {}).empty()) return put_off_vacuum(context);
-    if (vacuum.volume != ChunkIndex::kOwnFile && vacuum.all_known && !vacuum.in_vain) {
-        punch(vacuum.volume, {{vacuum.emptied_to, vacuum.piece_end}}, context);
-        vacuum.emptied_to = vacuum.piece_end;
+    if (const auto found = volumes_.find(vacuum.volume); found != volumes_.end()) {
+        Volume& volume = found->second;
+        const uint64_t from = std::max(volume.emptied_to, vacuum.stuck_to);
+        if (vacuum.all_known && from < vacuum.piece_end) {
+            punch(vacuum.volume, {{from, vacuum.piece_end}}, context);
+            volume.emptied_to = vacuum.piece_end;
+        }
+        if (!can_punch_ && !is_worth_compacting(volume) && !is_to_be_encrypted(volume)) return put_off_vacuum(context);
     }
     if (options_.vacuum_bytes_per_s == 0) return vacuum_on(context);
     const uint64_t took_us = context.now_us() - vacuum.begun_at_us;
@@ -229,7 +263,7 @@ void VolumeStore::put_off_vacuum(Context& context) {
 
 void VolumeStore::end_vacuum(Context& context) {
     const uint32_t number = vacuum_->volume;
-    const bool in_vain = vacuum_->in_vain;
+    const bool in_vain = vacuum_->stuck_to != 0;
     vacuum_.reset();
     garbage_came_ = true;
     const auto volume = volumes_.find(number);

@@ -18,6 +18,7 @@ constexpr uint64_t kInFlightBytesMax = uint64_t{4} << 20;
 constexpr uint64_t kReserveShareOfPages = 16;
 constexpr uint64_t kWasteSegments = 16;  // Logs and garbage may take this many log segments, and the size of the state.
 constexpr uint64_t kWasteShareOfDisk = 4;
+constexpr uint64_t kMergedShareOfDisk = 32;  // Of one search segment.
 constexpr uint64_t kRestLogBytesMin = uint64_t{8} << 10;
 constexpr uint64_t kUsageIntervalUs = 3'000'000;
 constexpr uint64_t kUsageShareOfTime = 200;
@@ -37,6 +38,7 @@ bool DiskLedger::note_usage(const pb::GroupUsage& usage, const pb::ResourceLimit
                       usage.checkpoint_bytes(),
                       usage.reclaimable_bytes(),
                       usage.incoming_bytes(),
+                      usage.transfer_page_bytes(),
                       is_paged,
                       usage.saving()};
     const Replica before = std::exchange(replicas_[usage.group()], now);
@@ -84,18 +86,23 @@ void DiskLedger::on_space(const pb::DiskReply& reply, const pb::ResourceLimits& 
     const uint64_t needed = growth + replaced + (growth + replaced) / kSnapshotMarginShare + sum.incoming_bytes;
     const uint64_t in_flight = std::min({limits.segment_bytes(), kInFlightBytesMax, std::max(needed, reserve / 8)});
     const uint64_t for_pages = sum.checkpoint_bytes / kReserveShareOfPages;
+    // Some file systems report a size that varies with their use.
+    resources->set_merged_bytes_max(std::bit_floor(reply.total_bytes() / kMergedShareOfDisk));
+    segment_reserve_bytes_ =
+        excess_over(std::min(largest_segment_bytes_, 2 * resources->merged_bytes_max()), reserve / 4);
     account_.set_total_bytes(reply.total_bytes());
     account_.set_free_bytes(reply.free_bytes());
-    account_.set_delete_reserve_bytes(reserve / 2 + for_pages);
+    account_.set_delete_reserve_bytes(reserve / 2 + for_pages + segment_reserve_bytes_);
     account_.set_reserved_bytes(needed + in_flight);
-    account_.set_waste_bytes_max(
-        std::min(kWasteSegments * limits.segment_bytes() + sum.state_bytes, reply.total_bytes() / kWasteShareOfDisk));
+    state_waste_bytes_max_ =
+        std::min(kWasteSegments * limits.segment_bytes() + sum.state_bytes, reply.total_bytes() / kWasteShareOfDisk);
 
     // A snapshot in progress already occupies the space that is kept for it.
     const uint64_t free_bytes = reply.free_bytes() + (resources->no_snapshot_space() ? 0 : being_written);
     const uint64_t kept_bytes = account_.delete_reserve_bytes() + account_.reserved_bytes();
     resources->set_no_snapshot_space(free_bytes < kept_bytes);
-    resources->set_disk_low(reply.free_bytes() < reserve + 2 * (limits.segment_bytes() + needed + for_pages));
+    resources->set_disk_low(reply.free_bytes() <
+                            reserve + segment_reserve_bytes_ + 2 * (limits.segment_bytes() + needed + for_pages));
     // Each change of these two is a message to every group, so they move in large steps.
     resources->set_rest_log_bytes(std::max(
         kRestLogBytesMin, limits.segment_bytes() / 4 / std::bit_ceil(std::max<uint64_t>(4, replicas_.size()))));
@@ -109,18 +116,27 @@ void DiskLedger::on_usage(const pb::DiskReply& reply, Context& context) {
     usage_due_us_ = std::max(usage_due_us_, context.now_us() + reply.elapsed_us() * kUsageShareOfTime);
     if (reply.uses_size() != DiskUsage::kUses || account_.total_bytes() == 0) return;
     uint64_t live_bytes = 0;
+    uint64_t transfer_bytes = 0;
     uint64_t reclaimable_bytes = 0;
     for (const auto& [group, replica] : replicas_) {
         if (replica.is_paged) live_bytes += std::max(replica.state_bytes, replica.checkpoint_bytes);
         reclaimable_bytes += replica.reclaimable_bytes;
+        transfer_bytes += replica.transfer_page_bytes;
     }
     *account_.mutable_uses() = reply.uses();
-    const uint64_t page_bytes = reply.uses(DiskUsage::kPages).bytes();
-    const uint64_t garbage_bytes = excess_over(page_bytes, live_bytes);
-    account_.mutable_uses(DiskUsage::kPages)->set_bytes(page_bytes - garbage_bytes);
-    account_.mutable_uses(DiskUsage::kGarbage)->set_bytes(garbage_bytes);
+    largest_segment_bytes_ = reply.uses(DiskUsage::kSegments).largest_file_bytes();
+    const auto recharge = [this](DiskUsage::Use from, DiskUsage::Use to, uint64_t bytes) {
+        bytes = std::min(bytes, account_.uses(from).bytes());
+        account_.mutable_uses(from)->set_bytes(account_.uses(from).bytes() - bytes);
+        account_.mutable_uses(to)->set_bytes(account_.uses(to).bytes() + bytes);
+    };
+    recharge(DiskUsage::kPages, DiskUsage::kGarbage, excess_over(reply.uses(DiskUsage::kPages).bytes(), live_bytes));
+    recharge(DiskUsage::kGarbage, DiskUsage::kTransfers, transfer_bytes);
+    const uint64_t garbage_bytes = account_.uses(DiskUsage::kGarbage).bytes();
+    recharge(DiskUsage::kChunks, DiskUsage::kGarbage, volumes_.garbage_bytes());
+    account_.set_waste_bytes_max(state_waste_bytes_max_ + volumes_.garbage_bytes_max());
     publish(context);
-    if (reply.uses(DiskUsage::kLogs).bytes() + garbage_bytes <= account_.waste_bytes_max()) return;
+    if (reply.uses(DiskUsage::kLogs).bytes() + garbage_bytes <= state_waste_bytes_max_) return;
     for (const auto& [group, replica] : replicas_) {
         if (replica.reclaimable_bytes > reclaimable_bytes / 2 / replicas_.size())
             context.send({pb::ACTOR_RAFT, group}, message_of(pb::ReleaseDiskSpace()));

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 
+#include "messages/chunk.pb.h"
 #include "messages/disk.pb.h"
 #include "messages/raft.pb.h"
 #include "runtime/actor.h"
@@ -18,6 +19,9 @@ class DiskLedger {
  public:
     // Returns whether so much has been written since the last request that the free space should be measured again.
     bool note_usage(const pb::GroupUsage& usage, const pb::ResourceLimits& limits);
+    void note_volumes(const pb::ChunkStats& garbage) { volumes_ = garbage; }
+    // The part of the delete reserve for rewriting a search segment without its deleted documents.
+    uint64_t segment_reserve_bytes() const { return segment_reserve_bytes_; }
     pb::DiskRequest space_request();
     // Empty unless it is time to add up the files.
     pb::DiskRequest usage_request(uint64_t now_us);
@@ -35,6 +39,7 @@ class DiskLedger {
         uint64_t checkpoint_bytes = 0;
         uint64_t reclaimable_bytes = 0;
         uint64_t incoming_bytes = 0;
+        uint64_t transfer_page_bytes = 0;
         bool is_paged = false;
         bool is_saving = false;
     };
@@ -44,6 +49,10 @@ class DiskLedger {
     std::map<uint32_t, Replica> replicas_;  // By group.
     uint64_t growth_bytes_ = 0;             // Since the last request.
     uint64_t usage_due_us_ = 0;
+    pb::ChunkStats volumes_;
+    uint64_t largest_segment_bytes_ = 0;
+    uint64_t segment_reserve_bytes_ = 0;
+    uint64_t state_waste_bytes_max_ = 0;  // Without the garbage of volumes, which bound it themselves.
     pb::DiskAccount account_;
     uint64_t told_bytes_ = 0;  // The reserve and the reservations, as the ChunkService knows them.
 };

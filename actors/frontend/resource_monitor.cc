@@ -38,6 +38,8 @@ void ResourceMonitor::receive(Message message, Context& context) {
             return on_resource_limits(message->resource_limits(), context);
         case pb::Envelope::kGroupUsage:
             return on_group_usage(message->group_usage(), context);
+        case pb::Envelope::kChunkStats:
+            return disk_.note_volumes(message->chunk_stats());
         case pb::Envelope::kCacheShare:
             return cache_shares_.set_demand(message->from_instance(), message->cache_share(), context);
         case pb::Envelope::kGroupsChanged:
@@ -46,7 +48,7 @@ void ResourceMonitor::receive(Message message, Context& context) {
             return;
         case pb::Envelope::kNodeResources:
             has_shard_service_ = true;
-            return context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
+            return notify_shards(context);
         case pb::Envelope::kDiskReply:
         case pb::Envelope::kRequestFailed:  // The timer asks again.
             if (message->reply_to() == usage_request_) {
@@ -180,7 +182,8 @@ void ResourceMonitor::ask_free_space(Context& context) {
 
 void ResourceMonitor::on_disk_reply(const pb::DiskReply& reply, Context& context) {
     if (reply.error() != 0 || reply.total_bytes() == 0) return;
-    shares_.note_disk(reply.free_bytes(), disk_reserve(limits_.disk_reserve_bytes(), reply.total_bytes()));
+    shares_.note_disk(saturating_difference(reply.free_bytes(), disk_.segment_reserve_bytes()),
+                      disk_reserve(limits_.disk_reserve_bytes(), reply.total_bytes()));
     disk_.on_space(reply, limits_, &current_, context);
     broadcast_if_news(context);
     if (usage_request_ != 0) return;
@@ -197,6 +200,12 @@ pb::NodeResources ResourceMonitor::resources_for(StateOwner owner) const {
     resources.mutable_memory()->set_full(services_[static_cast<size_t>(owner)].is_stopped);
     if (shares_.is_out_of_disk(owner)) resources.set_disk_low(true);
     return resources;
+}
+
+void ResourceMonitor::notify_shards(Context& context) const {
+    pb::NodeResources resources = broadcast_;
+    resources.set_disk_low(resources_for(StateOwner::kSearch).disk_low());
+    context.send(pb::ACTOR_SHARDS, message_of(std::move(resources)));
 }
 
 bool ResourceMonitor::update_services(Context& context) {
@@ -226,6 +235,7 @@ bool ResourceMonitor::is_news() const {
         now.memory_full != known.memory_full || now.disk_low != known.disk_low || now.evicts != known.evicts ||
         current_.no_snapshot_space() != broadcast_.no_snapshot_space() ||
         current_.rest_log_bytes() != broadcast_.rest_log_bytes() ||
+        current_.merged_bytes_max() != broadcast_.merged_bytes_max() ||
         current_.delete_bytes() != broadcast_.delete_bytes() ||
         now.inline_room_bytes.has_value() != known.inline_room_bytes.has_value() ||
         now.exceeds_ceiling(now.memory_used_bytes) != known.exceeds_ceiling(known.memory_used_bytes);
@@ -241,7 +251,7 @@ void ResourceMonitor::broadcast_if_news(Context& context) {
     if (!update_services(context) && !is_news()) return;
     broadcast_ = current_;
     context.send(pb::ACTOR_GROUP_LOGS, message_of(pb::NodeResources(broadcast_)));
-    if (has_shard_service_) context.send(pb::ACTOR_SHARDS, message_of(pb::NodeResources(broadcast_)));
+    if (has_shard_service_) notify_shards(context);
     for (const auto& [group, replica] : replicas_) {
         context.send({pb::ACTOR_RAFT, group}, message_of(resources_for(replica.owner)));
     }

@@ -58,6 +58,7 @@ class ResourceMonitor final : public Actor {
     void ask_free_space(Context& context);
     void release_log_memory(Context& context);
     void judge_memory(Context& context);
+    void notify_shards(Context& context) const;
     bool update_services(Context& context);  // Returns whether one has stopped or resumed.
     pb::NodeResources resources_for(StateOwner owner) const;
     bool is_news() const;

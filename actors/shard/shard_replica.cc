@@ -109,7 +109,10 @@ void ShardReplica::on_reply(Message message, Context& context) {
     } else {
         note_outcome(pb::ShardJob::MERGE, shard_status_of(message), context);
         wants_merge_ = true;
-        activities_[kMerge].pause = context.arm_timer(kMergeRetryUs, kMerge, record_.id());
+        const bool awaits_space =
+            shard_status_of(message).code() == pb::STATUS_ENOSPC && node_.space_pressure.is_on(context.now_us());
+        activities_[kMerge].pause =
+            context.arm_timer(awaits_space ? kReclaimAfterUs : kMergeRetryUs, kMerge, record_.id());
     }
     advance(context);
 }
@@ -123,6 +126,12 @@ void ShardReplica::on_timer(uint32_t tag, Context& context) {
         activities_[kExpire].request =
             ask(pb::PORT_SEARCH, message_of(job(pb::ShardJob::EXPIRE, context)), kJobTimeoutUs, context);
     }
+    advance(context);
+}
+
+void ShardReplica::on_space_pressure(Context& context) {
+    wants_merge_ = true;
+    is_flush_due_ = applied_ > durable_;
     advance(context);
 }
 
@@ -179,7 +188,9 @@ void ShardReplica::advance(Context& context) {
         activities_[kExpire].pause = context.arm_timer(kExpireEveryUs, kExpire, record_.id());
     }
     if (applied_ > durable_ && !is_flush_due_ && activities_[kFlushDue].is_idle()) {
-        activities_[kFlushDue].pause = context.arm_timer(node_.limits.flush_after_us, kFlushDue, record_.id());
+        const uint64_t delay_max_us = node_.space_pressure.is_on(context.now_us()) ? kReclaimAfterUs : UINT64_MAX;
+        activities_[kFlushDue].pause =
+            context.arm_timer(std::min(node_.limits.flush_after_us, delay_max_us), kFlushDue, record_.id());
     }
     report(context);
 }
@@ -225,7 +236,8 @@ bool ShardReplica::wants_flush() const {
                             unflushed_bytes_ >= node_.limits.flush_bytes / kTailGrowthDuringCopy;
     const bool is_trimmed = trim_ && durable_ < trim_->batches && applied_ >= trim_->batches;
     return is_flush_due_ || is_crowded || is_trimmed || is_short_of_room_ || overtaken_ ||
-           durable_ < copies_.dropped() || unflushed_bytes_ >= node_.limits.flush_bytes;
+           durable_ < copies_.dropped() || unflushed_bytes_ >= node_.limits.flush_bytes ||
+           (node_.merged_bytes_max != 0 && unflushed_bytes_ >= node_.merged_bytes_max);
 }
 
 void ShardReplica::on_engine_reply(Message message, Context& context) {
@@ -358,6 +370,8 @@ pb::ShardJob ShardReplica::job(pb::ShardJob::Kind kind, Context& context) const 
     job.set_kind(kind);
     job.set_wall_us(context.wall_us());
     job.set_random(context.random());
+    job.set_disk_low(node_.space_pressure.is_on(context.now_us()));
+    job.set_merged_bytes_max(node_.merged_bytes_max);
     return job;
 }
 

@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/log/space_pressure.h"
 #include "actors/shard/shard_rows.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
@@ -45,6 +46,8 @@ struct ShardNode {
     uint64_t unflushed_bytes = 0;
     uint64_t write_bytes = 0;
     size_t calls = 0;
+    SpacePressure space_pressure;
+    uint64_t merged_bytes_max = 0;                                                // As in ShardJob.
     std::map<std::pair<uint32_t, pb::ShardJob::Kind>, std::string> failing_jobs;  // By group and kind, for JobHealth.
 };
 
@@ -67,6 +70,7 @@ class ShardReplica {
     static constexpr uint64_t kTrimLastsUs = 1'000'000;     // Unless the ShardTrim is repeated.
     static constexpr uint64_t kTrimPatienceUs = 4'000'000;  // For other replicas to flush.
     static constexpr uint64_t kExpireEveryUs = 5'000'000;
+    static constexpr uint64_t kReclaimAfterUs = 5'000'000;  // Flushes and merges wait no longer if space is short.
     static constexpr uint64_t kTailGrowthDuringCopy = 8;
     static constexpr uint64_t kUnflushedGrowthMax =
         4;  // Times flush_bytes, while flushes fail. Then writes are refused.
@@ -82,6 +86,7 @@ class ShardReplica {
     void on_reply(Message message, Context& context);  // To a request that is listed in ShardNode::requests.
     void on_trim(const pb::ShardTrim& trim, Context& context);
     void on_timer(uint32_t tag, Context& context);
+    void on_space_pressure(Context& context);
     void end(Context& context);  // Refuses what waits, and closes the engine's shard. The last call.
 
     uint64_t applied() const { return applied_; }

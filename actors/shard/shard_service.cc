@@ -86,6 +86,9 @@ void ShardService::on_resources(const pb::NodeResources& resources, Context& con
     node_.limits.node_write_bytes =
         limit == 0 ? ShardLimits().node_write_bytes : std::max(limit / 8, kWaitingWritesBytesMin);
     node_.limits.node_unflushed_bytes = std::max(node_.limits.node_unflushed_bytes, limit / 32);
+    node_.merged_bytes_max = resources.merged_bytes_max();
+    if (!node_.space_pressure.update(resources.disk_low(), context.now_us())) return;
+    for (auto& [group, replica] : replicas_) replica.on_space_pressure(context);
 }
 
 void ShardService::on_reply(Message message, Context& context) {

@@ -27,7 +27,9 @@ DiskUsage::Use use_of_path(std::string_view path) {
 }  // namespace
 
 void DiskUsage::add_file(std::string_view path, uint64_t bytes) {
-    bytes_.at(use_of_path(path)) += bytes;
+    const Use use = use_of_path(path);
+    bytes_.at(use) += bytes;
+    largest_bytes_.at(use) = std::max(largest_bytes_.at(use), bytes);
 }
 
 void DiskUsage::add_directory(int directory, const std::string& prefix) {
@@ -54,6 +56,7 @@ void DiskUsage::fill(pb::DiskReply* reply) const {
         pb::DiskUse& added = *reply->add_uses();
         added.set_use(std::string(kNames.at(use)));
         added.set_bytes(bytes_.at(use));
+        added.set_largest_file_bytes(largest_bytes_.at(use));
     }
 }
 

@@ -11,7 +11,7 @@ namespace sandstore {
 
 class DiskUsage {
  public:
-    // Garbage is part of the files of pages. Only the ResourceMonitor can tell the two apart.
+    // Garbage is part of the files of pages and chunks. Only the ResourceMonitor can tell them apart.
     enum Use : uint8_t { kLogs, kSnapshots, kPages, kGarbage, kChunks, kSegments, kTransfers, kOther, kUses };
     static constexpr std::array<std::string_view, kUses> kNames = {"logs",   "snapshots", "pages",     "garbage",
                                                                    "chunks", "segments",  "transfers", "other"};
@@ -25,6 +25,7 @@ class DiskUsage {
 
  private:
     std::array<uint64_t, kUses> bytes_ = {};
+    std::array<uint64_t, kUses> largest_bytes_ = {};
 };
 
 }  // namespace sandstore

@@ -97,6 +97,13 @@ void Shard::flush() {
     ++counters_.flush_total;
 }
 
+void Shard::release_replaced_files(int64_t wall_ms, bool needs_space) {
+    const std::lock_guard lock(writer_mutex_);
+    if (unrefreshed_since_ms_ == 0 || is_within_batch_) return;
+    const int64_t interval_ms = newest_definition()->settings().refresh_interval_ms;
+    if (needs_space || (interval_ms >= 0 && wall_ms - unrefreshed_since_ms_ >= interval_ms)) refresh();
+}
+
 void Shard::forget_older(const RecentAges& ages, int64_t wall_ms, RecentSizes* left) {
     const std::lock_guard lock(writer_mutex_);
     const int64_t idle_ms = std::max<int64_t>(wall_ms - state_.wall_ms, 0);

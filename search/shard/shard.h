@@ -56,6 +56,9 @@ class Shard {
     // Throws corrupt() unless this is the next batch of the shard's history. After any failure, close the shard.
     void apply(std::string_view batch, int64_t wall_ms);
     void flush();
+    // The last refresh keeps the files that flushes and merges have replaced since. This refreshes if that is due, or
+    // if `needs_space`.
+    void release_replaced_files(int64_t wall_ms, bool needs_space);
     ShardProgress progress() const;
 
     struct RecentAges {

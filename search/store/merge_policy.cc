@@ -47,6 +47,17 @@ std::optional<MergeRange> choose_merge(std::span<const ShardSegment> segments, c
     return std::nullopt;
 }
 
+std::optional<MergeRange> choose_reclaiming_merge(std::span<const ShardSegment> segments) {
+    constexpr uint64_t kDeletedPercentMax = 2;
+    std::optional<MergeRange> best;
+    for (size_t i = 0; i < segments.size(); ++i) {
+        const uint64_t docs = segments[i].reader->doc_count();
+        if ((docs - segments[i].live_count()) * 100 <= docs * kDeletedPercentMax) continue;
+        if (!best || live_bytes_of(segments[i]) < live_bytes_of(segments[best->first])) best = MergeRange{i, 1};
+    }
+    return best;
+}
+
 MergeRange choose_forced_merge(std::span<const ShardSegment> segments, size_t segments_max) {
     MergeRange best{0, segments.size() - segments_max + 1};
     uint64_t best_bytes = UINT64_MAX;

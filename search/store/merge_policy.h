@@ -24,6 +24,9 @@ struct MergeLimits {
 // A logarithmic policy: `factor` segments of similar size become one, and a segment with too many deletes is rewritten.
 std::optional<MergeRange> choose_merge(std::span<const ShardSegment> segments, const MergeLimits& limits);
 
+// For a disk that is short of space: the smallest segment with a few deletes. Each rewrite makes room for the next.
+std::optional<MergeRange> choose_reclaiming_merge(std::span<const ShardSegment> segments);
+
 // The cheapest merge that leaves `segments_max` segments, which is at least 1 and fewer than there are.
 MergeRange choose_forced_merge(std::span<const ShardSegment> segments, size_t segments_max);
 

@@ -172,20 +172,21 @@ StoreStats ShardStore::stats() const {
     return stats;
 }
 
-bool ShardStore::wants_merge() const {
+bool ShardStore::wants_merge(const MergeSpace& space) const {
     if (state_->is_abandoned) return false;
     if (state_->directory->has_unused()) return true;
-    const std::shared_ptr<const Commit> commit = state_->last_commit();
-    return commit != nullptr && choose_merge(commit->segments, state_->file_merge_limits());
+    return state_->next_merge(space).has_value();
 }
 
-bool ShardStore::merge(const IsCancelled& is_cancelled) {
+bool ShardStore::pins_merged_files() const {
+    return state_->pins_merged_files();
+}
+
+bool ShardStore::merge(const IsCancelled& is_cancelled, const MergeSpace& space) {
     State& state = *state_;
     const std::lock_guard merge_lock(state.merge_mutex);
     return state.run_merges([&] {
-        if (state.last_commit() == nullptr) return;
-        const std::optional<MergeRange> range = choose_merge(state.last_commit()->segments, state.file_merge_limits());
-        if (range) state.merge_files(*range, is_cancelled);
+        if (const std::optional<MergeRange> range = state.next_merge(space)) state.merge_files(*range, is_cancelled);
     });
 }
 

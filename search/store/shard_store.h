@@ -34,6 +34,12 @@ struct StoreStats {
     uint64_t merges = 0;      // Of files, since the store was opened.
 };
 
+// What the disk allows merges.
+struct MergeSpace {
+    bool is_short = false;          // Segments are rewritten for only a few deleted documents.
+    uint64_t merged_bytes_max = 0;  // Lowers the limit of StoreOptions, unless it is 0.
+};
+
 // Every function is thread-safe. Those under "Writing" wait for each other, and so do merges; a merge holds up writing
 // only while it commits. Failures are Errors: corrupt() for damaged files, and those of the FileSystem. A call that
 // throws leaves the store's documents and its last commit unchanged, and the store usable.
@@ -89,8 +95,9 @@ class ShardStore {
 
     // Whether merge() has work: segments to merge, or files to remove that the last reader or hold has released. Ask
     // after commits and merges, and now and then. Reads no file.
-    bool wants_merge() const;
-    bool merge(const IsCancelled& is_cancelled = {});  // Does at most one merge.
+    bool wants_merge(const MergeSpace& space = {}) const;
+    bool merge(const IsCancelled& is_cancelled = {}, const MergeSpace& space = {});  // Does at most one merge.
+    bool pins_merged_files() const;  // Whether a reader or a hold still keeps the input of the last merge on disk.
     // Leaves at most `segments_max` files, none with committed deletes. With 0, only expunges the deletes.
     bool force_merge(uint32_t segments_max, const IsCancelled& is_cancelled = {});
 

@@ -95,8 +95,23 @@ std::shared_ptr<const Commit> ShardStore::State::last_commit() const {
     return committed;
 }
 
-MergeLimits ShardStore::State::file_merge_limits() const {
-    return {options.merge_factor, options.merge_floor_bytes, options.merged_bytes_max, options.deleted_percent_max};
+// While a reader keeps the files that merges replace, each further rewrite would take space instead of freeing it.
+std::optional<MergeRange> ShardStore::State::next_merge(const MergeSpace& space) const {
+    const std::shared_ptr<const Commit> commit = last_commit();
+    if (commit == nullptr) return std::nullopt;
+    if (space.is_short && !pins_merged_files()) {
+        if (const std::optional<MergeRange> range = choose_reclaiming_merge(commit->segments)) return range;
+    }
+    MergeLimits limits{options.merge_factor, options.merge_floor_bytes, options.merged_bytes_max,
+                       options.deleted_percent_max};
+    if (space.merged_bytes_max != 0)
+        limits.merged_bytes_max = std::min(limits.merged_bytes_max, space.merged_bytes_max);
+    return choose_merge(commit->segments, limits);
+}
+
+bool ShardStore::State::pins_merged_files() const {
+    const std::lock_guard lock(mutex);
+    return !merged_file_.expired();
 }
 
 void ShardStore::State::remove(const Found& found, std::string_view id) {
@@ -326,6 +341,7 @@ void ShardStore::State::merge_files(MergeRange range, const IsCancelled& is_canc
     write_commit(next, std::move(segments), view->buffer);
     const std::lock_guard lock(mutex);
     ++merge_count;
+    merged_file_ = inputs.front().reader->file().file();
 }
 
 }  // namespace sandstore::search

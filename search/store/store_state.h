@@ -44,7 +44,8 @@ class ShardStore::State {
     // Needs no lock. Finds only live documents.
     std::optional<Found> find(std::string_view id, bool wants_record) const;
     std::shared_ptr<const Commit> last_commit() const;
-    MergeLimits file_merge_limits() const;
+    std::optional<MergeRange> next_merge(const MergeSpace& space) const;
+    bool pins_merged_files() const;
 
     // These need writer_mutex and mutex.
     void remove(const Found& found, std::string_view id);
@@ -90,6 +91,7 @@ class ShardStore::State {
 
     std::atomic<uint64_t> next_file_number_ = 1;
     // Guarded by writer_mutex.
+    std::weak_ptr<const StoreFile> merged_file_;  // An input of the last merge. Under `mutex`.
     bool is_merging_ = false;  // While it is set, commits only append segments, so a merge's indexes stay valid.
     std::vector<std::shared_ptr<const Commit>> doubtful_commits_;  // Failed, but possibly on disk; their files stay.
 };

@@ -168,6 +168,7 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
     const pb::ShardJob& job = turn->job;
     const int64_t wall_ms = turn->inputs.wall_ms;
     std::optional<uint64_t> held_batches;
+    const MergeSpace space{job.disk_low(), job.merged_bytes_max()};
     switch (job.kind()) {
         case pb::ShardJob::DECIDE: {
             Shard::Decision decision = shard->decide(turn->parts, turn->inputs);
@@ -191,9 +192,11 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
             break;
         case pb::ShardJob::FLUSH:
             shard->flush();
+            shard->release_replaced_files(wall_ms, space.is_short);
             break;
         case pb::ShardJob::MERGE:
-            shard->store().merge(turn->inputs.is_expired);
+            shard->store().merge(turn->inputs.is_expired, space);
+            shard->release_replaced_files(wall_ms, space.is_short);
             break;
         case pb::ShardJob::SERVE:
         case pb::ShardJob::MAINTAIN:
@@ -211,6 +214,7 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
             break;
         case pb::ShardJob::EXPIRE:
             shard->expire(wall_ms);
+            if (shard->store().pins_merged_files()) shard->release_replaced_files(wall_ms, space.is_short);
             break;
         case pb::ShardJob::VERIFY:
             shard->store().verify();
@@ -227,8 +231,8 @@ void JobRunner::run_on_shard(Shard* shard, Turn* turn) {
     turn->done.set_durable(held_batches.value_or(progress.durable));
     turn->done.set_unflushed_bytes(progress.unflushed_bytes);
     turn->done.set_has_unlisted(shard->store().has_unlisted());
-    turn->done.set_has_contexts(shard->has_contexts());
-    if (job.kind() != pb::ShardJob::SERVE) turn->done.set_wants_merge(shard->store().wants_merge());
+    turn->done.set_has_contexts(shard->has_contexts() || shard->store().pins_merged_files());
+    if (job.kind() != pb::ShardJob::SERVE) turn->done.set_wants_merge(shard->store().wants_merge(space));
 }
 
 // Forgets the oldest values of all shards, idle ones included. The larger kind gives way, so that a mass deletion does

@@ -236,6 +236,28 @@ TEST(store, agrees_with_a_list_under_crashes_and_full_disks) {
     }
 }
 
+TEST(store, short_of_space_rewrites_few_deletes_unless_a_reader_keeps_the_files) {
+    Model model;
+    for (int segment = 0; segment < 2; ++segment) {
+        model.put_many(20);
+        model.remove(str_cat("id", segment * 20));
+        model.commit();
+        model.remove(str_cat("id", segment * 20 + 1));
+    }
+    model.commit();
+    model.refresh();
+    EXPECT_FALSE(model.store->wants_merge());
+    const MergeSpace space{.is_short = true};
+    std::shared_ptr<const ShardReader> scroll = model.store->reader();
+    while (model.store->wants_merge(space)) model.store->merge({}, space);
+    EXPECT_EQ(model.store->stats().merges, 1U);
+    scroll.reset();
+    while (model.store->wants_merge(space)) model.store->merge({}, space);
+    EXPECT_EQ(model.store->stats().merges, 2U);
+    model.expect_only_committed_files();
+    model.crash();
+}
+
 TEST(store, merges_long_posting_lists) {
     for (const StoreOptions& options : {StoreOptions::tiny(), StoreOptions()}) {
         Model model(options);

@@ -434,6 +434,27 @@ TEST_F(VacuumTest, lets_a_little_garbage_be) {
     EXPECT_TRUE(disk.has(volume_file(1)));
 }
 
+TEST_F(VacuumTest, frees_a_little_garbage_when_space_is_short_also_behind_a_damaged_chunk) {
+    store_some(1, 120, 8'000);
+    const Record damaged = record_of({1, 1});
+    disk.flip_bit(damaged.file, damaged.data());
+    std::vector<ChunkKey> keys;
+    for (uint64_t number = 10; number <= 100; number += 10) keys.push_back({1, number});
+    EXPECT_EQ(remove(keys).code(), pb::STATUS_OK);
+    EXPECT_EQ(get_code({1, 1}), pb::STATUS_CORRUPTED);
+    make_holes();
+    EXPECT_EQ(disk.punched_bytes, 0u);
+    disk.free_bytes = 50'000;
+    make_holes();
+    make_holes();
+    EXPECT_GT(disk.punched_bytes, 100 * 8'000u);
+    EXPECT_EQ(disk.bytes_of(damaged.file).substr(damaged.data() + 1, 7'999), sample_bytes(8'000, 1).substr(1));
+    disk.cut_power(MemoryDisk::Unsynced::kLost);
+    start();
+    for (uint64_t number = 3; number <= 120; number += 2)
+        EXPECT_EQ(get({1, number}, 0, 8'000).payload.to_string(), sample_bytes(8'000, number));
+}
+
 TEST_F(VacuumTest, keeps_what_is_damaged_and_goes_on_when_it_is_repaired) {
     store_some(1, 120, 8'000);
     const Record record = record_of({1, 50});
