@@ -26,16 +26,10 @@
 
 #include "actors/state/cow_nodes.h"
 #include "runtime/check.h"
+#include "runtime/map_reads.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
-
-// What this thread has read from all maps. It only feeds metrics: no decision may depend on it.
-struct MapReads {
-    uint64_t entries = 0;      // Lookups and cursor steps.
-    uint64_t value_bytes = 0;  // Of table rows.
-};
-inline constinit thread_local MapReads map_reads;
 
 struct NoWeight {
     template <typename Value>
