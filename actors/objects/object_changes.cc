@@ -3,8 +3,10 @@
 
 #include "actors/objects/object_quota.h"
 #include "actors/objects/object_rows.h"
+#include "actors/objects/part_index.h"
 #include "actors/objects/stored_blob.h"
-#include "runtime/features.h"
+#include "actors/table/row_tag.h"
+#include "runtime/features/objects.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -155,7 +157,7 @@ class Step {
         if (wanted.has_tags()) *object.mutable_tags() = wanted.tags().tags();
         if (wanted.has_legal_hold()) object.set_legal_hold(wanted.legal_hold());
         if (wanted.has_acl()) object.set_acl(wanted.acl());
-        write(found->row, object);
+        write_version(found->row, *found);
         result_->set_version(version_of(object));
         return pb::REFUSAL_NONE;
     }
@@ -194,16 +196,17 @@ class Step {
         object.set_modified_us(when_.time_us);
         const std::optional<Found> null = replaced();
         if (null) destroy(*null);
-        if (current && !(null && null->row == home_)) demote(std::move(current->object));
-        write(home_, object);
+        if (current && !(null && null->row == home_)) demote(std::move(*current));
         result_->set_version(version_of(object));
         result_->set_marker(object.marker());
         result_->set_modified_us(object.modified_us());
+        write_version(home_, {"", std::move(object)});
     }
 
-    void demote(pb::ObjectVersion object) {
+    void demote(Found found) {
+        pb::ObjectVersion& object = found.object;
         object.set_replaced_us(when_.time_us);
-        write(row_of(home_, RowKind::kVersion, object.sequence()), object);
+        write_version(row_of(home_, RowKind::kVersion, object.sequence()), found);
         if (object.named()) return;
         pb::ObjectVersion which;
         which.set_sequence(object.sequence());
@@ -215,7 +218,7 @@ class Step {
         if (!newest) return;
         take_out(*newest);
         newest->object.clear_replaced_us();
-        write(home_, newest->object);
+        write_version(home_, *newest);
     }
 
     void take_out(const Found& found) {
@@ -223,8 +226,24 @@ class Step {
         if (!found.object.named()) erase(row_of(home_, RowKind::kNull));
     }
 
-    void destroy(const Found& found) {
+    void write_version(const std::string& row, const Found& version) {
+        if (!PartIndex::is_needed_for(version.object) && !version.whole) return write(row, version.object);
+        if (!tags_rows()) {  // A restore can bring an index to a lower level.
+            Found complete = version;
+            complete.add_all_parts();
+            return write(row, complete.object);
+        }
+        const PartIndex index(home_, version.object.sequence());
+        const std::string value = version.whole ? index.update(version.object, *version.whole, when_.index, rows_)
+                                                : index.create(version.object, when_.index, rows_);
+        rows_->put_unwatched(row, value, when_.index);
+    }
+
+    void destroy(Found found) {
+        found.add_all_parts();
         take_out(found);
+        if (tags_rows() && PartIndex::is_needed_for(found.object))
+            PartIndex(home_, found.object.sequence()).remove(when_.index, rows_);
         if (planted("replaced-blobs-forgotten")) return;
         for (const pb::ObjectPart& part : found.object.parts()) set_loose(part.blob(), false);
     }
@@ -334,8 +353,14 @@ class Step {
         return pb::REFUSAL_NONE;
     }
 
-    void write(const std::string& row, const google::protobuf::MessageLite& value) {
-        rows_->put_unwatched(row, value.SerializeAsString(), when_.index);
+    bool tags_rows() const { return when_.level >= feature::kTaggedRows; }
+
+    void write(const std::string& row, const google::protobuf::MessageLite& message) {
+        const RowKind kind = kind_of(row);
+        std::string value = message.SerializeAsString();
+        if (tags_rows() && (kind == RowKind::kVersion || kind == RowKind::kLoose || kind == RowKind::kUpload))
+            value = with_tag(std::move(value));
+        rows_->put_unwatched(row, value, when_.index);
     }
     void erase(const std::string& row) { rows_->remove_unwatched(row, when_.index); }
 

@@ -107,6 +107,7 @@ void read_usage(const pb::ReadObjects& query, const RowTable& rows, pb::ObjectsR
     }
     *result->mutable_used() = used_in(sum);
     *result->mutable_held() = held_in(sum);
+    if (query.key() == rows.from() && end == rows.to()) result->set_rows_hash(rows.rows().weight());
 }
 
 }  // namespace sandstore

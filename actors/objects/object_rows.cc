@@ -1,6 +1,7 @@
 #include "actors/objects/object_rows.h"
 
 #include "actors/objects/object_quota.h"
+#include "actors/objects/part_index.h"
 
 namespace sandstore {
 namespace {
@@ -14,6 +15,7 @@ constexpr size_t kAnswerBytesMax = size_t{1} << 20;
 // A skip over a common prefix or old versions can miss the cache, which repeats the listing. Where it ends depends on
 // the skip before, so it cannot be read ahead.
 constexpr size_t kSkipsMax = 100;
+constexpr size_t kSkipsBeforeSearch = 8;  // In a row, in a listing of versions.
 
 // Beside the current rows, where those count.
 RowKind rows_for(List::Kind kind) {
@@ -71,10 +73,36 @@ class Listing {
         return wanted_ == RowKind::kLoose || wanted_ == RowKind::kUnregistered || wanted_ == RowKind::kUpload;
     }
 
+    // Whether rows with these sums may include one that is listed.
+    bool may_have_entry(const RowUsage& usage) const {
+        if (wanted_ == RowKind::kCurrent) return usage.objects != usage.noncurrent_objects;
+        const uint64_t others = uint64_t{wanted_ == RowKind::kLoose ? 0 : usage.loose_blobs} +
+                                uint64_t{wanted_ == RowKind::kUpload ? 0 : usage.uploads};
+        return usage.pending_rows != others;
+    }
+
     void seek(std::string row) {
         sought_ = std::move(row);
-        const auto has_pending = [](const RowUsage& usage) { return usage.pending_rows != 0; };
-        at_ = is_of_pending() ? rows_.rows().first_counted(sought_, has_pending) : rows_.rows().lower_bound(sought_);
+        const auto counts = [this](const RowUsage& usage) { return may_have_entry(usage); };
+        at_ = wanted_ == RowKind::kVersion ? rows_.rows().lower_bound(sought_)
+                                           : rows_.rows().first_counted(sought_, counts);
+    }
+
+    // No sum counts delete markers, so a listing of versions finds the end of a run of garbage by galloping search.
+    void skip_pending_rows() {
+        auto here = rows_.rows().totals_before(at_.key());
+        const auto skip = [&](uint64_t count) {
+            const RowTable::Rows::Cursor ahead = rows_.rows().nth(here.entries + count);
+            if (!ahead.valid()) return false;
+            const auto there = rows_.rows().totals_before(ahead.key());
+            if (there.tally.pending_rows != here.tally.pending_rows + count) return false;
+            here = there;
+            at_ = ahead;
+            return true;
+        };
+        uint64_t count = 1;
+        while (skip(count)) count *= 2;
+        while ((count /= 2) != 0) skip(count);
     }
 
     void step() {
@@ -86,9 +114,13 @@ class Listing {
         } else if (kind != wanted_) {
             const bool is_earlier = static_cast<uint8_t>(kind) < static_cast<uint8_t>(wanted_);
             if (list_.kind() == List::CURRENT) ++skips_;
+            if (list_.kind() == List::VERSIONS && ++skips_in_a_row_ % kSkipsBeforeSearch == 0)
+                return skip_pending_rows();
             return seek(is_earlier ? row_of(home_of(row), wanted_) : behind_home(home_of(row)));
         }
-        const std::string_view value = at_.value().unpack().value;
+        skips_in_a_row_ = 0;
+        const PackedRow* summary = is_of_pending() ? nullptr : PartIndex::summary_of(rows_, home_of(row), at_.value());
+        const std::string_view value = (summary != nullptr ? *summary : at_.value()).unpack().value;
         read_bytes_ += value.size();
         if (kind == RowKind::kUnregistered) {
             pb::ObjectEntry* entry = result_->add_entries();
@@ -99,7 +131,11 @@ class Listing {
         }
         pb::LooseBlob loose;
         const bool is_read = kind == RowKind::kLoose ? parse(value, &loose) : parse(value, &object_);
-        if (!is_read || (object_.marker() && list_.kind() == List::CURRENT)) return at_.next();
+        if (!is_read) return at_.next();
+        if (object_.marker() && list_.kind() == List::CURRENT) {
+            ++skips_;
+            return seek(behind_home(home_of(row)));
+        }
         pb::ObjectEntry* entry = result_->add_entries();
         entry->set_key(object_key_of(row));
         answer_bytes_ += row.size();
@@ -140,6 +176,7 @@ class Listing {
     bool is_over_ = false;
     pb::ObjectVersion object_;  // One for all rows: it keeps its memory.
     size_t skips_ = 0;
+    size_t skips_in_a_row_ = 0;
     size_t read_bytes_ = 0;
     size_t answer_bytes_ = 0;
 };
@@ -165,6 +202,7 @@ Outcome read_batch(const pb::ReadObjects::Batch& batch, const RowTable& rows, pb
         }
         auto found = key.find(kCurrentVersion);
         if (!found || found->object.marker()) continue;
+        found->add_all_parts();
         add_hint(rows, key, &found->object);
         bytes += found->object.ByteSizeLong();
         if (bytes > kAnswerBytesMax) return {pb::STATUS_EFBIG, "the objects of a batch may total at most 1 MiB"};
@@ -185,8 +223,22 @@ Outcome KeyRows::check_place() const {
 std::optional<KeyRows::Found> KeyRows::at(std::string row) const {
     const PackedRow* stored = rows_.rows().find(row);
     Found found{std::move(row), {}};
-    if (stored == nullptr || !parse(stored->unpack().value, &found.object)) return std::nullopt;
+    if (stored == nullptr) return std::nullopt;
+    const PackedRow* summary = PartIndex::summary_of(rows_, home_, *stored);
+    if (summary != nullptr && parse(summary->unpack().value, &found.object)) {
+        found.whole = *stored;
+    } else if (!parse(stored->unpack().value, &found.object)) {
+        return std::nullopt;
+    }
     return found;
+}
+
+void KeyRows::Found::add_all_parts() {
+    pb::ObjectVersion complete;
+    if (whole && parse(whole->unpack().value, &complete)) object.mutable_parts()->Swap(complete.mutable_parts());
+    object.clear_parts_before();
+    object.clear_bytes_before();
+    whole.reset();
 }
 
 std::optional<KeyRows::Found> KeyRows::find(uint64_t version) const {
@@ -245,6 +297,11 @@ Outcome read_objects(const pb::ReadObjects& query, const RowTable& rows, pb::Obj
     }
     if (query.has_parts())
         key.read_parts(query.parts().after(), std::min(query.parts().limit(), kPartsMax), &found->object);
+    if (found->whole) {
+        const PartIndex index(key.home(), found->object.sequence());
+        if (!query.get().has_parts() || !index.select(rows, query.get().parts(), &found->object))
+            found->add_all_parts();
+    }
     if (query.get().without_data()) found->object.clear_data();
     add_hint(rows, key, &found->object);
     *looked_at += static_cast<uint64_t>(found->object.parts_size());

@@ -32,6 +32,9 @@ class KeyRows {
     struct Found {
         std::string row;
         pb::ObjectVersion object;
+        std::optional<PackedRow> whole = {};  // If `object` is a summary without parts (part_index.h): its own row.
+
+        void add_all_parts();  // Makes `object` complete.
     };
 
     const std::string& home() const { return home_; }

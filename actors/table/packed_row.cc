@@ -38,6 +38,7 @@ PackedRow::PackedRow(const RowView& row, uint64_t hash) : hash_(hash) {
 RowView PackedRow::unpack() const {
     RowView row = head();
     if (!large_.empty()) row.value = large_.find(0)->view();
+    map_reads.value_bytes += row.value.size();
     return row;
 }
 

@@ -202,6 +202,11 @@ ClientStatus remove_lost_objects(Client& client, const pb::Bucket& settings, con
             marker.set_key(row.key());
             marker.set_value(as_delete_marker(row.value()));
         }
+        if (pb::ObjectVersion object; kind_of(row.key()) != RowKind::kPart && object.ParseFromString(row.value())) {
+            pb::KeyRange& part_index = *changes.add_changes()->mutable_remove();
+            part_index.set_from(row_of(home_of(row.key()), RowKind::kIndex, object.sequence()));
+            part_index.set_to(part_index.from() + '\xff');
+        }
         backup_says(str_cat(describe_object(name, row.key()), " is not restored: the backup lacks its content"));
         ClientStatus status = table.change(std::move(changes)).status();
         for (const pb::ObjectPart& part : parts) {  // No row names the other parts of a multipart object any more.

@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "actors/objects/object_keys.h"
+#include "actors/table/row_tag.h"
 #include "apps/backup/bucket_restore.h"
 #include "apps/backup/table_export.h"
+#include "runtime/features/objects.h"
 
 namespace sandstore {
 
@@ -58,6 +60,7 @@ ClientStatus TableRestore::add(std::string_view piece, uint64_t* rows) {
     pb::RowsRead batch;
     size_t bytes = 0;
     for (pb::TableRow& row : *all.mutable_rows()) {
+        if (unguarded_ && !adapt_to_level(&row)) continue;
         const size_t more = 2 * row.key().size() + row.value().size();
         if (batch.rows_size() == kRowsAtOnce || (bytes > 0 && bytes + more > kBytesAtOnce)) {
             if (const ClientStatus status = insert(std::exchange(batch, {})); !status.ok()) return status;
@@ -68,6 +71,21 @@ ClientStatus TableRestore::add(std::string_view piece, uint64_t* rows) {
     }
     *rows += static_cast<uint64_t>(all.rows_size());
     return insert(std::move(batch));
+}
+
+// Tags and part indices only save work, so they are dropped unless the level is known to allow them.
+bool TableRestore::adapt_to_level(pb::TableRow* row) {
+    const bool is_index = kind_of(row->key()) == RowKind::kIndex;
+    if (!is_index && !is_tagged(row->value())) return true;
+    if (!takes_tags_) {
+        const Result<pb::ClusterStatus> status = unguarded_->cluster_status();
+        takes_tags_ = status.ok() && std::ranges::any_of(status->nodes(), [](const pb::NodeStatus& node) {
+                          return node.raft().configuration().feature_level() >= feature::kTaggedRows;
+                      });
+    }
+    if (*takes_tags_) return true;
+    row->set_value(without_tag(row->value()));
+    return !is_index;
 }
 
 // A key exists if an earlier run restored it, or if a client has written it since. Each refusal shortens the batch.

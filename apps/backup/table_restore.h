@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -36,11 +37,13 @@ class TableRestore {
     static constexpr int kRowsAtOnce = 500;  // Each takes a condition and a change, and a request has at most 1000.
     static constexpr size_t kBytesAtOnce = size_t{1} << 19;
 
+    bool adapt_to_level(pb::TableRow* row);  // Of a bucket. False: the row is left out.
     ClientStatus insert(pb::RowsRead rows);
     ClientStatus drop_existing(pb::RowsRead* rows);
 
     // For a bucket's table. The cluster's guard would refuse rows that `kv put --force` had written to it.
     std::unique_ptr<Client> unguarded_;
+    std::optional<bool> takes_tags_;  // Whether the cluster's feature level allows tagged rows, once that matters.
     Table table_;
     const std::string mark_;
     std::string foreign_backup_;

@@ -24,6 +24,7 @@ std::string TableSalvage::shown(std::string_view row) const {
 }
 
 void TableSalvage::lose_row(std::string_view row) {
+    if (is_bucket_table(name_) && kind_of(row) == RowKind::kIndex) return;  // The object is readable without it.
     const std::string what =
         !is_bucket_table(name_)
             ? "the row"

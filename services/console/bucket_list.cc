@@ -145,12 +145,20 @@ Json::Value describe_bucket(const Call& call, const s3::Bucket& bucket) {
 }  // namespace
 
 Task<Json::Value> usable_buckets(Call& call, std::string after, size_t limit) {
-    const std::vector<s3::BucketPointer> buckets = co_await call.api.gateway.store().buckets().list();
+    constexpr size_t kPageBucketsMax = 1000;
+    std::vector<s3::BucketPointer> page;
     Json::Value found(Json::arrayValue);
     uint64_t turn_began_us = SystemClock().monotonic_us();
-    for (const s3::BucketPointer& bucket : buckets) {
-        if (found.size() == limit) break;
-        if (bucket->settings.deleted() || bucket->settings.name() <= after) continue;
+    for (size_t next = 0; found.size() < limit;) {
+        if (next == page.size()) {
+            const auto count = static_cast<uint32_t>(std::min(std::max(limit, 2 * page.size()), kPageBucketsMax));
+            page = co_await call.api.gateway.store().buckets().list_page("", after, count, nullptr);
+            if (page.empty()) break;
+            after = page.back()->settings.name();
+            next = 0;
+        }
+        const s3::BucketPointer& bucket = page[next++];
+        if (bucket->settings.deleted()) continue;
         Json::Value json = describe_bucket(call, *bucket);
         if (!json.isNull() && bucket->is_directory()) {
             const std::string path = co_await call.api.gateway.store().directories().path_of(bucket);

@@ -343,7 +343,7 @@ BlobReader::BlobReader(ObjectStore& store, BucketPointer bucket, const pb::Objec
       bucket_(std::move(bucket)),
       object_(object),
       file_(store.router(), object.file()),
-      offset_(offset),
+      offset_(offset - object.bytes_before()),
       left_(length),
       level_(level) {
     if (!object.has_file()) return;
@@ -376,7 +376,7 @@ const pb::ObjectPart& BlobReader::seek_part() {
 Task<BlobReader::Piece> BlobReader::fetch() {
     Piece piece;
     if (left_ == 0) co_return piece;
-    if (object_.parts().empty() || !object_.data().empty()) {
+    if (!object_.data().empty()) {
         piece.bytes = Payload(object_.data().substr(offset_, std::exchange(left_, 0)));
         co_return piece;
     }

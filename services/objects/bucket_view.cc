@@ -47,7 +47,11 @@ Task<Message> BucketView::answer(const Message& request) {
     if (query.has_get_extended_attribute()) throw Errno{pb::STATUS_ENODATA};
     if (query.has_read_link() || query.has_copies_at()) throw Errno{pb::STATUS_EINVAL};
     co_await learn_nodes();
-    const Found found = co_await resolve(place_in_view(request.envelope()).value());
+    pb::ReadObjects::Get wanted;
+    pb::PartSelection& parts = *wanted.mutable_parts();
+    if (request->has_client_read()) parts.set_offset(request->client_read().offset());
+    parts.set_count(request->client_read().length());
+    const Found found = co_await resolve(place_in_view(request.envelope()).value(), wanted);
     if (request->has_client_read()) co_return co_await read(found, request->client_read());
     Message reply;
     pb::QueryResult* result = reply->mutable_query_result();
@@ -74,7 +78,7 @@ Task<> BucketView::learn_nodes() {
 
 // --- Names
 
-Task<BucketView::Found> BucketView::resolve(ViewPlace place) {
+Task<BucketView::Found> BucketView::resolve(ViewPlace place, pb::ReadObjects::Get wanted) {
     Found found;
     if (place.inode != kViewInode) {
         const Name* known = name_of(place.inode);
@@ -83,7 +87,7 @@ Task<BucketView::Found> BucketView::resolve(ViewPlace place) {
         found.bucket = co_await store_.buckets().find(found.name.bucket);
     }
     if (found.name.sequence != 0) {
-        const pb::ObjectsRead row = co_await store_.get(*found.bucket, found.name.key, kCurrentVersion, true);
+        const pb::ObjectsRead row = co_await store_.get(*found.bucket, found.name.key, wanted);
         if (row.object().sequence() != found.name.sequence) throw Errno{pb::STATUS_ESTALE};
         found.object = row.object();
     }
@@ -91,14 +95,14 @@ Task<BucketView::Found> BucketView::resolve(ViewPlace place) {
         const std::string name(place.path.substr(0, place.path.find('/')));
         place.path.remove_prefix(std::min(place.path.size(), name.size() + 1));
         if (name.empty() || name == ".") continue;
-        std::optional<Found> next = co_await child(found, name);
+        std::optional<Found> next = co_await child(found, name, wanted);
         if (!next) throw Errno{pb::STATUS_ENOENT};
         found = std::move(*next);
     }
     co_return found;
 }
 
-Task<std::optional<BucketView::Found>> BucketView::child(Found found, std::string name) {
+Task<std::optional<BucketView::Found>> BucketView::child(Found found, std::string name, pb::ReadObjects::Get wanted) {
     if (found.name.sequence != 0) throw Errno{pb::STATUS_ENOTDIR};
     if (!is_file_name(name)) co_return std::nullopt;
     if (found.bucket && found.bucket->is_directory() && (name == ".trash" || name == ".snapshots"))
@@ -109,7 +113,7 @@ Task<std::optional<BucketView::Found>> BucketView::child(Found found, std::strin
         co_return found;
     }
     found.name.key += name;
-    const pb::ObjectsRead row = co_await store_.get(*found.bucket, found.name.key, kCurrentVersion, true);
+    const pb::ObjectsRead row = co_await store_.get(*found.bucket, found.name.key, wanted);
     if (row.has_object() && !row.object().marker()) {
         found.object = row.object();
         found.name.sequence = found.object.sequence();
@@ -180,7 +184,9 @@ Task<> BucketView::list_buckets(const pb::ListDirectory& wanted, pb::QueryResult
 // In the order of keys, where a directory stands as if its name had the slash.
 Task<> BucketView::list_objects(const Found& directory, const pb::ListDirectory& wanted, pb::QueryResult* result) {
     const std::string& prefix = directory.name.key;
-    const std::optional<Found> last = co_await child(directory, wanted.after());
+    pb::ReadObjects::Get without_parts;
+    without_parts.mutable_parts();
+    const std::optional<Found> last = co_await child(directory, wanted.after(), without_parts);
     pb::ObjectsRead page;
     page.set_next(last && last->name.sequence == 0 ? behind_prefix(last->name.key)
                                                    : behind_home(row_of(prefix + wanted.after())));

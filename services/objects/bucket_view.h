@@ -34,8 +34,8 @@ class BucketView final : public Port {
     Task<> serve(Message request);
     Task<Message> answer(const Message& request);
     Task<> learn_nodes();
-    Task<Found> resolve(ViewPlace place);
-    Task<std::optional<Found>> child(Found directory, std::string name);
+    Task<Found> resolve(ViewPlace place, pb::ReadObjects::Get wanted);
+    Task<std::optional<Found>> child(Found directory, std::string name, pb::ReadObjects::Get wanted);
     Task<> list_buckets(const pb::ListDirectory& wanted, pb::QueryResult* result);
     Task<> list_objects(const Found& directory, const pb::ListDirectory& wanted, pb::QueryResult* result);
     Task<Message> read(const Found& file, const pb::ClientRead& wanted);

@@ -85,13 +85,31 @@ void check_stored_setting(const Request& request, const pb::Bucket& bucket) {
 
 }  // namespace
 
+// Reads pages of growing size until the caller may see `count` of the buckets.
+static Task<std::vector<BucketPointer>> read_enough_buckets(Call& call, uint32_t count) {
+    const std::string prefix(call.request.parameter("prefix"));
+    std::string after(call.request.parameter("continuation-token"));
+    std::vector<BucketPointer> visible;
+    for (uint32_t limit = count; visible.size() < count; limit *= 2) {
+        limit = std::min<uint32_t>(limit, kBucketsListedMax);
+        const std::vector<BucketPointer> page =
+            co_await call.store.buckets().list_page(prefix, after, limit, &call.settings_reading);
+        co_await call.confirm_rights();
+        if (page.empty()) break;
+        after = page.back()->settings.name();
+        for (const BucketPointer& bucket : page) {
+            if (!bucket->settings.deleted() && call.may_see(*bucket)) visible.push_back(bucket);
+        }
+    }
+    co_return visible;
+}
+
 Task<> list_buckets(Call& call) {
     const Request& request = call.request;
     uint32_t left = request.count("max-buckets", kBucketsListedMax, kBucketsListedMax);
     if (left == 0) fail(kInvalidArgument, "max-buckets must be at least 1.");
-    std::string_view last = request.parameter("continuation-token");
-    const std::vector<BucketPointer> buckets = co_await call.store.buckets().list(&call.settings_reading);
-    co_await call.confirm_rights();
+    std::string_view last;
+    const std::vector<BucketPointer> buckets = co_await read_enough_buckets(call, left + 1);
     XmlWriter xml("ListAllMyBucketsResult");
     add_owner(&xml);
     if (request.query.contains("prefix")) xml.add("Prefix", request.parameter("prefix"));
@@ -100,9 +118,6 @@ Task<> list_buckets(Call& call) {
     for (const BucketPointer& each : buckets) {
         if (!region.empty() && region != call.options.region) break;
         const pb::Bucket& bucket = each->settings;
-        if (bucket.deleted() || bucket.name() <= last || !bucket.name().starts_with(request.parameter("prefix")))
-            continue;
-        if (!call.may_see(*each)) continue;
         if (left-- == 0) {
             xml.close().add("ContinuationToken", last);
             break;

@@ -205,7 +205,7 @@ Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t v
     pb::ReadObjects::Get wanted;
     wanted.set_version(version);
     wanted.set_without_data(!with_data);
-    if (parts) *wanted.mutable_parts() = std::move(*parts);
+    if (parts || !with_data) *wanted.mutable_parts() = parts.value_or(pb::PartSelection());
     pb::ObjectsRead found;
     try {
         FileCaller caller = in->is_directory() ? file_caller(false) : std::nullopt;

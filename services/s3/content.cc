@@ -5,6 +5,7 @@
 #include "runtime/text/base64.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/protocol/byte_range.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
@@ -120,7 +121,9 @@ Task<CopySource> open_copy_source(Call& call) {
         fail(kInvalidArgument, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey");
     check_key(source.key);
     source.bucket = co_await call.store.buckets().find(bucket);
-    source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true);
+    std::optional<pb::PartSelection> parts;
+    if (call.request.query.contains("uploadId")) parts = parts_of_range(call.request.header("x-amz-copy-source-range"));
+    source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true, parts);
     if (source.object.has_file() && source.object.data().size() != source.object.size())
         source.object = co_await lease_object(call, source.bucket, source.key, source.version);
     add_type_by_name(source.key, &source.object);

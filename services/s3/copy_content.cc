@@ -99,7 +99,7 @@ class SharedCopy {
     Task<bool> attach_one_blob(pb::ChangeObject* step) {
         SharedBlob& blob = add_blob();
         const uint64_t end = range_.offset + range_.length;
-        uint64_t begin = 0;
+        uint64_t begin = object_.bytes_before();
         for (const pb::ObjectPart& part : object_.parts()) {
             const uint64_t from = std::max(begin, range_.offset);
             const uint64_t to = std::min(begin + part.size(), end);
@@ -111,6 +111,7 @@ class SharedCopy {
             if (begin == range_.offset && part.size() == range_.length) use_digests(part.etag(), part.checksum());
             begin += part.size();
         }
+        if (object_.bytes_before() > range_.offset || begin < end) co_return false;
         if (is_whole() && object_.parts_count() == 0) use_digests(object_.etag(), object_.checksum());
         if (etag_.empty()) co_await compute_digests(blob.reservation());
         pb::ObjectPart* part = nullptr;

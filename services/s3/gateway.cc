@@ -104,7 +104,8 @@ Task<> Gateway::dispatch(Call& call) {
     if (has_plus_signs(request)) co_await resolve_plus_signs(call);
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
-        call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data);
+        const std::optional<pb::PartSelection> parts = parts_to_read(request);
+        call.object = co_await call.open(call.bucket, request.key, call.version(), operation.action, with_data, parts);
     } else if (operation.check == Operation::kBefore && !call.may_identify_bucket() && !call.may_list_some_buckets()) {
         call.demand_right(operation.action);
     }

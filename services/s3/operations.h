@@ -42,6 +42,8 @@ Task<> list_versions(Call& call);
 Task<> list_uploads(Call& call);
 
 // read_operations.cc
+// Nothing: a download reads all parts, and any other request none. Invalid arguments are reported later.
+std::optional<pb::PartSelection> parts_to_read(const Request& request);
 Task<> get_object(Call& call);
 Task<> get_attributes(Call& call);
 

@@ -35,12 +35,13 @@ std::optional<ByteRange> range_of(Call& call) {
         fail(kInvalidRequest, "Cannot specify both Range header and partNumber query parameter");
     const auto number = static_cast<int>(number_argument("partNumber", request.parameter("partNumber"), 1, kPartsMax));
     demand_part_list(object);
-    if (number > std::max(object.parts_size(), 1))
+    const int index = number - 1 - static_cast<int>(object.parts_before());
+    if (index < 0 || index >= (object.parts_count() == 0 ? 1 : object.parts_size()))
         fail({416, "InvalidPartNumber"}, "The requested partnumber is not satisfiable");
     if (object.parts_count() == 0) return ByteRange{0, object.size()};
     call.add_header("x-amz-mp-parts-count", object.parts_count());
-    ByteRange range{0, object.parts(number - 1).size()};
-    for (int i = 0; i + 1 < number; ++i) range.offset += object.parts(i).size();
+    ByteRange range{object.bytes_before(), object.parts(index).size()};
+    for (int i = 0; i < index; ++i) range.offset += object.parts(i).size();
     return range;
 }
 
@@ -125,7 +126,14 @@ bool can_lease(const Call& call) {
     return call.object.has_file() && call.reading.level != pb::CONSISTENCY_ONE;
 }
 
-Task<> send_object(Call& call) {
+bool lacks_parts(const pb::ObjectVersion& object, ByteRange range) {
+    if (object.has_file() || object.parts_count() <= static_cast<uint32_t>(object.parts_size())) return false;
+    uint64_t end = object.bytes_before();
+    for (const pb::ObjectPart& part : object.parts()) end += part.size();
+    return range.offset < object.bytes_before() || range.offset + range.length > end;
+}
+
+Task<> send_object(Call& call, bool has_all_parts = false) {
     const pb::ObjectVersion& object = call.object;
     const CustomerKey key = customer_key(call);
     key.demand_fits(object);
@@ -141,6 +149,12 @@ Task<> send_object(Call& call) {
     call.add_header("Accept-Ranges", "bytes");
     const std::optional<ByteRange> asked = range_of(call);
     const ByteRange range = asked.value_or(ByteRange{0, object.size()});
+    // parts_to_read() expects the client's copy to be current. The second read may find a newer version.
+    if (!has_all_parts && call.request.method == "GET" && lacks_parts(object, range)) {
+        call.clear_headers();
+        call.object = co_await call.open(call.bucket, call.request.key, call.version(), "s3:GetObject", true);
+        co_return co_await send_object(call, true);
+    }
     const int code = asked && range.length != 0 ? kPartialContent : kOk;
     if (code == kPartialContent) {
         call.add_header("Content-Range",
@@ -167,6 +181,26 @@ Task<> send_object(Call& call) {
 }
 
 }  // namespace
+
+std::optional<pb::PartSelection> parts_to_read(const Request& request) {
+    const auto number = [](std::string_view text, uint64_t otherwise) {
+        return static_cast<uint32_t>(std::min<uint64_t>(whole_number(trimmed(text)).value_or(otherwise), kPartsMax));
+    };
+    pb::PartSelection wanted;
+    if (request.query.contains("attributes")) {
+        if (request.header("x-amz-object-attributes").find("ObjectParts") == std::string_view::npos) return wanted;
+        wanted.set_after_number(number(request.header("x-amz-part-number-marker"), 0));
+        wanted.set_count(number(request.header("x-amz-max-parts"), kAttributePartsMax) + 1);
+    } else if (request.query.contains("partNumber")) {
+        wanted.set_index(std::max(number(request.parameter("partNumber"), 1), 1U) - 1);
+        wanted.set_count(1);
+    } else if (request.method == "GET" && request.headers.contains("range")) {
+        return parts_of_range(request.header("range"));
+    } else if (!request.headers.contains("if-none-match") && !request.headers.contains("if-modified-since")) {
+        return std::nullopt;
+    }
+    return wanted;
+}
 
 // Until the response has begun, a file that has changed is simply read again.
 Task<> get_object(Call& call) {

@@ -5,6 +5,8 @@
 #include <optional>
 #include <string_view>
 
+#include "messages/objects.pb.h"
+
 namespace sandstore::s3 {
 
 struct ByteRange {
@@ -14,5 +16,7 @@ struct ByteRange {
 
 // Returns nothing if all `size` bytes are to be sent, as HTTP requires for a malformed header. Throws InvalidRange.
 std::optional<ByteRange> byte_range_in(std::string_view header, uint64_t size);
+// Returns the parts that hold this range, whatever the object's size is, or nothing if all are needed.
+std::optional<pb::PartSelection> parts_of_range(std::string_view header);
 
 }  // namespace sandstore::s3

@@ -1,0 +1,10 @@
+// The feature levels of a bucket's rows. runtime/features.h explains the levels and this folder.
+#pragma once
+
+#include "runtime/features.h"
+
+namespace sandstore::feature {
+
+inline constexpr Level kTaggedRows = 15;  // Rows that listings can skip are tagged, and long part lists are indexed.
+
+}  // namespace sandstore::feature
