@@ -5,9 +5,8 @@
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
 #include "runtime/features.h"
-#include "runtime/metrics.h"
 #include "services/objects/blob_registration.h"
-#include "services/objects/lifecycle.h"
+#include "services/objects/lifecycle_pass.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -17,84 +16,77 @@ using List = ObjectStore::List;
 constexpr uint32_t kStepsAtOnce = 128;
 constexpr uint64_t kTurnMaxUs = 300'000'000;
 constexpr uint64_t kFirstTurnUs = 10'000'000;
-constexpr uint32_t kTagsLevel = feature::kLifecycleTags;
+// Items expire at midnight, so one lifecycle pass a day suffices. One that lists no more than this may run in any turn.
+constexpr uint64_t kShortPassEntries = 1000;
 
-class Sweep {
+// All members support the root group's level; a range's own log reaches it with a delay.
+Task<uint32_t> read_feature_level(Router& router) {
+    const pb::ClusterStatus own = co_await router.status(true);
+    uint32_t level = 0;
+    for (const pb::NodeStatus& node : own.nodes()) level = std::max(level, node.raft().configuration().feature_level());
+    co_return level;
+}
+
+// Returns a number that changes with any row of the table, or nothing if a range does not tell.
+Task<std::optional<uint64_t>> read_rows_hash(Router& router, std::string table) {
+    uint64_t sum = 0;
+    std::string from;
+    do {
+        Message query;
+        query->mutable_query()->mutable_read_objects()->set_key(from);
+        query->mutable_query()->mutable_read_objects()->mutable_usage();
+        const Message reply = co_await ask_bucket(router, table, from, std::move(query));
+        const pb::ObjectsRead& range = reply->query_result().objects();
+        if (!range.has_rows_hash()) co_return std::nullopt;
+        sum += range.rows_hash();
+        from = range.next();
+    } while (!from.empty());
+    co_return sum;
+}
+
+class BlobSweep {
  public:
-    Sweep(ObjectStore& store, BucketPointer bucket) : store_(store), bucket_(std::move(bucket)) {}
+    BlobSweep(ObjectStore& store, BucketPointer bucket, uint32_t level)
+        : store_(store), bucket_(std::move(bucket)), level_(level) {}
 
-    // All members support the root group's level; a range's own log reaches it with a delay.
-    Task<> learn_level() {
-        const pb::ClusterStatus own = co_await store_.router().status(true);
-        for (const pb::NodeStatus& node : own.nodes())
-            level_ = std::max(level_, node.raft().configuration().feature_level());
-    }
-
-    // A gateway that fails after closing a block leaves its rows behind.
-    Task<> register_leftovers() {
+    // Returns when the next loose blob is due.
+    Task<uint64_t> run() {
+        // A gateway that fails after closing a block leaves its rows behind.
         if (level_ >= kBlobBlocksLevel) co_await register_all_blobs(store_.router(), bucket_->table());
-    }
-
-    Task<> through(List::Kind kind) {
         List list;
-        list.set_kind(kind);
+        list.set_kind(List::LOOSE);
         list.set_limit(kStepsAtOnce);
-        list.set_with_tags(true);
         pb::ObjectsRead page;
         do {
             page = co_await store_.list(bucket_, page.next(), list);
-            bucket_ = co_await store_.buckets().renew(bucket_);  // A rule that was taken back deletes no more.
-            if (kind == List::LOOSE && !page.entries().empty()) has_loose_blobs_ = true;
+            bucket_ = co_await store_.buckets().renew(bucket_);
             std::vector<Task<>> steps;
-            for (const pb::ObjectEntry& entry : page.entries()) {
-                steps.push_back(kind == List::LOOSE ? reclaim(entry) : expire(entry, kind == List::UPLOADS));
-            }
+            for (const pb::ObjectEntry& entry : page.entries()) steps.push_back(reclaim(entry));
             for (const Task<>& step : steps) co_await step;
             co_await remove_garbage();
         } while (!page.next().empty());
+        co_return due_us_;
     }
-
-    bool has_loose_blobs() const { return has_loose_blobs_; }
 
  private:
-    Task<> expire(const pb::ObjectEntry& entry, bool is_upload) {
-        const pb::ObjectVersion& object = entry.object();
-        const Lifecycle rules(bucket_->settings, store_.options().day_us);
-        if (std::exchange(key_, entry.key()) != entry.key()) newer_ = 0;
-        const Expiry expiry = is_upload        ? rules.of_upload(key_, object)
-                              : entry.latest() ? rules.of_current(key_, object)
-                                               : rules.of_noncurrent(key_, object, newer_++);
-        if (store_.router().wall_us() < expiry.at_us) co_return;
-        pb::ChangeObject step;
-        if (is_upload) {
-            step.set_abort_upload(object.sequence());
-        } else {
-            SANDSTORE_CHECK(!bucket_->is_directory(), "a lifecycle rule would delete the file ", entry.key());
-            pb::ChangeObject::Delete& remove = *step.mutable_remove();
-            remove.set_if_hidden(!entry.latest() || object.marker());
-            remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
-            remove.set_if_sequence(object.sequence());
-            remove.set_not_before_us(expiry.at_us);
-            if (level_ >= kTagsLevel) *remove.mutable_if_tags()->mutable_tags() = object.tags();
-            if (level_ >= feature::kJournal) step.mutable_origin()->set_cause(pb::ChangeOrigin::LIFECYCLE);
-        }
-        const pb::ObjectChanged changed = co_await store_.change(bucket_, entry.key(), std::move(step));
-        if (changed.refusal() == pb::REFUSAL_NONE) count(is_upload ? "upload" : "version");
-    }
-
     // One that is reserved becomes garbage first, and waits as all garbage does: its writer may have a write under way.
     Task<> reclaim(const pb::ObjectEntry& entry) {
         SANDSTORE_CHECK(entry.has_loose(), "reclaiming a blob of ", entry.key(), " that is not listed as unused");
         const bool is_reserved = entry.loose().reserved();
         const uint64_t delay_us = is_reserved ? store_.options().abandon_delay_us : store_.options().reclaim_delay_us;
-        if (store_.router().wall_us() < entry.loose().since_us() + delay_us) co_return;
+        const uint64_t since_us = entry.loose().since_us();
+        const uint64_t now_us = store_.router().wall_us();
+        // A row that outlasts its step is looked at again at twice its age, or when it can be forgotten.
+        const uint64_t settled_us = since_us + 2 * store_.router().world().timeout_us;
+        const bool is_due = now_us >= since_us + delay_us;
+        due_us_ = std::min(due_us_, is_due ? std::min(2 * now_us - since_us, settled_us) : since_us + delay_us);
+        if (!is_due) co_return;
         pb::ChangeObject step;
         if (is_reserved) {
             step.set_release(entry.blob());
         } else {
             // However short the delay is: a write that was under way may yet make the file.
-            const bool may_come_again =
-                store_.router().wall_us() < entry.loose().since_us() + 2 * store_.router().world().timeout_us;
+            const bool may_come_again = now_us < settled_us;
             if (level_ >= kBlobBlocksLevel) {
                 garbage_.add_removed(entry.blob());
                 if (!may_come_again) forgotten_.push_back(row_of(row_of(entry.key()), RowKind::kLoose, entry.blob()));
@@ -104,7 +96,7 @@ class Sweep {
             removal->mutable_mutation()->mutable_remove_file()->mutable_at()->set_path(
                 blob_path(bucket_->table(), entry.blob()));
             const Message reply = co_await store_.router().ask_root(std::move(removal), pb::STATUS_ENOENT);
-            if (status_of(reply).code() == pb::STATUS_OK) count("blob");
+            if (status_of(reply).code() == pb::STATUS_OK) count_swept(store_, "blob");
             if (may_come_again) co_return;
             step.set_forget(entry.blob());
         }
@@ -116,34 +108,72 @@ class Sweep {
         pb::ChangeBlobs garbage = std::exchange(garbage_, {});
         std::vector<std::string> rows = std::exchange(forgotten_, {});
         const pb::MutationResult result = co_await change_blobs(store_.router(), bucket_->table(), std::move(garbage));
-        count("blob", result.removed_blobs());
+        count_swept(store_, "blob", result.removed_blobs());
         co_await forget_rows(store_.router(), bucket_->table(), std::move(rows));
-    }
-
-    void count(const char* what, uint64_t items = 1) {
-        MetricsRegistry& metrics = store_.router().world().dispatcher.metrics();
-        metrics
-            .counter("sandstore_s3_swept_total",
-                     "Items removed by this node's background sweep (lifecycle rules and garbage collection).",
-                     {{"what", what}})
-            .add(items);
     }
 
     ObjectStore& store_;
     BucketPointer bucket_;
-    uint32_t level_ = 0;
+    const uint32_t level_;
     pb::ChangeBlobs garbage_;             // Of the current page,
     std::vector<std::string> forgotten_;  // and the rows that go with it.
-    bool has_loose_blobs_ = false;
-    std::string key_;     // Of the entry before,
-    uint64_t newer_ = 0;  // and its noncurrent versions so far.
+    uint64_t due_us_ = UINT64_MAX;
 };
+
+// What a gateway remembers of a bucket, so that it does not list rows again that are unchanged and not due.
+struct SweepRecord {
+    std::optional<uint64_t> rows_hash;  // Before the last sweep.
+    uint64_t blobs_due_us = UINT64_MAX;
+    LifecyclePass pass;
+    uint64_t pass_settings_version = 0;
+    bool has_changed_since_pass = false;
+    uint64_t day = 0;  // Of the last sweep.
+
+    bool needs_pass(const Bucket& bucket, uint64_t now_us, uint64_t day_us) const {
+        if (bucket.settings.lifecycle().empty()) return false;
+        if (pass_settings_version != bucket.version || pass.must_repeat) return true;
+        return (has_changed_since_pass || now_us >= pass.due_us) &&
+               (day != now_us / day_us || pass.listed <= kShortPassEntries);
+    }
+
+    // On a new day, only the ranges can tell whether other gateways have changed the bucket.
+    bool has_work(const Bucket& bucket, ObjectStore& store) const {
+        const uint64_t now_us = store.router().wall_us();
+        const uint64_t day_us = store.options().day_us;
+        return now_us >= blobs_due_us || needs_pass(bucket, now_us, day_us) ||
+               (!bucket.settings.lifecycle().empty() && day != now_us / day_us);
+    }
+};
+
+Task<SweepRecord> sweep_again(ObjectStore& store, BucketPointer bucket, SweepRecord record) {
+    if (bucket->settings.deleted()) {
+        co_await store.buckets().bury(bucket->settings.name());
+        co_return SweepRecord();
+    }
+    const uint64_t now_us = store.router().wall_us();
+    const std::optional<uint64_t> hash = co_await read_rows_hash(store.router(), bucket->table());
+    const bool has_changed = std::exchange(record.rows_hash, hash) != hash || !hash;
+    record.has_changed_since_pass |= has_changed;
+    const bool needs_pass = record.needs_pass(*bucket, now_us, store.options().day_us);
+    record.day = now_us / store.options().day_us;
+    if (!has_changed && !needs_pass && now_us < record.blobs_due_us) co_return record;
+
+    const uint32_t level = co_await read_feature_level(store.router());
+    BlobSweep blobs(store, bucket, level);
+    record.blobs_due_us = co_await blobs.run();
+    if (needs_pass) {
+        record.pass = co_await apply_lifecycle(store, bucket, level);
+        record.pass_settings_version = bucket->version;
+        record.has_changed_since_pass = false;
+    }
+    co_return record;
+}
 
 // Nobody is asked, so it goes on when disks are full; and where only one node serves S3, each bucket comes to that.
 bool is_due(const World& world, const Bucket& bucket, size_t buckets, bool is_busy, uint64_t turn) {
     const auto place =
         static_cast<uint64_t>(std::distance(world.nodes.begin(), world.nodes.find(world.dispatcher.node_id())));
-    const bool is_idle = !is_busy && !bucket.settings.deleted() && bucket.settings.lifecycle().empty();
+    const bool is_idle = !is_busy && !bucket.settings.deleted();
     return is_idle_bucket_due(bucket, is_idle ? buckets : 1, place, std::max<size_t>(world.nodes.size(), 1), turn);
 }
 
@@ -162,37 +192,28 @@ bool is_idle_bucket_due(const Bucket& bucket, uint64_t buckets, uint64_t place, 
     return (crc32c(bucket.settings.id()) + turn + place * rotations) % (nodes * rotations) == 0;
 }
 
-Task<> sweep(ObjectStore& store, BucketPointer bucket, bool* has_loose_blobs) {
-    if (bucket->settings.deleted()) {
-        co_await store.buckets().bury(bucket->settings.name());
-        co_return;
-    }
-    Sweep sweep(store, bucket);
-    co_await sweep.learn_level();
-    co_await sweep.register_leftovers();
-    co_await sweep.through(List::LOOSE);
-    if (has_loose_blobs != nullptr) *has_loose_blobs = sweep.has_loose_blobs();
-    if (!bucket->settings.lifecycle().empty()) {
-        if (!bucket->is_directory()) co_await sweep.through(List::VERSIONS);
-        co_await sweep.through(List::UPLOADS);
-    }
+Task<> sweep(ObjectStore& store, BucketPointer bucket) {
+    const SweepRecord none;
+    co_await sweep_again(store, std::move(bucket), none);
 }
 
 Task<> keep_sweeping(ObjectStore& store) {
     Router& router = store.router();
     const uint64_t turn_us =
         std::min(kTurnMaxUs, std::min(store.options().reclaim_delay_us, store.options().day_us) / 2);
-    std::set<std::string> busy;  // Buckets that are swept until they have no loose blobs.
+    std::set<std::string> busy;                // Buckets that this gateway has changed since it swept them.
+    std::map<std::string, SweepRecord> swept;  // By table.
     std::map<std::string, BucketPointer> listed;
     const auto sweep_bucket = [&](std::string name) -> Task<> {
-        bool has_loose_blobs = false;
+        if (!listed.contains(name)) co_return;
+        const BucketPointer bucket = listed.at(name);
         try {
-            if (listed.contains(name)) co_await sweep(store, listed.at(name), &has_loose_blobs);
+            const SweepRecord record = co_await sweep_again(store, bucket, swept[bucket->table()]);
+            swept[bucket->table()] = record;
         } catch (const Error& error) {
             complain(router, name, error);
             if (error.code != kNoSuchBucket) throw;
         }
-        if (has_loose_blobs) busy.insert(name);
     };
     ItemQueue sweeps(router,
                      {.slots = 2, .first_retry_us = std::min(turn_us, kFirstTurnUs), .longest_retry_us = turn_us},
@@ -207,11 +228,15 @@ Task<> keep_sweeping(ObjectStore& store) {
         std::set<std::string> changed = store.take_changed_buckets();
         changed.merge(std::exchange(busy, {}));
         listed.clear();
+        std::map<std::string, SweepRecord> earlier = std::exchange(swept, {});
         for (const BucketPointer& bucket : buckets) {
             const std::string& name = bucket->settings.name();
+            const std::string table = bucket->table();
+            const SweepRecord& record = swept[table] = earlier[table];
+            const bool is_busy = changed.contains(name) || record.has_work(*bucket, store);
             if (!must_wait) listed[name] = bucket;
             if (!must_wait && !sweeps.contains(name) &&
-                is_due(router.world(), *bucket, buckets.size(), changed.contains(name), turn)) {
+                is_due(router.world(), *bucket, buckets.size(), is_busy, turn)) {
                 sweeps.add(name);
             } else if (changed.contains(name)) {
                 busy.insert(name);

@@ -1,6 +1,6 @@
 // What nobody asks for: lifecycle rules are carried out, blobs that are part of nothing are removed, and so is what is
 // left of deleted buckets. The gateways take turns, but nothing depends on that: each step names what it has seen, and
-// the range refuses it when that is no longer so. A sweep keeps no state, and may end anywhere.
+// the range refuses it when that is no longer so. A sweep stores nothing, and may end anywhere.
 #pragma once
 
 #include "services/objects/object_store.h"
@@ -8,15 +8,15 @@
 namespace sandstore::s3 {
 
 // Sweeping a bucket wakes its Raft groups. So a gateway sweeps about this many idle buckets per turn, in rotation:
-// those without lifecycle rules, in which it has neither changed an object nor seen a blob that awaits removal.
+// those in which it has not changed an object and knows of nothing that is due.
 inline constexpr uint64_t kIdleBucketsPerTurn = 64;
 
 // Whether the gateway at `place` among `nodes` sweeps an idle bucket, one of `buckets`, in this turn. Each gateway
 // reaches every bucket in the end, because the other nodes may not serve S3.
 bool is_idle_bucket_due(const Bucket& bucket, uint64_t buckets, uint64_t place, uint64_t nodes, uint64_t turn);
 
-// `has_loose_blobs`, if given, is set when the bucket had blobs that belong to no object.
-Task<> sweep(ObjectStore& store, BucketPointer bucket, bool* has_loose_blobs = nullptr);
+// One complete sweep of a bucket.
+Task<> sweep(ObjectStore& store, BucketPointer bucket);
 // All buckets, again and again, for as long as the task lives. What fails is logged, and tried in the next turn.
 Task<> keep_sweeping(ObjectStore& store);
 

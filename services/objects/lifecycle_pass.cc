@@ -1,0 +1,155 @@
+#include "services/objects/lifecycle_pass.h"
+
+#include "runtime/check.h"
+#include "runtime/features.h"
+#include "runtime/metrics.h"
+#include "services/objects/lifecycle.h"
+
+namespace sandstore::s3 {
+namespace {
+
+constexpr uint32_t kExpiredAtOnce = 128;
+
+// Without those that a shorter one includes.
+std::vector<std::string> prefixes_of_rules(const pb::Bucket& bucket, bool of_uploads) {
+    std::set<std::string> all;
+    for (const pb::LifecycleRule& rule : bucket.lifecycle()) {
+        const bool expires =
+            rule.days() != 0 || rule.date_us() != 0 || rule.lone_markers() || rule.noncurrent_days() != 0;
+        if (of_uploads ? rule.upload_days() != 0 : expires) all.insert(rule.prefix());
+    }
+    std::vector<std::string> prefixes;
+    for (const std::string& prefix : all) {
+        if (prefixes.empty() || !prefix.starts_with(prefixes.back())) prefixes.push_back(prefix);
+    }
+    return prefixes;
+}
+
+// Expires the versions or the uploads under one prefix.
+class PrefixExpiry {
+ public:
+    PrefixExpiry(ObjectStore& store, BucketPointer bucket, uint32_t level, bool of_uploads, LifecyclePass* pass)
+        : store_(store), bucket_(std::move(bucket)), level_(level), of_uploads_(of_uploads), pass_(*pass) {}
+
+    Task<> run(std::string prefix) {
+        ObjectStore::List list;
+        list.set_kind(of_uploads_ ? ObjectStore::List::UPLOADS : ObjectStore::List::VERSIONS);
+        list.set_prefix(std::move(prefix));
+        list.set_limit(kExpiredAtOnce);
+        list.set_with_tags(true);
+        const uint64_t version = bucket_->version;
+        pb::ObjectsRead page;
+        do {
+            page = co_await store_.list(bucket_, page.next(), list);
+            bucket_ = co_await store_.buckets().renew(bucket_);  // A rule that was taken back deletes no more.
+            if (bucket_->version != version) pass_.must_repeat = true;
+            pass_.listed += page.entries().size();
+            for (const pb::ObjectEntry& entry : page.entries()) visit(entry);
+            if (page.next().empty()) end_key();
+            co_await finish_steps();
+            for (const pb::ObjectEntry& marker : lone_markers_) expire_if_due(marker);
+            lone_markers_.clear();
+            co_await finish_steps();
+        } while (!page.next().empty());
+    }
+
+ private:
+    void visit(const pb::ObjectEntry& entry) {
+        if (std::exchange(key_, entry.key()) != entry.key()) end_key();
+        if (entry.latest() && entry.object().marker()) {
+            marker_ = entry;
+        } else if (!expire_if_due(entry)) {
+            marker_.reset();
+        }
+    }
+
+    void end_key() {
+        if (marker_) lone_markers_.push_back(std::move(*marker_));
+        marker_.reset();
+        newer_ = 0;
+    }
+
+    uint64_t expiry_us(const pb::ObjectEntry& entry) {
+        const pb::ObjectVersion& object = entry.object();
+        const Lifecycle rules(bucket_->settings, store_.options().day_us);
+        if (of_uploads_) return rules.of_upload(entry.key(), object).at_us;
+        // A lock does not keep a delete marker from hiding the current version.
+        if (entry.latest()) return rules.of_current(entry.key(), object).at_us;
+        const uint64_t unlocked_us = object.legal_hold() ? UINT64_MAX : object.retention().until_us();
+        return std::max(rules.of_noncurrent(entry.key(), object, newer_++).at_us, unlocked_us);
+    }
+
+    bool expire_if_due(const pb::ObjectEntry& entry) {
+        const uint64_t at_us = expiry_us(entry);
+        if (store_.router().wall_us() < at_us) {
+            pass_.due_us = std::min(pass_.due_us, at_us);
+            return false;
+        }
+        const pb::ObjectVersion& object = entry.object();
+        pb::ChangeObject step;
+        if (of_uploads_) {
+            step.set_abort_upload(object.sequence());
+        } else {
+            SANDSTORE_CHECK(!bucket_->is_directory(), "a lifecycle rule would delete the file ", entry.key());
+            pb::ChangeObject::Delete& remove = *step.mutable_remove();
+            remove.set_if_hidden(!entry.latest() || object.marker());
+            remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
+            remove.set_if_sequence(object.sequence());
+            remove.set_not_before_us(at_us);
+            if (level_ >= feature::kLifecycleTags) *remove.mutable_if_tags()->mutable_tags() = object.tags();
+            if (level_ >= feature::kJournal) step.mutable_origin()->set_cause(pb::ChangeOrigin::LIFECYCLE);
+        }
+        steps_.push_back(store_.change(bucket_, entry.key(), std::move(step)));
+        return true;
+    }
+
+    Task<> finish_steps() {
+        for (const Task<pb::ObjectChanged>& step : steps_) {
+            const pb::ObjectChanged changed = co_await step;
+            if (changed.refusal() == pb::REFUSAL_NONE) {
+                count_swept(store_, of_uploads_ ? "upload" : "version");
+            } else {
+                pass_.must_repeat = true;  // The range's clock may be behind.
+            }
+        }
+        steps_.clear();
+    }
+
+    ObjectStore& store_;
+    BucketPointer bucket_;
+    const uint32_t level_;
+    const bool of_uploads_;
+    LifecyclePass& pass_;
+    std::string key_;                        // Of the previous entry.
+    uint64_t newer_ = 0;                     // Its noncurrent versions so far.
+    std::optional<pb::ObjectEntry> marker_;  // Its current delete marker, while all of those are being deleted.
+    std::vector<pb::ObjectEntry> lone_markers_;
+    std::vector<Task<pb::ObjectChanged>> steps_;
+};
+
+}  // namespace
+
+Task<LifecyclePass> apply_lifecycle(ObjectStore& store, BucketPointer bucket, uint32_t level) {
+    LifecyclePass pass;
+    static constexpr bool kVersionsThenUploads[] = {false, true};
+    for (const bool of_uploads : kVersionsThenUploads) {
+        if (bucket->is_directory() && !of_uploads) continue;
+        const std::vector<std::string> prefixes = prefixes_of_rules(bucket->settings, of_uploads);
+        for (const std::string& prefix : prefixes) {
+            PrefixExpiry expiry(store, bucket, level, of_uploads, &pass);
+            co_await expiry.run(prefix);
+        }
+    }
+    co_return pass;
+}
+
+void count_swept(ObjectStore& store, const char* what, uint64_t items) {
+    MetricsRegistry& metrics = store.router().world().dispatcher.metrics();
+    metrics
+        .counter("sandstore_s3_swept_total",
+                 "Items removed by this node's background sweep (lifecycle rules and garbage collection).",
+                 {{"what", what}})
+        .add(items);
+}
+
+}  // namespace sandstore::s3
