@@ -93,8 +93,8 @@ AccessPlan who_is(const Account& account) {
 AccessPlan list(const Target& target, const Directory& directory) {
     Json::Value all(Json::arrayValue);
     const std::string prefix = target.path();
-    for (const auto& [path, record] : directory.records()) {
-        if (path.starts_with(prefix)) all.append(shown(path.substr(prefix.size()), record.fields));
+    for (const auto& [path, record] : directory.records_in(target.kind->collection)) {
+        all.append(shown(path.substr(prefix.size()), record.fields));
     }
     return answer(kOk, all);
 }
@@ -114,8 +114,7 @@ std::optional<Json::Value> without_rules_for(const Target& target, const Directo
 }
 
 size_t provider_count(const Directory& directory) {
-    const auto is_provider = [](const auto& entry) { return entry.first.starts_with("providers/"); };
-    return static_cast<size_t>(std::ranges::count_if(directory.records(), is_provider));
+    return static_cast<size_t>(std::ranges::distance(directory.records_in("providers")));
 }
 
 // Adding a rule again must not revive the keys that its removal has ended.
@@ -134,7 +133,15 @@ AccessPlan remove(const Target& target, const Directory& directory, uint64_t wal
     add_record(target.path(), "", &plan);
     const std::string collection(target.kind->collection);
     const Json::Value name = target.name;
-    for (const auto& [path, record] : directory.records()) {
+    if (collection == "users") {
+        for (const std::string& path : directory.paths_of_user(target.name)) add_record(path, "", &plan);
+        const std::string limit = str_cat("limits/user:", target.name);
+        if (directory.records().contains(limit)) add_record(limit, "", &plan);
+    }
+    const bool is_shared = collection == "groups" || collection == "policies";
+    auto referring = directory.records_in("providers");
+    if (is_shared) referring = {directory.records().begin(), directory.records().end()};
+    for (const auto& [path, record] : referring) {
         const Json::Value& named = record.fields[collection];
         const std::optional<Json::Value> provider = without_rules_for(target, record);
         if (provider && collection == "users") {
@@ -143,10 +150,8 @@ AccessPlan remove(const Target& target, const Directory& directory, uint64_t wal
             return refusal(kConflict,
                            str_cat(path, " still refers to this ", target.kind->noun, ": remove the reference first"));
         }
-        const bool goes_along = record.fields["user"] == name || path == str_cat("limits/user:", target.name);
-        if (collection == "users" && goes_along) add_record(path, "", &plan);
     }
-    if ((collection == "groups" || collection == "policies") && provider_count(directory) > 0)
+    if (is_shared && provider_count(directory) > 0)
         end_all_sessions(directory, target.path(), wall_us, &plan.change);  // Those that a wildcard rule has given it.
     if (collection == "users") note_user_removed(directory, target.name, wall_us, &plan.change);
     if (collection == "policies") note_policy_changed(directory, target.name, true, &plan.change);
@@ -186,9 +191,8 @@ void end_sessions_of(const Target& target, const Directory& directory, uint64_t 
     if (target.is_key()) return end_all_sessions(directory, target.name, wall_us, change);
     if (target.is_provider()) return;                             // It has a new stamp.
     end_all_sessions(directory, target.path(), wall_us, change);  // For logins through a provider.
-    for (const auto& [path, record] : directory.records()) {
-        if (record.fields["user"] == target.name) end_all_sessions(directory, target_of(path).name, wall_us, change);
-    }
+    for (const std::string& path : directory.paths_of_user(target.name))
+        end_all_sessions(directory, target_of(path).name, wall_us, change);
 }
 
 // `secret` is null if the request has none.
@@ -367,8 +371,8 @@ AccessPlan plan_own_keys(const pb::AccessCall& call, const Account& caller, cons
     const Target target{find_record_kind("keys"), target_of(call.path()).name};
     Json::Value keys(Json::arrayValue);
     bool is_found = false, has_other = false;
-    for (const auto& [path, record] : directory.records()) {
-        if (!path.starts_with("keys/") || record.fields["user"] != user) continue;
+    for (const std::string& path : directory.paths_of_user(user)) {
+        const Directory::Record& record = directory.records().at(path);
         keys.append(shown(target_of(path).name, record.fields));
         is_found |= path == target.path();
         has_other |= path != target.path() && !record.fields["disabled"].asBool();

@@ -1,7 +1,6 @@
 #include "services/access/user_epochs.h"
 
 #include <algorithm>
-#include <ranges>
 
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
@@ -13,12 +12,6 @@ namespace {
 constexpr std::string_view kRetired = "retired";
 constexpr size_t kListedPoliciesMax =
     256;  // Beyond this, "*" stands for all, so that the record stays within its limit.
-
-auto records_in(const Directory& directory, std::string_view collection) {
-    const Directory::Records& records = collection == kRetired ? directory.retired() : directory.records();
-    return std::ranges::subrange(records.lower_bound(str_cat(collection, "/")),
-                                 records.lower_bound(str_cat(collection, "0")));  // '0' follows '/'.
-}
 
 const Directory::Record* find_retired(const Directory& directory, std::string_view name) {
     const auto found = directory.retired().find(str_cat(kRetired, "/", name));
@@ -50,7 +43,7 @@ void put_retired(std::string path, uint64_t epoch, const Json::Value& policies, 
 
 Json::Value policies_naming(const Directory& directory, std::string_view name) {
     Json::Value policies(Json::arrayValue);
-    for (const auto& [path, record] : records_in(directory, "policies")) {
+    for (const auto& [path, record] : directory.records_in("policies")) {
         if (!record.policy || !users_named_in(*record.policy).contains(std::string(name))) continue;
         policies.append(policies.size() < kListedPoliciesMax ? std::string(name_in_path(path)) : "*");
         if (policies.size() > kListedPoliciesMax) break;
@@ -62,7 +55,7 @@ Json::Value policies_naming(const Directory& directory, std::string_view name) {
 void forget_oldest_name(const Directory& directory, pb::ChangeIdentities* change) {
     const Directory::Records::value_type* oldest = nullptr;
     size_t unused = 0;
-    for (const auto& entry : records_in(directory, kRetired)) {
+    for (const auto& entry : directory.records_in(kRetired)) {
         if (directory.find("users", name_in_path(entry.first)) != nullptr) continue;
         if (!entry.second.retired["policies"].empty()) continue;
         ++unused;
@@ -98,7 +91,7 @@ void note_user_added(const Directory& directory, std::string_view name, pb::Chan
 void note_user_removed(const Directory& directory, std::string_view name, uint64_t wall_us,
                        pb::ChangeIdentities* change) {
     uint64_t newest = forgotten_epoch(directory);
-    for (const auto& [path, record] : records_in(directory, kRetired)) newest = std::max(newest, epoch_in(record));
+    for (const auto& [path, record] : directory.records_in(kRetired)) newest = std::max(newest, epoch_in(record));
     put_retired(str_cat(kRetired, "/", name), std::max(wall_us, newest + 1), policies_naming(directory, name), change);
     forget_oldest_name(directory, change);
 }
@@ -106,7 +99,7 @@ void note_user_removed(const Directory& directory, std::string_view name, uint64
 // A policy that is edited while the name is unused still means the earlier user.
 void note_policy_changed(const Directory& directory, std::string_view policy, bool is_removed,
                          pb::ChangeIdentities* change) {
-    for (const auto& [path, record] : records_in(directory, kRetired)) {
+    for (const auto& [path, record] : directory.records_in(kRetired)) {
         const Json::Value& before = record.retired["policies"];
         if (before.empty() || (!is_removed && directory.find("users", name_in_path(path)) == nullptr)) continue;
         Json::Value after(Json::arrayValue);
