@@ -22,6 +22,7 @@ constexpr uint64_t kMergedShareOfDisk = 32;  // Of one search segment.
 constexpr uint64_t kRestLogBytesMin = uint64_t{8} << 10;
 constexpr uint64_t kUsageIntervalUs = 3'000'000;
 constexpr uint64_t kUsageShareOfTime = 200;
+constexpr uint64_t kIdleUsageIntervalPerGroupUs = 100'000;  // Each group has directories to walk.
 
 uint64_t excess_over(uint64_t bytes, uint64_t limit) {
     return bytes - std::min(bytes, limit);
@@ -43,6 +44,7 @@ bool DiskLedger::note_usage(const pb::GroupUsage& usage, const pb::ResourceLimit
                       usage.saving()};
     const Replica before = std::exchange(replicas_[usage.group()], now);
     if (usage.ended()) replicas_.erase(usage.group());
+    idle_usage_due_us_ = 0;
     growth_bytes_ += excess_over(now.snapshot_bytes, before.snapshot_bytes) +
                      excess_over(now.reclaimable_bytes, before.reclaimable_bytes) +
                      excess_over(now.incoming_bytes, before.incoming_bytes);
@@ -58,7 +60,8 @@ pb::DiskRequest DiskLedger::space_request() {
 
 pb::DiskRequest DiskLedger::usage_request(uint64_t now_us) {
     pb::DiskRequest request;
-    if (now_us < usage_due_us_) return request;
+    if (now_us < std::max(usage_due_us_, idle_usage_due_us_)) return request;
+    idle_usage_due_us_ = now_us + replicas_.size() * kIdleUsageIntervalPerGroupUs;
     usage_due_us_ = now_us + kUsageIntervalUs;
     request.add_operations()->mutable_space()->set_with_usage(true);
     return request;

@@ -54,7 +54,8 @@ class DiskLedger {
     uint64_t segment_reserve_bytes_ = 0;
     uint64_t state_waste_bytes_max_ = 0;  // Without the garbage of volumes, which bound it themselves.
     pb::DiskAccount account_;
-    uint64_t told_bytes_ = 0;  // The reserve and the reservations, as the ChunkService knows them.
+    uint64_t idle_usage_due_us_ = 0;  // Applies as well until a group reports a change.
+    uint64_t told_bytes_ = 0;         // The reserve and the reservations, as the ChunkService knows them.
 };
 
 }  // namespace sandstore
