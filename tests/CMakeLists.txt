@@ -392,6 +392,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             sandstore_process_test(cluster_election cluster/election_test.py)
             sandstore_process_test(search_budgets search/budgets_test.py)
             sandstore_process_test(search_growth search/growth_test.py)
+            sandstore_process_test(cluster_cost cluster/cost_test.py)
             sandstore_process_test(cluster_ports cluster/ports_test.py)
             sandstore_process_test(cluster_lasting_faults cluster/lasting_faults_test.py)
             sandstore_process_test(cluster_meeting_points cluster/meeting_points_test.py)

@@ -8,6 +8,7 @@
 #include "actors/log/segment_format.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/metrics.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -101,6 +102,13 @@ void GroupLogs::add_entry(const pb::GroupLogEntry& entry, const Payload& records
 }
 
 GroupLogs::Waiter& GroupLogs::submit(Context& context) {
+    if (appended_bytes_ == nullptr) {
+        appended_bytes_ = &context.metrics().counter("sandstore_group_wal_append_bytes_total",
+                                                     "Bytes appended to the log that the table groups share.");
+        syncs_ = &context.metrics().counter("sandstore_group_wal_syncs_total",
+                                            "Group commits of the log that the table groups share.");
+    }
+    appended_bytes_->add(entries_.size());
     pb::LogWrite write;
     write.set_write_id(++last_write_);
     write.set_first_index(first_entry_);
@@ -163,6 +171,7 @@ void GroupLogs::release(uint64_t place) {
 }
 
 void GroupLogs::on_log_persisted(const pb::LogPersisted& persisted, Context& context) {
+    if (syncs_ != nullptr) syncs_->add(1);
     uint64_t front = 0;
     while (!waiters_.empty() && waiters_.front().write_id <= persisted.write_id()) {
         const Waiter waiter = std::move(waiters_.front());

@@ -32,6 +32,8 @@
 
 namespace sandstore {
 
+class Counter;
+
 // Where a replicator finds its log.
 inline LocalAddress log_of(uint32_t group) {
     return group == 0 ? LocalAddress{pb::ACTOR_LOG, 0} : LocalAddress{pb::ACTOR_GROUP_LOGS, 0};
@@ -141,6 +143,8 @@ class GroupLogs final : public Actor {
     RequestId move_request_ = 0;
     uint64_t moved_place_ = 0;
     uint64_t vacated_before_ = 0;  // Earlier entries keep a large segment that the log has left.
+    Counter* appended_bytes_ = nullptr;
+    Counter* syncs_ = nullptr;
 };
 
 }  // namespace sandstore

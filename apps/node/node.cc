@@ -40,6 +40,7 @@
 #include "apps/node/memory_sampler.h"
 #include "apps/node/state_port.h"
 #include "apps/node/state_settings.h"
+#include "apps/node/work_metrics.h"
 #include "net/channel.h"
 #include "net/figures_sampler.h"
 #include "net/transport.h"
@@ -425,6 +426,7 @@ std::string Node::start() {
         if (const std::string problem = listen(); !problem.empty()) return problem;
         add_actors(dispatcher);
         parts_->memory_sampler = std::make_unique<MemorySampler>(runtime.base(), metrics_);
+        export_work_metrics(metrics_);
         const LocalAddress log_disk{pb::PORT_LOG_DISK};
         runtime.own_port(log_disk,
                          std::make_unique<ThreadDisk>(runtime.base(), dispatcher, log_disk, options_.data_directory,

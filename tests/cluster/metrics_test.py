@@ -24,6 +24,7 @@ MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
                    for name in ("lag_seconds", "backlog", "set_aside", "gaps", "held_deletes")),
                  "sandstore_client_retries_total",  # After a retry.
                  "sandstore_background_job_failing", "sandstore_background_job_failures_total",  # After a job's round.
+                 "sandstore_group_wal_append_bytes_total", "sandstore_group_wal_syncs_total",  # With a table.
                  "sandstore_mount_unstored_bytes",  # Of mounts.
                  "sandstore_net_plain_connections", "sandstore_tls_certificate_expires_seconds",  # With TLS.
                  "sandstore_access_refused_total", "sandstore_audit_last_number",  # With identities.
