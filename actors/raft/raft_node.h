@@ -31,6 +31,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "actors/log/space_pressure.h"
 #include "actors/raft/apply_pump.h"
 #include "actors/raft/group_resources.h"
 #include "actors/raft/proposal_table.h"
@@ -125,6 +126,7 @@ class RaftNode final : public Actor {
     bool is_paged() const { return resources_.state_size().database() != 0; }
     bool reclaims_disk() const { return core_->resources().disk_low || is_reclaiming_; }
     uint64_t bytes_since_snapshot() const;  // Of log and pages.
+    void expire_cached_entries(Context& context);
     bool can_trim(uint64_t now_us) const;
     bool keeps_two_snapshots() const;
     void trim(Context& context);
@@ -310,6 +312,7 @@ class RaftNode final : public Actor {
     bool had_pins_ = false;
     uint64_t checkpointed_page_bytes_ = 0;  // Written for all checkpoints so far.
     uint64_t received_page_bytes_ = 0;      // Of a leader's checkpoint that is still arriving.
+    SpacePressure space_pressure_;
     std::map<RequestId, std::string> verifies_;  // By peer.
 };
 

@@ -16,6 +16,7 @@ constexpr uint64_t kRootIndexEntryBytes = 16;
 constexpr uint64_t kGroupIndexEntryBytes = 160;
 constexpr uint64_t kIndexBytesKept = uint64_t{256} << 10;
 constexpr uint64_t kIndexShareOfState = 16;
+constexpr uint64_t kExpiredEntriesMax = 16'384;  // In one turn.
 
 // Writes in flight were admitted before their effect was known, so they may take only a part of what is left.
 constexpr uint64_t kInFlightShareOfRoom = 4;
@@ -36,6 +37,7 @@ constexpr uint64_t kCheckpointPageBytesOnLowDisk = uint64_t{4} << 20;
 
 // The garbage for which a file of pages is rewritten, where space matters more than the cost of that.
 constexpr uint32_t kGarbagePercentAtRest = 30;
+constexpr uint32_t kGarbagePercentUnderPressure = 4;
 constexpr uint32_t kGarbagePercentOnFullDisk = 2;
 // On a full disk, deletes may change this part of the state between two collections, a few proposals at a time.
 constexpr uint64_t kRationShareOfState = 64;
@@ -46,6 +48,10 @@ constexpr uint64_t kRationedProposalBytes = 4096;
 void RaftNode::on_node_resources(const pb::NodeResources& resources, Context& context) {
     if (core_ == nullptr) return;
     delete_bytes_ = resources.delete_bytes();
+    if (space_pressure_.update(resources.disk_low(), context.now_us()) && (is_paged() || snapshots_.size() > 1)) {
+        rest_.note_leftovers();
+        watch_for_rest(context);
+    }
     if (std::exchange(rest_log_bytes_, resources.rest_log_bytes()) != resources.rest_log_bytes())
         watch_for_rest(context);
     core_->on_resources(input(context), resources);
@@ -100,6 +106,16 @@ void RaftNode::on_release_log_memory(const pb::ReleaseLogMemory& request, Contex
         !is_older_one_travelling(context.now_us())) {
         take_fresh_snapshot(context);
     }
+    look_after_resources(context);
+}
+
+// Under a light load, entries that no replica needs any more would fill the cache for hours.
+void RaftNode::expire_cached_entries(Context& context) {
+    uint64_t index = std::min(applier_.applied_index(), core_->cache().first_index() + kExpiredEntriesMax);
+    for (const auto& [peer, progress] : core_->peers()) {
+        if (progress.state() == Progress::State::kReplicate) index = std::min(index, progress.match());
+    }
+    core_->release_cache(index);
     look_after_resources(context);
 }
 
@@ -165,6 +181,7 @@ void RaftNode::watch_for_rest(Context& context) {
 // spares a restart the log of every group that was ever busy.
 void RaftNode::on_rest_timer(Context& context) {
     rest_timer_ = 0;
+    expire_cached_entries(context);
     if (results_.needs_checkpoint()) {
         consider_snapshot(context);
         return watch_for_rest(context);
@@ -173,7 +190,7 @@ void RaftNode::on_rest_timer(Context& context) {
     const uint64_t position = applier_.sent_bytes();
     const uint64_t log_bytes_min =
         (rest_log_bytes_ == 0 ? kReclaimBytesMin : rest_log_bytes_) + (is_paged() ? 0 : state_bytes / 4);
-    const bool has_shrunk = rest_.has_shrunk(state_bytes);
+    const bool has_shrunk = rest_.has_shrunk(state_bytes, space_pressure_.is_on(context.now_us()));
     const bool has_old_format = is_paged() && snapshots_.size() > 1 && !snapshots_.back().has_checkpoint();
     const bool has_waste = has_shrunk || has_old_format || rest_.has_log(position, log_bytes_min) ||
                            resources_.state_size().written_bytes() >= log_bytes_min;
@@ -222,7 +239,9 @@ bool RaftNode::keeps_two_snapshots() const {
 void RaftNode::collect_pages(Context& context) {
     if (!is_paged()) return;
     pb::CollectPages collect;
-    collect.set_garbage_percent(disk_full_ ? kGarbagePercentOnFullDisk : kGarbagePercentAtRest);
+    const uint32_t percent =
+        space_pressure_.is_on(context.now_us()) ? kGarbagePercentUnderPressure : kGarbagePercentAtRest;
+    collect.set_garbage_percent(disk_full_ ? kGarbagePercentOnFullDisk : percent);
     collect_request_ =
         context.ask(neighbour(pb::ACTOR_SNAPSHOTS, context), message_of(collect), kReclaimVerifyTimeoutUs);
 }

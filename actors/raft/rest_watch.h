@@ -15,7 +15,8 @@ class RestWatch {
     void note_leftovers() { has_leftovers_ = true; }  // Of an earlier process or state, whose size is unknown.
     void begin_interval(uint64_t position) { interval_position_ = position; }
 
-    bool has_shrunk(uint64_t state_bytes) const {
+    bool has_shrunk(uint64_t state_bytes, bool needs_space) const {
+        if (needs_space) return peak_state_bytes_ > state_bytes + (state_bytes + kShrunkBytesMin) / kShrunkShare;
         return peak_state_bytes_ > state_bytes + state_bytes / 2 + kShrunkBytesMin;
     }
     bool has_log(uint64_t position, uint64_t bytes_min) const {
@@ -33,6 +34,7 @@ class RestWatch {
 
  private:
     static constexpr uint64_t kShrunkBytesMin = uint64_t{1} << 20;
+    static constexpr uint64_t kShrunkShare = 32;                    // Where space is needed.
     static constexpr uint64_t kQuietLogBytes = uint64_t{16} << 10;  // In one interval.
     static constexpr uint64_t kRecentUs = 60'000'000;
 

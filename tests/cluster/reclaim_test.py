@@ -82,7 +82,8 @@ class Documents(Kind):
         self.clients.search.ok("DELETE", f"/data/_doc/{number}")
 
 
-KINDS = [(Objects, 60_000), (Objects, 1_000_000), (Files, 60_000), (Documents, 60_000)]
+KINDS = [(Objects, 60_000), (Objects, 1_000_000), (Files, 60_000), (Rows, 60_000), (EtcdKeys, 60_000),
+         (Documents, 60_000)]
 
 
 def data_bytes(node):
