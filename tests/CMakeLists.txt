@@ -164,6 +164,9 @@ sandstore_unity(sim_replication_test planted_feed_jobs ${planted_sources})
 target_sources(sim_replication_test PRIVATE ${planted_sources} ${hot_objects})
 target_compile_definitions(sim_replication_test PRIVATE SANDSTORE_PLANTED_FAULTS)
 
+# A virtual week, in which no table may grow.
+sandstore_test(sim_week_test sim/week sim LINK sandstore_sim sandstore_services_search sandstore_services_etcd)
+
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 
