@@ -1,6 +1,7 @@
 """A node levels off: under constant live data and fast churn, nothing that it holds grows in the second half.
 
-SANDSTORE_SOAK_MINUTES sets the length, and SANDSTORE_SOAK_ROUND_S the pace. The nodes inherit MALLOC_CONF, so
+SANDSTORE_TEST_SOAK_MINUTES sets the length, and SANDSTORE_TEST_SOAK_ROUND_S the pace.
+The nodes inherit MALLOC_CONF, so
 `prof:true,lg_prof_interval:30,prof_prefix:/tmp/heap` makes them write heap profiles for `jeprof --base`.
 """
 import os
@@ -12,8 +13,8 @@ import harness
 from etcd_kit import b64
 from interfaces_kit import Clients, metrics_of, start_with_all_interfaces
 
-MINUTES = float(os.environ.get("SANDSTORE_SOAK_MINUTES", "60"))
-ROUND_S = float(os.environ.get("SANDSTORE_SOAK_ROUND_S", "0.5"))
+MINUTES = float(os.environ.get("SANDSTORE_TEST_SOAK_MINUTES", "60"))
+ROUND_S = float(os.environ.get("SANDSTORE_TEST_SOAK_ROUND_S", "0.5"))
 SAMPLES = 120
 KEYS = 50
 MIB = 1 << 20
