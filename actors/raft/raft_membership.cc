@@ -129,6 +129,14 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     }
     *problem = why_not_promotable(request);
     if (!problem->empty()) return RequestOutcome::kImpossible;
+    // The data would get two replicas, and need both of them.
+    if (const std::string& standby = configuration().message().standby();
+        !standby.empty() && planned.standby().empty() && std::ranges::count(planned.candidates(), standby) > 0 &&
+        !is_heard(standby)) {
+        *problem = str_cat("the standby ", standby, " is not responding: start it, or run `sandstore cluster remove ",
+                           standby, "`");
+        return RequestOutcome::kNotNow;
+    }
     *problem = why_not_caught_up(request);
     if (problem->empty()) *problem = why_not_committable(Configuration(planned));
     if (!problem->empty()) return RequestOutcome::kNotNow;

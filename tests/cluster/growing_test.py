@@ -132,6 +132,19 @@ class Growing(SetupTest):
         first.kill()
         self.assert_serves_everything(second)
 
+    def test_a_third_node_waits_for_the_second(self):
+        first = self.founder()
+        second = self.joined("second", first.token())
+        second.kill()
+        first.kill()
+        third = self.host("third")
+        self.assertEqual(third.set_up("join", "--token-file=-", input=first.serve().token()).returncode, 0)
+        third.start()
+        wait_until("it is refused", lambda: "the standby second is not responding" in third.log())
+        first.ok("kv", "put", "key", "value")
+        second.start()
+        await_voters(first, 3)
+
     def test_from_sandstore_server(self):
         first = self.host("node-1")
         minio = {"MINIO_ROOT_USER": "admin", "MINIO_ROOT_PASSWORD": "a password of some length"}
