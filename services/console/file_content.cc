@@ -4,6 +4,7 @@
 // between are moved by inode, in the node's own name.
 #include <algorithm>
 
+#include "actors/fs/limits.h"
 #include "net/http/http_words.h"
 #include "services/console/conditions.h"
 #include "services/console/file_privileges.h"
