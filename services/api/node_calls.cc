@@ -30,7 +30,7 @@ std::string what_keeps(const pb::ClusterStatus& status, const std::string& node)
 Json::Value remaining_on(const pb::ClusterStatus& status, const pb::NodeStatus& informed, const std::string& node) {
     Json::Value json;
     json["chunks"] = 0;
-    json["counted"] = informed.copies_report().rounds() > 0;
+    if (informed.copies_report().rounds() == 0) json["counted"] = false;
     for (const pb::CopiesReport::Node& count : informed.copies_report().nodes()) {
         if (count.node_id() == node) json["chunks"] = count.places();
     }
