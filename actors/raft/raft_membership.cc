@@ -87,7 +87,10 @@ std::string RaftCore::why_not_committable(const Configuration& planned) const {
         return follows_log(node) && (is_self(node) ? repair_index_ : peers_.at(node).health.repair_index) == 0;
     };
     const auto may_lead = [&](const std::string& node) {
-        return heard(node) && (is_self(node) || peers_.at(node).health.election_priority != 0);
+        if (!heard(node)) return false;
+        if (is_self(node)) return options_.election_priority != 0;
+        const PeerHealth& health = peers_.at(node).health;  // Unknown until the peer has responded to a heartbeat.
+        return health.feature_level != 0 && health.election_priority != 0;
     };
     const auto can_repair = [&](const std::string& node) { return is_intact(node) && may_lead(node); };
     const auto removes_last = [&](const auto& matches) {

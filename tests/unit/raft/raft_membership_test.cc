@@ -129,6 +129,16 @@ TEST_F(MembershipWithPriorityZero, a_voter_that_never_leads_cannot_repair_anothe
     EXPECT_TRUE(change_and_settle(Change::REMOVE, leader()));
 }
 
+TEST_F(MembershipWithPriorityZero, a_new_leader_does_not_guess_priorities) {
+    cluster.run_for(kSecond);
+    cluster.filter = [](const std::string& from, const std::string&, const Message& message) {
+        return from != "n3" || !message->has_heartbeat_reply();
+    };
+    ASSERT_TRUE(change_and_settle(Change::REMOVE, leader()));
+    ASSERT_EQ(cluster.change(leader(), Change::REMOVE, leader()), Outcome::kNotNow);
+    EXPECT_NE(cluster.refusal().find("--election-priority"), std::string::npos) << cluster.refusal();
+}
+
 TEST_F(Membership, one_change_at_a_time) {
     cluster.add_node("n4");
     cluster.add_node("n5");

@@ -149,6 +149,10 @@ TEST_F(HostsTest, a_leader_that_is_removed_knows_it) {
     lead();
     commit("first");
     acknowledge("node-3", node().core()->last_index());
+    pb::HeartbeatReply successor;
+    successor.set_term(node().core()->term());
+    successor.set_election_priority(kElectionPriorityDefault);
+    kit.deliver(message_of(std::move(successor)), peer("node-3"));
     pb::ChangeMembership remove;
     remove.add_changes()->set_kind(Change::REMOVE);
     remove.mutable_changes(0)->set_node_id("node-1");
