@@ -127,8 +127,9 @@ class Reclaim(harness.ClusterTest):
     def test_deleting_a_fifth_frees_about_a_fifth(self):
         nodes = [self.small_node() for _ in KINDS]
         with concurrent.futures.ThreadPoolExecutor(len(KINDS)) as pool:
-            runs = [pool.submit(self.fill_and_delete, node, *kind) for node, kind in zip(nodes, KINDS)]
-        for (kind_type, size), run in zip(KINDS, runs):
+            runs = [pool.submit(self.fill_and_delete, node, *kind)
+                    for node, kind in zip(nodes, KINDS, strict=True)]
+        for (kind_type, size), run in zip(KINDS, runs, strict=True):
             with self.subTest(kind_type.__name__, size=size):
                 run.result()
 

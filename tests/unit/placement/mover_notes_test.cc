@@ -1,6 +1,6 @@
 // What a Mover records for the next leader, and what it does with the notes of the previous one.
-#include "mover_fixture.h"
 #include "runtime/features/membership.h"
+#include "tests/unit/placement/mover_fixture.h"
 
 namespace sandstore {
 namespace {
