@@ -22,8 +22,8 @@ struct ReadyCheck {
 };
 
 // In the order in which they are told.
-inline constexpr std::string_view kReadyChecks[] = {"status", "started", "leader",    "acknowledged", "applied",
-                                                    "disk",   "chunks",  "deletions", "tables",       "memory"};
+inline constexpr std::string_view kReadyChecks[] = {"status", "started",   "leader", "acknowledged", "applied",  "disk",
+                                                    "chunks", "deletions", "tables", "memory",       "probation"};
 
 // Of a node's own line, `up` or not.
 std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node);

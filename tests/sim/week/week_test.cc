@@ -1,7 +1,7 @@
 // A virtual week on three nodes with constant live data, while buckets, indices, tables, files, leases, uploads and
 // clients come and go. The nodes run for one day, restart, and run for six more, after which they may hold no more than
 // after the first. Tables in memory are measured together, as the heap that stopping the nodes frees.
-// SANDSTORE_WEEK_HOURS sets the length of the second run. HTTP, authentication and mounts are not covered.
+// SANDSTORE_TEST_WEEK_HOURS sets the length of the second run. HTTP, authentication and mounts are not covered.
 #include <gtest/gtest.h>
 #include <jemalloc/jemalloc.h>
 
@@ -227,7 +227,7 @@ class Week {
 };
 
 TEST(VirtualWeek, no_table_grows) {
-    const char* wanted = std::getenv("SANDSTORE_WEEK_HOURS");
+    const char* wanted = std::getenv("SANDSTORE_TEST_WEEK_HOURS");
     const uint64_t hours = wanted == nullptr ? 3 : std::stoull(wanted);
     Week week;
     const Week::Sizes early = week.run(std::max<uint64_t>(2, hours / 6));

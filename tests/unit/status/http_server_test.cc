@@ -115,7 +115,7 @@ TEST(HttpServer, readyz_asks_for_the_local_status_and_is_ok_with_a_leader) {
                     "[+] leader: node-1\n[+] acknowledged: this node is the leader\n[+] applied: applied 4500 of 5000 "
                     "committed\n[+] disk: "
                     "ok\n[+] chunks: "
-                    "ok\n[+] deletions: ok\n[+] tables: ok\n[+] memory: ok\nready\n"))
+                    "ok\n[+] deletions: ok\n[+] tables: ok\n[+] memory: ok\n[+] probation: ok\nready\n"))
         << verbose;
 }
 
@@ -479,8 +479,9 @@ TEST(HttpServer, deletions_that_wait_for_an_operator_are_a_warning) {
     repair->set_deletions_stopped(true);
     repair->set_problem("none of them is deleted");
     EXPECT_EQ(body_of(web.get("/readyz")), "ok\n");
-    EXPECT_TRUE(has(web.get("/readyz?verbose"),
-                    "[!] deletions: none of them is deleted\n[+] tables: ok\n[+] memory: ok\nready\n"));
+    EXPECT_TRUE(
+        has(web.get("/readyz?verbose"),
+            "[!] deletions: none of them is deleted\n[+] tables: ok\n[+] memory: ok\n[+] probation: ok\nready\n"));
     for (const char* path : {"/health", "/health?maintenance"}) {
         EXPECT_TRUE(has(body_of(web.get(path)), "\nwarning: none of them is deleted\n")) << path;
     }
