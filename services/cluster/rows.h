@@ -17,6 +17,9 @@ class Rows {
     Task<std::vector<pb::TableRow>> list(std::string from, std::string to, bool keys_only) const;
     Task<pb::RowsChanged> change(pb::ChangeRows request) const;
     Task<pb::RowsChanged> remove(const std::string& key) const;
+    // Gives the row `row.value()` in the leader's memory only (actors/frontend/row_heartbeats.h). Returns false if the
+    // row's version or heartbeat is no longer that of `row`, or the leader does not accept it. Reads return that value.
+    Task<bool> send_heartbeat(pb::TableRow row) const;
     // Renews a lease of the table or, with 0, starts one, and returns its id. Throws kInternalError if it has expired.
     Task<uint64_t> lease(uint64_t lease_id, uint64_t lifetime_us) const;
 
