@@ -7,6 +7,7 @@
 #include "apps/common/key_flags.h"
 #include "apps/gateways/minio_mode.h"
 #include "net/channel.h"
+#include "net/sleep.h"
 #include "runtime/event_runtime.h"
 #include "runtime/text.h"
 #include "services/access/frame_gate.h"
@@ -103,12 +104,13 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
             "--audit-webhook with https:// needs --tls-ca, the CA that signed the webhook's certificate");
     }
     if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
-    const auto keeper = std::make_shared<Gatekeeper>(runtime.base(), runtime.dispatcher(), std::move(options));
+    const DelayedCalls::Sleep sleep = std::bind_front(sleep_on, runtime.base());
+    const auto keeper = std::make_shared<Gatekeeper>(sleep, runtime.dispatcher(), std::move(options));
     keeper->set_providers(oidc::make_providers(runtime.base(), *keeper));
     const ClusterKey& key = keeper->options().key;
     WebSessions::Options signing{[secret = key.for_sessions()] { return secret; }, {key.root()}, &keeper->cache()};
     if (keeper->options().root) signing.root_keys.push_back(*keeper->options().root);
-    const auto sessions = std::make_shared<WebSessions>(runtime.base(), runtime.dispatcher(), std::move(signing));
+    const auto sessions = std::make_shared<WebSessions>(sleep, runtime.dispatcher(), std::move(signing));
     return {std::make_shared<FrameGate>(keeper), keeper, sessions};
 }
 

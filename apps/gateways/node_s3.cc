@@ -172,7 +172,8 @@ HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
 std::shared_ptr<WebSessions> sessions_of(const NodeDoors& node, const s3::GatewayOptions& options) {
     if (node.keeper || !options.root) return node.sessions;
     WebSessions::Options signing{options.console_key, {*options.root}};
-    return std::make_shared<WebSessions>(node.runtime.base(), node.runtime.dispatcher(), std::move(signing));
+    return std::make_shared<WebSessions>(std::bind_front(sleep_on, node.runtime.base()), node.runtime.dispatcher(),
+                                         std::move(signing));
 }
 
 struct Doors {

@@ -28,7 +28,7 @@ bool opens_stream(const nghttp2_frame& frame) {
 
 }  // namespace
 
-Connection::Connection(Server& server, HttpExchange& exchange, int socket, Channel& channel,
+Connection::Connection(Server& server, HttpConnection& exchange, int socket, Channel& channel,
                        std::function<void(bool)> on_end)
     : server_(server),
       exchange_(exchange),

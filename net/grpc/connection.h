@@ -16,7 +16,8 @@ namespace sandstore::grpc {
 class Connection {
  public:
     // `on_end` is called from the loop, and may destroy the connection.
-    Connection(Server& server, HttpExchange& exchange, int socket, Channel& channel, std::function<void(bool)> on_end);
+    Connection(Server& server, HttpConnection& exchange, int socket, Channel& channel,
+               std::function<void(bool)> on_end);
     Connection(const Connection&) = delete;
     ~Connection();
 
@@ -42,7 +43,7 @@ class Connection {
     void end_stalled_calls();
 
     Server& server_;
-    HttpExchange& exchange_;
+    HttpConnection& exchange_;
     Channel& channel_;
     std::function<void(bool)> on_end_;
     std::unique_ptr<nghttp2_session, void (*)(nghttp2_session*)> session_{nullptr, nghttp2_session_del};

@@ -4,7 +4,7 @@
 
 namespace sandstore::grpc {
 
-Task<> Server::serve(HttpExchange& exchange, int socket, Channel& channel, std::string input) {
+Task<> Server::serve(HttpConnection& exchange, int socket, Channel& channel, std::string input) {
     exchange.detect_dead_client();
     const Awaited<bool> ended;
     Connection connection(*this, exchange, socket, channel, ended.callback());

@@ -19,7 +19,8 @@ class Server {
     Server(Dispatcher& dispatcher, MemoryUse memory_use, Handler handler)
         : memory_use_(memory_use), handler_(std::move(handler)), refusals_(dispatcher) {}
 
-    Task<> serve(HttpExchange& exchange, int socket, Channel& channel, std::string input);  // For Options::serve_http2.
+    Task<> serve(HttpConnection& exchange, int socket, Channel& channel,
+                 std::string input);  // For Options::serve_http2.
     void drain();  // Sends GOAWAY: calls in progress continue, and clients take new ones to another node.
 
  private:

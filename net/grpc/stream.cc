@@ -39,7 +39,7 @@ Stream::~Stream() {
     if (is_welcome_ && --connection_.welcome_streams_ == 0) exchange().end_request();
 }
 
-HttpExchange& Stream::exchange() const {
+HttpConnection& Stream::exchange() const {
     return connection_.exchange_;
 }
 

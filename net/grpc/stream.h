@@ -19,7 +19,7 @@ class Stream {
     ~Stream();
 
     const RequestHead& head() const { return head_; }
-    HttpExchange& exchange() const;  // Of the whole connection: for its address and certificate.
+    HttpConnection& exchange() const;  // Of the whole connection: for its address and certificate.
     // Until then the call must keep moving, and its connection may be closed to make room for another.
     void welcome();
     void set_open_ended() { is_open_ended_ = true; }  // Server::drain() ends it, and the client resumes it elsewhere.

@@ -1,4 +1,4 @@
-// HttpExchange: large bodies, which I/O jobs move between the socket and their final buffers.
+// HttpConnection: large bodies, which I/O jobs move between the socket and their final buffers.
 #include <sys/ioctl.h>
 
 #include <algorithm>
@@ -24,7 +24,7 @@ size_t readable_bytes(int socket, const Channel& channel, size_t wanted) {
 
 }  // namespace
 
-Task<size_t> HttpExchange::read_into(std::span<char> buffer, const Processor& process) {
+Task<size_t> HttpConnection::read_into(std::span<char> buffer, const Processor& process) {
     if (std::exchange(expects_continue_, false)) co_await write(Payload::copy_of("HTTP/1.1 100 Continue\r\n\r\n"));
     if (head().content_length > kBulkBytes) current_work_class.is_bulk = true;
     while (true) {
@@ -63,7 +63,7 @@ Task<size_t> HttpExchange::read_into(std::span<char> buffer, const Processor& pr
     co_return filled;
 }
 
-Task<> HttpExchange::write_bulk(Payload bytes) {
+Task<> HttpConnection::write_bulk(Payload bytes) {
     current_work_class.is_bulk = true;
     std::vector<iovec> pieces;
     BulkResult result;

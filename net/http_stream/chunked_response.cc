@@ -1,4 +1,4 @@
-// HttpExchange: response bodies whose length is not known in advance (RFC 9112, section 7.1).
+// HttpConnection: response bodies whose length is not known in advance (RFC 9112, section 7.1).
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -16,7 +16,7 @@ constexpr int kKeepAliveProbes = 3;
 }  // namespace
 
 // Such a response may be silent for days, and a client whose machine is gone must not keep its connection.
-void HttpExchange::detect_dead_client() const {
+void HttpConnection::detect_dead_client() const {
     const int on = 1;
     setsockopt(socket_, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
     setsockopt(socket_, IPPROTO_TCP, TCP_KEEPIDLE, &kKeepAliveIdleS, sizeof(kKeepAliveIdleS));
@@ -24,14 +24,14 @@ void HttpExchange::detect_dead_client() const {
     setsockopt(socket_, IPPROTO_TCP, TCP_KEEPCNT, &kKeepAliveProbes, sizeof(kKeepAliveProbes));
 }
 
-Task<> HttpExchange::begin_stream(std::string_view headers) {
+Task<> HttpConnection::begin_stream(std::string_view headers) {
     constexpr int kStreamCode = 200;
     unsent_ = 1;
     const char* framing = head().accepts_chunks ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n";
     return write(Payload(begin_head(kStreamCode, headers) + framing));
 }
 
-Task<> HttpExchange::send_streamed(std::string_view text, bool is_last) {
+Task<> HttpConnection::send_streamed(std::string_view text, bool is_last) {
     if (is_last) unsent_ = 0;
     if (!head().accepts_chunks) return write(Payload::copy_of(text));
     if (text.empty()) return write(Payload::copy_of("0\r\n\r\n"));

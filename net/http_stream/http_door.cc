@@ -47,7 +47,7 @@ HttpDoor::HttpDoor(event_base* base, PortHost& host, Options options, Handler ha
     listener_.set_wait([this] { return wait_for_room_us(); });
 }
 
-HttpExchange* HttpDoor::next_to_evict() {
+HttpConnection* HttpDoor::next_to_evict() {
     remove_ended();
     if (connections_.size() < options_.connections_max) return nullptr;
     const auto idlest = std::ranges::min_element(connections_, {}, [](const auto& entry) {
@@ -58,13 +58,13 @@ HttpExchange* HttpDoor::next_to_evict() {
 
 // Further connections wait in the system's queue, so that a flood of them cannot evict a probe before it is read.
 uint64_t HttpDoor::wait_for_room_us() {
-    const HttpExchange* idlest = next_to_evict();
+    const HttpConnection* idlest = next_to_evict();
     const uint64_t due_us = idlest == nullptr ? 0 : idlest->accepted_us_ + kEvictAfterUs;
     return due_us - std::min(due_us, net_.host.now_us());
 }
 
 void HttpDoor::on_accept(int socket, std::string remote) {
-    if (const HttpExchange* idlest = next_to_evict()) {
+    if (const HttpConnection* idlest = next_to_evict()) {
         net_.count_refused("idle_http_connection");
         connections_.erase(connections_.find(idlest->socket_));
     } else if (connections_.size() >= options_.connections_max) {
@@ -72,7 +72,7 @@ void HttpDoor::on_accept(int socket, std::string remote) {
         ::close(socket);
         return;
     }
-    connections_.emplace(socket, std::make_unique<HttpExchange>(*this, socket, std::move(remote)));
+    connections_.emplace(socket, std::make_unique<HttpConnection>(*this, socket, std::move(remote)));
 }
 
 void HttpDoor::stop_accepting() {
@@ -84,7 +84,7 @@ void HttpDoor::stop_accepting() {
 
 bool HttpDoor::is_busy() const {
     return std::ranges::any_of(connections_, [now_us = net_.host.now_us()](const auto& entry) {
-        const HttpExchange& exchange = *entry.second;
+        const HttpConnection& exchange = *entry.second;
         if (exchange.task_->is_done() || exchange.is_open_ended_ || exchange.is_lingering_) return false;
         if (exchange.awaited_events_ != 0 && now_us > exchange.awaited_since_us_ + kStalledAtStopUs) return false;
         const uint64_t patience_us = exchange.is_serving_ ? kUnwelcomeAtStopUs : kNextRequestUs;
@@ -97,7 +97,7 @@ void HttpDoor::drain() {
     is_draining_ = true;
     remove_ended();
     std::erase_if(connections_, [](const auto& entry) {
-        const HttpExchange& exchange = *entry.second;
+        const HttpConnection& exchange = *entry.second;
         return exchange.parser_ && !exchange.parser_->has_head() && exchange.input_.empty();
     });
 }
@@ -111,7 +111,7 @@ void HttpDoor::remove_ended() {
     for (const int socket : std::exchange(ended_, {})) connections_.erase(socket);
 }
 
-HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
+HttpConnection::HttpConnection(HttpDoor& door, int socket, std::string remote)
     : door_(door),
       socket_(socket),
       remote_(std::move(remote)),
@@ -132,7 +132,7 @@ HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
     channel_ = security ? security->open(socket, Security::Side::kAcceptedHttp) : std::make_unique<Channel>(socket);
     if (door.options_.prepare_channel) door.options_.prepare_channel(*channel_);
     const auto on_event = [](int, short events, void* self) {
-        auto& exchange = *static_cast<HttpExchange*>(self);
+        auto& exchange = *static_cast<HttpConnection*>(self);
         if ((events & exchange.awaited_events_) != 0) return exchange.wake(true);
         event_del(exchange.readable_.get());  // Only now: most clients are silent until they have their answer.
     };
@@ -142,7 +142,7 @@ HttpExchange::HttpExchange(HttpDoor& door, int socket, std::string remote)
     task_.emplace(serve());
 }
 
-HttpExchange::~HttpExchange() {
+HttpConnection::~HttpConnection() {
     task_.reset();
     end_request();
     readable_.reset();
@@ -153,7 +153,7 @@ HttpExchange::~HttpExchange() {
 
 // --- Requests
 
-Task<> HttpExchange::serve() {
+Task<> HttpConnection::serve() {
     try {
         idle_since_us_ = accepted_us_;
         patience_us_ = door_.options_.unwelcome_patience_us;
@@ -187,11 +187,11 @@ Task<> HttpExchange::serve() {
     door_.remove_timer_.start_us(0);
 }
 
-event_base* HttpExchange::loop() const {
+event_base* HttpConnection::loop() const {
     return door_.net_.base;
 }
 
-std::string HttpExchange::address_for_client(const std::string& address, const RequestHead& request) const {
+std::string HttpConnection::address_for_client(const std::string& address, const RequestHead& request) const {
     constexpr std::string_view kMappedIpv4 = "[::ffff:";
     if (!is_machine_local(address) || is_machine_local(request.header("host"))) return address;
     SocketAddress own{.length = sizeof(sockaddr_storage)};
@@ -203,7 +203,7 @@ std::string HttpExchange::address_for_client(const std::string& address, const R
     return is_machine_local(reached) ? address : reached;
 }
 
-void HttpExchange::welcome() {
+void HttpConnection::welcome() {
     if (idle_since_us_ == 0) return;
     if (quota_ != nullptr) {
         if (quota_->used >= quota_->max) throw QuotaExhausted();
@@ -213,7 +213,7 @@ void HttpExchange::welcome() {
     patience_us_ = door_.options_.patience_us;
 }
 
-void HttpExchange::end_request() {
+void HttpConnection::end_request() {
     if (quota_ != nullptr && idle_since_us_ == 0) --quota_->used;
     idle_since_us_ = door_.net_.host.now_us();
     quota_ = nullptr;
@@ -224,7 +224,7 @@ void HttpExchange::end_request() {
     console_caller_.reset();
 }
 
-Task<> HttpExchange::greet() {
+Task<> HttpConnection::greet() {
     if (!channel_->secure()) co_return;
     Channel::Greeting step = Channel::Greeting::kReading;
     const std::function<void()> handshake = [&] { step = channel_->greet(); };
@@ -236,7 +236,7 @@ Task<> HttpExchange::greet() {
     }
 }
 
-Task<bool> HttpExchange::read_http2_preface() {
+Task<bool> HttpConnection::read_http2_preface() {
     constexpr std::string_view kStart = "PRI * HTTP/2";
     if (!door_.options_.serve_http2) co_return false;
     parser_.emplace();
@@ -245,7 +245,7 @@ Task<bool> HttpExchange::read_http2_preface() {
     co_return parser_.has_value();
 }
 
-Task<bool> HttpExchange::read_head() {
+Task<bool> HttpConnection::read_head() {
     bool has_deadline = !parser_;  // A head has one, however slowly it arrives.
     parser_.emplace();
     is_answered_ = false;
@@ -272,14 +272,14 @@ Task<bool> HttpExchange::read_head() {
     co_return false;
 }
 
-RequestParser::Result HttpExchange::parse(std::string* body) {
+RequestParser::Result HttpConnection::parse(std::string* body) {
     std::string_view rest = input_;
     const RequestParser::Result result = parser_->feed(&rest, body);
     input_.erase(0, input_.size() - rest.size());
     return result;
 }
 
-Task<std::string> HttpExchange::read() {
+Task<std::string> HttpConnection::read() {
     if (std::exchange(expects_continue_, false)) co_await write(Payload::copy_of("HTTP/1.1 100 Continue\r\n\r\n"));
     std::string body;
     while (true) {
@@ -291,7 +291,7 @@ Task<std::string> HttpExchange::read() {
     }
 }
 
-Task<std::optional<std::string>> HttpExchange::read_all(size_t bytes_max) {
+Task<std::optional<std::string>> HttpConnection::read_all(size_t bytes_max) {
     std::string body;
     while (std::max<uint64_t>(body.size(), head().content_length.value_or(0)) <= bytes_max) {
         if (parser_->is_done()) co_return body;
@@ -301,7 +301,7 @@ Task<std::optional<std::string>> HttpExchange::read_all(size_t bytes_max) {
     co_return std::nullopt;
 }
 
-std::string HttpExchange::begin_head(int code, std::string_view headers) {
+std::string HttpConnection::begin_head(int code, std::string_view headers) {
     is_answered_ = true;
     if (door_.is_draining_) head().keep_alive = false;
     // A body that nobody wanted must not become the next request.
@@ -313,7 +313,7 @@ std::string HttpExchange::begin_head(int code, std::string_view headers) {
                    "\r\n", headers_, headers, head().keep_alive ? "" : "Connection: close\r\n");
 }
 
-Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length, Payload first) {
+Task<> HttpConnection::answer(int code, std::string_view headers, uint64_t length, Payload first) {
     std::string text = begin_head(code, headers);
     const bool has_length = code != kNoContent && code != kNotModified;
     if (has_length) str_append(&text, "Content-Length: ", length, "\r\n");
@@ -323,7 +323,7 @@ Task<> HttpExchange::answer(int code, std::string_view headers, uint64_t length,
     return write_body(std::move(bytes), std::move(first));
 }
 
-Task<> HttpExchange::send(Payload more) {
+Task<> HttpConnection::send(Payload more) {
     unsent_ -= more.size();
     return write_body(Payload(), std::move(more));
 }
@@ -332,11 +332,11 @@ Task<> HttpExchange::pace(uint64_t bytes) {
     while (pacer_ && bytes > 0) {
         const Slice slice = pacer_(bytes);
         bytes -= slice.bytes;
-        if (slice.delay_us != 0) co_await sleep_on(door_.net_.base, slice.delay_us);
+        if (slice.delay_us != 0) co_await sleep(slice.delay_us);
     }
 }
 
-Task<> HttpExchange::write_body(Payload head, Payload body) {
+Task<> HttpConnection::write_body(Payload head, Payload body) {
     if (pacer_ && !body.empty()) {
         const Slice slice = pacer_(body.size());
         if (slice.bytes < body.size() || slice.delay_us != 0)
@@ -346,7 +346,7 @@ Task<> HttpExchange::write_body(Payload head, Payload body) {
     return write(std::move(head));
 }
 
-Task<> HttpExchange::write_paced(Payload head, Payload body, Slice first) {
+Task<> HttpConnection::write_paced(Payload head, Payload body, Slice first) {
     co_await write(std::move(head));
     for (Slice slice = first;; slice = pacer_(body.size())) {
         if (slice.delay_us != 0) co_await sleep_on(door_.net_.base, slice.delay_us);
@@ -357,7 +357,7 @@ Task<> HttpExchange::write_paced(Payload head, Payload body, Slice first) {
 }
 
 // A socket that is closed while more comes resets the connection, and the client loses the answer with it.
-Task<> HttpExchange::linger() {
+Task<> HttpConnection::linger() {
     const std::function<void()> end_sending = [this] {
         channel_->say_goodbye();
         ::shutdown(socket_, SHUT_WR);
@@ -379,12 +379,12 @@ Task<> HttpExchange::linger() {
 
 // --- The socket
 
-void HttpExchange::demand_client() const {
+void HttpConnection::demand_client() const {
     pollfd ended{socket_, POLLRDHUP, 0};
     if (poll(&ended, 1, 0) > 0) throw ConnectionLost("the client disconnected");
 }
 
-Task<bool> HttpExchange::receive() {
+Task<bool> HttpConnection::receive() {
     const bool pauses = bytes_in_turn_ >= kTurnBytes || !parser_->has_head();
     if (parser_->has_head() && (pauses || head().content_length > kBulkBytes)) current_work_class.is_bulk = true;
     if (pauses && !channel_->has_unread()) co_await wait(EV_READ);
@@ -404,7 +404,7 @@ Task<bool> HttpExchange::receive() {
     }
 }
 
-Task<> HttpExchange::write(Payload bytes) {
+Task<> HttpConnection::write(Payload bytes) {
     if (bytes.size() + unsent_ >= kBulkBytes) co_return co_await write_bulk(std::exchange(bytes, {}));
     std::vector<iovec> pieces;
     while (!bytes.empty()) {
@@ -426,7 +426,7 @@ Task<> HttpExchange::write(Payload bytes) {
     slow_memory_.end_wait();
 }
 
-void HttpExchange::note_moved(size_t bytes) {
+void HttpConnection::note_moved(size_t bytes) {
     const HttpDoor::Options& options = door_.options_;
     bytes_in_turn_ += bytes;
     if (!parser_->has_head()) return;
@@ -434,14 +434,14 @@ void HttpExchange::note_moved(size_t bytes) {
     patience_us_ = std::min(limit_us, patience_us_ + bytes * 1'000'000 / options.bytes_per_s_min);
 }
 
-size_t HttpExchange::unacknowledged_bytes() const {
+size_t HttpConnection::unacknowledged_bytes() const {
     int bytes = 0;
     ioctl(socket_, SIOCOUTQ, &bytes);
     return static_cast<size_t>(bytes);
 }
 
 // Without events: for the loop's next turn.
-Task<> HttpExchange::wait(short events) {
+Task<> HttpConnection::wait(short events) {
     const auto [use, held_bytes] = held_memory_;
     bytes_in_turn_ = 0;
     awaited_since_us_ = door_.net_.host.now_us();
@@ -470,7 +470,7 @@ Task<> HttpExchange::wait(short events) {
     if (events != EV_READ || current_work_class.is_bulk) co_await await_loop_turn();
 }
 
-void HttpExchange::wake(bool in_time) {
+void HttpConnection::wake(bool in_time) {
     awaited_events_ = 0;
     timer_.stop();
     std::exchange(on_wake_, nullptr)(in_time);

@@ -90,7 +90,7 @@ std::string forwarded_client(std::string remote, std::string_view header, const 
     return remote;
 }
 
-std::string HttpExchange::client_address(const RequestHead& request) const {
+std::string HttpConnection::client_address(const RequestHead& request) const {
     if (!door_.proxies) return remote_;
     return forwarded_client(proxied_remote_.empty() ? remote_ : proxied_remote_, request.header("x-forwarded-for"),
                             door_.proxies->forwarded_for);
@@ -98,7 +98,7 @@ std::string HttpExchange::client_address(const RequestHead& request) const {
 
 // It reads from the socket itself, and no byte too many, because a TLS handshake may follow. The header is not
 // optional: a proxy that sends none would pass on one that its client has forged.
-Task<> HttpExchange::read_proxy_header() {
+Task<> HttpConnection::read_proxy_header() {
     TrustedProxies& proxies = *door_.proxies;
     if (!proxies.proxy_protocol || !proxies.proxy_protocol(ip_address_of(remote_))) co_return;
     std::string bytes;

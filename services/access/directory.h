@@ -31,6 +31,7 @@ struct Account {
     uint64_t expires_us = UINT64_MAX;                            // Of the caller's key, by the wall clock.
     bool is_temporary = false;                                   // The caller has a key of temporary_keys.h,
     bool is_from_sts = false;                                    // which STS has handed out.
+    bool ignores_acls = false;  // S3 neither stores the user's ACLs nor grants the user anything by an ACL.
 
     bool is_root() const;  // Not with a temporary key.
     bool has_boundary() const { return !policies.empty() && policies.back()->is_boundary; }

@@ -57,14 +57,14 @@ void add_circumstances(const Guest& guest, uint64_t wall_us, RequestContext* con
     if (guest.assumed != nullptr) context->replace_with(*guest.assumed);
 }
 
-Gatekeeper::Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options)
+Gatekeeper::Gatekeeper(DelayedCalls::Sleep sleep, Dispatcher& dispatcher, GateOptions options)
     : dispatcher_(dispatcher),
       options_(std::move(options)),
       cluster_root_(options_.key.root()),
       uses_legacy_key_(options_.key.has_legacy()),
       cache_(dispatcher, std::bind_front(&Gatekeeper::after, this)),
       temporary_keys_(options_.key, cache_.directory(), {cluster_root_, options_.root.value_or(cluster_root_)}),
-      timer_(base, [this] { run_due(); }),
+      timers_(std::move(sleep)),
       failed_logins_(refusals(dispatcher, "login")),
       denied_(refusals(dispatcher, "rights")),
       limited_(refusals(dispatcher, "limit")) {
@@ -186,7 +186,7 @@ void Gatekeeper::log_in(const Guest& guest, Proof proof, uint64_t patience_us, s
             failed_logins_.add();
             note(guest, "login", status);
         }
-        if (due_.size() >= kDueMax) return done(status);
+        if (timers_.waiting() >= kDueMax) return done(status);
         after(delay_us, [done, status] { done(status); });
     };
     const bool names_nobody = guest.access_key.empty() && guest.certified.empty();
@@ -397,19 +397,6 @@ void Gatekeeper::look_at_audit() {
                                    {{"error", news.problem}});
     }
     after(kAuditLookUs, [this] { look_at_audit(); });
-}
-
-// --- Later -----------------------------------------------------------------------------------------------------------
-
-void Gatekeeper::after(uint64_t delay_us, std::function<void()> work) {
-    const auto added = due_.emplace(dispatcher_.now_us() + delay_us, std::move(work));
-    if (added == due_.begin()) timer_.start_us(delay_us);
-}
-
-void Gatekeeper::run_due() {
-    const uint64_t now_us = dispatcher_.now_us();
-    while (!due_.empty() && due_.begin()->first <= now_us) due_.extract(due_.begin()).mapped()();
-    if (!due_.empty()) timer_.start_us(due_.begin()->first - now_us);
 }
 
 }  // namespace sandstore

@@ -22,6 +22,7 @@
 #include "runtime/metrics.h"
 #include "services/access/access_api.h"
 #include "services/access/audit_log.h"
+#include "services/access/delayed_calls.h"
 #include "services/access/directory_cache.h"
 #include "services/access/identity_providers.h"
 #include "services/access/limiter.h"
@@ -83,7 +84,7 @@ class Gatekeeper {
     static constexpr uint64_t kPatienceUs = 10'000'000;
 
     // Throws std::runtime_error as AuditLog does.
-    Gatekeeper(event_base* base, Dispatcher& dispatcher, GateOptions options);
+    Gatekeeper(DelayedCalls::Sleep sleep, Dispatcher& dispatcher, GateOptions options);
 
     const GateOptions& options() const { return options_; }
     Dispatcher& dispatcher() { return dispatcher_; }
@@ -129,7 +130,7 @@ class Gatekeeper {
     // A call of access_api.h, from admit() to finish(). A change is answered when it holds on every node.
     void call(const Guest& guest, pb::AccessCall call, std::string request_id, uint64_t patience_us, CallDone done);
 
-    void after(uint64_t delay_us, std::function<void()> work);
+    void after(uint64_t delay_us, std::function<void()> work) { timers_.after(delay_us, std::move(work)); }
 
  private:
     struct Call;
@@ -144,7 +145,6 @@ class Gatekeeper {
     void record(AuditEvent event, const pb::Status& outcome);
     void look_at_audit();
     void check_feature_level();
-    void run_due();
 
     // gatekeeper_calls.cc
     void try_call(const std::shared_ptr<Call>& call, bool known);
@@ -162,8 +162,7 @@ class Gatekeeper {
     std::optional<AuditLog> audit_;
     uint64_t noted_ = 0;  // Calls of note(), since the last look at the audit log.
     size_t calls_ = 0;    // Changes under way.
-    std::multimap<uint64_t, std::function<void()>> due_;
-    LoopTimer timer_;
+    DelayedCalls timers_;
     Counter& failed_logins_;
     Counter& denied_;
     Counter& limited_;

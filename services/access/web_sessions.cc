@@ -21,17 +21,12 @@ constexpr std::string_view kSessionUnknown =
 
 }  // namespace
 
-WebSessions::WebSessions(event_base* base, Dispatcher& dispatcher, Options options)
+WebSessions::WebSessions(DelayedCalls::Sleep sleep, Dispatcher& dispatcher, Options options)
     : dispatcher_(dispatcher),
       options_(std::move(options)),
-      cache_timer_(base, [this] { std::exchange(cache_work_, nullptr)(); }),
-      own_cache_(dispatcher,
-                 [this](uint64_t delay_us, std::function<void()> work) {
-                     cache_work_ = std::move(work);
-                     cache_timer_.start_us(delay_us);
-                 }),
-      cache_(options_.cache != nullptr ? *options_.cache : own_cache_),
-      logout_timer_(base, [this] { stored_ == 0 ? store_logouts() : finish_logouts(); }) {}
+      timers_(std::move(sleep)),
+      own_cache_(dispatcher, std::bind_front(&DelayedCalls::after, &timers_)),
+      cache_(options_.cache != nullptr ? *options_.cache : own_cache_) {}
 
 // --- Cookies: ID.ACCESS_KEY.SIGNATURE, in hexadecimal digits, except for a session token
 
@@ -138,7 +133,7 @@ void WebSessions::store_logouts() {
         const auto on_reply = [this, count = logouts.size()](const pb::Status& status, const Message&) {
             if (status.code() != pb::STATUS_OK) return retry_logouts(status.message());
             stored_ = count;
-            logout_timer_.start_us(DirectoryCache::kKnownEverywhereUs);
+            timers_.after(DirectoryCache::kKnownEverywhereUs, [this] { finish_logouts(); });
         };
         pb::Mutation mutation;
         *mutation.mutable_change_identities() = plan_logouts(cache_.directory(), logouts, dispatcher_.wall_us());
@@ -154,7 +149,7 @@ void WebSessions::retry_logouts(std::string_view why) {
     const uint64_t wall_us = dispatcher_.wall_us();
     std::erase_if(closing_,
                   [wall_us](const Closing& one) { return !one.done && one.logout.id + kWebSessionUs < wall_us; });
-    if (!closing_.empty()) logout_timer_.start_us(kLogoutPauseUs);
+    if (!closing_.empty()) timers_.after(kLogoutPauseUs, [this] { store_logouts(); });
     for (const Done& done : late) {
         done(make_status(pb::STATUS_UNAVAILABLE,
                          str_cat("the session has ended on this node, but not yet on the others: ", why)));

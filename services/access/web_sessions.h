@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "net/event_handle.h"
 #include "net/tls/access_key.h"
+#include "services/access/delayed_calls.h"
 #include "services/access/directory_cache.h"
 #include "services/access/logouts.h"
 
@@ -34,7 +34,7 @@ class WebSessions {
         uint64_t id = 0;         // For Guest::session.
     };
 
-    WebSessions(event_base* base, Dispatcher& dispatcher, Options options);
+    WebSessions(DelayedCalls::Sleep sleep, Dispatcher& dispatcher, Options options);
 
     // Call this before find(). If the Cookie header has a session, it renews the identities. A node that is cut off
     // goes by the last known ones, and fails with UNAVAILABLE only if they do not have the session's key.
@@ -71,15 +71,13 @@ class WebSessions {
 
     Dispatcher& dispatcher_;
     const Options options_;
-    std::function<void()> cache_work_;  // For cache_timer_: own_cache_ schedules one thing at a time.
-    LoopTimer cache_timer_;
+    DelayedCalls timers_;
     DirectoryCache own_cache_;  // Used only without Options::cache.
     DirectoryCache& cache_;
     uint64_t last_id_ = 0;
     std::optional<Session> found_;
     std::vector<Closing> closing_;  // Oldest first. While there are any, one attempt to store them is in progress.
     size_t stored_ = 0;             // The first so many of closing_ are committed, and wait for the other nodes.
-    LoopTimer logout_timer_;
 };
 
 }  // namespace sandstore

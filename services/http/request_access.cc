@@ -99,7 +99,7 @@ Task<pb::Status> RequestAccess::log_in(ShownCredentials shown) {
     if (keeper == nullptr) {
         if (guest.access_key == root_key->id && std::ranges::any_of(root_key->accepted_secrets(), shown.proof))
             co_return pb::Status();
-        co_await sleep_on(exchange_->loop(), kWrongRootKeyDelayUs);
+        co_await exchange_->sleep(kWrongRootKeyDelayUs);
         co_return make_status(pb::STATUS_EPERM, "invalid access key or secret key");
     }
     if (keeper->accepts(guest, shown.proof)) co_return pb::Status();

@@ -49,7 +49,7 @@ Gateway::Gateway(ObjectStore& store, GatewayOptions options)
     : store_(store),
       options_(std::move(options)),
       dispatcher_(store.router().world().dispatcher),
-      requests_(from_big_endian(random_bytes(sizeof(requests_)))),
+      requests_(from_big_endian(store.router().world().random(sizeof(requests_)))),
       received_bytes_(body_bytes(dispatcher_, "received")),
       sent_bytes_(body_bytes(dispatcher_, "sent")) {}
 
