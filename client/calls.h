@@ -73,6 +73,7 @@ class Calls {
     bool distrusted(std::string_view server, uint64_t now_us) const {
         return rank_of(std::string(server), now_us) >= PeerTable::Rank::kImpaired;
     }
+    uint64_t advised_allowance_us() const { return advised_allowance_us_; }
     const LeaderFinder& finder() const { return finder_; }
     // Why the latest attempt to open a session failed; empty if it succeeded or none has ended.
     const std::string& session_error() const { return session_error_; }

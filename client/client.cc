@@ -25,6 +25,8 @@ namespace {
 constexpr uint64_t kCloseTimeoutUs = 300'000;
 constexpr uint64_t kAfterworkTimeoutUs = 2'000'000;
 constexpr uint64_t kSilenceUs = 2'000'000;
+constexpr uint64_t kAdviceTimeoutUs = 1'000'000;
+constexpr uint64_t kCommitsPerOperation = 5;  // A session, a placement, a chunk, the change, and one repetition.
 constexpr uint32_t kEntriesPerPage = 5'000;
 
 pb::At at_path(std::string_view path) {
@@ -56,6 +58,7 @@ struct Client::Inside {
     const ClientActor* actor = nullptr;  // The runtime's.
     bool told_silence = false;
     bool has_view = false;
+    uint64_t extension_us = 0;  // The part of options_.timeout_us that slow disks have added.
 };
 
 Client::Client(ClientOptions options) : options_(std::move(options)), inside_(std::make_unique<Inside>()) {
@@ -109,8 +112,20 @@ bool Client::run_until(const std::function<bool()>& done, uint64_t timeout_us) {
     return inside_->runtime.run_until(done, timeout_us);
 }
 
+// A deadline cannot move, so a client that begins with a write first asks for the cluster's advice.
+uint64_t Client::default_timeout_us(const Message& request) {
+    const bool is_write = request->has_mutation() || request->has_client_write();
+    if (options_.waits_for_slow_disks && options_.group == 0 && is_write && inside_->actor != nullptr &&
+        !inside_->actor->finder().heard_anybody()) {
+        pb::Query query;
+        query.mutable_stat_file_system();
+        call(message_of(std::move(query)), kAdviceTimeoutUs);
+    }
+    return options_.timeout_us;
+}
+
 Message Client::call(Message request, uint64_t timeout_us) {
-    if (timeout_us == 0) timeout_us = options_.timeout_us;
+    if (timeout_us == 0) timeout_us = default_timeout_us(request);
     const auto answer = std::make_shared<std::optional<Message>>();
     submit(
         std::move(request), [answer](Message reply) { *answer = std::move(reply); }, timeout_us);
@@ -119,6 +134,11 @@ Message Client::call(Message request, uint64_t timeout_us) {
     if (patient && !run_until(answered, kSilenceUs)) tell_silence(timeout_us);
     // The request ends by itself; the second is only for a loop that hangs.
     run_until(answered, timeout_us + 1'000'000);
+    if (options_.waits_for_slow_disks && options_.group == 0 && inside_->actor != nullptr) {
+        options_.timeout_us -= inside_->extension_us;
+        inside_->extension_us = kCommitsPerOperation * inside_->actor->advised_allowance_us();
+        options_.timeout_us += inside_->extension_us;  // The clients of tables inherit it.
+    }
     if (answer->has_value()) return std::move(**answer);
     return request_failed(pb::STATUS_INTERNAL, inside_->runtime.dispatcher().stop_reason().value_or(
                                                    "internal client error: the request was not completed"));

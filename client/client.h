@@ -63,6 +63,8 @@ struct ClientOptions {
     // Lets this client remove files in /.objects and change or drop the tables of S3 and etcd, which otherwise fails
     // with EPERM. That can destroy objects, including locked ones, and etcd keys. It grants no permission.
     bool changes_service_storage = false;
+    // Adds up to a minute to `timeout_us` while the cluster reports that most of its disks are slow.
+    bool waits_for_slow_disks = false;
 };
 
 // Fills the buffer from the source: the number of bytes, 0 at the end, or a negated errno. -EAGAIN: nothing within a
@@ -169,6 +171,7 @@ class Client {
     };
 
     Message call(Message request, uint64_t timeout_us = 0);
+    uint64_t default_timeout_us(const Message& request);
     void tell_silence(uint64_t timeout_us);
     Result<pb::Attributes> mutate(pb::Mutation mutation);
     Result<pb::MutationResult> mutate_fully(pb::Mutation mutation, uint64_t timeout_us = 0);

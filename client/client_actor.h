@@ -44,6 +44,7 @@ class ClientActor final : public Actor {
 
     const LeaderFinder& finder() const { return calls_.finder(); }
     size_t operations() const { return operations_.size(); }
+    uint64_t advised_allowance_us() const { return calls_.advised_allowance_us(); }  // See NodeAdvice.
     bool has_afterwork() const { return afterwork_ > 0; }
     size_t open_calls() const { return calls_.open(); }
 

@@ -68,7 +68,7 @@ void Mutations::open_session(Calls& calls, Context& context) {
     CallRequest request;
     request.owner = {CallOwner::Kind::kSession, 0, 0};
     request.message = message_of(std::move(open));
-    request.until_us = context.now_us() + kOpenSessionUs;
+    request.until_us = context.now_us() + kOpenSessionUs + calls.advised_allowance_us();
     calls.begin(std::move(request), context);
 }
 

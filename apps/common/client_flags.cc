@@ -12,7 +12,7 @@
 DEFINE_string(servers, "",
               "addresses of any cluster nodes, comma separated; empty: the profile's or local node's, or else local "
               "ports 8080 to 8083");
-DEFINE_string(timeout, "15s", "timeout for each operation");
+DEFINE_string(timeout, "15s", "timeout for each operation; the default grows while most disks are slow");
 DEFINE_bool(read_any_node, false,
             "spread metadata reads over all nodes instead of only the leader; reads remain linearizable");
 DEFINE_bool(json, false, "print JSON");
@@ -65,6 +65,7 @@ ClientOptions client_options_from_flags() {
     ClientOptions options;
     options.servers = servers_from_flags();
     options.timeout_us = parse_duration_us(FLAGS_timeout).value_or(options.timeout_us);
+    options.waits_for_slow_disks = gflags::GetCommandLineFlagInfoOrDie("timeout").is_default;
     options.read_any_node = FLAGS_read_any_node;
     options.on_silence = [](const std::string& sentence) {
         std::fprintf(stderr, "sandstore: %s\n", one_line(sentence).c_str());

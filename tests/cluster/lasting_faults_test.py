@@ -87,6 +87,17 @@ class LastingFaults(ClusterTest):
         self.assertEqual(writer.wait(2 * PATIENCE_S), 0)
         wait_until("the cluster is healthy", lambda: node.get("/health")[0] == 200)
 
+    def test_the_default_timeout_grows_while_all_disks_are_slow(self):
+        cluster = self.start(size=1)
+        node, = cluster.nodes
+        self.assertEqual(cluster.sandstore("fs", "mkdir", "/before").returncode, 0)
+        inject(node, disk_delay_ms=4_000)
+        await_problem(node, "slow_disk")
+        patient = self.begin_sandstore(cluster, "fs", "mkdir", "/patient")
+        self.assertIn(b"timed out", cluster.sandstore("fs", "mkdir", "--timeout=3s", "/hasty").stderr)
+        self.assertEqual(patient.wait(3 * PATIENCE_S), 0)
+        inject(node, disk_delay_ms=0)
+
     def test_a_node_without_a_majority_says_so_and_answers_what_needs_none(self):
         cluster = self.start()
         alone, *others = cluster.nodes
