@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <map>
 #include <memory>
 #include <string>
@@ -25,6 +26,10 @@ class Counter {
 class Gauge {
  public:
     void set(double value) { value_ = value; }
+    // An unknown count is exported as NaN.
+    void set_count(uint64_t count, bool is_known) {
+        value_ = is_known ? static_cast<double>(count) : std::numeric_limits<double>::quiet_NaN();
+    }
     double value() const { return value_; }
 
  private:

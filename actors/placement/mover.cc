@@ -91,6 +91,7 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
                                          "On the leader: bytes that the running rebalance has yet to move.");
     metrics_.to_drain = &metrics.gauge("sandstore_drain_left_chunks",
                                        "On the leader: chunks that still have a replica on a draining node.");
+    export_counts(report_, 0);
     copies_.set_rate(settings_.repair_bytes_per_s());
     up_.insert(settings_.node_id());
     down_.note_working(settings_.node_id());
@@ -110,7 +111,7 @@ void Mover::on_role_changed(const pb::RoleChanged& role, Context& context) {
     has_current_notes_ = false;
     copied_bytes_ = balanced_bytes_ = 0;
     job_.reset();
-    if (started_ && !leads_) report(context);
+    if (started_) leads_ ? export_counts(report_, 0) : report(context);
     begin_anew(kEarlyRoundUs, context);
 }
 

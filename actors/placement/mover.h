@@ -206,6 +206,7 @@ class Mover final : public Actor {
     void note_jobs(const pb::QueryResult& page, Context& context);
     void balance(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places);
     void plan_balance(Round& round, Context& context);
+    void export_counts(const pb::CopiesReport& report, uint64_t to_drain) const;
     void report(Context& context);
     void on_leader_notes(const pb::LeaderNotes& notes, Context& context);
     void observe_nodes(Context& context);

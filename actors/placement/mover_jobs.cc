@@ -215,16 +215,23 @@ void Mover::report(Context& context) {
         progress.set_left_bytes(left_bytes);
     }
     const uint64_t to_drain = estimate_drain(configuration_.configuration(), round_ ? round_->copies : 0, &told);
-    metrics_.to_drain->set(static_cast<double>(to_drain));
-    const uint64_t short_of_nodes = count_short_of_replicas(configuration_.configuration(), told.demands());
-    metrics_.too_few->set(static_cast<double>(std::max(told.fewer(), short_of_nodes)));
-    metrics_.none->set(static_cast<double>(told.none()));
-    metrics_.exposed_chunks->set(static_cast<double>(told.exposed_chunks()));
-    metrics_.exposed_stripes->set(static_cast<double>(told.exposed_stripes()));
-    metrics_.to_make->set(static_cast<double>(told.copies_to_make()));
-    metrics_.to_copy->set(static_cast<double>(told.bytes_to_copy()));
+    export_counts(told, to_drain);
     metrics_.to_balance->set(static_cast<double>(left_bytes));
     context.send(pb::ACTOR_STATUS, message_of(std::move(told)));
+}
+
+// During a leader's first count, what it has found is a lower bound, and only a zero is unknown.
+void Mover::export_counts(const pb::CopiesReport& report, uint64_t to_drain) const {
+    const bool is_counted = !leads_ || report.rounds() > 0;
+    const auto set = [is_counted](Gauge* gauge, uint64_t count) { gauge->set_count(count, is_counted || count > 0); };
+    set(metrics_.to_drain, to_drain);
+    set(metrics_.too_few,
+        std::max(report.fewer(), count_short_of_replicas(configuration_.configuration(), report.demands())));
+    set(metrics_.none, report.none());
+    set(metrics_.exposed_chunks, report.exposed_chunks());
+    set(metrics_.exposed_stripes, report.exposed_stripes());
+    set(metrics_.to_make, report.copies_to_make());
+    set(metrics_.to_copy, report.bytes_to_copy());
 }
 
 }  // namespace sandstore

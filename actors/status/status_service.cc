@@ -213,7 +213,9 @@ void StatusService::on_role_changed(Message message, Context& context) {
     const pb::RoleChanged& change = message->role_changed();
     watch_.on_role(change, context);
     raft_gauges_.on_role_changed(change);
-    if (change.role() != pb::RoleChanged::LEADER && std::exchange(seconds_led_, 0) > 0) set_range_gauges({}, context);
+    const bool leads = change.role() == pb::RoleChanged::LEADER;
+    if (!leads) seconds_led_ = 0;
+    if (seconds_led_ == 0) set_range_gauges({}, context, !leads);
     operators_.set_leader(change.leader_id());
     registrar_.set_leader(change.leader_id());
     address_check_.set_has_leader(!change.leader_id().empty());
@@ -281,9 +283,9 @@ void StatusService::on_timer_fired(Message message, Context& context) {
     context.arm_timer(kMetricsIntervalUs, kTagMetrics);
 }
 
-void StatusService::set_range_gauges(const pb::GroupsReport& report, Context& context) {
+void StatusService::set_range_gauges(const pb::GroupsReport& report, Context& context, bool is_known) {
     const auto set = [&](const char* name, const char* help, uint64_t count) {
-        context.metrics().gauge(name, help).set(static_cast<double>(count));
+        context.metrics().gauge(name, help).set_count(count, is_known);
     };
     set("sandstore_ranges_unavailable", "On the leader: table and bucket ranges without a majority.",
         report.unavailable().count());
@@ -294,12 +296,13 @@ void StatusService::set_range_gauges(const pb::GroupsReport& report, Context& co
                  count_short_of_replicas(configuration_.configuration(), report.demands())));
     set("sandstore_ranges_exposed", "On the leader: ranges whose majority is avoidably in one rack or zone.",
         report.exposed().count());
-    set("sandstore_replicas_counted", "Whether this node is the leader and has counted chunks and ranges.",
-        seconds_led_ > 0 && copies_report_.rounds() > 0 ? 1 : 0);
-    set_redundancy_gauges(report, context);
+    context.metrics()
+        .gauge("sandstore_replicas_counted", "Whether this node is the leader and has counted chunks and ranges.")
+        .set(seconds_led_ > 0 && copies_report_.rounds() > 0 ? 1 : 0);
+    set_redundancy_gauges(report, context, is_known);
 }
 
-void StatusService::set_redundancy_gauges(const pb::GroupsReport& report, Context& context) {
+void StatusService::set_redundancy_gauges(const pb::GroupsReport& report, Context& context, bool is_known) {
     const pb::RaftConfiguration& members = configuration_.configuration();
     uint32_t missing = 0;
     UsableCapacity capacity;
@@ -315,9 +318,10 @@ void StatusService::set_redundancy_gauges(const pb::GroupsReport& report, Contex
         }
     }
     MetricsRegistry& metrics = context.metrics();
-    metrics.gauge("sandstore_nodes_missing", "On the leader: nodes to add for the configured redundancy.").set(missing);
+    metrics.gauge("sandstore_nodes_missing", "On the leader: nodes to add for the configured redundancy.")
+        .set_count(missing, is_known);
     metrics.gauge("sandstore_usable_free_bytes", "On the leader: file data that still fits, at the default --copies.")
-        .set(static_cast<double>(capacity.free_bytes(config_.copies())));
+        .set_count(capacity.free_bytes(config_.copies()), is_known);
 }
 
 }  // namespace sandstore

@@ -108,8 +108,8 @@ class StatusService final : public Actor {
     pb::NodeStatus line_of(const pb::Member& member) const;
     void gather(std::optional<ReplyTo> requester, const pb::ClusterStatusRequest& request, Context& context);
     bool ask_for_groups(uint64_t id, Gathering& gathering, Context& context);
-    void set_range_gauges(const pb::GroupsReport& report, Context& context);
-    void set_redundancy_gauges(const pb::GroupsReport& report, Context& context);
+    void set_range_gauges(const pb::GroupsReport& report, Context& context, bool is_known = true);
+    void set_redundancy_gauges(const pb::GroupsReport& report, Context& context, bool is_known);
     void ask_member(uint64_t id, Gathering& gathering, const pb::Member& member, pb::ClusterStatusRequest request,
                     Context& context);
     void ask_self(uint64_t id, Gathering& gathering, bool state_hash, Context& context);

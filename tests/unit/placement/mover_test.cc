@@ -129,8 +129,9 @@ TEST_F(MoverTest, how_much_is_left_on_who_leaves_is_a_metric) {
     peer_up("node-4");
     configure(members);
     lead();
-    round();
     const auto left = [&] { return kit.metrics().gauge("sandstore_drain_left_chunks", "").value(); };
+    EXPECT_NE(left(), 0) << "a new leader has not counted yet";
+    round();
     EXPECT_EQ(left(), 0);
     configure(members, {"node-2"});
     EXPECT_EQ(left(), 1);
