@@ -315,6 +315,7 @@ pb::PeerView PeerMonitor::make_view() const {
         line.set_lost(!peer.is_reachable() && peer.unanswered_rounds > settings_.silent_rounds() + kRecentRounds);
         if (peer.is_reachable()) *line.mutable_condition() = peer.condition;
         line.set_probation(peer.verdict);
+        if (peer.verdict == pb::PROBATION_NONE) line.set_suspended_probation(peer.score.probation());
         line.set_poor_link(peer.has_poor_link());
         line.set_same_zone(!zone_.empty() && peer.reply.zone() == zone_);
         if (line.lost() && voters_.contains(node)) ++lost_voters;

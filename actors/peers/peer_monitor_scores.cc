@@ -40,7 +40,11 @@ void PeerMonitor::score_reply(Peer& peer, uint64_t sent_us, uint64_t now_us) {
     const auto is_better = [&peer](const auto& entry) {
         return entry.second.responds() && entry.second.score.value() * kPoorPeerFactor <= peer.score.value();
     };
-    if (peer.score.is_poor() && is_majority(1 + std::ranges::count_if(peers_, is_better)))
+    // Without a majority to compare with, a probation that has begun lasts for as long as its cause does.
+    const auto responds = [](const auto& entry) { return entry.second.is_probed(); };
+    const bool is_unchanged =
+        peer.score.probation() != pb::PROBATION_NONE && !is_majority(std::ranges::count_if(peers_, responds));
+    if (peer.score.is_poor() && (is_unchanged || is_majority(1 + std::ranges::count_if(peers_, is_better))))
         peer.score.convict(pb::PROBATION_DELAYS);
 }
 

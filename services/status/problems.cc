@@ -118,7 +118,8 @@ class NodeProblems {
             if (stalls_clients(peer.condition()) || stalls_clients(node_.view().condition())) continue;
             if (peer.poor_link() && id_ < peer.id()) {
                 add("poor_link", str_cat("the link between ", id_, " and ", peer.id(), " is slow or keeps failing"),
-                    "Check it for packet loss and congestion. Other nodes lead until it has been well for a while.");
+                    "Check it for packet loss, and both nodes for overload. Other nodes lead until it has been well "
+                    "for a while.");
             }
             if (peer.route() != pb::PeerView::RELAYED) continue;
             add("broken_link",
@@ -219,6 +220,23 @@ void add_problems_of_cluster(const pb::ClusterStatus& status, const pb::CopiesRe
     }
 }
 
+// The node is not on probation only because no healthy majority would be left without it.
+void add_suspended_probation(const pb::ClusterStatus& status, const pb::NodeStatus& node, std::vector<Problem>* all) {
+    if (node.view().condition().probation() != pb::PROBATION_NONE) return;
+    pb::Probation reason = pb::PROBATION_NONE;
+    for (const pb::NodeStatus& other : status.nodes()) {
+        const auto& peers = other.view().peers();
+        const auto seen = std::ranges::lower_bound(peers, node.id(), {}, &pb::PeerView::Peer::id);
+        if (!other.up() || seen == peers.end() || seen->id() != node.id()) continue;
+        reason = seen->suspended_probation();
+        if (reason <= pb::PROBATION_CRASHES) return;
+    }
+    if (reason == pb::PROBATION_NONE) return;
+    all->push_back({"node_unreliable", false, node.id(),
+                    str_cat(node.id(), " ", symptom_of(reason), ", but stays in use because the majority needs it"),
+                    "Restore the other nodes first. Then check its log, CPU, swapping and packet loss."});
+}
+
 }  // namespace
 
 std::vector<Problem> problems_of_node(const pb::NodeStatus& node) {
@@ -244,6 +262,7 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
                            "If this lasts, check the node's log and run `sandstore doctor`."});
         }
         std::ranges::move(problems_of_node(node), std::back_inserter(all));
+        add_suspended_probation(status, node, &all);
         add_feed_problems(node, &all);
     }
     return all;

@@ -176,7 +176,9 @@ class HeldFault {
         cluster_.kill(others_[1]);
         cluster_.runtime().run_for(8 * kSecondUs);
         require(is_ready(victim_) && is_ready(others_[0]), "one of the last two nodes is not ready");
-        work_for(5 * kSecondUs);
+        work_for(40 * kSecondUs);
+        const std::string text = problems_text(problems(), "");
+        require(text.find(victim_ + " responds far more slowly") != std::string::npos, "the problems are: " + text);
     }
 
     void one_slow_link() {
