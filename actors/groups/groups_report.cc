@@ -273,7 +273,8 @@ class GroupsJudge {
                 const std::string why = troubles();
                 if (!why.empty()) return std::string(why);
                 return is_moving(group) ? std::string("its replicas are still being changed")
-                                        : str_cat("it has only ", replicas_.size(), " replicas");
+                                        : str_cat("it has only ", replicas_.size(),
+                                                  replicas_.size() == 1 ? " replica" : " replicas");
             });
         }
         if (!serves) note(node.mutable_stuck(), group, [this] { return troubles(); });

@@ -162,8 +162,8 @@ std::string ClusterOperator::await_moved(const std::string& node, std::string* s
         }
         last_problem_ = report.problem();
         if (time_is_over()) {
-            return str_cat(out_of_time(str_cat(chunks(places), " are still on ", node)), ". The drain continues; ",
-                           "`sandstore cluster drain ", node, " --undo` cancels it");
+            return str_cat(out_of_time(str_cat(chunks(places), places == 1 ? " is" : " are", " still on ", node)),
+                           ". The drain continues; ", "`sandstore cluster drain ", node, " --undo` cancels it");
         }
         calls_.pause(kDrainPauseUs);
     }

@@ -161,9 +161,8 @@ bool question_of(const StatusRoute& route, const QueryParameters& query, pb::Clu
     const auto [first, last] = query.equal_range("exclude");
     for (auto name = first; name != last; ++name) {
         if (std::ranges::find(kReadyChecks, name->second) != std::end(kReadyChecks)) continue;
-        *error =
-            "unknown check in exclude; expected status, started, leader, acknowledged, applied, disk, chunks, "
-            "deletions, tables or memory";
+        *error = "unknown check in exclude; expected one of:";
+        for (const std::string_view check : kReadyChecks) str_append(error, " ", check);
         return false;
     }
     uint32_t seconds = 0, events = 0;

@@ -220,6 +220,8 @@ class RootGroupData final : public ReplicatedData {
 
     std::string exposed(const LedCluster& cluster) const override {
         if (const std::string& standby = cluster.members().standby(); !standby.empty()) {
+            if (const pb::NodeStatus* node = cluster.find(standby); node == nullptr || !node->up())
+                return str_cat(standby, " has no vote and stores no data until it is up and a third node joins");
             return str_cat(standby,
                            " has no vote and stores no data until a third node joins; `sandstore cluster promote ",
                            standby, "` keeps two replicas instead, but then every write needs both nodes");
