@@ -23,6 +23,7 @@ struct PeerIdentity {
     std::string name;                // Its common name: whom people see.
     std::vector<std::string> nodes;  // Its DNS names: the node ids that it may speak as. Clients have none.
     int64_t valid_from_s = 0;        // The start of its validity, in Unix time.
+    std::string ca = {};             // The SHA-256 of the trusted certificate that its chain ends with.
     bool known() const { return !name.empty() || !nodes.empty(); }
     bool may_be(std::string_view node_id) const;
 };

@@ -61,6 +61,10 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     const std::map<std::string, std::string>& members() const { return members_; }  // Their addresses by id.
     const std::string& founding() const { return names_.founding; }  // The cluster incarnation. Empty: not known yet.
     size_t inbound_connections() const { return inbound_.size(); }
+    uint64_t last_inbound() const { return last_inbound_; }  // Accepted connections are numbered from 1.
+    // Closes one connection, with a number up to `last`, that a certificate or the cluster key has opened, so that its
+    // caller has to authenticate again. Returns false if none is left.
+    bool close_privileged_inbound(uint64_t last);
 
  private:
     struct Peer {

@@ -48,6 +48,7 @@ class AutoJoin {
     pb::ClusterView view_;
     std::set<std::string> members_;         // Of the configuration in force; empty: not known yet.
     std::set<std::string> had_their_turn_;  // Were members while their record was there.
+    std::set<std::string> removed_;         // According to the configuration in force.
     RequestId request_ = 0;
     std::string candidate_;  // The last one proposed.
     unsigned refusals_ = 0;  // In a row.

@@ -64,7 +64,7 @@ struct NodeGates {
 struct NodeDoors {
     EventRuntime& runtime;
     const DescriptorPlan descriptors;
-    const Transport& transport;
+    Transport& transport;
     HttpServer& http;
     std::shared_ptr<Gatekeeper> keeper;  // Null without identities.
     const NodeOptions& options;

@@ -50,6 +50,7 @@ struct NodeOptions {
     std::vector<std::string> masters;  // Addresses through which a node without the master role joins.
     std::string address;  // Where other nodes reach this one if `peers` omits it. Empty: it must be listed.
     bool rejoins_after_removal = false;
+    bool was_member = false;    // See pb::StartNode.
     bool may_stand_by = false;  // See pb::RaftConfiguration.standby.
 
     IdentityUse identities = IdentityUse::kOff;

@@ -7,5 +7,7 @@ namespace sandstore::feature {
 
 inline constexpr Level kLeaderNotes = 15;  // The root group records outages and the positions of long walks.
 inline constexpr Level kStandby = 15;      // The second member can wait for a third before it votes and stores data.
+inline constexpr Level kRemovals = 15;     // The root group remembers the data directories of removed members.
+inline constexpr Level kKeyRotation = 15;  // The cluster key's file may hold several keys.
 
 }  // namespace sandstore::feature

@@ -37,22 +37,26 @@ class AuditChain {
     // follow() also accepts lines that were signed with one of `legacy_keys` (ClusterKey::legacy_for_audit()).
     explicit AuditChain(std::string_view key, const std::vector<std::string>& legacy_keys = {});
 
+    void sign_with(std::string_view key) { signers_.front() = Signer(key); }
     std::string add(std::string_view node, const AuditEvent& event);  // The next line, without its newline.
     // Goes on behind this line. A sentence, and nothing has changed, when it is not whole, or is not the next one. The
     // first that a chain sees may have any number.
     std::string follow(std::string_view line);
     uint64_t last_number() const { return number_; }
+    size_t last_signer() const { return last_signer_; }  // In follow(). 0: `key`; n: the nth of `legacy_keys`.
 
  private:
     std::vector<Signer> signers_;  // The current key, then the legacy ones.
     uint64_t number_ = 0;
+    size_t last_signer_ = 0;
     std::string hash_;
 };
 
 struct AuditCheck {
     uint64_t first = 0;  // Numbers of the lines that are good. 0: there are none.
     uint64_t last = 0;
-    std::string problem;  // With file and line. Empty: none.
+    std::string problem;     // With file and line. Empty: none.
+    size_t last_signer = 0;  // Of the line `last`, as in AuditChain.
 };
 // The file, after those that it was rotated to.
 AuditCheck verify_audit_log(const std::string& path, std::string_view key,

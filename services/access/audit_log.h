@@ -39,7 +39,8 @@ class AuditLog {
     AuditLog(Options options, std::string_view key, const std::vector<std::string>& legacy_keys = {});
     ~AuditLog();  // Writes what waits, and offers the rest of the spool once more.
 
-    void write(AuditEvent event);  // Never waits for more than a lock.
+    void write(AuditEvent event);     // Never waits for more than a lock.
+    void sign_with(std::string key);  // From the next batch of lines on.
     News take_news();
 
  private:
@@ -60,6 +61,7 @@ class AuditLog {
     uint64_t left_out_ = 0;  // Behind those that wait.
     std::deque<std::string> spool_;
     size_t spool_bytes_ = 0;
+    std::string next_key_;  // For the writer to take. Empty: none.
     News news_;
 
     std::jthread sender_;

@@ -49,6 +49,7 @@ struct Guest {
     std::string route;             // AuditEvent::route of all lines about this guest.
     std::string subject;           // AuditEvent::subject of the lines that note() writes, such as for a failed login.
     int64_t certified_from_s = 0;  // The start of that certificate's validity, in Unix time.
+    std::string certified_by;      // PeerIdentity::ca, on connections that a key rotation does not close.
     uint64_t session = 0;          // The id of the web console session (logouts.h) that stands for the key, or 0.
     const RequestContext* assumed = nullptr;  // When a policy is tried: these replace the request's condition values.
     // Directory::Record::stamp of the key at its first check. A connection must not inherit a later key with this ID.
@@ -92,6 +93,15 @@ class Gatekeeper {
     const TemporaryKeys& temporary_keys() const { return temporary_keys_; }
     IdentityProviders* providers() { return providers_.get(); }  // Null until set_providers().
     void set_providers(std::unique_ptr<IdentityProviders> providers) { providers_ = std::move(providers); }
+
+    // Key rotation. The handler gets the calls of kRotationPath that were made with the cluster key, and responds once.
+    static constexpr std::string_view kRotationPath = "rotation";
+    using RotationHandler = std::function<void(const pb::AccessCall&, std::function<void(pb::AccessReply)>)>;
+    void set_rotation_handler(RotationHandler handler) { rotation_handler_ = std::move(handler); }
+    void replace_key(const ClusterKey& key);  // Also in every copy of GateOptions::key.
+    void withdraw_ca(std::string fingerprint) { withdrawn_cas_.push_back(std::move(fingerprint)); }
+    // Notes which of accepted_secrets() the guest has proven, so that a request in progress ends when that is retired.
+    void note_proven_secret(const Guest& guest, const std::string& secret) const;
 
     // `done` is called once, now or later: OK, EPERM or UNAVAILABLE.
     void log_in(const Guest& guest, Proof proof, uint64_t patience_us, std::function<void(pb::Status)> done);
@@ -138,6 +148,7 @@ class Gatekeeper {
     bool is_stranger(const Guest& guest) const;
     bool may_use_last_known(const Guest& guest, const Need& need) const;
     const AccessKey* root_key(const Guest& guest) const;
+    bool has_retired_credentials(const Guest& guest) const;
     const Account* unexpired(const Account& account, std::string* why) const;
     std::string problem_with_login(const Guest& guest, const Proof& proof) const;
     pb::Status check_rights(const Guest& guest, const Account& account, const Need& need, AuditEvent* event) const;
@@ -148,15 +159,16 @@ class Gatekeeper {
 
     // gatekeeper_calls.cc
     void try_call(const std::shared_ptr<Call>& call, bool known);
+    void call_rotation(const std::shared_ptr<Call>& call);
     void try_again(const std::shared_ptr<Call>& call, const pb::Status& why);
     void end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply);
 
     Dispatcher& dispatcher_;
-    const GateOptions options_;
-    const AccessKey cluster_root_;
+    GateOptions options_;
+    AccessKey cluster_root_;
     bool uses_legacy_key_;
     DirectoryCache cache_;
-    const TemporaryKeys temporary_keys_;
+    TemporaryKeys temporary_keys_;
     Limiter limiter_;
     LoginFailures failures_;
     std::optional<AuditLog> audit_;
@@ -167,6 +179,8 @@ class Gatekeeper {
     Counter& denied_;
     Counter& limited_;
     std::unique_ptr<IdentityProviders> providers_;
+    RotationHandler rotation_handler_;
+    std::vector<std::string> withdrawn_cas_;  // One for each key rotation since the start of the process.
 };
 
 }  // namespace sandstore

@@ -58,10 +58,21 @@ Account checked_account(Account account) {
 }  // namespace
 
 TemporaryKeys::TemporaryKeys(const ClusterKey& key, const Directory& directory, std::vector<AccessKey> root_keys)
-    : secret_(key.for_temporary_keys()), directory_(directory), root_keys_(std::move(root_keys)) {}
+    : directory_(directory) {
+    replace_keys(key, std::move(root_keys));
+}
 
-std::string TemporaryKeys::derive(std::string_view use, std::string_view text) const {
-    return Signer(secret_).sign(str_cat(use, " ", text));
+void TemporaryKeys::replace_keys(const ClusterKey& key, std::vector<AccessKey> root_keys) {
+    secrets_.clear();
+    for (const ClusterKey& each : key.accepted()) secrets_.push_back(each.for_temporary_keys());
+    root_keys_ = std::move(root_keys);
+    recent_.clear();
+    earlier_.clear();
+    recent_bytes_ = 0;
+}
+
+std::string TemporaryKeys::derive(std::string_view use, std::string_view text, size_t secret) const {
+    return Signer(secrets_.at(secret)).sign(str_cat(use, " ", text));
 }
 
 const AccessKey* TemporaryKeys::root_key(std::string_view id) const {
@@ -74,6 +85,17 @@ uint64_t TemporaryKeys::stamp_of(const std::string& access_key) const {
         return from_big_endian(derive("stamp", root->secret).substr(0, sizeof(uint64_t)));
     const Directory::Record* record = directory_.find("keys", access_key);
     return record == nullptr ? 0 : record->stamp;
+}
+
+bool TemporaryKeys::has_same_parent(const KeyGrant& grant) const {
+    if (stamp_of(grant.parent) == grant.stamp) return true;
+    const AccessKey* root = root_key(grant.parent);
+    for (size_t i = 1; root != nullptr && i < secrets_.size(); ++i) {
+        for (const std::string& secret : root->accepted_secrets()) {
+            if (derive("stamp", secret, i).starts_with(big_endian(grant.stamp))) return true;
+        }
+    }
+    return false;
 }
 
 KeyGrant TemporaryKeys::grant_of(const std::string& access_key, uint64_t wall_us) const {
@@ -94,14 +116,16 @@ std::string TemporaryKeys::issue(const KeyGrant& grant) const {
 
 std::optional<TemporaryKeys::Key> TemporaryKeys::open(std::string_view token) const {
     const std::string_view head = token.substr(0, kTokenHeadBytes);
-    const std::optional<std::string> text =
-        unseal(derive("token", head), kTokenFormat, base64url_decode(token.substr(head.size())).value_or(""));
+    const std::string sealed = base64url_decode(token.substr(head.size())).value_or("");
+    size_t secret = 0;
+    std::optional<std::string> text = unseal(derive("token", head), kTokenFormat, sealed);
+    while (!text && ++secret < secrets_.size()) text = unseal(derive("token", head, secret), kTokenFormat, sealed);
     std::string error;
     const std::optional<Json::Value> fields = text ? parse_json(*text, &error) : std::nullopt;
     if (!fields) return std::nullopt;
     Key key;
     key.token = token;
-    key.secret = to_hex(derive("secret", head).substr(0, kTemporarySecretBytes));
+    key.secret = to_hex(derive("secret", head, secret).substr(0, kTemporarySecretBytes));
     key.grant = decode_grant(*fields);
     if (key.grant.policy.isNull()) return key;
     key.boundary = parse_policy(json_line(key.grant.policy), PolicyKind::kIdentity, &error);
@@ -156,7 +180,7 @@ Account TemporaryKeys::account_of_child(const KeyGrant& grant) const {
         if (!key->fields["disabled"].asBool() && grant.issued_us >= lowest_session_id(directory_, grant.parent))
             account = directory_.account_of_key(*key);
     }
-    if (account == nullptr || stamp_of(grant.parent) != grant.stamp)
+    if (account == nullptr || !has_same_parent(grant))
         return revoked_account("its parent key was removed, disabled or replaced");
     return checked_account(*account);
 }

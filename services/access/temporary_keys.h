@@ -43,6 +43,8 @@ class TemporaryKeys {
 
     // `directory` must outlive this. `root_keys` are the parents that have no record.
     TemporaryKeys(const ClusterKey& key, const Directory& directory, std::vector<AccessKey> root_keys);
+    // Ends the temporary keys that were issued under a cluster key that `key` does not accept.
+    void replace_keys(const ClusterKey& key, std::vector<AccessKey> root_keys);
 
     // Returns a grant, still without an expiry, for a child of a permanent key.
     KeyGrant grant_of(const std::string& access_key, uint64_t wall_us) const;
@@ -54,17 +56,18 @@ class TemporaryKeys {
  private:
     using Cache = std::map<std::string, Key, std::less<>>;  // By key ID.
 
-    std::string derive(std::string_view use, std::string_view text) const;
+    std::string derive(std::string_view use, std::string_view text, size_t secret = 0) const;
     const AccessKey* root_key(std::string_view id) const;
     uint64_t stamp_of(const std::string& access_key) const;
+    bool has_same_parent(const KeyGrant& grant) const;
     std::optional<Key> open(std::string_view token) const;
     Key* load(std::string_view token) const;
     Account account_of_child(const KeyGrant& grant) const;
     Account account_of_subject(const KeyGrant& grant) const;
 
-    const std::string secret_;
+    std::vector<std::string> secrets_;  // For each of ClusterKey::accepted().
     const Directory& directory_;
-    const std::vector<AccessKey> root_keys_;
+    std::vector<AccessKey> root_keys_;
     mutable Cache recent_;  // When it is full, it replaces `earlier_`.
     mutable Cache earlier_;
     mutable size_t recent_bytes_ = 0;  // Of its tokens.

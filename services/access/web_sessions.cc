@@ -30,21 +30,24 @@ WebSessions::WebSessions(DelayedCalls::Sleep sleep, Dispatcher& dispatcher, Opti
 
 // --- Cookies: ID.ACCESS_KEY.SIGNATURE, in hexadecimal digits, except for a session token
 
-const AccessKey* WebSessions::root_key(std::string_view access_key) const {
+std::string WebSessions::root_secret(std::string_view access_key, size_t secret) const {
+    if (options_.key) {
+        if (AccessKey root = options_.key->accepted().at(secret).root(); root.id == access_key) return root.secret;
+    }
     const auto found = std::ranges::find(options_.root_keys, access_key, &AccessKey::id);
-    return found == options_.root_keys.end() ? nullptr : &*found;
+    return found == options_.root_keys.end() ? "" : found->secret;
 }
 
-std::string WebSessions::sign(std::string_view use, const std::string& access_key, uint64_t id) const {
-    const AccessKey* root = root_key(access_key);
-    Signer signer(options_.secret() + (root == nullptr ? "" : root->secret));
+std::string WebSessions::sign(std::string_view use, const std::string& access_key, uint64_t id, size_t secret) const {
+    const std::string shared = options_.key ? options_.key->accepted().at(secret).for_sessions() : options_.secret();
+    Signer signer(shared + root_secret(access_key, secret));
     return to_hex(signer.sign(str_cat("web session ", use, " ", id, " ", access_key)));
 }
 
 // Cookies ignore ports, and one machine may serve several clusters.
-std::string WebSessions::cookie_name() const {
+std::string WebSessions::cookie_name(size_t secret) const {
     constexpr size_t kDigits = 8;
-    return "sandstore-" + sign("name", "", 0).substr(0, kDigits);
+    return "sandstore-" + sign("name", "", 0, secret).substr(0, kDigits);
 }
 
 std::string WebSessions::cookie_line(std::string_view value, uint64_t lifetime_us, bool over_tls) const {
@@ -54,8 +57,16 @@ std::string WebSessions::cookie_line(std::string_view value, uint64_t lifetime_u
 
 std::optional<WebSessions::Session> WebSessions::parse(std::string_view cookie_header) const {
     if (cookie_header.empty()) return std::nullopt;
+    const size_t secrets = options_.key ? options_.key->accepted().size() : 1;
+    for (size_t secret = 0; secret < secrets; ++secret) {
+        if (std::optional<Session> session = parse_with(cookie_header, secret)) return session;
+    }
+    return std::nullopt;
+}
+
+std::optional<WebSessions::Session> WebSessions::parse_with(std::string_view cookie_header, size_t secret) const {
     const std::string all = str_cat("; ", cookie_header, ";");
-    const std::string name = str_cat("; ", cookie_name(), "=");
+    const std::string name = str_cat("; ", cookie_name(secret), "=");
     const size_t found = all.find(name);
     if (found == std::string::npos) return std::nullopt;
     const size_t begin = found + name.size();
@@ -65,10 +76,10 @@ std::optional<WebSessions::Session> WebSessions::parse(std::string_view cookie_h
     const uint64_t id = from_big_endian(from_hex(value.substr(0, first)).value_or(""));
     const std::string_view key = value.substr(first + 1, last - first - 1);
     const std::string access_key = is_session_token(key) ? std::string(key) : from_hex(key).value_or("");
-    if (!same_secret(value.substr(last + 1), sign("cookie", access_key, id))) return std::nullopt;
+    if (!same_secret(value.substr(last + 1), sign("cookie", access_key, id, secret))) return std::nullopt;
     const uint64_t wall_us = dispatcher_.wall_us();
     if (std::max(wall_us, id) - std::min(wall_us, id) >= kWebSessionUs) return std::nullopt;
-    return Session{access_key, sign("csrf", access_key, id), id};
+    return Session{access_key, sign("csrf", access_key, id, secret), id};
 }
 
 std::string WebSessions::open(const std::string& access_key, bool over_tls, std::string* csrf_token) {
@@ -90,7 +101,7 @@ bool WebSessions::has_ended(const std::string& access_key, uint64_t id) const {
 void WebSessions::refresh(std::string_view cookie_header, Done done) {
     const std::optional<Session> session = parse(cookie_header);
     if (!session || cache_.is_fresh()) return done({});
-    const bool has_key = root_key(session->access_key) != nullptr ||
+    const bool has_key = !root_secret(session->access_key).empty() ||
                          cache_.directory().find("keys", session->access_key) != nullptr ||
                          (is_session_token(session->access_key) && cache_.directory().version() != 0);
     if (has_key && cache_.is_cut_off()) return done({});

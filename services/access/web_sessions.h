@@ -15,6 +15,7 @@
 #include "services/access/delayed_calls.h"
 #include "services/access/directory_cache.h"
 #include "services/access/logouts.h"
+#include "services/crypto/cluster_key.h"
 
 namespace sandstore {
 
@@ -26,6 +27,7 @@ class WebSessions {
         std::function<std::string()> secret;  // The same on every node.
         std::vector<AccessKey> root_keys;     // They have no record, so their sessions end when their secret changes.
         DirectoryCache* cache = nullptr;      // The Gatekeeper's, which must outlive this. Null: the node has none.
+        std::optional<ClusterKey> key = {};   // Replaces `secret`, and adds its own root key.
     };
 
     struct Session {
@@ -59,10 +61,12 @@ class WebSessions {
         Done done;              // Null once it has been called.
     };
 
+    // `secret` is an index into ClusterKey::accepted().
     std::optional<Session> parse(std::string_view cookie_header) const;
-    const AccessKey* root_key(std::string_view access_key) const;
-    std::string sign(std::string_view use, const std::string& access_key, uint64_t id) const;
-    std::string cookie_name() const;
+    std::optional<Session> parse_with(std::string_view cookie_header, size_t secret) const;
+    std::string root_secret(std::string_view access_key, size_t secret = 0) const;  // Empty: it is not root's.
+    std::string sign(std::string_view use, const std::string& access_key, uint64_t id, size_t secret = 0) const;
+    std::string cookie_name(size_t secret = 0) const;
     std::string cookie_line(std::string_view value, uint64_t lifetime_us, bool over_tls) const;
     bool has_ended(const std::string& access_key, uint64_t id) const;
     void store_logouts();

@@ -237,11 +237,13 @@ std::optional<Certificate> make_signed(const Certificate& authority, Plan plan, 
 
 }  // namespace
 
-std::optional<Certificate> make_authority(std::string_view name, const Validity& validity, std::string* error) {
+std::optional<Certificate> make_authority(std::string_view name, const Validity& validity, std::string* error,
+                                          bool may_cross_sign) {
+    const char* constraints = may_cross_sign ? "critical,CA:TRUE" : "critical,CA:TRUE,pathlen:0";
     return make({.organization = "",
                  .name = name,
                  .period = period_of(validity),
-                 .extensions = {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
+                 .extensions = {{NID_basic_constraints, constraints},
                                 {NID_key_usage, "critical,keyCertSign,cRLSign"},
                                 {NID_subject_key_identifier, "hash"},
                                 {NID_authority_key_identifier, "keyid:always"}}},

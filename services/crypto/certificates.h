@@ -1,7 +1,7 @@
 // The certificates of a cluster: its own authority (CA), and what that signs for nodes and clients. X.509 with ECDSA
 // keys on P-256, signed with SHA-256.
 //
-//   authority: common name as given. It signs nodes and clients, and no other authorities.
+//   authority: common name as given. It signs nodes and clients, and by default no other authorities.
 //   node:      O = kNodeOrganization, common name = the node's id. The id is the first of the DNS names too: that is
 //              how a node proves to others who it is. For both ends of a connection, since nodes call each other.
 //   client:    O = kClientOrganization, common name = the client's name. No DNS names, and for the calling end only.
@@ -37,7 +37,9 @@ struct Validity {
     uint32_t days = 0;
 };
 
-std::optional<Certificate> make_authority(std::string_view name, const Validity& validity, std::string* error);
+// With `may_cross_sign` the CA has no path length limit, so that it can vouch for its successor.
+std::optional<Certificate> make_authority(std::string_view name, const Validity& validity, std::string* error,
+                                          bool may_cross_sign = false);
 
 // Signed by `authority`, and never valid for longer than that is. `hosts` are the DNS names and IP addresses at which
 // the node is reached; localhost, 127.0.0.1 and ::1 are always among them.

@@ -9,6 +9,11 @@ namespace {
 
 constexpr size_t kIdLetters = 20;
 constexpr size_t kSecretBytes = 20;
+constexpr size_t kClusterKeyIdBytes = 8;
+
+std::string derive_from(std::string_view key, std::string_view use) {
+    return Signer(key).sign(str_cat("sandstore key for ", use));
+}
 
 }  // namespace
 
@@ -19,19 +24,80 @@ AccessKey draw_access_key() {
     return {id, to_hex(random_bytes(kSecretBytes))};
 }
 
-std::string ClusterKey::derive(std::string_view use) const {
-    return Signer(bytes_).sign(str_cat("sandstore key for ", use));
+struct ClusterKey::State {
+    struct Key {
+        std::string bytes;
+        std::vector<std::string> legacy_forms;
+        uint64_t retired_us = 0;
+
+        bool counts(uint64_t retired_after_us) const { return retired_us == 0 || retired_us > retired_after_us; }
+    };
+
+    std::vector<Key> keys;  // The current one, then the others, newest first.
+    uint64_t version = 0;
+};
+
+ClusterKey::ClusterKey(std::string_view bytes, std::vector<std::string> legacy_forms)
+    : state_(std::make_shared<State>()) {
+    state_->keys.push_back({std::string(bytes), std::move(legacy_forms)});
 }
 
-std::vector<std::string> ClusterKey::derive_legacy(std::string_view use) const {
-    std::vector<std::string> keys;
-    for (const std::string& form : legacy_forms_) keys.push_back(ClusterKey(form).derive(use));
+ClusterKey ClusterKey::with(const ClusterKey& other, uint64_t retired_us) const {
+    ClusterKey both = *this;
+    both.state_ = std::make_shared<State>(*state_);
+    std::vector<State::Key>& keys = both.state_->keys;
+    keys.insert(keys.begin() + 1, other.state_->keys.front())->retired_us = retired_us;
+    return both;
+}
+
+void ClusterKey::replace(const ClusterKey& next) {
+    state_->keys = next.state_->keys;
+    ++state_->version;
+}
+
+uint64_t ClusterKey::version() const {
+    return state_->version;
+}
+
+std::vector<ClusterKey> ClusterKey::accepted(uint64_t retired_after_us) const {
+    std::vector<ClusterKey> keys;
+    for (const State::Key& key : state_->keys) {
+        if (key.counts(retired_after_us)) keys.emplace_back(key.bytes, key.legacy_forms);
+    }
     return keys;
+}
+
+std::string ClusterKey::id() const {
+    return to_hex(derive("its id").substr(0, kClusterKeyIdBytes));
+}
+
+ClusterKey ClusterKey::legacy() const {
+    const State::Key& current = state_->keys.front();
+    return ClusterKey(has_legacy() ? current.legacy_forms.front() : current.bytes);
+}
+
+bool ClusterKey::has_legacy() const {
+    const State::Key& current = state_->keys.front();
+    return !current.legacy_forms.empty() && current.legacy_forms.front() != current.bytes;
+}
+
+std::string ClusterKey::derive(std::string_view use) const {
+    return derive_from(state_->keys.front().bytes, use);
+}
+
+std::vector<std::string> ClusterKey::derive_legacy(std::string_view use, uint64_t retired_after_us) const {
+    std::vector<std::string> derived;
+    for (const State::Key& key : state_->keys) {
+        if (!key.counts(retired_after_us)) continue;
+        if (&key != &state_->keys.front()) derived.push_back(derive_from(key.bytes, use));
+        for (const std::string& form : key.legacy_forms) derived.push_back(derive_from(form, use));
+    }
+    return derived;
 }
 
 AccessKey ClusterKey::root() const {
     AccessKey root{"SKCLUSTERROOT", to_hex(derive("root").substr(0, kSecretBytes))};
-    for (const std::string& key : derive_legacy("root"))
+    for (const std::string& key : derive_legacy("root", UINT64_MAX))
         root.legacy_secrets.push_back(to_hex(key.substr(0, kSecretBytes)));
     return root;
 }
@@ -44,11 +110,13 @@ std::optional<std::string> ClusterKey::open_secret(std::string_view id, std::str
                                                    std::string_view sealed) const {
     const std::string purpose = str_cat(id, " ", user);
     const std::string bytes = base64_decode(sealed).value_or("");
-    std::optional<std::string> secret = unseal(derive("secrets"), purpose, bytes);
-    for (size_t i = 0; !secret && i < legacy_forms_.size(); ++i) {
-        secret = unseal(ClusterKey(legacy_forms_[i]).derive("secrets"), purpose, bytes);
+    for (const State::Key& key : state_->keys) {
+        if (auto secret = unseal(derive_from(key.bytes, "secrets"), purpose, bytes)) return secret;
     }
-    return secret;
+    for (const std::string& key : derive_legacy("secrets", 0)) {
+        if (auto secret = unseal(key, purpose, bytes)) return secret;
+    }
+    return std::nullopt;
 }
 
 }  // namespace sandstore
