@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 
 namespace sandstore {
 
+class Security;
 struct FaultPoints;
 
 enum class IdentityUse { kOff, kOptional, kRequired };
@@ -58,6 +60,8 @@ struct NodeOptions {
     bool open_to_all = false;             // Other machines reach it, and nobody is asked who they are.
     bool open_metrics = true;             // They need no key.
     std::vector<std::string> http_hosts;  // Names with dots under which the HTTP port is reached.
+
+    std::shared_ptr<Security> https;  // Of the HTTP, S3, search and website ports. Null: no HTTPS.
 
     std::optional<uint64_t> shutdown_delay_us;                 // Nothing: as long as the load balancers need.
     uint32_t status_timeout_ms = kStatusNodeTimeoutDefaultMs;  // For each other node's part of a cluster status.
