@@ -32,6 +32,7 @@ class HttpConnection final : public HttpExchange {
     RequestHead& head() override { return parser_->head(); }
     const std::string& remote() const override { return remote_; }
     std::string client_address(const RequestHead& request) const override;
+    bool is_client_secure(const RequestHead& request) const override;
     std::string address_for_client(const std::string& address, const RequestHead& request) const override;
     bool is_secure() const override { return channel_->secure(); }
     const PeerIdentity& peer() const override { return channel_->peer(); }
@@ -70,7 +71,8 @@ class HttpConnection final : public HttpExchange {
     HttpDoor& door_;
     const int socket_;
     const std::string remote_;
-    std::string proxied_remote_;  // From the PROXY protocol. Empty: none.
+    std::string proxied_remote_;       // From the PROXY protocol. Empty: none.
+    std::optional<bool> proxied_tls_;  // Likewise: whether the client has connected to the proxy with TLS.
     const uint64_t accepted_us_;
     std::unique_ptr<Channel> channel_;
     EventPointer readable_;

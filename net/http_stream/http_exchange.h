@@ -46,6 +46,8 @@ class HttpExchange {
     virtual const std::string& remote() const = 0;
     // The address (host:port) of the client that sent `request`. It is remote() unless that is a trusted proxy.
     virtual std::string client_address(const RequestHead& request) const = 0;
+    // Whether that client uses TLS. It is is_secure() unless a trusted proxy reports otherwise.
+    virtual bool is_client_secure(const RequestHead&) const { return is_secure(); }
     // A node's `address` (host:port) for this client. If only this machine could use it, and the client is elsewhere,
     // it gets the host that the client has connected to. A client of a forwarded port counts as local by its Host.
     virtual std::string address_for_client(const std::string& address, const RequestHead& request) const = 0;

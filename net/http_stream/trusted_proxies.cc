@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <vector>
 
@@ -53,6 +54,30 @@ ProxyHeader parse_text_proxy_header(std::string_view line) {
     return client.empty() ? ProxyHeader{false} : ProxyHeader{.client = std::move(client)};
 }
 
+// Each extension has a type, a length and a value. That of PP2_TYPE_SSL starts with the client's flags.
+std::optional<bool> tls_in_extensions(std::string_view bytes) {
+    constexpr char kSslType = 0x20, kClientSsl = 0x01;
+    constexpr size_t kHeadBytes = 3;
+    while (bytes.size() > kHeadBytes) {
+        const size_t length = from_big_endian(bytes.substr(1, 2));
+        if (bytes[0] == kSslType) return length > 0 && (bytes[kHeadBytes] & kClientSsl) != 0;
+        bytes.remove_prefix(std::min(bytes.size(), kHeadBytes + length));
+    }
+    return std::nullopt;
+}
+
+// A proxy may append to what its client has sent, so one plaintext hop decides.
+bool is_https_throughout(std::string_view protocols) {
+    constexpr std::string_view kHttps = "https";
+    const auto to_lower = [](unsigned char c) { return std::tolower(c); };
+    for (size_t start = 0; start <= protocols.size();) {
+        const std::string_view one = protocols.substr(start, protocols.find(',', start) - start);
+        if (!std::ranges::equal(trim_blanks(one), kHttps, {}, to_lower)) return false;
+        start += one.size() + 1;
+    }
+    return true;
+}
+
 // The signature, a command, a protocol, a length; then both addresses, both ports, and extensions.
 ProxyHeader parse_binary_proxy_header(std::string_view bytes) {
     constexpr char kLocal = 0x20, kProxied = 0x21, kTcp4 = 0x11, kTcp6 = 0x21;
@@ -67,7 +92,8 @@ ProxyHeader parse_binary_proxy_header(std::string_view bytes) {
     if (length < ports_at + 4) return {false};
     char host[INET6_ADDRSTRLEN] = "";
     inet_ntop(protocol == kTcp4 ? AF_INET : AF_INET6, bytes.data(), host, sizeof(host));
-    return {.client = to_string(HostPort{host, static_cast<uint16_t>(from_big_endian(bytes.substr(ports_at, 2)))})};
+    return {.client = to_string(HostPort{host, static_cast<uint16_t>(from_big_endian(bytes.substr(ports_at, 2)))}),
+            .has_tls = tls_in_extensions(bytes.substr(ports_at + 4))};
 }
 
 }  // namespace
@@ -96,6 +122,16 @@ std::string HttpConnection::client_address(const RequestHead& request) const {
                             door_.proxies->forwarded_for);
 }
 
+bool HttpConnection::is_client_secure(const RequestHead& request) const {
+    if (door_.proxies && door_.proxies->forwarded_for) {
+        const std::string_view protocols = request.header("x-forwarded-proto");
+        const std::string& sender = proxied_remote_.empty() ? remote_ : proxied_remote_;
+        if (!protocols.empty() && door_.proxies->forwarded_for(ip_address_of(sender)))
+            return is_https_throughout(protocols);
+    }
+    return proxied_tls_.value_or(is_secure());
+}
+
 // It reads from the socket itself, and no byte too many, because a TLS handshake may follow. The header is not
 // optional: a proxy that sends none would pass on one that its client has forged.
 Task<> HttpConnection::read_proxy_header() {
@@ -115,6 +151,7 @@ Task<> HttpConnection::read_proxy_header() {
         }
     }
     proxied_remote_ = std::move(header.client);
+    proxied_tls_ = header.has_tls;
     if (header.is_valid) co_return;
     door_.net_.count_refused("bad_proxy_header");
     if (const uint64_t now_us = door_.net_.host.now_us(); now_us >= proxies.next_warning_us) {

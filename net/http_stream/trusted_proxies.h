@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -20,9 +21,10 @@ struct TrustedProxies {
 };
 
 struct ProxyHeader {
-    bool is_valid = true;      // As far as it has arrived.
-    size_t missing_bytes = 0;  // At least this many more belong to the header. 0: it is complete.
-    std::string client = {};   // host:port. Empty: the proxy speaks for itself, as in a health check.
+    bool is_valid = true;              // As far as it has arrived.
+    size_t missing_bytes = 0;          // At least this many more belong to the header. 0: it is complete.
+    std::string client = {};           // host:port. Empty: the proxy speaks for itself, as in a health check.
+    std::optional<bool> has_tls = {};  // Whether the client has connected to the proxy with TLS, if the proxy says.
 };
 
 // Parses the first bytes of a connection. Start with none, and add at most `missing_bytes` for each further call.

@@ -38,6 +38,9 @@ struct Account {
     // The caller's key is weaker than a new key of their user would be.
     bool has_restricted_key() const { return expires_us != UINT64_MAX || has_boundary(); }
     void restrict(const Policy* boundary, uint64_t until_us);  // `boundary` may be null, and is not owned.
+    // Returns the caller for a request that names files by path. An administrator whose key has an inline policy is
+    // root there, but cannot reach the content of S3 objects unless that policy allows backups.
+    pb::Caller file_system_caller() const;
 };
 
 std::string arn_of(std::string_view noun, std::string_view name);  // "arn:aws:iam:::user/ada"
@@ -72,15 +75,26 @@ class Directory {
     const Account* account_of_key(const Record& key) const;  // Its user's, within its expiry and inline policy.
     Account make_account(std::string_view name, const Json::Value& user) const;  // From a record that is not stored.
 
+    bool has_own_uids() const { return has_own_uids_; }  // Users that are stored without a uid have one in `fields`.
+    // The paths of such users whose uid depends on another user, because their first choice was taken.
+    const std::vector<std::string>& displaced_users() const { return displaced_users_; }
+    const Records::value_type* find_person(std::string_view key) const;  // By person_key() of people.h, or null.
+
  private:
     void set_record(const std::string& path, const std::string& text);  // An empty text removes it.
     void add_rights(const Json::Value& holder, Account* account) const;
+    void derive_uids();
 
     uint64_t version_ = 0;
     uint64_t groups_version_ = 0;
     Records records_;
     Records retired_;
     std::set<std::pair<std::string, std::string>> paths_by_user_;
+    std::map<std::string, std::string, std::less<>> paths_by_person_;
+    bool has_own_uids_ = false;
+    std::set<std::string> users_without_uid_;  // Their paths.
+    bool must_derive_uids_ = false;
+    std::vector<std::string> displaced_users_;
     std::map<uint32_t, std::string> tables_;
     mutable std::map<std::string, Account, std::less<>> accounts_;  // Of those who have come since the last change.
     mutable std::map<const Record*, Account> key_accounts_;         // Likewise.

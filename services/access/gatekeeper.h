@@ -160,6 +160,7 @@ class Gatekeeper {
     // gatekeeper_calls.cc
     void try_call(const std::shared_ptr<Call>& call, bool known);
     void call_rotation(const std::shared_ptr<Call>& call);
+    bool start_provider_check(const std::shared_ptr<Call>& call);
     void try_again(const std::shared_ptr<Call>& call, const pb::Status& why);
     void end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply);
 

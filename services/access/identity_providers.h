@@ -1,6 +1,7 @@
 // What the front ends need from OpenID Connect providers. services/oidc implements it.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "messages/common.pb.h"
@@ -47,6 +48,9 @@ class IdentityProviders {
     virtual Task<pb::Status> begin_login(LoginAttempt* attempt, std::string* url) = 0;
     // Redeems the authorization code at the provider, and verifies the ID token.
     virtual Task<WebIdentity> finish_login(LoginAttempt attempt, std::string code) = 0;
+    // Fetches the discovery document and keys for the fields of a record, and calls `done` once, within seconds.
+    // INVALID_ARGUMENT: the response contradicts the record. UNAVAILABLE: the provider could not be asked.
+    virtual void check(Json::Value provider, std::function<void(pb::Status)> done) = 0;
 };
 
 }  // namespace sandstore

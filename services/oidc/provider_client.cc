@@ -36,13 +36,15 @@ Task<Json::Value> call_provider(OutsideClient& outside, const Json::Value& provi
     call.request.timeout_ms = kProviderTimeoutMs;
     call.request.response_bytes_max = kProviderResponseBytesMax;
     const ServiceResponse response = co_await outside.send(std::move(call));
-    if (response.code == 0) throw std::runtime_error(str_cat(url, ": ", response.error));
+    if (response.code == 0) throw ProviderUnavailable(str_cat(url, ": ", response.error));
     std::string ignored;
     Json::Value body = parse_json(response.body, &ignored).value_or(Json::Value());
     if (response.code == 200 && body.isObject()) co_return body;
     std::string detail = body.isObject() ? json_string(body, "error").value_or("") : "without a JSON object";
     detail.resize(std::min(detail.size(), kQuotedErrorBytesMax));
-    throw std::runtime_error(str_cat(url, ": HTTP status ", response.code, " ", one_line(detail)));
+    const std::string failure = str_cat(url, ": HTTP status ", response.code, " ", one_line(detail));
+    if (response.code >= 500 || response.code == 429) throw ProviderUnavailable(failure);
+    throw std::runtime_error(failure);
 }
 
 // Kubernetes replaces the file while the pod runs. No other kind of file may leave the node.

@@ -3,6 +3,7 @@
 
 #include <json/value.h>
 
+#include <stdexcept>
 #include <string>
 
 #include "net/curl/outside_client.h"
@@ -12,11 +13,17 @@
 
 namespace sandstore::oidc {
 
+// The provider gave no response, or one that a later attempt may not get.
+struct ProviderUnavailable : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
 struct ProviderMetadata {
     std::string issuer;
     std::string authorization_url;  // Empty: it has no login page, like Kubernetes.
     std::string token_url;
-    bool takes_basic = true;  // The client secret belongs in the Authorization header, not in the form.
+    std::string userinfo_url;  // May be empty.
+    bool takes_basic = true;   // The client secret belongs in the Authorization header, not in the form.
     KeySet keys;
 };
 

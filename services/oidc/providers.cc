@@ -18,6 +18,8 @@ namespace sandstore::oidc {
 namespace {
 
 constexpr size_t kRedemptionsMax = 16;
+constexpr size_t kChecksMax = 16;
+constexpr uint64_t kCheckUs = 5'000'000;
 constexpr size_t kExchangedMax = 1024;
 constexpr uint64_t kExchangeKeptUs = 60'000'000;
 constexpr size_t kShownClaimBytesMax = 200;
@@ -147,6 +149,17 @@ class Providers final : public IdentityProviders {
         co_return co_await redeemed;
     }
 
+    void check(Json::Value provider, std::function<void(pb::Status)> done) override {
+        const auto finish = [pending = std::make_shared<decltype(done)>(std::move(done))](pb::Status status) {
+            if (*pending) std::exchange(*pending, nullptr)(std::move(status));
+        };
+        checks_.remove_if(std::mem_fn(&Task<>::is_done));
+        if (checks_.size() >= kChecksMax)
+            return finish(make_status(pb::STATUS_UNAVAILABLE, "too many concurrent checks"));
+        keeper_.after(kCheckUs, [finish] { finish(make_status(pb::STATUS_UNAVAILABLE, "timeout")); });
+        checks_.push_back(run_check(std::move(provider), finish));
+    }
+
  private:
     struct Exchanged {
         std::string access_key;
@@ -161,6 +174,18 @@ class Providers final : public IdentityProviders {
     static Task<> deliver(Task<WebIdentity> task, std::function<void(WebIdentity)> done) {
         WebIdentity identity = co_await task;
         done(std::move(identity));
+    }
+
+    Task<> run_check(Json::Value provider, std::function<void(pb::Status)> done) {
+        pb::Status status;
+        try {
+            co_await fetch_metadata(outside_, provider);
+        } catch (const ProviderUnavailable& failure) {
+            status = make_status(pb::STATUS_UNAVAILABLE, failure.what());
+        } catch (const std::runtime_error& failure) {
+            status = make_status(pb::STATUS_INVALID_ARGUMENT, failure.what());
+        }
+        done(std::move(status));
     }
 
     uint64_t wall_us() const { return keeper_.dispatcher().wall_us(); }
@@ -282,6 +307,7 @@ class Providers final : public IdentityProviders {
     Signer hasher_{random_bytes(kKeyBytes)};
     std::unordered_map<std::string, Exchanged> exchanged_;  // By the hash of the bearer token.
     std::list<Task<>> redemptions_;
+    std::list<Task<>> checks_;
 };
 
 }  // namespace
