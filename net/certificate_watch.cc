@@ -11,6 +11,15 @@ constexpr uint64_t kWarnDays = 14;
 
 }  // namespace
 
+pb::ReportedProblem certificate_expiry_report(uint64_t expires_us, uint64_t now_us) {
+    pb::ReportedProblem problem;
+    problem.set_kind(pb::ReportedProblem::CERTIFICATE_EXPIRES);
+    problem.set_detail(expires_us <= now_us ? "has expired"
+                                            : str_cat("expires in ", (expires_us - now_us) * 24 / kDayUs, " h"));
+    if (expires_us != 0 && expires_us <= now_us + kWarnDays * kDayUs) problem.set_lifetime_us(3 * kLookIntervalUs);
+    return problem;
+}
+
 CertificateWatch::CertificateWatch(NetContext& net, std::shared_ptr<Security> security, bool is_node)
     : net_(net),
       security_(std::move(security)),
@@ -37,15 +46,10 @@ void CertificateWatch::look() {
 }
 
 void CertificateWatch::report_end(uint64_t expires_us) {
-    const uint64_t now_us = net_.host.wall_us();
     Message report;
     report->set_from_actor(pb::PORT_TRANSPORT);
     report->set_to_actor(pb::ACTOR_STATUS);
-    pb::ReportedProblem& problem = *report->mutable_reported_problem();
-    problem.set_kind(pb::ReportedProblem::CERTIFICATE_EXPIRES);
-    problem.set_detail(expires_us <= now_us ? "has expired"
-                                            : str_cat("expires in ", (expires_us - now_us) * 24 / kDayUs, " h"));
-    if (expires_us != 0 && expires_us <= now_us + kWarnDays * kDayUs) problem.set_lifetime_us(3 * kLookIntervalUs);
+    *report->mutable_reported_problem() = certificate_expiry_report(expires_us, net_.host.wall_us());
     net_.host.deliver(std::move(report));
 }
 

@@ -7,6 +7,13 @@
 
 namespace sandstore {
 
+namespace pb {
+class ReportedProblem;
+}
+
+// For the StatusService, every few seconds. It ends the problem unless the certificate expires soon.
+pb::ReportedProblem certificate_expiry_report(uint64_t expires_us, uint64_t now_us);
+
 class CertificateWatch {
  public:
     CertificateWatch(NetContext& net, std::shared_ptr<Security> security, bool is_node = false);

@@ -9,7 +9,8 @@
 //       TimerFired
 // Out   ReadIndex and Propose (CodeRange) to RaftNode; Query to the StateMachine; AllocateChunks to the FileService of
 //       its node; StripeWrite to the StripeService of a node that holds the bytes; EarlierChunks to the Mover, when
-//       parts came into use whose nodes may not be what they were
+//       parts came into use whose nodes may not be what they were; ReportedProblem to the StatusService, while a
+//       replication factor or scheme needs more nodes than there are
 // Disk  nothing
 //
 // A round walks all directories that want it. For each range the parts get places, are written and read back, and only
@@ -82,6 +83,7 @@ class Coder final : public Actor {
     void take_ranges(const pb::QueryResult& result, Context& context);
     bool repeats_empty_walk(const pb::QueryResult& page, Context& context);
     uint64_t changed_before_us(Context& context) const;
+    void report_unmet_setting(Context& context);
     void go_on(Context& context);
     void record_position(Context& context);
     void allocate(uint64_t number, Context& context);
@@ -96,6 +98,9 @@ class Coder final : public Actor {
     bool started_ = false;
     bool leads_ = false;
     uint32_t feature_level_ = 0;
+    uint32_t data_nodes_ = 0;  // That the cluster expects to have.
+    pb::RedundancySetting widest_setting_;
+    bool has_unmet_setting_ = false;
     uint64_t changes_ = 0;  // Among the nodes, so far.
     TimerId round_timer_ = 0;
     TimerId rate_timer_ = 0;

@@ -46,6 +46,7 @@ class Endpoint {
         bool is_direct = false;  // The cluster's own service, which is reached without a proxy.
         // Returns the URL of a working node of the same service, or "". It is called after a transient failure.
         std::function<std::string()> find_gateway = {};
+        bool skips_verification = false;  // Of the certificate, for `mc --insecure`.
     };
 
     explicit Endpoint(Options options);  // All here throws std::runtime_error,

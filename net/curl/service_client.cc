@@ -88,7 +88,16 @@ class ServiceExchange {
         curl_easy_setopt(easy_, CURLOPT_HEADERDATA, this);
     }
 
+    static CURLcode prepare_tls(CURL*, void* context, void* self) {
+        static_cast<ServiceExchange*>(self)->request_.prepare_tls(context);
+        return CURLE_OK;
+    }
+
     void narrow_trust() {
+        if (request_.prepare_tls) {
+            curl_easy_setopt(easy_, CURLOPT_SSL_CTX_FUNCTION, &prepare_tls);
+            curl_easy_setopt(easy_, CURLOPT_SSL_CTX_DATA, this);
+        }
         if (request_.skips_verification) {
             curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYPEER, 0L);
             curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYHOST, 0L);

@@ -26,10 +26,11 @@ struct ServiceRequest {
     uint64_t silence_ms = 60'000;  // The request fails after this long without a byte in either direction.
     uint64_t timeout_ms = 0;       // For the whole request. 0: none.
     bool is_direct = false;        // Use no proxy: the server is one of the cluster's own nodes, or link-local.
-    std::function<bool()> is_cancelled = {};  // Polled ten times a second.
-    std::string_view only_ca = {};            // PEM. If it is set, no other CA is trusted.
-    bool skips_verification = false;          // For a response that the caller verifies. Send no secret.
-    uint64_t sent_bytes_per_s = 0;            // A limit for the body. 0: none.
+    std::function<bool()> is_cancelled = {};              // Polled ten times a second.
+    std::string_view only_ca = {};                        // PEM. If it is set, no other CA is trusted.
+    bool skips_verification = false;                      // For a response that the caller verifies. Send no secret.
+    uint64_t sent_bytes_per_s = 0;                        // A limit for the body. 0: none.
+    std::function<void(void* context)> prepare_tls = {};  // Gets the SSL_CTX of a new connection.
 };
 
 struct ServiceResponse {
