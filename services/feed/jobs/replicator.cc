@@ -13,11 +13,6 @@ constexpr uint64_t kSettlePauseUs = 500'000;
 constexpr uint64_t kCountWhileBehindUs = 5'000'000;
 constexpr uint64_t kPausePerSweepTime = 4;
 
-bool is_removal(const pb::JournalRecord& record) {
-    return record.kind() == pb::JournalRecord::REMOVED || record.kind() == pb::JournalRecord::MARKER_ADDED ||
-           record.kind() == pb::JournalRecord::TREE_REMOVED;
-}
-
 bool is_of_tree(const pb::JournalRecord& record) {
     return record.kind() == pb::JournalRecord::TREE_ADDED || record.kind() == pb::JournalRecord::TREE_REMOVED;
 }
@@ -140,6 +135,7 @@ Task<> Replicator::take(Batch batch) {
     co_await keys_.wait_for_room(KeyQueue::kKeysMax);
     while (trees_.size() >= KeyQueue::kKeysMax) co_await keys_.wait_for_progress();
     const std::vector<pb::JournalRecord>& records = batch.records;
+    unsent_.chains().note(records);
     for (size_t at = 0; at < records.size(); ++at) {
         if (!running_.rule.is_directory() || at + 1 == records.size() ||
             !are_one_rename(records[at], records[at + 1])) {
@@ -204,11 +200,12 @@ Task<> Replicator::list_tree() {
 // --- Deletes
 
 // A file may be renamed again before it is copied, and then only the later change carries its data. So this continues
-// until the journal is empty or, if the source never rests, for a number of rounds that each cover one more rename.
+// until the journal is empty or, if the source never rests, until no data can have kept moving all the time.
 Task<> Replicator::await_arrival() {
     const ScopeExit notify([this] { news_.notify_all(); });
     const Feed feed = replication_feed(running_.site, running_.rule);
-    for (int round = 0; round < kRenameRoundsMax && !planted("replicas-change-in-any-order"); ++round) {
+    for (MoveChains::Rounds rounds(unsent_.chains());
+         rounds.begin_next() && !planted("replicas-change-in-any-order");) {
         const bool was_empty = co_await await_acknowledged(router_, feed);
         settle_error_.clear();
         if (!scanner_.behind_since_us() && (was_empty || progress_.deletes.pending == 0)) break;

@@ -203,6 +203,15 @@ Task<std::optional<bool>> SiteComparer::has_same_data(const SourceObject& object
     co_return false;
 }
 
+Task<std::string> SiteComparer::compute_md5(const SourceObject& object) {
+    if (!object.version.key_check().empty()) co_return "";  // Only its client can decrypt it.
+    try {
+        co_return co_await compute_etag(object, false);
+    } catch (const cluster::Error&) {
+        co_return "";
+    }
+}
+
 Task<std::string> SiteComparer::compute_etag(const SourceObject& object, bool in_parts) {
     const uint64_t size = object.data.size, part_bytes = in_parts ? part_bytes_for(size) : size;
     s3::Hash part, whole;

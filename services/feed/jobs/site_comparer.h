@@ -50,6 +50,7 @@ class SiteComparer {
     Task<ObjectDifference> compare(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
     Task<std::optional<bool>> has_same_data(const SourceObject& object, const Replica& replica,
                                             uint64_t read_bytes_max);
+    Task<std::string> compute_md5(const SourceObject& object);  // In hex. Empty: the data has changed or is unreadable.
     // compare() leaves this out if the stamp is current.
     Task<> compare_metadata(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
     // Whether the target's object may have been written after `time_us`.

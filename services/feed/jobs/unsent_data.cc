@@ -6,7 +6,8 @@
 namespace sandstore::feed {
 namespace {
 
-constexpr size_t kSurveyReadsAtOnce = 32;
+constexpr size_t kSurveyReadsAtOnce = 32, kLargeSurveyReadsAtOnce = 4;
+constexpr uint64_t kAlwaysHashedBytes = 64 << 10;  // Small files often have the same size by chance.
 constexpr size_t kWrittenSinceGapMax = 8192;
 // The producers may be waiting for the very slots that wait for them. So a wait is short, and rare once it has failed.
 constexpr uint64_t kIntakeWaitUs = 2'000'000, kImpatientUs = 10'000'000;
@@ -77,21 +78,26 @@ Task<> UnsentData::await_journal() {
     } while (!row.empty());
 }
 
-Task<> UnsentData::read_key(std::string key) {
+Task<> UnsentData::read_key(std::string key, uint64_t sought_bytes) {
     if (!unread_.contains(key)) co_return;
     const uint64_t began_at = clock_;
     const std::optional<SourceObject> object = co_await comparer_.read_source(key);
+    DataTraits data = object ? object->data : DataTraits();
+    // A copy has a time of its own, so only its data tells it from another file of that size. Reading that data is
+    // cheaper than a spare. A larger replica has no MD5 to compare with.
+    if (!planted("copies-have-another-time")) data.file_time_us.reset();
+    const bool is_cheap = data.size <= (data.size == sought_bytes ? kReplicaPartBytes : kAlwaysHashedBytes);
+    if (object && data.md5.empty() && is_cheap && queued_.size() > 1 && !data.file_time_us)
+        data.md5 = co_await comparer_.compute_md5(*object);
     const bool is_current = queued_.contains(key) && queued_.at(key).changed_at <= began_at;
     if (is_current) unread_.erase(key);
     if (!object) co_return;
-    const DataTraits& data = object->data;
-    const SightingKey at{data.size, data.md5.substr(0, kStampMd5Digits),
-                         data.md5.empty() ? data.file_time_us.value_or(0) : 0};
+    const SightingKey at{data.size, data.md5.substr(0, kStampMd5Digits)};
     const auto added = sightings_.emplace(at, Sighting{key, data, is_current ? kNotEnded : ++clock_});
     if (is_current) queued_.at(key).sighting = &added->second;
 }
 
-Task<> UnsentData::survey() {
+Task<> UnsentData::survey(uint64_t sought_bytes) {
     const uint64_t began_at = ++clock_, gaps = gaps_;
     surveyed_at_ = 0;
     std::erase_if(sightings_, [](const auto& one) { return one.second.ended_at != kNotEnded; });
@@ -102,13 +108,16 @@ Task<> UnsentData::survey() {
         done_.reset();
         if (surveyed_at_ == 0) failed_at_ = ++clock_;
     });
+    const bool reads_much = running_.rule.is_directory() && sought_bytes > kReplicaPartBytes / 8;
+    const size_t at_once = reads_much ? kLargeSurveyReadsAtOnce : kSurveyReadsAtOnce;
     uint64_t round_began_at = began_at;
     co_await await_journal();
-    for (int round = 0; round < kRenameRoundsMax; ++round) {
+    for (MoveChains::Rounds rounds(chains_); rounds.begin_next();) {
+        if (rounds.is_overdue()) co_return;
         const std::vector<std::string> keys(unread_.begin(), unread_.end());
         for (auto next = keys.begin(); next != keys.end();) {
             std::vector<Task<>> reads;
-            while (next != keys.end() && reads.size() < kSurveyReadsAtOnce) reads.push_back(read_key(*next++));
+            while (next != keys.end() && reads.size() < at_once) reads.push_back(read_key(*next++, sought_bytes));
             co_await when_all(std::move(reads));
         }
         const uint64_t next_began_at = ++clock_;
@@ -127,10 +136,7 @@ bool UnsentData::was_seen(const Replica& replica, uint64_t since, bool counts_ow
         });
     };
     const std::string md5 = (data.md5.empty() ? data.md5_start : data.md5).substr(0, kStampMd5Digits);
-    return is_between({data.size, md5.empty() ? "0" : md5, 0}, {data.size, md5 + "g", 0}) ||
-           is_between({data.size, "", 0}, {data.size, "", 0}) ||
-           is_between({data.size, "", data.file_time_us.value_or(0)},
-                      {data.size, "", data.file_time_us.value_or(UINT64_MAX)});
+    return is_between({data.size, md5}, {data.size, md5 + "g"}) || is_between({data.size, ""}, {data.size, ""});
 }
 
 Task<bool> UnsentData::may_include(const Replica& replica) {
@@ -150,7 +156,7 @@ Task<bool> UnsentData::may_include(const Replica& replica) {
         const std::function<bool()> is_scanned = [&] { return !needs_scan() || intake_.has_scanned(is_own); };
         co_await await_intake(is_scanned);
         const Mutex::Lock lock = co_await surveying_.lock(Deadline(running_.site.router));
-        if (!is_covered(asked_at) && failed_at_ < asked_at) co_await survey();
+        if (!is_covered(asked_at) && failed_at_ < asked_at) co_await survey(replica.data.size);
     } catch (const std::runtime_error&) {
         // A spare is always safe.
     }

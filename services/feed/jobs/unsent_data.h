@@ -5,13 +5,11 @@
 // and the survey takes another round. One survey serves all keys queued before it, and asks the target nothing.
 #pragma once
 
+#include "services/feed/jobs/move_chains.h"
 #include "services/feed/jobs/running_rule.h"
 #include "services/feed/jobs/site_comparer.h"
 
 namespace sandstore::feed {
-
-// Each round follows one more rename of a file that is renamed again just before it is read.
-inline constexpr int kRenameRoundsMax = 8;
 
 class UnsentData {
  public:
@@ -29,6 +27,7 @@ class UnsentData {
     void note_attempt(const std::string& key);  // It has ended, and may have changed the replica.
     void note_done(const std::string& key);
     void note_tree() { repeated_at_ = ++clock_; }
+    MoveChains& chains() { return chains_; }
     void note_gap();
     uint64_t gaps() const { return gaps_; }
     void note_written(const std::string& key, uint64_t gaps_before_read);
@@ -45,8 +44,8 @@ class UnsentData {
         DataTraits data;
         uint64_t ended_at = kNotEnded;  // When the key changed again or arrived.
     };
-    // The size, and the start of the MD5 or else the time of a file. Many objects may have the same size.
-    using SightingKey = std::tuple<uint64_t, std::string, uint64_t>;
+    // The size, and the start of the MD5 if that is known. Many objects may have the same size.
+    using SightingKey = std::pair<uint64_t, std::string>;
     struct Queued {
         uint64_t since = 0;  // The replica is unchanged from then on.
         uint64_t changed_at = 0;
@@ -57,12 +56,13 @@ class UnsentData {
     bool was_seen(const Replica& replica, uint64_t since, bool counts_own_key) const;
     Task<> await_intake(std::function<bool()> is_complete);
     Task<> await_journal();
-    Task<> read_key(std::string key);
-    Task<> survey();
+    Task<> read_key(std::string key, uint64_t sought_bytes);
+    Task<> survey(uint64_t sought_bytes);  // The size of the replica that has caused it.
 
     const RunningRule running_;
     SiteComparer& comparer_;
     const Intake intake_;
+    MoveChains chains_;
     uint64_t clock_ = 0;
     std::map<std::string, Queued> queued_;
     std::set<std::string> unread_;

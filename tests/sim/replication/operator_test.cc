@@ -66,7 +66,7 @@ class OperatorRun {
         TwoSites::Objects objects = sites_.objects(site);
         std::erase_if(objects, [](const auto& one) { return is_spare_key(one.first); });
         const auto any_key = [&] { return std::next(objects.begin(), static_cast<int>(draw(objects.size())))->first; };
-        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 28 : 12);
+        const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 31 : 12);
         const std::string key = kind < 4 ? new_key() : any_key();
         const std::string directory = key.substr(0, key.find('/') + 1);
         if (kind < 12) {
@@ -80,6 +80,11 @@ class OperatorRun {
             const std::string other = any_key();
             if (kind == 20 && other != key) return rename(other, key);
             kind < 25 ? reuse(key, key, other) : reuse(directory, key, other.substr(0, other.find('/') + 1));
+        } else if (kind < 30) {
+            const std::string copy = str_cat(key, "c", ++names_);
+            log("copy ", key, " ", copy, "; put a ", key);
+            sites_.copy(key, copy);
+            sites_.put("a", key);
         } else {
             log("empty");
             for (const auto& object : objects) sites_.remove(site, object.first);

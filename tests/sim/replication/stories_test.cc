@@ -102,6 +102,25 @@ TEST(SimReplication, a_file_that_is_renamed_twice_outlasts_the_reuse_of_its_name
     expect_story("no-spares", story, 500);
 }
 
+TEST(SimReplication, a_copy_outlasts_the_overwrite_of_its_original) {
+    expect_story("copies-have-another-time", [](TwoSites& sites) {
+        sites.link.slow_prefix = "d/copy";
+        sites.copy("d/1", "d/copy");
+        sites.put("a", "d/1");
+        expect_synced(sites, "d/1 d/2 d/copy e/3");
+    });
+}
+
+TEST(SimReplication, a_file_that_keeps_moving_outlasts_the_reuse_of_its_name) {
+    expect_story(nullptr, [](TwoSites& sites) {
+        sites.link.slow_prefix = "slow";
+        sites.rename("d/1", "slow0");
+        sites.put("a", "d/1");
+        for (int at = 0; at < 50; ++at) sites.rename(str_cat("slow", at), str_cat("slow", at + 1));
+        expect_synced(sites, "d/1 d/2 e/3 slow50");
+    });
+}
+
 TEST(SimReplication, a_spare_that_cannot_be_deleted_is_extra_and_is_not_copied_back) {
     expect_story(nullptr, [](TwoSites& sites) {
         sites.link = {.may_copy = false, .may_delete = false};

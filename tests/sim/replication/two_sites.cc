@@ -111,8 +111,10 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
     pb::ChangeObject step;
     step.set_key(key);
     step.mutable_remove();
+    const bool is_plain_file = object && object->cause == pb::ChangeOrigin::COPY;
     if (object) {
         pb::ObjectVersion& version = *step.mutable_put()->mutable_object();
+        step.mutable_origin()->set_cause(object->cause);
         version.set_size(object->content.size());
         version.set_etag(s3::Hash().add(object->content).finish());
         if (!bucket->is_directory()) version.set_data(object->content);
@@ -132,6 +134,7 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
             request->mutable_client_write()->mutable_at()->set_inode(change.directory().inode());
             request->mutable_client_write()->mutable_at()->set_path(key);
             request->mutable_client_write()->set_create(true);
+            if (is_plain_file) request->mutable_client_write()->clear_object();
             request.payload = Payload(object->content);
         }
         co_await store_->router().ask_root(std::move(request));
@@ -140,13 +143,14 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
     }
     if (!object) co_return static_cast<void>(sites_[site].erase(key));
     const pb::ObjectsRead read = co_await store_->get(*bucket, key, kCurrentVersion, false);
+    object->cause = pb::ChangeOrigin::REQUEST;
     object->written_us = read.object().modified_us();
     sites_[site][key] = *object;
 }
 
 void TwoSites::put(const std::string& site, const std::string& key) {
     const Mutex::Lock held = lock();
-    if (sites_[site].contains(key)) discarded_.insert(sites_[site][key].content);
+    discard(site, key);
     worlds_.finish(store(site, key, Object{str_cat(++contents_, std::string(dice.below(3), ' ')), {}}));
     placed_[{key, sites_[site][key].content}].push_back(contents_);
 }
@@ -158,7 +162,7 @@ void TwoSites::note_removal(const std::string& site, const std::string& key) {
 void TwoSites::remove(const std::string& site, const std::string& key) {
     const Mutex::Lock held = lock();
     if (!sites_[site].contains(key)) return;
-    discarded_.insert(sites_[site][key].content);
+    discard(site, key);
     note_removal(site, key);
     worlds_.finish(store(site, key, std::nullopt));
 }
@@ -177,19 +181,37 @@ void TwoSites::rename(const std::string& from, const std::string& to) {
         moved, [&](const auto& one) { return from.ends_with('/') ? !one.first.starts_with(from) : one.first != from; });
     for (const auto& [key, object] : moved) {
         const std::string next = to + key.substr(from.size());
-        if (sites_["a"].contains(next)) discarded_.insert(sites_["a"][next].content);
+        discard("a", next);
         note_removal("a", key);
         placed_[{next, object.content}].push_back(++contents_);
         if (options_.of_directory) {
             sites_["a"][next] = object;
             sites_["a"].erase(key);
         } else {
-            worlds_.finish(store("a", next, object));
+            Object copied = object;
+            copied.cause = pb::ChangeOrigin::COPY;
+            worlds_.finish(store("a", next, copied));
             worlds_.finish(store("a", key, std::nullopt));
         }
     }
     if (options_.of_directory && !moved.empty())
         move_path(str_cat("/top/", s3::trimmed(from, "/")), str_cat("/top/", s3::trimmed(to, "/")));
+}
+
+void TwoSites::copy(const std::string& from, const std::string& to) {
+    const Mutex::Lock held = lock();
+    if (!sites_["a"].contains(from)) return;
+    const Object copied{.content = sites_["a"][from].content, .cause = pb::ChangeOrigin::COPY};
+    placed_[{to, copied.content}].push_back(++contents_);
+    worlds_.finish(store("a", to, copied));
+}
+
+// Content that the site also has under another key stays in use.
+void TwoSites::discard(const std::string& site, const std::string& key) {
+    if (!sites_[site].contains(key)) return;
+    const std::string& content = sites_[site][key].content;
+    const auto is_same = [&](const auto& one) { return one.second.content == content && !is_spare_key(one.first); };
+    if (site == "b" || std::ranges::count_if(sites_[site], is_same) <= 1) discarded_.insert(content);
 }
 
 TwoSites::Objects TwoSites::back_up() {

@@ -33,6 +33,7 @@ class TwoSites {
         Fields headers;
         uint64_t written_us = 0;
         std::string row = {};  // In a backup.
+        pb::ChangeOrigin::Cause cause = pb::ChangeOrigin::REQUEST;
     };
     using Objects = std::map<std::string, Object>;
 
@@ -42,6 +43,7 @@ class TwoSites {
     void put(const std::string& site, const std::string& key);
     void remove(const std::string& site, const std::string& key);
     void rename(const std::string& from, const std::string& to);  // At site a. Prefixes end with a slash.
+    void copy(const std::string& from, const std::string& to);    // To a new key. A file gets no MD5, as in a mount.
     Objects back_up();
     void restore(const Objects& backup);  // Site a is lost, and created again.
 
@@ -75,6 +77,7 @@ class TwoSites {
     void create(const std::string& site);
     void ask_root(Message request);
     void move_path(const std::string& from, const std::string& to);
+    void discard(const std::string& site, const std::string& key);
     void note_removal(const std::string& site, const std::string& key);
     Task<> store(std::string site, std::string key, std::optional<Object> object);  // Needs the lock.
     Mutex::Lock lock();
