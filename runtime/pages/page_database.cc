@@ -17,6 +17,8 @@ namespace leveldb::crc32c {
 }
 }  // namespace leveldb::crc32c
 
+static_assert(leveldb::kMajorVersion == 1 && leveldb::kMinorVersion >= 23, "Sandstore needs LevelDB 1.23 or later");
+
 namespace sandstore {
 namespace {
 
