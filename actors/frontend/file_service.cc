@@ -525,7 +525,9 @@ void FileService::on_request_failed(const Message& message, Context& context) {
     if (pending.confirms) return on_confirmation(message, std::move(pending), context);
     if (pending.query.read_journal().has_wait())  // Its timeout is no failure.
         return answer(pending.origin, pb::STATUS_OK, message_of(pb::QueryResult()), context);
-    if (pending.origin.kind == Kind::kMutation) note_stalled_commit(context);
+    // On slow disks, a client's short timeout says nothing about the log.
+    const bool had_time = context.now_us() - pending.origin.since_us >= advice_.write_allowance_us();
+    if (pending.origin.kind == Kind::kMutation && had_time) note_stalled_commit(context);
     refuse(pending.origin, status_for_client(message->request_failed().status()), context);
 }
 

@@ -65,7 +65,7 @@ ClientOptions client_options_from_flags() {
     ClientOptions options;
     options.servers = servers_from_flags();
     options.timeout_us = parse_duration_us(FLAGS_timeout).value_or(options.timeout_us);
-    options.waits_for_slow_disks = gflags::GetCommandLineFlagInfoOrDie("timeout").is_default;
+    options.waits_for_slow_disks = flag_source("timeout") == "default";
     options.read_any_node = FLAGS_read_any_node;
     options.on_silence = [](const std::string& sentence) {
         std::fprintf(stderr, "sandstore: %s\n", one_line(sentence).c_str());

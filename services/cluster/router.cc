@@ -17,8 +17,19 @@ void note_staleness(const pb::QueryResult& result, Reading* reading) {
 
 // --- Requests
 
+namespace {
+
+// On slow disks a write may need two slow commits: one for its session, and its own. It still ends within twice the
+// usual time, after which the sweepers take it as settled.
+uint64_t default_timeout_us(const World& world, const Message& request) {
+    if (request->has_query() || request->has_client_read()) return world.timeout_us;
+    return world.timeout_us + std::min(world.dispatcher.peers().write_allowance_us(), world.timeout_us / 5 * 4);
+}
+
+}  // namespace
+
 Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
-    if (timeout_us == 0) timeout_us = world_.timeout_us;
+    if (timeout_us == 0) timeout_us = default_timeout_us(world_, request);
     // The ports of a node open before it has read the list of members.
     if (!world_.is_outside && world_.nodes.empty()) {
         Backoff backoff(Deadline(*this, timeout_us), kRootRetryMinMs * 1000, kRootRetryMaxMs * 1000);
@@ -62,7 +73,7 @@ Task<Message> Router::ask_root(Message request, pb::StatusCode tolerated, uint64
 Task<Message> Router::ask_group(const pb::Group& group, Message request, uint64_t timeout_us) {
     if (group.id() == 0) co_return co_await ask_client(std::move(request), timeout_us);
     const GroupPointer client = client_of(group.name(), group);
-    Retries retries(Deadline(*this, timeout_us == 0 ? world_.timeout_us : timeout_us));
+    Retries retries(Deadline(*this, timeout_us == 0 ? default_timeout_us(world_, request) : timeout_us));
     co_return co_await client->ask(request, retries);
 }
 
@@ -87,7 +98,7 @@ Task<std::optional<Message>> Router::read_locally(uint32_t group, const Message&
 Task<Message> Router::ask_table(std::string table, std::string row, Message request, Reading* reading) {
     const bool stale = is_at(reading, pb::CONSISTENCY_ONE);
     if (stale) request->mutable_query()->set_stale(true);
-    Retries retries(Deadline(*this, world_.timeout_us));
+    Retries retries(Deadline(*this, default_timeout_us(world_, request)));
     while (true) {
         const GroupPointer group = co_await find(table, row, retries.backoff.deadline, stale);
         if (!group && stale) reading->staleness_us.reset();  // The age of that answer is unknown.

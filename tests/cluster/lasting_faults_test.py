@@ -90,13 +90,14 @@ class LastingFaults(ClusterTest):
     def test_the_default_timeout_grows_while_all_disks_are_slow(self):
         cluster = self.start(size=1)
         node, = cluster.nodes
-        self.assertEqual(cluster.sandstore("fs", "mkdir", "/before").returncode, 0)
-        inject(node, disk_delay_ms=4_000)
+        self.assertEqual(cluster.sandstore("kv", "put", "key", "early").returncode, 0)
+        inject(node, disk_delay_ms=2_100)
+        self.addCleanup(inject, node, disk_delay_ms=0)
         await_problem(node, "slow_disk")
-        patient = self.begin_sandstore(cluster, "fs", "mkdir", "/patient")
-        self.assertIn(b"timed out", cluster.sandstore("fs", "mkdir", "--timeout=3s", "/hasty").stderr)
-        self.assertEqual(patient.wait(3 * PATIENCE_S), 0)
-        inject(node, disk_delay_ms=0)
+        done = cluster.sandstore("kv", "put", "key", "late", timeout=3 * PATIENCE_S)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(b"retrying for up to 75 s", done.stderr)
+        self.assertIn(b"timed out", cluster.sandstore("kv", "put", "--timeout=1s", "key", "hasty").stderr)
 
     def test_a_node_without_a_majority_says_so_and_answers_what_needs_none(self):
         cluster = self.start()

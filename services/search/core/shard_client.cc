@@ -167,8 +167,9 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 if (is_write && is_retry && left_us == 0) break;
                 is_retry = true;
                 const uint64_t attempt_us = std::min(left_us, 2 * (router_.now_us() - since_us));
-                const uint64_t timeout_us =
-                    is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) : deadline.left_us() + 1;
+                const uint64_t timeout_us = is_write ? std::clamp(attempt_us, kWriteAttemptMinUs, kWriteAttemptMaxUs) +
+                                                           router_.world().dispatcher.peers().write_allowance_us()
+                                                     : deadline.left_us() + 1;
                 const ScopeExit forget(
                     [this, entry = searching_.emplace(options.search_id, node)] { searching_.erase(entry); });
                 const Message reply = co_await ask_replica(*nodes_, node, call, index, request, timeout_us);
