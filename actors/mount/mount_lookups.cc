@@ -19,10 +19,11 @@ void MountLookups::question(const Call& call, pb::Query query, Context& context)
         return at.path().empty() ? get_attributes(call, at, context) : look_up(call, at, context);
     }
     if (query.has_read_link()) mount_.delegations.note_link(query.read_link().at().inode());
-    const auto answered = [this, call](Message result, Context& turn) {
+    const auto answered = [this, call, query](Message result, Context& turn) {
         pb::KernelReply reply;
         *reply.mutable_status() = status_of_answer(result);
         if (result->has_query_result()) *reply.mutable_answer() = std::move(*result->mutable_query_result());
+        extended_.add(query, reply, call.known, call.since_us + mount_.settings.remember_ms() * 1000);
         mount_.calls.answer(call, std::move(reply), turn);
     };
     mount_.requests.ask(message_of(std::move(query)), answered, context);
@@ -53,6 +54,10 @@ bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, 
     if ((!lists && !query.has_get_extended_attribute()) || query.get_extended_attribute().name() == kFlushAttribute)
         return false;
     const pb::At& at = lists ? query.list_extended_attributes().at() : query.get_extended_attribute().at();
+    if (const pb::KernelReply* cached = extended_.find(query, mount_.changes, context.now_us())) {
+        mount_.calls.answer(call, *cached, context);
+        return true;
+    }
     if (!at.path().empty() || !mount_.kernel.has_no_extended_attributes(at.inode())) return false;
     mount_.calls.answer(call, make_status(lists ? pb::STATUS_OK : pb::STATUS_ENODATA), context);
     return true;

@@ -1,6 +1,7 @@
 // Lookups, attributes and other queries.
 #pragma once
 
+#include "actors/mount/extended_attribute_cache.h"
 #include "actors/mount/mount_part.h"
 
 namespace sandstore {
@@ -29,6 +30,8 @@ class MountLookups : public MountPart {
     void look_up_handle(const Call& call, uint64_t inode, bool wants_parent, Context& context);
     void answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context);
     void get_attributes(const Call& call, const pb::At& at, Context& context);
+
+    ExtendedAttributeCache extended_;
 };
 
 }  // namespace sandstore

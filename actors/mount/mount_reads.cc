@@ -28,13 +28,14 @@ void MountReads::read(const Call& call, const pb::ReadFile& request, Context& co
 
 void MountReads::read_on(File& file, uint64_t inode, File::Read read, Context& context) {
     const uint64_t before = file.ahead.bytes();
-    const bool goes_on = file.ahead.goes_on(read.offset, read.length);
+    const bool goes_on = file.ahead.goes_on(read.offset, read.length, mount_.settings.ahead_bytes());
     const bool has_room = ahead_bytes_ < kAheadBytesMax && mount_.settings.ahead_bytes() > 0;
     if (!goes_on || !has_room || file.is_damaged) {
         ahead_bytes_ += file.ahead.bytes() - before;
         return read_directly(inode, read, context);
     }
-    for (const uint64_t offset : file.ahead.wanted(read.offset, read.length, mount_.settings.ahead_bytes())) {
+    const uint64_t window_bytes = std::min(mount_.settings.ahead_bytes(), file.ahead.earned_bytes());
+    for (const uint64_t offset : file.ahead.wanted(read.offset, read.length, window_bytes)) {
         read_block(inode, offset, context);
     }
     std::optional<Payload> bytes = file.ahead.get(read.offset, read.length);

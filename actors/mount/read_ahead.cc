@@ -4,12 +4,18 @@
 
 namespace sandstore {
 
-bool ReadAhead::goes_on(uint64_t offset, uint64_t length) {
-    const bool near = offset + kBlockBytes >= next_offset_ && offset <= next_offset_ + kBlockBytes;
-    const bool continues = near && next_offset_ != 0;
-    next_offset_ = near ? std::max(next_offset_, offset + length) : offset + length;
-    if (!near) forget();
-    return continues;
+// The kernel has several reads in flight, so a sequence may have gaps. What they skip is taken from the earned bytes.
+bool ReadAhead::goes_on(uint64_t offset, uint64_t length, uint64_t ahead_bytes_max) {
+    const uint64_t slack_bytes = std::min(earned_bytes_, kBlockBytes);
+    if (offset + slack_bytes < next_offset_ || offset > next_offset_ + slack_bytes) {
+        forget();
+        next_offset_ = offset;
+    }
+    if (offset > next_offset_) earned_bytes_ -= offset - next_offset_;
+    const bool has_earned = earned_bytes_ >= std::min(kFirstEarnedBytes, ahead_bytes_max);
+    earned_bytes_ = std::min(earned_bytes_ + length, kEarnedBytesMax);
+    next_offset_ = std::max(next_offset_, offset + length);
+    return has_earned;
 }
 
 std::vector<uint64_t> ReadAhead::wanted(uint64_t offset, uint64_t length, uint64_t ahead_bytes) {
@@ -46,6 +52,7 @@ std::optional<Payload> ReadAhead::get(uint64_t offset, uint64_t length) {
 
 void ReadAhead::forget() {
     blocks_.clear();
+    earned_bytes_ = 0;
     ++generation_;
 }
 

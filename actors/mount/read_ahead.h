@@ -17,8 +17,10 @@ class ReadAhead {
     static constexpr uint64_t kBlockBytes = uint64_t{1} << 20;
     static constexpr uint64_t kKeptBehindBytes = 2 * kBlockBytes;
 
-    // Whether this read goes on where others stopped, or nearly so: the kernel has several under way.
-    bool goes_on(uint64_t offset, uint64_t length);
+    // Notes a read. Returns whether it continues a sequence that is long enough to be read in blocks.
+    bool goes_on(uint64_t offset, uint64_t length, uint64_t ahead_bytes_max = kBlockBytes);
+    // How much has been read in that sequence, and so may be read ahead. forget() resets it.
+    uint64_t earned_bytes() const { return earned_bytes_; }
 
     // Blocks that are to be read now, so that this range and what follows it are there: their offsets. They count as
     // asked for from here on.
@@ -33,10 +35,14 @@ class ReadAhead {
     uint64_t bytes() const { return blocks_.size() * kBlockBytes; }
 
  private:
+    static constexpr uint64_t kFirstEarnedBytes = kBlockBytes / 2;
+    static constexpr uint64_t kEarnedBytesMax = 64 * kBlockBytes;
+
     static uint64_t begin_of(uint64_t offset) { return offset / kBlockBytes * kBlockBytes; }
 
     std::map<uint64_t, std::optional<Payload>> blocks_;  // By offset; nothing: on its way.
     uint64_t next_offset_ = 0;
+    uint64_t earned_bytes_ = 0;
     uint64_t generation_ = 1;
 };
 

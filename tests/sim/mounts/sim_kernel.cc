@@ -32,7 +32,7 @@ SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool as
     start.set_timeout_us(kTimeoutUs);
     start.set_remember_ms(60'000);
     start.set_write_bytes_max(1 << 20);
-    start.set_ahead_bytes(1 << 20);
+    start.set_ahead_bytes(1);  // So that small files earn it.
     start.set_async_close(async_close);
     start.mutable_description()->set_host(id_);
     cluster_.add_mount(id_, start, this);

@@ -10,13 +10,18 @@ namespace {
 constexpr uint64_t kBlock = ReadAhead::kBlockBytes;
 using Offsets = std::vector<uint64_t>;
 
-TEST(ReadAhead, begins_with_the_second_read_in_a_row) {
+TEST(ReadAhead, is_earned_by_reading_in_sequence) {
+    constexpr uint64_t kRead = kBlock / 8;
     ReadAhead ahead;
-    EXPECT_FALSE(ahead.goes_on(0, 100));
-    EXPECT_TRUE(ahead.goes_on(100, 100));
-    EXPECT_TRUE(ahead.goes_on(300, 100)) << "one before it is still on its way";
-    EXPECT_FALSE(ahead.goes_on(50 * kBlock, 100));
-    EXPECT_TRUE(ahead.goes_on(50 * kBlock + 100, 100));
+    for (const uint64_t start : {uint64_t{0}, 50 * kBlock}) {
+        for (uint64_t at = 0; at < 8; ++at) EXPECT_EQ(ahead.goes_on(start + at * kRead, kRead), at >= 4);
+        EXPECT_TRUE(ahead.goes_on(start + 9 * kRead, kRead)) << "one before it is still on its way";
+        EXPECT_TRUE(ahead.goes_on(start + 8 * kRead, kRead));
+        EXPECT_EQ(ahead.earned_bytes(), 9 * kRead);
+    }
+    ahead.forget();
+    EXPECT_FALSE(ahead.goes_on(50 * kBlock + 10 * kRead, kRead)) << "a change has wasted what was read ahead";
+    for (uint64_t at = 0; at < 1000; ++at) EXPECT_FALSE(ahead.goes_on(at * 16384, 4096));
 }
 
 TEST(ReadAhead, asks_once_for_each_block_and_stops_at_the_end) {
