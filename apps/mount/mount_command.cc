@@ -17,6 +17,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/mount/mount_guard.h"
 #include "apps/mount/mount_options.h"
 #include "apps/mount/mount_point.h"
 #include "apps/mount/mounted.h"
@@ -29,12 +30,14 @@ DEFINE_string(mount_options, "",
               "timeout=1m");
 DEFINE_bool(mount_sloppy, false, "ignore unknown mount options instead of failing, as mount -s does");
 DEFINE_string(subdir, "", "directory of the cluster to mount, such as /projects/a; empty: the root");
+DEFINE_bool(mount_guard, true,
+            "after SIGTERM, keep the bare directory read-only until it is mounted again or `sandstore umount` is run");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(
     cache_time, "60s",
     "how long directory entries and attributes are cached, unless another client changes them; 0: no caching");
 DEFINE_string(cache_write, "64MiB", "size of the write-back cache; writers block when it is full");
-DEFINE_string(cache_read, "8MiB", "read-ahead size for sequential reads; 0: no read-ahead");
+DEFINE_string(cache_read, "8MiB", "largest read-ahead for sequential reads; 0: no read-ahead");
 DEFINE_bool(async_close, false,
             "let close return before a small file in a new directory is stored; only fsync then guarantees durability");
 DEFINE_string(mount_http_listen, "", "listen address (host:port) for /metrics; empty: no listener");
@@ -56,8 +59,8 @@ CommandSpec mount_spec() {
     spec.summary = "Mount the cluster's file system with FUSE.";
     spec.usage = "sandstore mount [SERVER:PORT,...][:/SUBDIRECTORY] DIRECTORY [-o OPTIONS] [flags]";
     spec.groups = {{"Mount",
-                    {"options=mount_options", "sloppy=mount_sloppy", "foreground", "log_dir=mount_log_dir", "log_level",
-                     "log_format"}},
+                    {"options=mount_options", "sloppy=mount_sloppy", "foreground", "guard=mount_guard",
+                     "log_dir=mount_log_dir", "log_level", "log_format"}},
                    {"Caches", {"cache_time", "cache_write", "cache_read", "async_close"}},
                    {"Files", {"subdir", "trash"}},
                    {"Diagnostics", {"http_listen=mount_http_listen"}},
@@ -173,6 +176,7 @@ int mount_command(int argc, char** argv) {
     settings.log.to_stdout = FLAGS_foreground;
     settings.trash_us = trash_us_from_flags();
     settings.async_close = FLAGS_async_close;
+    settings.guards = FLAGS_mount_guard;
     settings.http_listen = FLAGS_mount_http_listen;
     settings.record = record;
     const std::string problem = FLAGS_foreground ? run_mount(settings, [] {}) : run_in_background(settings);
@@ -191,7 +195,8 @@ int umount_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::string& directory = parsed.positionals.front();
-    getxattr(directory.c_str(), kFlushAttribute, nullptr, 0);
+    const bool is_bare = getxattr(directory.c_str(), kFlushAttribute, nullptr, 0) < 0 && errno == EOPNOTSUPP;
+    if (is_bare && MountGuard(directory).lift()) return 0;
     if (geteuid() == 0) {
         if (umount2(directory.c_str(), 0) == 0) return 0;
         std::fprintf(stderr, "sandstore umount: %s: %s\n", directory.c_str(), std::strerror(errno));

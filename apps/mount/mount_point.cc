@@ -33,12 +33,6 @@ bool is_sandstore_mount(const std::string& directory) {
     return is_ours;
 }
 
-// The kernel answers stat() from its cache even for a dead mount, but never statfs().
-bool is_disconnected(const std::string& directory) {
-    struct statfs facts {};
-    return ::statfs(directory.c_str(), &facts) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
-}
-
 // Lazily, because programs may still have files or their working directory in the dead mount.
 std::string detach_mount(std::string directory) {
     if (::umount2(directory.c_str(), MNT_DETACH) == 0) return "";
@@ -69,6 +63,16 @@ int resolve_mount_point(const std::string& path, std::string* resolved) {
     *resolved = std::filesystem::read_symlink(str_cat("/proc/self/fd/", descriptor), error).string();
     ::close(descriptor);
     return error ? ENOTCONN : 0;
+}
+
+// The kernel answers stat() from its cache even for a dead mount, but never statfs().
+bool is_disconnected(const std::string& directory) {
+    struct statfs facts {};
+    return ::statfs(directory.c_str(), &facts) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
+}
+
+bool has_live_mount(const std::string& directory) {
+    return is_sandstore_mount(directory) && !is_disconnected(directory);
 }
 
 std::string detach_dead_mounts(const std::string& directory) {

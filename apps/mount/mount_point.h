@@ -9,6 +9,9 @@ namespace sandstore {
 // Sets `resolved` to the absolute path without symbolic links, also if a dead mount is on it. Returns 0 or errno.
 int resolve_mount_point(const std::string& path, std::string* resolved);
 
+bool is_disconnected(const std::string& directory);  // A dead mount is on it.
+bool has_live_mount(const std::string& directory);   // Of Sandstore. `directory` is a resolved path.
+
 // Detaches dead Sandstore mounts from `directory`, a resolved path. Live mounts and other file systems stay. Returns an
 // empty string, or why one could not be detached.
 std::string detach_dead_mounts(const std::string& directory);

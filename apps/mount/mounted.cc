@@ -4,6 +4,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -13,6 +14,7 @@
 #include "actors/objects/view_places.h"
 #include "apps/common/add_bucket_view.h"
 #include "apps/common/remote_path.h"
+#include "apps/mount/mount_guard.h"
 #include "apps/mount/mount_point.h"
 #include "client/client_actor.h"
 #include "client/result.h"
@@ -41,6 +43,8 @@ class Mounted {
     explicit Mounted(const MountSettings& settings) : settings_(settings), logger_(settings.log) {}
 
     std::string run(const std::function<void()>& ready) {
+        if (has_live_mount(settings_.directory))
+            return str_cat(settings_.directory, " is already mounted; stop that mount's process, or unmount it first");
         std::string error;
         if (settings_.record) recording_ = settings_.record(runtime_.dispatcher(), &error);
         if (error.empty()) error = answer_http();
@@ -53,41 +57,59 @@ class Mounted {
             wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), settings_.timeout_us);
             return str_cat("cannot mount ", settings_.subdirectory, " of the cluster: ", root.text());
         }
+        if (std::string problem = attach(*root); !problem.empty()) return problem;
+        // A process that is killed leaves a mount that refuses all calls, so only auto_unmount needs a guard before.
+        const bool guards_early =
+            settings_.guards && std::ranges::count(settings_.options, "auto_unmount") > 0 && guard_->place();
+        const EventPointer on_terminate = watch_signal(SIGTERM);
+        const EventPointer on_interrupt = watch_signal(SIGINT);
+        was_admitted_ = true;
+        ready();
+        runtime_.run_until([this] { return unmounted_; }, UINT64_MAX);
+        if (const auto reason = runtime_.dispatcher().stop_reason()) {
+            guard_directory();
+            return recording_ == nullptr ? *reason : str_cat(*reason, "; ", recording_->save(runtime_.dispatcher()));
+        }
+        if (guards_early && !is_terminated_) guard_->lift();
+        guard_.reset();
+        // The file system is gone; what was written to it is not.
+        const pb::Status stored = wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), kDrainUs);
+        wait_for(pb::ACTOR_CLIENT, message_of(pb::Drain()), kDrainUs);
+        if (door_->has_dropped_pages()) return "some changes to memory-mapped files may not have been stored";
+        return stored.code() == pb::STATUS_OK ? ""
+                                              : str_cat("some written data could not be stored: ", stored.message());
+    }
+
+ private:
+    std::string attach(uint64_t root) {
         // As late as possible: programs that find the directory empty would write to the local disk.
+        const MountGuard below_dead_mount(settings_.directory);
+        const bool was_dead = is_disconnected(settings_.directory);
+        if (was_dead && settings_.guards) below_dead_mount.place();
         if (std::string problem = detach_dead_mounts(settings_.directory); !problem.empty()) return problem;
-        KernelDoor* door = nullptr;
+        guard_ = std::make_unique<MountGuard>(settings_.directory);
+        const bool was_guarded = geteuid() != 0 && guard_->lift();  // fusermount3 needs write permission.
         try {
             KernelDoor::Options options{.directory = settings_.directory,
-                                        .root_inode = *root,
+                                        .root_inode = root,
                                         .generation = generation_,
                                         .options = settings_.options,
                                         .write_back_us = kDrainUs,
                                         .uid = settings_.uid,
                                         .gid = settings_.gid,
                                         .on_unmounted = [this] { unmounted_ = true; }};
-            door = &runtime_.own_port(
+            door_ = &runtime_.own_port(
                 LocalAddress{pb::PORT_KERNEL},
                 std::make_unique<KernelDoor>(runtime_.base(), runtime_.dispatcher(), std::move(options)));
         } catch (const std::runtime_error& error) {
+            if (settings_.guards && (was_dead || was_guarded)) guard_->place();
             return error.what();
         }
-        const EventPointer on_terminate = watch_signal(SIGTERM, door);
-        const EventPointer on_interrupt = watch_signal(SIGINT, door);
-        was_admitted_ = true;
-        ready();
-        runtime_.run_until([this] { return unmounted_; }, UINT64_MAX);
-        if (const auto reason = runtime_.dispatcher().stop_reason()) {
-            return recording_ == nullptr ? *reason : str_cat(*reason, "; ", recording_->save(runtime_.dispatcher()));
-        }
-        // The file system is gone; what was written to it is not.
-        const pb::Status stored = wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), kDrainUs);
-        wait_for(pb::ACTOR_CLIENT, message_of(pb::Drain()), kDrainUs);
-        if (door->has_dropped_pages()) return "some changes to memory-mapped files may not have been stored";
-        return stored.code() == pb::STATUS_OK ? ""
-                                              : str_cat("some written data could not be stored: ", stored.message());
+        below_dead_mount.lift();
+        guard_->lift();
+        return "";
     }
 
- private:
     // Metrics as nodes have them.
     std::string answer_http() {
         if (settings_.http_listen.empty()) return "";
@@ -199,9 +221,18 @@ class Mounted {
         return message_of(std::move(failed));
     }
 
-    EventPointer watch_signal(int number, KernelDoor* door) {
-        const auto unmount = [](int, short, void* to) { static_cast<KernelDoor*>(to)->unmount(); };
-        EventPointer event(evsignal_new(runtime_.base(), number, unmount, door));
+    void guard_directory() {
+        is_terminated_ = true;
+        if (settings_.guards && guard_ && door_->is_visible()) guard_->place();
+    }
+
+    // A supervisor restarts a mount with SIGTERM, whereas Ctrl-C ends it on purpose.
+    EventPointer watch_signal(int number) {
+        const auto unmount = [](int received, short, void* to) {
+            if (received == SIGTERM) static_cast<Mounted*>(to)->guard_directory();
+            static_cast<Mounted*>(to)->door_->unmount();
+        };
+        EventPointer event(evsignal_new(runtime_.base(), number, unmount, this));
         evsignal_add(event.get(), nullptr);
         return event;
     }
@@ -213,7 +244,10 @@ class Mounted {
     std::unique_ptr<Recording> recording_;
     EventRuntime runtime_{{.node_id = "mount"}, logger_, metrics_};
     std::unique_ptr<HttpServer> http_;
+    std::unique_ptr<MountGuard> guard_;
+    KernelDoor* door_ = nullptr;  // The runtime's.
     uint32_t generation_ = 0;
+    bool is_terminated_ = false;
     bool was_admitted_ = false;
     bool unmounted_ = false;
 };

@@ -29,6 +29,7 @@ struct MountSettings {
     bool no_access_times = false;
     uint64_t trash_us = 0;  // How long what is removed is kept.
     bool async_close = false;
+    bool guards = true;       // See MountGuard.
     std::string http_listen;  // For metrics; empty: nobody asks.
     // Begins to record what the actors do; null without that, and with a sentence when it cannot.
     std::function<std::unique_ptr<Recording>(Dispatcher&, std::string*)> record;

@@ -1,7 +1,11 @@
 #include "net/fuse/kernel_door.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
 
+#include <array>
 #include <charconv>
 #include <stdexcept>
 #include <utility>
@@ -19,6 +23,14 @@ namespace {
 constexpr int kCallsPerTurn = 32;
 constexpr size_t kIdentifiedMax = 1024;
 constexpr uint64_t kForEverUs = uint64_t{365} * 24 * 3600 * 1'000'000;
+
+// Of the file system that is visible there; 0 if that is unknown. Unlike glibc's statx(), the system call never falls
+// back to a stat() that this very process would have to answer.
+uint64_t device_at(const std::string& directory) {
+    struct statx facts {};
+    if (syscall(SYS_statx, AT_FDCWD, directory.c_str(), AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, &facts) != 0) return 0;
+    return makedev(facts.stx_dev_major, facts.stx_dev_minor);
+}
 
 }  // namespace
 
@@ -43,6 +55,7 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
             str_cat("cannot mount on ", options_.directory,
                     ": check that /dev/fuse exists and that the mount point is an empty directory that you own"));
     }
+    device_ = device_at(options_.directory);
     const int descriptor = fuse_session_fd(session_);
     fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK);
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
@@ -54,7 +67,7 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
 KernelDoor::~KernelDoor() {
     readable_.reset();
     invalidator_.reset();
-    fuse_session_unmount(session_);
+    disconnect();
     steps_.reset();
     fuse_session_destroy(session_);
 }
@@ -164,6 +177,22 @@ void KernelDoor::handle(Message message) {
     });
 }
 
+bool KernelDoor::is_visible() const {
+    return device_at(options_.directory) == device_;
+}
+
+// libfuse unmounts by path, where another file system may be by now. Unless the connection has failed: then it only
+// releases it. So this replaces the connection with a pipe that has no reader.
+void KernelDoor::disconnect() {
+    std::array<int, 2> ends{};
+    if (fuse_session_fd(session_) >= 0 && !is_visible() && pipe2(ends.data(), O_CLOEXEC) == 0) {
+        close(ends[0]);
+        dup3(ends[1], fuse_session_fd(session_), O_CLOEXEC);
+        close(ends[1]);
+    }
+    fuse_session_unmount(session_);
+}
+
 void KernelDoor::unmount() {
     if (std::exchange(is_unmounting_, true)) return detach(false);
     pb::KernelCall call;
@@ -179,7 +208,7 @@ void KernelDoor::detach(bool has_all_pages) {
     const auto unmount = [this] {
         event_del(readable_.get());
         fuse_session_exit(session_);
-        fuse_session_unmount(session_);
+        disconnect();
         options_.on_unmounted();
     };
     steps_->stop([this, unmount] { invalidator_->run({}, unmount); });

@@ -46,6 +46,7 @@ class KernelDoor final : public Port {
     // Makes the kernel write back dirty mapped pages, unmounts, and calls on_unmounted(). Files that are still open
     // fail with ENOTCONN from then on. A second call stops waiting for the pages.
     void unmount();
+    bool is_visible() const;  // It has neither been detached from its directory, nor covered by another mount.
     // Whether unmount() gave up before the kernel had written all dirty pages.
     bool has_dropped_pages() const { return has_dropped_pages_; }
 
@@ -71,11 +72,13 @@ class KernelDoor final : public Port {
     void show_owner(pb::KernelReply* reply) const;
     static void on_readable(int, short, void* self);
     void read_calls();
+    void disconnect();
     void detach(bool has_all_pages);
 
     Dispatcher& dispatcher_;
     Options options_;
     fuse_session* session_ = nullptr;
+    uint64_t device_ = 0;
     struct Buffer;
     std::unique_ptr<Buffer> buffer_;
     EventPointer readable_;

@@ -62,7 +62,7 @@ class Sandstore(System):
         if isinstance(store, Mount):
             store.path.mkdir()
             self.administer("fs", "mkdir", "-p", "/mounted")
-            command = [harness.SANDSTORE, "mount", "-f", f"{self.servers}:/mounted", store.path]
+            command = [harness.SANDSTORE, "mount", "-f", "--guard=false", f"{self.servers}:/mounted", store.path]
             self.processes.append(harness.Process("mount", command, self.logs / "mount.log").start())
             harness.wait_until("the file system is mounted", store.path.is_mount)
 

@@ -235,6 +235,7 @@ class Guarantees(MountTest):
         wait_until("it is mounted", lambda: os.path.ismount(directory))
         pages = mmap.mmap(self.opened(f"{directory}/sigterm_stores_mapped_pages/file", os.O_RDWR), 4096)
         pages[:3] = b"new"
+        self.addCleanup(run, [SANDSTORE, "umount", directory])
         mount.terminate()
         self.assertEqual(mount.wait(60), 0)
         self.assertEqual(get(f"{one}/file")[:3], b"new")

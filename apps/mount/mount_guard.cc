@@ -1,0 +1,94 @@
+#include "apps/mount/mount_guard.h"
+
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+// It must follow sys/mount.h.
+#include <linux/fs.h>
+
+#include <array>
+#include <cstdlib>
+#include <filesystem>
+
+#include "apps/mount/mount_point.h"
+
+namespace sandstore {
+namespace {
+
+constexpr mode_t kGuardedPermissions = S_IWUSR | S_IWGRP | S_IWOTH;
+// The value is the directory's write permissions before the guard. Before Linux 6.6, tmpfs has only the second name.
+constexpr std::array kGuardAttributes = {"user.sandstore.guard", "trusted.sandstore.guard"};
+
+// A copy of the parent's mount has none of the mounts on its directories.
+int open_below_mount(const std::filesystem::path& directory) {
+    const int parent = open_tree(AT_FDCWD, directory.parent_path().c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    if (parent < 0) return -1;
+    const int descriptor = openat(parent, directory.filename().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    close(parent);
+    return descriptor;
+}
+
+}  // namespace
+
+MountGuard::MountGuard(const std::string& directory) {
+    const int found = is_disconnected(directory) ? open_below_mount(directory)
+                                                 : open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (found < 0) return;
+    struct statfs facts {};
+    int flags = 0;
+    if (fstatfs(found, &facts) == 0 && facts.f_type != FUSE_SUPER_MAGIC && ioctl(found, FS_IOC_GETFLAGS, &flags) == 0) {
+        descriptor_ = found;
+    } else {
+        close(found);
+    }
+}
+
+MountGuard::~MountGuard() {
+    if (descriptor_ >= 0) close(descriptor_);
+}
+
+bool MountGuard::set_immutable(bool is_immutable) const {
+    int flags = 0;
+    if (ioctl(descriptor_, FS_IOC_GETFLAGS, &flags) != 0) return false;
+    if (((flags & FS_IMMUTABLE_FL) != 0) == is_immutable) return true;
+    flags ^= FS_IMMUTABLE_FL;
+    return ioctl(descriptor_, FS_IOC_SETFLAGS, &flags) == 0;
+}
+
+bool MountGuard::place() const {
+    struct stat status {};
+    if (descriptor_ < 0 || fstat(descriptor_, &status) != 0) return false;
+    const mode_t permissions = status.st_mode & kGuardedPermissions;
+    // The kubelet could not delete a pod's volume with an immutable directory in it.
+    const bool is_in_pod = secure_getenv("KUBERNETES_SERVICE_HOST") != nullptr;
+    for (const char* name : kGuardAttributes) {
+        // This fails for a directory that an administrator has made immutable.
+        if (fgetxattr(descriptor_, name, nullptr, 0) < 0 &&
+            fsetxattr(descriptor_, name, &permissions, sizeof(permissions), 0) != 0)
+            continue;
+        return (!is_in_pod && set_immutable(true)) || fchmod(descriptor_, status.st_mode & ~kGuardedPermissions) == 0;
+    }
+    return false;
+}
+
+bool MountGuard::lift() const {
+    struct stat status {};
+    if (descriptor_ < 0 || fstat(descriptor_, &status) != 0) return false;
+    for (const char* name : kGuardAttributes) {
+        mode_t permissions = 0;
+        if (fgetxattr(descriptor_, name, &permissions, sizeof(permissions)) != sizeof(permissions)) continue;
+        // Anybody who may write to the directory can set the attribute, so it restores only what is entirely gone.
+        if ((status.st_mode & kGuardedPermissions) != 0) permissions = 0;
+        return set_immutable(false) && fchmod(descriptor_, status.st_mode | (permissions & kGuardedPermissions)) == 0 &&
+               fremovexattr(descriptor_, name) == 0;
+    }
+    return false;
+}
+
+}  // namespace sandstore

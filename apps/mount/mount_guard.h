@@ -1,0 +1,29 @@
+// Keeps programs from writing into the directory below a mount while the mount is restarted.
+//
+// A guarded directory is immutable (chattr +i) or, if this process may not do that, has no write permissions. An
+// extended attribute records the guard, so that any later process can lift it, and an administrator's own settings
+// stay. A directory on a file system that is not local, or has no extended attributes, is not guarded.
+#pragma once
+
+#include <string>
+
+namespace sandstore {
+
+class MountGuard {
+ public:
+    // Opens the directory. Below a dead mount only root can, and with a live one the object does nothing.
+    explicit MountGuard(const std::string& directory);
+    ~MountGuard();  // A guard stays in place.
+    MountGuard(const MountGuard&) = delete;
+    MountGuard& operator=(const MountGuard&) = delete;
+
+    bool place() const;  // Returns whether the directory is guarded afterwards.
+    bool lift() const;   // Returns whether it had a guard, and has none now.
+
+ private:
+    bool set_immutable(bool is_immutable) const;
+
+    int descriptor_ = -1;
+};
+
+}  // namespace sandstore
