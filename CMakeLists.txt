@@ -117,7 +117,8 @@ sandstore_library(services/s3/protocol USES net/http_stream services/crypto serv
                   NEEDS openssl)
 sandstore_library(services/feed/jobs COLD USES net/curl services/feed services/s3/protocol services/status
                   NEEDS openssl)
-sandstore_library(services/s3 USES services/feed/jobs services/http services/s3/protocol NEEDS openssl)
+sandstore_library(services/s3 USES services/feed/jobs services/http services/s3/protocol NEEDS openssl
+                  ALONE authorization)
 sandstore_library(services/etcd USES actors/keyspace net/grpc services/cluster services/http NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
 sandstore_library(services/search/catalog COLD USES search/index services/cluster NEEDS search HOT catalog

@@ -6,6 +6,7 @@
 #include "actors/objects/part_index.h"
 #include "actors/objects/stored_blob.h"
 #include "actors/table/row_tag.h"
+#include "runtime/check.h"
 #include "runtime/features/objects.h"
 #include "runtime/planted.h"
 
@@ -151,7 +152,7 @@ class Step {
         if (wanted.has_retention()) {
             const bool only_grows = wanted.retention().mode() == object.retention().mode() &&
                                     wanted.retention().until_us() >= object.retention().until_us();
-            if (!only_grows && is_retained(object)) return pb::REFUSAL_LOCKED;
+            if (!only_grows && is_retained(object) && !planted("retention-shortened")) return pb::REFUSAL_LOCKED;
             *object.mutable_retention() = wanted.retention();
         }
         if (wanted.has_tags()) *object.mutable_tags() = wanted.tags().tags();
@@ -171,7 +172,9 @@ class Step {
         const bool bypasses = object.retention().mode() == pb::Retention::GOVERNANCE && request_.bypass_governance();
         return object.retention().until_us() > when_.time_us && !bypasses;
     }
-    bool is_locked(const pb::ObjectVersion& object) const { return object.legal_hold() || is_retained(object); }
+    bool is_locked(const pb::ObjectVersion& object) const {
+        return (object.legal_hold() && !planted("legal-hold-ignored")) || is_retained(object);
+    }
 
     // What a new version takes the place of for good.
     std::optional<Found> replaced() const {
@@ -240,6 +243,7 @@ class Step {
     }
 
     void destroy(Found found) {
+        SANDSTORE_CHECK(!is_locked(found.object), "deleting a locked version of ", request_.key());
         found.add_all_parts();
         take_out(found);
         if (tags_rows() && PartIndex::is_needed_for(found.object))

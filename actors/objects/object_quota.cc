@@ -1,4 +1,5 @@
 #include "actors/objects/object_quota.h"
+#include "runtime/planted.h"
 
 #include <algorithm>
 
@@ -74,7 +75,7 @@ Outcome apply_within_quota(const pb::ChangeObject& request, const Occasion& when
     const pb::ObjectUsage growth = limited_growth(before, usage_of_range(*rows), quota.limit());
     const bool is_granted = usage_covers(quota.granted(), growth) &&
                             usage_covers(hold ? hold->held() : pb::ObjectUsage::default_instance(), growth);
-    const bool is_whole_bucket = rows->from().empty() && rows->to().empty();
+    const bool is_whole_bucket = (rows->from().empty() && rows->to().empty()) || planted("quota-counts-one-range");
     if (is_granted) return {};
     if (is_whole_bucket && fits_quota(add_usage(used_in(before), held_in(before)), growth, quota.limit())) return {};
 
@@ -106,7 +107,7 @@ void read_usage(const pb::ReadObjects& query, const RowTable& rows, pb::ObjectsR
         if (!query.key().empty()) sum -= rows.usage_before(query.key());
     }
     *result->mutable_used() = used_in(sum);
-    *result->mutable_held() = held_in(sum);
+    if (!planted("quota-holds-not-counted")) *result->mutable_held() = held_in(sum);
     if (query.key() == rows.from() && end == rows.to()) result->set_rows_hash(rows.rows().weight());
 }
 

@@ -32,6 +32,7 @@ DEFINE_string(record_exports, "", "directories that may be accessed: /users/ada:
 DEFINE_bool(record_root_squash, false, "never grant the permissions of uid 0 (root squash)");
 DEFINE_bool(record_trusted_host, false,
             "let a mount with this identity act on behalf of the local users of its machine");
+DEFINE_bool(record_ignore_acls, false, "ignore the S3 ACLs that the user sends, and grant the user nothing by an ACL");
 DEFINE_bool(record_disabled, false, "disable the user, access key or provider, so that its requests are denied");
 DEFINE_string(record_requests, "", "rate limit in requests per second, on each node; 0: no limit");
 DEFINE_string(record_bytes, "", "rate limit in bytes per second, on each node, such as 10MiB; 0: no limit");

@@ -78,6 +78,12 @@ class MinioImport {
     // Each record follows those that it names, so an interrupted import grants nothing extra.
     void apply(bool is_dry_run) const {
         std::string counts;
+        Json::Value mark;
+        mark["ignore_acls"] = true;
+        for (const std::string& name : unmarked_users_) {
+            if (!is_dry_run) call_("PATCH", "users/" + name, mark);
+            print(str_cat("user ", name, is_dry_run ? ": would ignore" : ": now ignores", " ACLs, as in MinIO"));
+        }
         for (const char* collection : kOrder) {
             const Json::Value& records = planned_[collection];
             Json::Value batch;
@@ -169,6 +175,16 @@ class MinioImport {
         accepted_.insert(str_cat(collection, "/", name));
     }
 
+    // Release 0.5 imported users without ignore_acls.
+    void add_user(const std::string& name, Json::Value record) {
+        if (present_.get("users/" + name, {}) == record) {
+            unmarked_users_.push_back(name);
+        } else {
+            record["ignore_acls"] = true;
+        }
+        add("users", name, record);
+    }
+
     void plan_policy(const std::string& name, const Json::Value& policy) {
         Json::Value record;
         record["document"] = translate("policy " + name, policy);
@@ -228,7 +244,7 @@ class MinioImport {
         const auto is_own_key = [&name](const Json::Value& each) { return each["user"] == name; };
         if (!check("keys", name, key_of(name, user)) && std::any_of(present_.begin(), present_.end(), is_own_key))
             throw SkippedRecord("the cluster has a different user named " + name);
-        add("users", name, record);
+        add_user(name, record);
         add("keys", name, key_of(name, user));
     }
 
@@ -246,7 +262,7 @@ class MinioImport {
                 str_cat("its parent is not in the export; if that is MinIO's root, use --minio-root-user=", parent));
         Json::Value record;
         record["policies"].append("readwrite");
-        if (!has_root_user_) add("users", kMinioRootUser, record);
+        if (!has_root_user_) add_user(kMinioRootUser, record);
         has_root_user_ = true;
         return kMinioRootUser;
     }
@@ -275,6 +291,7 @@ class MinioImport {
     std::set<std::string> accepted_;                   // The paths of the export's records that are planned or present.
     std::map<std::string, std::string> policy_names_;  // By MinIO's name. Empty: the policy has no effect.
     std::map<std::string, std::vector<std::string>> groups_of_;
+    std::vector<std::string> unmarked_users_;
     bool has_root_user_ = false;
     size_t unchanged_ = 0;
     size_t skipped_ = 0;

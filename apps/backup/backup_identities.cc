@@ -13,8 +13,8 @@ namespace {
 
 // Each record follows those that it refers to or that restrict it, so an interrupted restore grants nothing extra.
 // "retired" gives an epoch to the users that are added after it (services/access/user_epochs.h).
-constexpr std::string_view kIdentityOrder[] = {"retired/", "retired-sessions/", "policies/", "groups/",   "users/",
-                                               "retired",  "limits/",           "keys/",     "providers/"};
+constexpr std::string_view kIdentityOrder[] = {"retired/", "retired-sessions/", "policies/", "groups/",    "users/",
+                                               "retired",  "limits/",           "keys/",     "providers/", "settings/"};
 
 std::string_view kind_of_identity(const pb::IdentityRecord& record) {
     const std::string_view path = record.path();

@@ -279,6 +279,7 @@ class CopyExecutor {
     bool is_current(const FileCopy& file) {
         using enum CopyComparison;
         const TreeEntry &source = file.source, &target = file.target;
+        if (options_.comparison == kExistence) return target.exists();
         if (options_.comparison == kNever || !target.is_file() || source.size != target.size) return false;
         if (options_.comparison == kTime) return source.modified() == target.modified();
         // S3 has whole seconds, and a download gives the file its object's time.

@@ -10,8 +10,8 @@
 
 namespace sandstore {
 
-// How a file of equal size is found to be up to date.
-enum class CopyComparison { kNever, kTime, kContent, kTimeOrContent, kBytes };
+// How a file of equal size is found to be up to date. With kExistence, any file is, whatever its size.
+enum class CopyComparison { kNever, kTime, kContent, kTimeOrContent, kBytes, kExistence };
 
 struct CopyOptions {
     CopyComparison comparison = CopyComparison::kNever;

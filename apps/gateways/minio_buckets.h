@@ -9,13 +9,14 @@
 #include "net/event_handle.h"
 #include "net/http_stream/request_parser.h"
 #include "runtime/disk/disk_files.h"
-#include "services/objects/object_store.h"
+#include "services/s3/dialect.h"
 
 namespace sandstore {
 
 class MinioBuckets {
  public:
-    MinioBuckets(event_base* loop, s3::ObjectStore& store) : loop_(loop), store_(store) {}  // Both must outlive this.
+    MinioBuckets(event_base* loop, s3::ObjectStore& store, s3::ClusterDialect& dialect)
+        : loop_(loop), store_(store), dialect_(dialect) {}  // Both must outlive this.
 
     Task<> start();  // Ends when the first buckets exist. Failures are logged.
     bool is_creating() const { return !pending_.empty(); }
@@ -31,6 +32,7 @@ class MinioBuckets {
 
     event_base* const loop_;
     s3::ObjectStore& store_;
+    s3::ClusterDialect& dialect_;
     FileDescriptor inotify_;
     EventPointer readable_;
     std::set<std::string> pending_;

@@ -22,9 +22,11 @@ Task<pb::AccessReply> call_gatekeeper(Gatekeeper& keeper, Guest guest, pb::Acces
 }
 
 Task<std::string> run_mc_admin(s3::Gateway& gateway, HttpExchange& exchange, RequestAccess& access) {
-    if (!minio_mode().is_on || access.keeper == nullptr)
+    co_await gateway.dialect().refresh();
+    if (!gateway.acts_as_minio(nullptr) || access.keeper == nullptr)
         cluster::fail(s3::kNotImplemented,
-                      "Only `sandstore server` supports mc admin. Use `sandstore user`, `key` and `policy`.");
+                      "mc admin needs authentication and `sandstore s3 dialect minio`. "
+                      "Or use `sandstore user`, `key` and `policy`.");
     const RequestHead& head = exchange.head();
     if (head.headers.contains("origin"))
         cluster::fail(s3::kAccessDenied, "Web pages cannot manage identities on this port.");

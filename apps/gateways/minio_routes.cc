@@ -47,7 +47,7 @@ Task<> refuse_minio_request(HttpExchange& exchange, std::string_view why) {
 }  // namespace
 
 MinioRoutes::MinioRoutes(event_base* loop, s3::Gateway& gateway)
-    : gateway_(gateway), buckets_(loop, gateway.store()), is_starting_(minio_mode().is_on) {
+    : gateway_(gateway), buckets_(loop, gateway.store(), gateway.dialect()), is_starting_(minio_mode().is_on) {
     if (is_starting_) start_.emplace(start());
 }
 

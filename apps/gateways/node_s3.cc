@@ -113,7 +113,7 @@ std::function<std::string()> console_key_of(const NodeDoors& node) {
 
 // Without authentication on every port, a web page must not get to the data through the user's browser.
 bool serves_all_browsers(const NodeDoors& node) {
-    return minio_mode().is_on && node.keeper && node.keeper->options().required;
+    return node.keeper && node.keeper->options().required;
 }
 
 pb::Bucket default_cors(const NodeDoors& node) {
@@ -146,9 +146,8 @@ s3::GatewayOptions gateway_options(const NodeDoors& node) {
             // --s3-advertise means that ports are forwarded, so another program may have the console's port number.
             .console_port = FLAGS_s3_advertise.empty() ? node.http.port() : uint16_t{0},
             .console_key = console_key_of(node),
-            .accepts_any_region = minio_mode().accepts_any_region,
-            .serves_any_host = serves_all_browsers(node),
-            .filters_buckets = minio_mode().is_on,
+            .is_minio_server = minio_mode().is_on,
+            .has_fixed_region = minio_mode().is_on ? !minio_mode().accepts_any_region : FLAGS_s3_region != "us-east-1",
             .default_cors = default_cors(node),
             .incarnation = [&transport = node.transport] { return std::string(transport.founding()); }};
 }

@@ -52,9 +52,10 @@ void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
     command.copy(command.open(given[0]), command.open(given[1]), command.options);
 }
 
-void sync(Endpoint& endpoint, const Arguments& given) {
+void sync_trees(bool overwrites, Endpoint& endpoint, const Arguments& given) {
     AwsCommand command(endpoint, given);
     command.options.comparison = FLAGS_trust_times ? CopyComparison::kTimeOrContent : CopyComparison::kContent;
+    if (!overwrites) command.options.comparison = CopyComparison::kExistence;
     command.options.deletes = FLAGS_sync_delete;
     command.copy_contents(command.open(given[0]), command.open(given[1]), command.options);
 }
@@ -126,6 +127,13 @@ CommandSpec copy_spec_of(std::string_view name, std::string_view summary, std::s
             .positionals_name = "FROM TO"};
 }
 
+int run_sync(bool overwrites, int argc, char** argv) {
+    CommandSpec spec = copy_spec_of("s3 sync", "Copy files and objects that are missing or differ in content.",
+                                    "sandstore s3 sync FROM TO [flags]", "delete=sync_delete");
+    spec.groups.push_back({"Comparison", {"trust_times"}});
+    return run_filtered(std::move(spec), argc, argv, std::bind_front(sync_trees, overwrites));
+}
+
 }  // namespace
 
 int copy_command(int argc, char** argv) {
@@ -143,10 +151,11 @@ int move_command(int argc, char** argv) {
 }
 
 int sync_command(int argc, char** argv) {
-    CommandSpec spec = copy_spec_of("s3 sync", "Copy files and objects that are missing or differ in content.",
-                                    "sandstore s3 sync FROM TO [flags]", "delete=sync_delete");
-    spec.groups.push_back({"Comparison", {"trust_times"}});
-    return run_filtered(std::move(spec), argc, argv, sync);
+    return run_sync(true, argc, argv);
+}
+
+int sync_missing_command(int argc, char** argv) {
+    return run_sync(false, argc, argv);
 }
 
 void remove_all(const Place& directory) {

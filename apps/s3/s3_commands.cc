@@ -57,12 +57,6 @@ CommandSpec spec_of(std::string_view name, std::string_view summary, std::string
     return spec;
 }
 
-Place bucket_place(const std::string& text, Endpoint& endpoint) {
-    const Place place = remote_place(text, endpoint);
-    if (!place.path.empty()) throw std::invalid_argument("expected a bucket without a key");
-    return place;
-}
-
 void make_directory_bucket(const Place& place) {
     const std::string path = FLAGS_s3_directory.substr(FLAGS_s3_directory.starts_with(':') ? 1 : 0);
     const std::string body = XmlWriter("CreateBucketConfiguration").add("Directory", path).finish();
@@ -146,18 +140,6 @@ int list(int argc, char** argv) {
     });
 }
 
-int show(int argc, char** argv) {
-    const CommandSpec spec = spec_of("s3 stat", "Show the size, checksums and metadata of an object.",
-                                     "sandstore s3 stat s3://BUCKET/KEY [flags]");
-    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
-        Fields headers =
-            object_place(given[0], endpoint).call({"HEAD", {}, {{"x-amz-checksum-mode", "ENABLED"}}}).headers;
-        for (const char* name : {"date", "server", "connection", "accept-ranges", "vary", "x-amz-request-id"})
-            headers.erase(name);
-        for (const auto& [name, value] : headers) std::puts(one_line(str_cat(name, ": ", value)).c_str());
-    });
-}
-
 int print_url(int argc, char** argv) {
     const CommandSpec spec =
         spec_of("s3 presign", "Print a presigned URL that grants temporary access to an object.",
@@ -232,7 +214,7 @@ constexpr Command kCommands[] = {
     {"mv", move_command, "move files and objects"},
     {"sync", sync_command, "copy new and changed files and objects"},
     {"rm", remove_command, "delete objects"},
-    {"stat", show, "show the size, checksums and metadata of an object"},
+    {"stat", stat_command, "show the size, checksums and metadata of an object"},
     {"presign", print_url, "print a presigned URL"},
     {"versioning", configure, "show or set a bucket's versioning state"},
     {"policy", configure, "show or set a bucket policy"},
@@ -241,6 +223,8 @@ constexpr Command kCommands[] = {
     {"quota", bucket_quota_command, "show or set a bucket's quota"},
     {"consistency", configure, "show or set a bucket's consistency level: one, quorum or all"},
     {"redundancy", bucket_redundancy_command, "show or set a bucket's replication factor and erasure coding"},
+    {"dialect", dialect_command, "show or set whether new buckets follow AWS's or MinIO's rules"},
+    {"public", public_command, "list what policies and ACLs make public"},
     {"events", events_command, "show or change a bucket's notification rules"},
     {"webhook", webhook_command, "define the targets of bucket notifications"},
     {"replicate", replicate_command, "replicate a bucket or directory to another site"},
@@ -352,6 +336,24 @@ int run_command(CommandSpec spec, int argc, char** argv, const std::function<voi
 Place remote_place(const std::string& text, Endpoint& endpoint) {
     if (!text.starts_with("s3://")) throw std::invalid_argument(str_cat("expected s3://BUCKET, not ", one_line(text)));
     return Place::parse(text, &endpoint);
+}
+
+int stat_command(int argc, char** argv) {
+    const CommandSpec spec = spec_of("s3 stat", "Show the size, checksums and metadata of an object.",
+                                     "sandstore s3 stat s3://BUCKET/KEY [flags]");
+    return run_command(spec, argc, argv, [](Endpoint& endpoint, const Arguments& given) {
+        Fields headers =
+            object_place(given[0], endpoint).call({"HEAD", {}, {{"x-amz-checksum-mode", "ENABLED"}}}).headers;
+        for (const char* name : {"date", "server", "connection", "accept-ranges", "vary", "x-amz-request-id"})
+            headers.erase(name);
+        for (const auto& [name, value] : headers) std::puts(one_line(str_cat(name, ": ", value)).c_str());
+    });
+}
+
+Place bucket_place(const std::string& text, Endpoint& endpoint) {
+    const Place place = remote_place(text, endpoint);
+    if (!place.path.empty()) throw std::invalid_argument("expected a bucket without a key");
+    return place;
 }
 
 Place object_place(const std::string& text, Endpoint& endpoint) {

@@ -21,8 +21,10 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path = false);
 // Likewise, but it never uses the cluster's own S3 service or keys.
 Endpoint::Options foreign_endpoint_from_flags();
 Place remote_place(const std::string& text, Endpoint& endpoint);
+Place bucket_place(const std::string& text, Endpoint& endpoint);  // Without a key.
 Place object_place(const std::string& text, Endpoint& endpoint);  // With a key.
 void make_bucket(const Place& place);
+int stat_command(int argc, char** argv);
 
 // bucket_quota_command.cc
 int bucket_quota_command(int argc, char** argv);
@@ -31,10 +33,15 @@ int bucket_quota_command(int argc, char** argv);
 int bucket_redundancy_command(int argc, char** argv);
 int bucket_reattach_command(int argc, char** argv);
 
+// dialect_commands.cc
+int dialect_command(int argc, char** argv);
+int public_command(int argc, char** argv);
+
 // copy_commands.cc
 int copy_command(int argc, char** argv);
 int move_command(int argc, char** argv);
 int sync_command(int argc, char** argv);
+int sync_missing_command(int argc, char** argv);  // The same, but it overwrites nothing.
 int remove_command(int argc, char** argv);
 // The buckets at endpoint_from_flags(), for `sandstore cp` and its like. Throws as that function does.
 std::unique_ptr<Tree> open_buckets(ClusterTree& cluster, bool has_cluster_path);

@@ -8,6 +8,7 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/claim_rules.h"
+#include "services/access/dialect_record.h"
 #include "services/access/join_tokens.h"
 #include "services/access/logouts.h"
 #include "services/access/provider_record.h"
@@ -412,6 +413,10 @@ constexpr std::string_view kImport = "import";
 std::string import_record(const std::string& path, Json::Value fields, const Directory& directory,
                           const ClusterKey& key, uint64_t wall_us, bool is_dry_run, AccessPlan* plan) {
     if (!fields.isObject()) return "expected a JSON object";
+    if (path == kDialectRecord) {  // A cluster that has chosen its dialect keeps it.
+        if (!directory.records().contains(path)) add_record(path, json_line(fields), plan);
+        return "";
+    }
     const bool is_of_sessions = path.starts_with("retired-sessions/");
     if (is_of_sessions || path == "retired" || path.starts_with("retired/")) {
         const auto found = directory.retired().find(path);

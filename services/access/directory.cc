@@ -198,6 +198,7 @@ Account Directory::make_account(std::string_view name, const Json::Value& user) 
     caller.set_gid(user.get("gid", caller.uid()).asUInt());
     caller.set_root_squash(user["root_squash"].asBool());
     caller.set_trusted_host(user["trusted_host"].asBool());
+    account.ignores_acls = user["ignore_acls"].asBool();
     add_rights(user, &account);
     for (const Json::Value& named : user["groups"]) {
         const Record* group = find("groups", named.asString());

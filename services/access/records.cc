@@ -30,6 +30,7 @@ constexpr RecordField kUserFields[] = {{"role", Type::kRole},
                                        {"exports", Type::kExports},
                                        {"root_squash", Type::kSwitch},
                                        {"trusted_host", Type::kSwitch},
+                                       {"ignore_acls", Type::kSwitch},
                                        {"disabled", Type::kSwitch}};
 constexpr RecordField kGroupFields[] = {
     {"role", Type::kRole}, {"gid", Type::kId}, {"policies", Type::kNames}, {"exports", Type::kExports}};

@@ -41,15 +41,25 @@ Expiry Lifecycle::of_current(std::string_view key, const pb::ObjectVersion& obje
     });
 }
 
+Expiry Lifecycle::of_all_versions(std::string_view key, const pb::ObjectVersion& current) const {
+    if (current.marker() || bucket_.object_lock()) return {};
+    return earliest(key, current, [&](const pb::LifecycleRule& rule) {
+        return rule.all_versions() ? after(current.modified_us(), rule.days()) : kNever;
+    });
+}
+
 Expiry Lifecycle::of_noncurrent(std::string_view key, const pb::ObjectVersion& object, uint64_t newer) const {
     return earliest(key, object, [&](const pb::LifecycleRule& rule) {
-        return newer < rule.noncurrent_kept() ? kNever : after(object.replaced_us(), rule.noncurrent_days());
+        if (newer < rule.noncurrent_kept()) return kNever;
+        return rule.noncurrent_at_once() ? object.replaced_us() : after(object.replaced_us(), rule.noncurrent_days());
     });
 }
 
 Expiry Lifecycle::of_upload(std::string_view key, const pb::ObjectVersion& upload) const {
-    return earliest(key, upload,
-                    [&](const pb::LifecycleRule& rule) { return after(upload.modified_us(), rule.upload_days()); });
+    const Expiry expiry = earliest(
+        key, upload, [&](const pb::LifecycleRule& rule) { return after(upload.modified_us(), rule.upload_days()); });
+    if (expiry.at_us != kNever || bucket_.dialect() != pb::DIALECT_MINIO) return expiry;
+    return {after(upload.modified_us(), 1), ""};
 }
 
 }  // namespace sandstore::s3

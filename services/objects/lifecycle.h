@@ -12,11 +12,17 @@ struct Expiry {
     std::string_view rule;        // The id of the one that says so.
 };
 
+// MinIO's dialect aborts the uploads that no rule covers.
+inline bool has_lifecycle(const pb::Bucket& bucket) {
+    return !bucket.lifecycle().empty() || bucket.dialect() == pb::DIALECT_MINIO;
+}
+
 class Lifecycle {
  public:
     Lifecycle(const pb::Bucket& bucket, uint64_t day_us) : bucket_(bucket), day_us_(day_us) {}
 
     Expiry of_current(std::string_view key, const pb::ObjectVersion& object) const;  // Of a marker: if it is alone.
+    Expiry of_all_versions(std::string_view key, const pb::ObjectVersion& current) const;
     // `newer`: noncurrent versions of the key that came after it.
     Expiry of_noncurrent(std::string_view key, const pb::ObjectVersion& object, uint64_t newer) const;
     Expiry of_upload(std::string_view key, const pb::ObjectVersion& upload) const;

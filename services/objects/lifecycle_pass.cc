@@ -12,10 +12,11 @@ constexpr uint32_t kExpiredAtOnce = 128;
 
 // Without those that a shorter one includes.
 std::vector<std::string> prefixes_of_rules(const pb::Bucket& bucket, bool of_uploads) {
+    if (of_uploads && bucket.dialect() == pb::DIALECT_MINIO) return {""};
     std::set<std::string> all;
     for (const pb::LifecycleRule& rule : bucket.lifecycle()) {
-        const bool expires =
-            rule.days() != 0 || rule.date_us() != 0 || rule.lone_markers() || rule.noncurrent_days() != 0;
+        const bool expires = rule.days() != 0 || rule.date_us() != 0 || rule.lone_markers() ||
+                             rule.noncurrent_days() != 0 || rule.noncurrent_at_once();
         if (of_uploads ? rule.upload_days() != 0 : expires) all.insert(rule.prefix());
     }
     std::vector<std::string> prefixes;
@@ -43,12 +44,16 @@ class PrefixExpiry {
             page = co_await store_.list(bucket_, page.next(), list);
             bucket_ = co_await store_.buckets().renew(bucket_);  // A rule that was taken back deletes no more.
             if (bucket_->version != version) pass_.must_repeat = true;
+            listed_us_ = store_.router().wall_us();
             pass_.listed += page.entries().size();
             for (const pb::ObjectEntry& entry : page.entries()) visit(entry);
             if (page.next().empty()) end_key();
             co_await finish_steps();
-            for (const pb::ObjectEntry& marker : lone_markers_) expire_if_due(marker);
-            lone_markers_.clear();
+            for (const pb::ObjectEntry& last : last_versions_) {
+                // The range checks that a marker is alone. Behind an object, a version that stayed would reappear.
+                if (last.object().marker() || !has_refusal_) expire_if_due(last);
+            }
+            last_versions_.clear();
             co_await finish_steps();
         } while (!page.next().empty());
     }
@@ -56,23 +61,38 @@ class PrefixExpiry {
  private:
     void visit(const pb::ObjectEntry& entry) {
         if (std::exchange(key_, entry.key()) != entry.key()) end_key();
-        if (entry.latest() && entry.object().marker()) {
-            marker_ = entry;
+        if (entry.latest() && (entry.object().marker() || expires_whole(entry))) {
+            current_ = entry;
         } else if (!expire_if_due(entry)) {
-            marker_.reset();
+            current_.reset();
         }
     }
 
     void end_key() {
-        if (marker_) lone_markers_.push_back(std::move(*marker_));
-        marker_.reset();
+        if (current_) last_versions_.push_back(std::move(*current_));
+        current_.reset();
         newer_ = 0;
+    }
+
+    uint64_t whole_expiry_us(const pb::ObjectEntry& current) const {
+        return Lifecycle(bucket_->settings, store_.options().day_us)
+            .of_all_versions(current.key(), current.object())
+            .at_us;
+    }
+
+    // As of the listing, so that the decision for a key does not change halfway.
+    bool expires_whole(const pb::ObjectEntry& current) const {
+        return !of_uploads_ && current.latest() && whole_expiry_us(current) <= listed_us_;
     }
 
     uint64_t expiry_us(const pb::ObjectEntry& entry) {
         const pb::ObjectVersion& object = entry.object();
         const Lifecycle rules(bucket_->settings, store_.options().day_us);
         if (of_uploads_) return rules.of_upload(entry.key(), object).at_us;
+        if (expires_whole(entry)) return whole_expiry_us(entry);
+        if (!entry.latest() && current_ && expires_whole(*current_) &&
+            object.sequence() < current_->object().sequence())
+            return whole_expiry_us(*current_);
         // A lock does not keep a delete marker from hiding the current version.
         if (entry.latest()) return rules.of_current(entry.key(), object).at_us;
         const uint64_t unlocked_us = object.legal_hold() ? UINT64_MAX : object.retention().until_us();
@@ -81,7 +101,7 @@ class PrefixExpiry {
 
     bool expire_if_due(const pb::ObjectEntry& entry) {
         const uint64_t at_us = expiry_us(entry);
-        if (store_.router().wall_us() < at_us) {
+        if (listed_us_ < at_us) {
             pass_.due_us = std::min(pass_.due_us, at_us);
             return false;
         }
@@ -93,7 +113,7 @@ class PrefixExpiry {
             SANDSTORE_CHECK(!bucket_->is_directory(), "a lifecycle rule would delete the file ", entry.key());
             pb::ChangeObject::Delete& remove = *step.mutable_remove();
             remove.set_if_hidden(!entry.latest() || object.marker());
-            remove.set_version(remove.if_hidden() ? version_of(object) : kCurrentVersion);
+            remove.set_version(remove.if_hidden() || expires_whole(entry) ? version_of(object) : kCurrentVersion);
             remove.set_if_sequence(object.sequence());
             remove.set_not_before_us(at_us);
             if (level_ >= feature::kLifecycleTags) *remove.mutable_if_tags()->mutable_tags() = object.tags();
@@ -109,7 +129,7 @@ class PrefixExpiry {
             if (changed.refusal() == pb::REFUSAL_NONE) {
                 count_swept(store_, of_uploads_ ? "upload" : "version");
             } else {
-                pass_.must_repeat = true;  // The range's clock may be behind.
+                has_refusal_ = pass_.must_repeat = true;  // The range's clock may be behind.
             }
         }
         steps_.clear();
@@ -120,10 +140,13 @@ class PrefixExpiry {
     const uint32_t level_;
     const bool of_uploads_;
     LifecyclePass& pass_;
-    std::string key_;                        // Of the previous entry.
-    uint64_t newer_ = 0;                     // Its noncurrent versions so far.
-    std::optional<pb::ObjectEntry> marker_;  // Its current delete marker, while all of those are being deleted.
-    std::vector<pb::ObjectEntry> lone_markers_;
+    uint64_t listed_us_ = 0;
+    bool has_refusal_ = false;
+    std::string key_;     // Of the previous entry.
+    uint64_t newer_ = 0;  // Its noncurrent versions so far.
+    // Its current delete marker, or a version that expires with all others, while all of those are being deleted.
+    std::optional<pb::ObjectEntry> current_;
+    std::vector<pb::ObjectEntry> last_versions_;
     std::vector<Task<pb::ObjectChanged>> steps_;
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/check.h"
 #include "runtime/text.h"
 #include "services/objects/anti_entropy.h"
 #include "services/objects/change_origin.h"
@@ -22,6 +23,8 @@ Task<> without_result(Task<Value> task) {
 }
 
 void follow_settings(const pb::Bucket& bucket, uint64_t wall_us, pb::ChangeObject* step) {
+    SANDSTORE_CHECK(step->remove().if_sequence() == 0 || !step->bypass_governance(),
+                    "a lifecycle rule would bypass the lock of ", step->key());
     step->set_epoch(bucket.epoch());
     step->set_versioning(bucket.versioning());
     if (step->has_put() && !step->put().object().has_retention() && bucket.default_days() != 0) {
@@ -151,6 +154,7 @@ Task<> ObjectStore::delete_bucket(BucketPointer bucket) {
         co_await seal_ranges(router_, bucket->table(), bucket->settings.epoch() + 1);
         co_await demand_empty(bucket);
         co_await bucket.confirm();
+        SANDSTORE_CHECK(bucket->version != 0, "deleting ", bucket->table(), " without a compare-and-swap");
         pb::Bucket deleted = bucket->settings;
         deleted.set_deleted(true);
         const bool is_deleted = co_await buckets_.replace(*bucket, deleted);

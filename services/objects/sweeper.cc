@@ -6,6 +6,7 @@
 #include "runtime/crc32c.h"
 #include "runtime/features.h"
 #include "services/objects/blob_registration.h"
+#include "services/objects/lifecycle.h"
 #include "services/objects/lifecycle_pass.h"
 
 namespace sandstore::s3 {
@@ -130,7 +131,7 @@ struct SweepRecord {
     uint64_t day = 0;  // Of the last sweep.
 
     bool needs_pass(const Bucket& bucket, uint64_t now_us, uint64_t day_us) const {
-        if (bucket.settings.lifecycle().empty()) return false;
+        if (!has_lifecycle(bucket.settings)) return false;
         if (pass_settings_version != bucket.version || pass.must_repeat) return true;
         return (has_changed_since_pass || now_us >= pass.due_us) &&
                (day != now_us / day_us || pass.listed <= kShortPassEntries);
@@ -141,7 +142,7 @@ struct SweepRecord {
         const uint64_t now_us = store.router().wall_us();
         const uint64_t day_us = store.options().day_us;
         return now_us >= blobs_due_us || needs_pass(bucket, now_us, day_us) ||
-               (!bucket.settings.lifecycle().empty() && day != now_us / day_us);
+               (has_lifecycle(bucket.settings) && day != now_us / day_us);
     }
 };
 

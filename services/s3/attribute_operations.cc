@@ -31,7 +31,8 @@ Task<> amend(Call& call, pb::ChangeObject step) {
 Task<> get_acl(Call& call) {
     const pb::Bucket& bucket = call.bucket->settings;
     const pb::CannedAcl acl = call.request.key.empty() ? bucket.acl() : call.object.acl();
-    return call.answer_document(acl_document(bucket.acls_disabled() ? pb::ACL_PRIVATE : acl));
+    return call.answer_document(
+        acl_document(bucket.acls_disabled() || follows_minio(*call.bucket) ? pb::ACL_PRIVATE : acl));
 }
 
 Task<> put_acl(Call& call) {
@@ -44,6 +45,10 @@ Task<> put_acl(Call& call) {
         const Element policy = parse_request_document(document, "AccessControlPolicy");
         if (!policy["AccessControlList"].children.empty() && acl_in(policy) != acl)
             fail({400, "UnexpectedContent"}, "The x-amz-acl header and the request body specify different ACLs.");
+    }
+    if (acl != pb::ACL_PRIVATE && call.ignores_acls()) {
+        call.demand_right(operation_of(call.request).action);
+        fail(kNotImplemented, "As in MinIO, this bucket or user has only the ACL private. Use a bucket policy.");
     }
     if (!call.request.key.empty()) {
         pb::ChangeObject step;

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
@@ -15,7 +16,7 @@ namespace {
 
 bool is_granted_by_acl(std::string_view action, const pb::Bucket& bucket, std::optional<pb::CannedAcl> object_acl,
                        bool is_user) {
-    if (bucket.acls_disabled() || bucket.ignore_public_acls()) return false;
+    if (!honours_acls(bucket)) return false;
     const auto lets_read = [is_user](pb::CannedAcl acl) {
         return acl == pb::ACL_AUTHENTICATED_READ ? is_user : acl != pb::ACL_PRIVATE;
     };
@@ -31,10 +32,15 @@ uint64_t epoch_in_policy(const pb::Bucket& settings, const std::string& user) {
 
 }  // namespace
 
+bool honours_acls(const pb::Bucket& bucket) {
+    return !bucket.acls_disabled() && !bucket.ignore_public_acls() && bucket.dialect() == pb::DIALECT_AWS;
+}
+
 void Authorization::set_user(std::string user) {
     user_ = std::move(user);
     const Account* caller = account();
     is_root_ = user_ == kRootUser && caller != nullptr && !caller->has_boundary();
+    ignores_acls_ = caller != nullptr && caller->ignores_acls;
     key_expires_us_ = caller == nullptr ? 0 : caller->expires_us;
     user_checked_at_ = gateway_.directory().version();
 }
@@ -64,6 +70,7 @@ bool Authorization::is_unrestricted(std::string_view action, const Bucket* in) c
 
 bool Authorization::allows(const Permission& permission, const Bucket* in) const {
     if (is_unrestricted(permission.action, in)) return true;
+    if (planted("anyone-bypasses-governance") && permission.action == "s3:BypassGovernanceRetention") return true;
     const Account* caller = account();
     return caller != nullptr && allows(*caller, permission, in, nullptr);
 }
@@ -86,7 +93,8 @@ bool Authorization::allows(const Account& caller, const Permission& permission, 
     if (verdict != nullptr) *verdict = {decision.result, decision.why()};
     if (decision.result == Decision::kExplicitDeny || in == nullptr) return decision.is_allowed();
     if (decision.is_allowed() && !(user_.empty() && in->settings.restrict_public())) return true;
-    if (is_granted_by_acl(permission.action, in->settings, permission.object_acl, !user_.empty()))
+    if (!caller.ignores_acls &&
+        is_granted_by_acl(permission.action, in->settings, permission.object_acl, !user_.empty()))
         return conclude(Decision::kAllow, "allowed by a canned ACL");
     return decision.is_allowed() && conclude(Decision::kExplicitDeny, "denied by the bucket's public access block");
 }
@@ -99,7 +107,7 @@ bool Authorization::may_allow(std::string_view action, std::string_view prefix, 
     const Decision::Result result = decide_for_prefix(access_request(caller->principal, action, prefix),
                                                       caller->policies, policy_of(in, *caller, &edited));
     if (result != Decision::kDefaultDeny) return result == Decision::kAllow;
-    return is_granted_by_acl(action, in.settings, std::nullopt, !user_.empty());
+    return !caller->ignores_acls && is_granted_by_acl(action, in.settings, std::nullopt, !user_.empty());
 }
 
 FileCaller Authorization::file_caller(bool writes) const {
@@ -183,6 +191,7 @@ Task<> Authorization::confirm_grant(Grant* grant) {
 }
 
 Task<> Authorization::confirm(std::string key) {
+    if (planted("revoked-key-finishes-its-request")) co_return;
     const bool can_end =
         !user_.empty() && (user_ != kRootUser || guest_.session != 0 || is_session_token(guest_.access_key));
     if (gateway_.options().keeper && can_end) co_await confirm_user();

@@ -41,6 +41,8 @@ class Authorization final : public RequestGuard {
     // Returns false only if the action is certain to be refused on every resource that starts with `prefix`.
     bool may_allow(std::string_view action, std::string_view prefix, const Bucket& in) const;
     void remember(Permission permission, const Bucket* in, std::string_view key);  // For confirm().
+    void forget(const std::string& key) { grants_.erase(key); }  // Not while a confirm() is in progress.
+    bool ignores_acls() const { return ignores_acls_; }          // Account::ignores_acls at the login.
 
     Task<> confirm(std::string key) override;
     FileCaller file_caller(bool writes) const override;
@@ -75,10 +77,13 @@ class Authorization final : public RequestGuard {
     uint64_t user_checked_at_ = 0;  // The directory's version.
     uint64_t key_expires_us_ = UINT64_MAX;
     bool is_root_ = false;  // And no inline policy restricts the key.
+    bool ignores_acls_ = false;
     bool independent_keys_ = false;
     bool stale_settings_ = false;
     std::multimap<std::string, Grant> grants_;  // By object key.
 };
+
+bool honours_acls(const pb::Bucket& bucket);
 
 // Throws the S3 error for a key that the Gatekeeper has refused with EPERM and this message.
 [[noreturn]] void fail_for_key(std::string_view why);

@@ -5,6 +5,7 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text/base64.h"
 #include "services/s3/content.h"
+#include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/batch.h"
 
@@ -148,7 +149,12 @@ Task<> batch(Call& call) {
     }
     const std::string document = co_await call.read_document(kJsonBytesMax);
     check_value_count(document);
-    const std::vector<BatchItem> items = batch_in(document);
+    std::vector<BatchItem> items = batch_in(document);
+    for (BatchItem& item : items) {
+        item.key = key_in(*call.bucket, std::move(item.key));
+        if (std::ranges::count(items, item.key, &BatchItem::key) > 1)
+            fail(kInvalidArgument, "A key must not appear more than once in a batch.");
+    }
     const Task<Json::Value> work = items[0].verb == "get" ? read_all(call, items) : change_all(call, items);
     const Json::Value results = co_await work;
     call.request.key.clear();

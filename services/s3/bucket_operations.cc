@@ -2,6 +2,7 @@
 #include "services/feed/jobs/notifications.h"
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/forced_delete.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
@@ -18,13 +19,14 @@ constexpr std::string_view kFirstRegion = "us-east-1";  // Has manners of its ow
 constexpr std::string_view kTransitionMinimumHeader = "x-amz-transition-default-minimum-object-size";
 constexpr std::string_view kTransitionMinimumVaries = "varies_by_storage_class";
 
-pb::Bucket describe_bucket(Call& call) {
+pb::Bucket describe_bucket(Call& call, pb::Dialect dialect) {
     const Request& request = call.request;
     pb::Bucket bucket;
     bucket.set_name(request.bucket);
     bucket.set_creator(call.user());
     bucket.set_creator_epoch(call.user_epoch());
-    bucket.set_acl(acl_in(request.headers));
+    bucket.set_dialect(dialect);
+    if (dialect == pb::DIALECT_AWS && !call.ignores_acls()) bucket.set_acl(acl_in(request.headers));
     if (bucket.acl() != pb::ACL_PRIVATE) call.demand_right("s3:PutBucketAcl");
     if (const std::string_view ownership = request.header("x-amz-object-ownership"); !ownership.empty()) {
         call.demand_right("s3:PutBucketOwnershipControls");
@@ -42,7 +44,7 @@ pb::Bucket describe_bucket(Call& call) {
 
 void apply_bucket_configuration(Call& call, const Element& configuration, pb::Bucket* bucket) {
     const std::string& region = configuration["LocationConstraint"].text;
-    if (!region.empty() && region != call.options.region && !call.options.accepts_any_region) {
+    if (!region.empty() && region != call.options.region && !call.gateway().accepts_any_region()) {
         fail({400, "InvalidLocationConstraint"}, str_cat("The region of this cluster is ", call.options.region),
              error_field("LocationConstraint", region));
     }
@@ -134,7 +136,8 @@ Task<> create_bucket(Call& call) {
              "A bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens, and must not be an IP "
              "address.");
     }
-    pb::Bucket bucket = describe_bucket(call);
+    const pb::Dialect dialect = co_await call.gateway().dialect().read();
+    pb::Bucket bucket = describe_bucket(call, dialect);
     const std::string document = co_await call.read_document();
     if (!document.empty()) {
         const Element configuration = parse_request_document(document, "CreateBucketConfiguration");
@@ -143,7 +146,8 @@ Task<> create_bucket(Call& call) {
     }
     const BucketPointer other = co_await call.store.buckets().create(bucket);
     if (other && (other->settings.creator() != call.user() || other->settings.creator_epoch() < call.user_epoch()))
-        fail({409, "BucketAlreadyExists"}, "The requested bucket name is not available.");
+        fail({409, follows_minio(*other) ? "BucketAlreadyOwnedByYou" : "BucketAlreadyExists"},
+             "The requested bucket name is not available.");
     if (other && (call.options.region != kFirstRegion || call.request.headers.contains(kSettingMatch) ||
                   !has_settings_of(*other, bucket))) {
         fail({409, "BucketAlreadyOwnedByYou"}, "The bucket already exists and you own it.");
@@ -161,6 +165,7 @@ Task<> head_bucket(Call& call) {
 
 Task<> delete_bucket(Call& call) {
     co_await demand_removable(call);
+    if (is_forced_delete(call)) co_await delete_by_force(call);
     co_await feed::delete_notifying_bucket(call.store, call.bucket);
     co_await call.answer(kNoContent);
 }
@@ -200,7 +205,7 @@ Task<> put_bucket_setting(Call& call) {
     };
     co_await call.store.buckets().change(call.bucket, edit);
     if (name == "lifecycle") add_transition_minimum(call, varies);
-    const int code = name == "policy" || name == "tagging" ? kNoContent : kOk;
+    const int code = name == "policy" || (name == "tagging" && !follows_minio(*call.bucket)) ? kNoContent : kOk;
     co_await call.answer(code);
 }
 
@@ -214,8 +219,10 @@ Task<> delete_bucket_setting(Call& call) {
 }
 
 Task<> get_policy_status(Call& call) {
-    if (!call.bucket->policy) fail({404, "NoSuchBucketPolicy"}, "The bucket has no policy.");
-    return call.answer_document(XmlWriter("PolicyStatus").add("IsPublic", is_public(*call.bucket->policy)).finish());
+    if (!call.bucket->policy && !follows_minio(*call.bucket))
+        fail({404, "NoSuchBucketPolicy"}, "The bucket has no policy.");
+    const bool is_open = call.bucket->policy && is_public(*call.bucket->policy);
+    return call.answer_document(XmlWriter("PolicyStatus").add("IsPublic", is_open).finish());
 }
 
 Task<> preflight(Call& call) {
@@ -223,7 +230,7 @@ Task<> preflight(Call& call) {
     const std::string_view method = call.request.header("access-control-request-method");
     if (origin.empty() || method.empty())
         fail({400, "BadRequest"}, "An OPTIONS request requires the Origin and Access-Control-Request-Method headers.");
-    const std::string headers = cors_headers(call.options.cors_of(call.bucket.get()), origin, method,
+    const std::string headers = cors_headers(call.gateway().cors_of(call.bucket.get()), origin, method,
                                              call.request.header("access-control-request-headers"));
     if (headers.empty()) fail({403, "AccessForbidden"}, "CORSResponse: This CORS request is not allowed.");
     call.add_headers(headers);

@@ -45,6 +45,7 @@ class Call {
     pb::ObjectVersion object;             // Likewise, for operations on a version.
     std::optional<FileLease> file_lease;  // On the file that it reads from a directory bucket.
 
+    Gateway& gateway() const { return gateway_; }
     uint64_t version() const;  // That the request names.
     uint64_t wall_us() const { return store.router().wall_us(); }
 
@@ -52,14 +53,18 @@ class Call {
     Task<> log_in(std::optional<Claim> claim);         // Once more by a form.
     const std::string& user() const { return user_; }  // Empty: anonymous.
     bool is_private() const;                           // Nobody on the way can listen.
+    bool is_signed_in_header() const { return claim_ && claim_->place == "REST-HEADER"; }
     // A permission that this grants is checked again whenever the request commits or reads through `bucket`.
     bool has_right(std::string_view action, const Bucket* in, std::string_view key,
                    const pb::ObjectVersion* existing = nullptr);
     // As has_right() on `object`, for a response header that is left out without the permission.
     bool may_show(std::string_view action) const;
+    bool may_show(std::string_view action, const pb::ObjectEntry& listed) const;
+    void forget_rights(const std::string& key) { authorization_->forget(key); }  // The request is done with the key.
+    bool ignores_acls() const { return authorization_->ignores_acls() || (bucket && follows_minio(*bucket)); }
     // HeadBucket with kDirectoryHeader needs no s3:ListBucket on a directory bucket where the caller may use some key.
     bool may_identify_bucket() const;
-    // With GatewayOptions::filters_buckets, ListBuckets needs no permission, but shows only what may_see() allows.
+    // Where Gateway::acts_as_minio(), ListBuckets needs no permission, but shows only what may_see() allows.
     bool may_list_some_buckets() const;
     bool may_see(const Bucket& listed) const;
     [[noreturn]] void deny() const;              // The one that was asked for last.

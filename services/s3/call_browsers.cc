@@ -31,9 +31,8 @@ bool is_same_origin(const Request& request) {
     return origin == str_cat("http://", host) || origin == str_cat("https://", host);
 }
 
-bool cors_allows(const GatewayOptions& options, const Bucket* bucket, std::string_view origin,
-                 std::string_view method) {
-    return !origin.empty() && !cors_headers(options.cors_of(bucket), origin, method, "").empty();
+bool cors_allows(const Gateway& gateway, const Bucket* bucket, std::string_view origin, std::string_view method) {
+    return !origin.empty() && !cors_headers(gateway.cors_of(bucket), origin, method, "").empty();
 }
 
 }  // namespace
@@ -65,18 +64,18 @@ bool Call::is_from_foreign_page() const {
 
 void Call::allow_origin() {
     if (std::exchange(has_cors_headers_, true) || exchange.console_caller() != nullptr) return;
-    if (options.cors_of(bucket.get()).cors().empty() || is_from_console_) return;
+    if (gateway_.cors_of(bucket.get()).cors().empty() || is_from_console_) return;
     common_headers_ += "Vary: Origin, Access-Control-Request-Headers, Access-Control-Request-Method\r\n";
     if (request.headers.contains("origin"))
-        common_headers_ += cors_headers(options.cors_of(bucket.get()), request.header("origin"), request.method, "");
+        common_headers_ += cors_headers(gateway_.cors_of(bucket.get()), request.header("origin"), request.method, "");
 }
 
 Task<> Call::check_origin() {
     if (request.method == "OPTIONS") co_return;  // A preflight goes by the CORS rules alone.
     const std::string_view origin = request.header("origin");
-    if (!cors_allows(options, bucket.get(), origin, request.method)) {
-        if (!options.serves_any_host && !exchange.is_secure() && !is_own_host(request.header("host"), options.hosts) &&
-            !came_through_tls_proxy(request)) {
+    if (!cors_allows(gateway_, bucket.get(), origin, request.method)) {
+        if (!gateway_.serves_any_host(bucket.get()) && !exchange.is_secure() &&
+            !is_own_host(request.header("host"), options.hosts) && !came_through_tls_proxy(request)) {
             fail(kCorsForbidden,
                  "Browsers cannot use this host name over HTTP, as a protection against DNS rebinding. Add the name to "
                  "--http-hosts, or use HTTPS.");
@@ -95,14 +94,14 @@ Task<> Call::check_origin() {
     const std::string name(take_until(&rest, "/"));
     if (name.empty() || name == request.bucket) co_return;
     const BucketPointer other = co_await store.buckets().find(name);
-    if (!cors_allows(options, other.get(), origin, "GET"))
+    if (!cors_allows(gateway_, other.get(), origin, "GET"))
         fail(kCorsForbidden, "CORSResponse: No CORS rule of the source bucket allows GET requests from this origin.");
 }
 
 void Call::isolate_content() {
     if (exchange.console_caller() != nullptr) return;  // Its port adds stricter headers to every response.
-    const bool is_embeddable =
-        !claim_ || is_from_console_ || options.serves_any_host || (bucket && !bucket->settings.cors().empty());
+    const bool is_embeddable = !claim_ || is_from_console_ || gateway_.serves_any_host(bucket.get()) ||
+                               (bucket && !bucket->settings.cors().empty());
     common_headers_ += isolation_headers(headers_, is_embeddable);
 }
 

@@ -1,6 +1,7 @@
 // x-sandstore-consistency: the request's word goes before the bucket's (docs/reference/s3-api.md).
 #include "services/access/records.h"
 #include "services/s3/call.h"
+#include "services/s3/forced_delete.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -9,7 +10,7 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
     authorization_->operation = operation;
     asked_ = consistency_called(request.header("x-sandstore-consistency"));
     // Who has only a URL must not choose to be judged by an old ACL, or to have every copy read.
-    if (only_reads && (!claim_ || claim_->place != "REST-HEADER") && asked_ != pb::CONSISTENCY_QUORUM) asked_ = {};
+    if (only_reads && !is_signed_in_header() && asked_ != pb::CONSISTENCY_QUORUM) asked_ = {};
     lost_partner_ = co_await store.router().lost_partner();
     if (!only_reads) begin_writing();
     if (!only_reads && !request.key.empty() && request.method != "DELETE") store.quotas().read_ahead(request.bucket);
@@ -21,7 +22,8 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
     if (is_needed) bucket = co_await store.buckets().find(request.bucket, &settings_reading);
     bucket.set_guard(authorization_);
     authorization_->set_stale_settings(settings_reading.level == pb::CONSISTENCY_ONE);
-    if (operation == "DeleteObjects") authorization_->set_independent_keys();
+    if (operation == "DeleteObjects" || (request.method == "DELETE" && bucket && is_forced_delete(*this)))
+        authorization_->set_independent_keys();
     if (!only_reads) co_return;
     const pb::Consistency level = asked_ == pb::CONSISTENCY_DEFAULT && bucket ? bucket->settings.reads() : asked_;
     reading.level = level == pb::CONSISTENCY_DEFAULT ? settings_reading.level : level;

@@ -124,6 +124,13 @@ bool Call::may_show(std::string_view action) const {
     return authorization_->allows(permission_for(action_on(action, version()), resource, &object), bucket.get());
 }
 
+bool Call::may_show(std::string_view action, const pb::ObjectEntry& listed) const {
+    if (authorization_->is_unrestricted(action, bucket.get())) return true;
+    const uint64_t named = listed.object().replaced_us() == 0 ? kCurrentVersion : version_of(listed.object());
+    const std::string resource = resource_of(request.bucket, listed.key());
+    return authorization_->allows(permission_for(action_on(action, named), resource, &listed.object()), bucket.get());
+}
+
 bool Call::may_identify_bucket() const {
     if (operation != "HeadBucket" || !request.headers.contains(kDirectoryHeader) || !bucket->is_directory())
         return false;
@@ -133,7 +140,7 @@ bool Call::may_identify_bucket() const {
 }
 
 bool Call::may_list_some_buckets() const {
-    return options.filters_buckets && operation == "ListBuckets" && !user_.empty() &&
+    return operation == "ListBuckets" && gateway_.acts_as_minio(nullptr) && !user_.empty() &&
            !authorization_->allows(permission_for("s3:ListAllMyBuckets", resource_of("", ""), nullptr), nullptr);
 }
 
@@ -218,7 +225,7 @@ Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t v
     }
     const bool is_there = found.has_object() && !found.object().marker();
     if (!has_right(action_on(action, version), in.get(), key, &found.object())) deny();
-    if (!is_there && !has_right("s3:ListBucket", in.get(), "")) deny();
+    if (!is_there && !follows_minio(*in) && !has_right("s3:ListBucket", in.get(), "")) deny();
     co_await confirm_rights();  // The read may have waited, and has_right() goes by what was known before it.
     exchange.welcome();
     demand(found.refusal());

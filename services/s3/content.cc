@@ -1,6 +1,7 @@
 #include "services/s3/content.h"
 
 #include "net/http/http_words.h"
+#include "runtime/check.h"
 #include "runtime/io_pool.h"
 #include "runtime/text/base64.h"
 #include "services/objects/lifecycle.h"
@@ -71,9 +72,10 @@ pb::ObjectVersion describe_new(Call& call) {
     object.set_storage_class(storage_class_in(request.headers));
     object.set_key_check(customer_key(call).make_check());
     object.set_acl(acl_in(request.headers));
+    SANDSTORE_CHECK(object.acl() == pb::ACL_PRIVATE || !call.ignores_acls(), call.operation, " stores an ignored ACL");
     check_acl(object.acl(), call.bucket->settings);
     if (object.acl() != pb::ACL_PRIVATE) call.demand_right("s3:PutObjectAcl");
-    if (!object.tags().empty()) call.demand_right("s3:PutObjectTagging");
+    if (!object.tags().empty() && !follows_minio(*call.bucket)) call.demand_right("s3:PutObjectTagging");
     describe_lock(call, &object);
     return object;
 }

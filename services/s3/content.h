@@ -9,9 +9,9 @@
 namespace sandstore::s3 {
 
 inline constexpr uint64_t kPutBytesMax = uint64_t{5} << 30;
-// The web console uploads and restores a whole object in one request.
+// The web console uploads and restores a whole object in one request, as MinIO's clients may.
 inline uint64_t put_bytes_max(const Call& call) {
-    return call.exchange.console_caller() == nullptr ? kPutBytesMax : uint64_t{5} << 40;
+    return call.exchange.console_caller() == nullptr && !follows_minio(*call.bucket) ? kPutBytesMax : uint64_t{5} << 40;
 }
 
 CustomerKey customer_key(const Call& call, std::string_view prefix = CustomerKey::kOwn);

@@ -2,6 +2,7 @@
 
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/error_fields.h"
@@ -31,6 +32,12 @@ Claim console_claim(const ConsoleCaller& caller, uint64_t wall_us) {
     return claim;
 }
 
+std::string_view region_of(const Claim& claim) {
+    std::string_view scope = claim.scope;
+    take_until(&scope, "/");
+    return take_until(&scope, "/");
+}
+
 // The default rules also cover ListBuckets, STS, and a bucket that the page is about to create.
 Task<> default_preflight(Call& call) {
     call.operation = "Preflight";
@@ -49,9 +56,32 @@ Gateway::Gateway(ObjectStore& store, GatewayOptions options)
     : store_(store),
       options_(std::move(options)),
       dispatcher_(store.router().world().dispatcher),
+      dialect_(store, options_.keeper.get(), options_.is_minio_server ? pb::DIALECT_MINIO : pb::DIALECT_AWS),
       requests_(from_big_endian(store.router().world().random(sizeof(requests_)))),
       received_bytes_(body_bytes(dispatcher_, "received")),
       sent_bytes_(body_bytes(dispatcher_, "sent")) {}
+
+bool Gateway::acts_as_minio(const Bucket* bucket) const {
+    if (options_.is_minio_server) return true;
+    return bucket != nullptr ? follows_minio(*bucket) : dialect_.last_known() == pb::DIALECT_MINIO;
+}
+
+std::string_view Gateway::signing_region(const Request& request) const {
+    // A client that does not know the region yet signs ListBuckets and GetBucketLocation for us-east-1.
+    const bool is_discovery = options_.region != "us-east-1" && request.method == "GET" && request.key.empty() &&
+                              (request.bucket.empty() || request.subresource() == "location");
+    return is_discovery || accepts_any_region() ? std::string_view() : options_.region;
+}
+
+// Without authentication on every port, a web page must not get to the data through the user's browser.
+bool Gateway::serves_any_host(const Bucket* bucket) const {
+    return options_.keeper && options_.keeper->options().required && acts_as_minio(bucket);
+}
+
+const pb::Bucket& Gateway::cors_of(const Bucket* bucket) const {
+    if (bucket != nullptr && !bucket->settings.cors().empty()) return bucket->settings;
+    return acts_as_minio(bucket) ? options_.default_cors : pb::Bucket::default_instance();
+}
 
 Task<> Gateway::serve(HttpExchange& exchange) {
     std::string id = to_hex(big_endian(++requests_));
@@ -75,6 +105,7 @@ Task<> Gateway::serve(HttpExchange& exchange) {
 
 Task<> Gateway::dispatch(Call& call) {
     RequestHead& head = call.exchange.head();
+    if (!options_.is_minio_server && head.headers.contains("origin")) co_await dialect_.refresh();
     const ConsoleCaller* console = call.exchange.console_caller();
     const std::string_view domain = console == nullptr ? std::string_view(options_.domain) : "";
     Request& request = call.request = Request::parse(head.method, head.target, std::move(head.headers), domain);
@@ -84,13 +115,18 @@ Task<> Gateway::dispatch(Call& call) {
     if (console != nullptr) {
         claim = console_claim(*console, dispatcher_.wall_us());
     } else if (request.method != "OPTIONS") {  // A preflight has the URL that was signed for the request to come.
-        claim = claim_of(&request, options_.signing_region(request), dispatcher_.wall_us());
+        claim = claim_of(&request, "", dispatcher_.wall_us());
+        // A request for the cluster's own region need not wait for the root group to confirm the dialect.
+        if (claim && !claim->scope.empty() && region_of(*claim) != options_.region) {
+            if (!options_.is_minio_server) co_await dialect_.refresh();
+            const std::string_view region = signing_region(request);
+            if (!region.empty()) claim_of(&request, region, dispatcher_.wall_us());  // Throws the error for its kind.
+        }
     }
     co_await call.log_in(std::move(claim));
     if (options_.keeper) call.pace_transfers();
     if (call.admit_console() && request.method == "OPTIONS") co_return co_await call.answer(kOk);
-    if (request.method == "OPTIONS" && !options_.default_cors.cors().empty())
-        co_return co_await default_preflight(call);
+    if (request.method == "OPTIONS" && !cors_of(nullptr).cors().empty()) co_return co_await default_preflight(call);
     const Operation& operation = operation_of(request);
     call.operation = operation.name;
     check_conditions(request, operation.name);
@@ -101,7 +137,9 @@ Task<> Gateway::dispatch(Call& call) {
     call.allow_origin();
     if (call.is_from_foreign_page()) co_await call.check_origin();
     check_expected_owner(request);
+    apply_dialect(call);
     if (has_plus_signs(request)) co_await resolve_plus_signs(call);
+    if (request.headers.contains("x-amz-copy-source")) co_await apply_dialect_to_copy_source(call);
     if (operation.check == Operation::kOnVersion) {
         const bool with_data = operation.run == get_object && request.method == "GET";
         const std::optional<pb::PartSelection> parts = parts_to_read(request);

@@ -10,6 +10,7 @@
 #include "services/access/gatekeeper.h"
 #include "services/cluster/service_errors.h"
 #include "services/objects/object_store.h"
+#include "services/s3/dialect.h"
 #include "services/s3/protocol/signature.h"
 
 namespace sandstore::feed {
@@ -34,24 +35,12 @@ struct GatewayOptions {
     std::vector<std::string> hosts = {};  // Names that browsers may use without TLS, as is_own_host() takes them.
     uint16_t console_port = 0;            // Where browsers reach the web console on this host. 0: unknown.
     std::function<std::string()> console_key = {};  // A secret of the cluster that no web page can learn.
-    bool accepts_any_region = false;                // In signatures and for new buckets.
-    bool serves_any_host = false;                   // Browsers may use any host name, and embed presigned links.
-    bool filters_buckets = false;  // Without s3:ListAllMyBuckets, a user sees the buckets they may use.
-    pb::Bucket default_cors = {};  // Its CORS rules apply to the buckets that have none.
+    bool is_minio_server = false;                   // `sandstore server`, which starts with MinIO's dialect.
+    // These two matter only where Gateway::acts_as_minio().
+    bool has_fixed_region = false;                  // Otherwise any is accepted, in signatures and for new buckets.
+    pb::Bucket default_cors = {};                   // Its CORS rules apply to the buckets that have none.
     std::function<std::string()> incarnation = {};  // Of the cluster. See protocol/cluster_header.h.
     std::shared_ptr<feed::Service> feed = {};       // Null: there are no notifications.
-
-    const pb::Bucket& cors_of(const Bucket* bucket) const {  // Null: the request has none.
-        return bucket == nullptr || bucket->settings.cors().empty() ? default_cors : bucket->settings;
-    }
-
-    // Returns the region that the request must be signed for, or an empty string if any is accepted.
-    std::string_view signing_region(const Request& request) const {
-        // A client that does not know the region yet signs ListBuckets and GetBucketLocation for us-east-1.
-        const bool is_discovery = region != "us-east-1" && request.method == "GET" && request.key.empty() &&
-                                  (request.bucket.empty() || request.subresource() == "location");
-        return accepts_any_region || is_discovery ? std::string_view() : region;
-    }
 };
 
 // Returns the value of kFromPage that proves that `origin` is a web console of this cluster.
@@ -69,6 +58,16 @@ class Gateway {
     // Throws InvalidAccessKeyId and SignatureDoesNotMatch.
     std::shared_ptr<SigningKey> prove(const Guest& guest, const Claim& claim, const Request& request);
 
+    ClusterDialect& dialect() { return dialect_; }
+    // Whether regions, browsers and ListBuckets follow MinIO. With `sandstore server` they do so in either dialect.
+    // `bucket` is null if the request has none.
+    bool acts_as_minio(const Bucket* bucket) const;
+    bool accepts_any_region() const { return !options_.has_fixed_region && acts_as_minio(nullptr); }
+    // Returns the region that the request must be signed for, or an empty string if any is accepted.
+    std::string_view signing_region(const Request& request) const;
+    bool serves_any_host(const Bucket* bucket) const;  // Browsers may use any host name, and embed presigned links.
+    const pb::Bucket& cors_of(const Bucket* bucket) const;
+
  private:
     Task<> dispatch(Call& call);
     void measure(const Call& call, uint64_t took_us);
@@ -77,6 +76,7 @@ class Gateway {
     const GatewayOptions options_;
     Dispatcher& dispatcher_;
     const Directory only_root_;
+    ClusterDialect dialect_;
     uint64_t requests_;
     std::map<std::string, std::shared_ptr<SigningKey>> keys_;  // By access key: the one that proved it last.
     cluster::ServiceErrors errors_{"S3"};

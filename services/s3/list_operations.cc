@@ -4,6 +4,7 @@
 #include "runtime/loop_scheduler.h"
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/listed_metadata.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/directory_headers.h"
@@ -16,6 +17,8 @@ using List = ObjectStore::List;
 
 constexpr uint64_t kListedEntryBytes = 3 << 10;  // With a long key: its row, its entry and its XML.
 constexpr uint32_t kListedMax = 1000;
+constexpr uint32_t kListedWithMetadataMax = 200;
+constexpr uint64_t kEntryWithMetadataBytes = 24 << 10;
 constexpr int kRenderedPerStep = 100;
 constexpr size_t kTokenCheckBytes = 4;
 
@@ -42,6 +45,8 @@ class Page {
             fail(kInvalidArgument, "Invalid Encoding Method specified in Request",
                  argument_fields("encoding-type", request.parameter("encoding-type")));
         most_ = request.count(of_uploads ? "max-uploads" : "max-keys", kListedMax, kListedMax);
+        has_metadata_ = !of_uploads && follows_minio(*call.bucket) && request.parameter("metadata") == "true";
+        if (has_metadata_) most_ = std::min(most_, kListedWithMetadataMax);
         list.set_kind(kind);
         list.set_prefix(std::string(request.parameter("prefix")));
         list.set_delimiter(std::string(request.parameter("delimiter")));
@@ -54,7 +59,8 @@ class Page {
 
     // What follows the marker. `within`: the row of that very key to go on at, if it is not done with.
     Task<> read(std::string marker, std::string within) {
-        co_await reserve_or_slow_down(&call_.memory, most_ * kListedEntryBytes);
+        const uint64_t entry_bytes = has_metadata_ ? kEntryWithMetadataBytes : kListedEntryBytes;
+        co_await reserve_or_slow_down(&call_.memory, most_ * entry_bytes);
         call_.exchange.set_memory(MemoryUse::kS3Requests, call_.memory.bytes());
         const std::string_view common = common_prefix(marker, list.prefix(), list.delimiter());
         if (!common.empty()) {
@@ -67,6 +73,7 @@ class Page {
         if (most_ != 0) found_ = co_await call_.store.list(call_.bucket, within, list, &call_.reading);
         is_truncated_ = found_.entries_size() > static_cast<int>(most_);
         if (is_truncated_) found_.mutable_entries()->RemoveLast();
+        if (has_metadata_) co_await read_listed_metadata(call_, &found_);
         xml.add("IsTruncated", is_truncated_);
     }
 
@@ -123,12 +130,14 @@ class Page {
                     .add("Size", object.size())
                     .add("StorageClass", storage_class_of(object));
         }
+        if (has_metadata_) add_listed_metadata(call_, entry, &xml);
         if (with_owner) add_owner(&xml);
         xml.close();
     }
 
     Call& call_;
     const bool is_encoded_;
+    bool has_metadata_ = false;
     uint32_t most_ = 0;
     pb::ObjectsRead found_;
     bool is_truncated_ = false;

@@ -1,5 +1,7 @@
 #include "services/s3/operations.h"
 
+#include "services/s3/protocol/dialect_names.h"
+
 namespace sandstore::s3 {
 namespace {
 
@@ -7,6 +9,7 @@ using enum Operation::Target;
 using enum Operation::Check;
 
 constexpr Operation kPreflight{"Preflight", "OPTIONS", kBucket, "", "", preflight, kItself};
+constexpr Operation kAbsent{"GetAbsentSetting", "GET", kBucket, "logging", "s3:GetBucketPolicy", get_absent_setting};
 
 // COPY: a PUT with x-amz-copy-source.
 constexpr Operation kOperations[] = {
@@ -84,6 +87,10 @@ constexpr Operation kOperations[] = {
     // Sandstore's own.
     {"ListenBucketNotification", "GET", kBucket, "events", "s3:ListenBucketNotification", listen_for_events},
     {"AdministerFeeds", "PUT", kService, "feeds", "cluster:Internal", administer_feeds},
+    {"GetDialect", "GET", kService, "sandstore-dialect", "s3:ListAllMyBuckets", get_dialect},
+    {"PutDialect", "PUT", kService, "sandstore-dialect", "cluster:Internal", put_dialect},
+    {"GetBucketDialect", "GET", kBucket, "sandstore-dialect", "s3:ListBucket", get_dialect},
+    {"ListPublicGrants", "GET", kBucket, "sandstore-public", "s3:GetBucketPolicy", list_public_grants},
     {"Batch", "POST", kBucket, "batch", "s3:PutObject", batch, kItself},
     {"GetBucketQuota", "GET", kBucket, "quota", "s3:ListBucket", get_bucket_quota, kItself},
     {"PutBucketQuota", "PUT", kBucket, "quota", "cluster:SetQuota", put_bucket_quota, kItself},
@@ -101,6 +108,12 @@ const Operation& operation_of(const Request& request) {
     if (target != kObject && request.method == "GET" && request.query.contains("events")) {
         if (target == kService) fail(kNotImplemented, "Watching all buckets is not supported. Name one bucket.");
         subresource = "events";
+    }
+    if (target != kObject && request.method == "GET") {
+        if (target == kBucket && is_among("accelerate logging replication requestPayment", subresource)) return kAbsent;
+        for (const char* name : {kDialectParameter, kPublicParameter}) {
+            if (request.query.contains(name)) subresource = name;
+        }
     }
     std::string_view method = request.method;
     if (method == "COPY") method = "";

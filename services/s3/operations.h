@@ -54,6 +54,14 @@ Task<> post_object(Call& call);
 Task<> delete_object(Call& call);
 Task<> delete_objects(Call& call);
 
+// dialect_operations.cc
+Task<> get_dialect(Call& call);
+Task<> put_dialect(Call& call);
+Task<> get_absent_setting(Call& call);
+
+// public_grants.cc
+Task<> list_public_grants(Call& call);
+
 // quota_operations.cc
 Task<> get_bucket_quota(Call& call);
 Task<> put_bucket_quota(Call& call);

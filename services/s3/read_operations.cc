@@ -52,7 +52,7 @@ void add_metadata(Call& call) {
     for (const auto& [parameter, value] : call.request.query) {
         std::string_view name = parameter;
         if (take_until(&name, "-") != "response" || std::ranges::count(kContentHeaders, name) == 0) continue;
-        if (call.user().empty())
+        if (call.user().empty() && !follows_minio(*call.bucket))
             fail(kInvalidRequest, "Request specific response headers cannot be used for anonymous GET requests.");
         check_header_value(value);
         headers[std::string(name)] = value;

@@ -37,10 +37,11 @@ class StsCall {
             code = error.code.http;
             text = refuse(error);
         }
+        if (exchange_.head().headers.contains("origin")) co_await gateway_.dialect().refresh();
         std::string headers = str_cat("Server: Sandstore\r\nContent-Type: text/xml\r\nCache-Control: no-store\r\n",
                                       "X-Content-Type-Options: nosniff\r\nx-amzn-RequestId: ", id_, "\r\n");
         if (const std::string_view origin = exchange_.head().header("origin"); !origin.empty())
-            headers += cors_headers(gateway_.options().default_cors, origin, exchange_.head().method, "");
+            headers += cors_headers(gateway_.cors_of(nullptr), origin, exchange_.head().method, "");
         const size_t length = text.size();
         co_await exchange_.answer(code, headers, length, Payload(std::move(text)));
     }

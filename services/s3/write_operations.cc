@@ -1,8 +1,11 @@
 // What makes and removes versions. Content is durable before the one entry that makes it visible.
+#include "runtime/check.h"
 #include "services/s3/content.h"
 #include "services/s3/copy_content.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/forced_delete.h"
 #include "services/s3/long_operation.h"
+#include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/directory_headers.h"
@@ -76,6 +79,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
     if (!call.has_right(version == kCurrentVersion ? "s3:DeleteObject" : "s3:DeleteObjectVersion", call.bucket.get(),
                         key))
         call.deny();
+    SANDSTORE_CHECK(!call.bucket.guard().expired(), "deleting ", key, " without a second permission check");
     const pb::ObjectChanged changed = co_await call.store.change(call.bucket, std::move(key), std::move(step));
     demand(changed.refusal());
     co_return changed;
@@ -83,7 +87,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
 
 // Its element of the answer.
 Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_quiet) {
-    const std::string& key = named["Key"].text;
+    const std::string key = key_in(*call.bucket, named["Key"].text);
     const std::string& id = named["VersionId"].text;
     const std::string_view action = id.empty() ? "s3:DeleteObject" : "s3:DeleteObjectVersion";
     XmlWriter xml;
@@ -173,7 +177,8 @@ Task<> copy_object(Call& call) {
     const CopySource source = co_await open_copy_source(call);
     if (!replaces(request, "x-amz-tagging-directive")) {
         const char* reading = source.version == kCurrentVersion ? "s3:GetObjectTagging" : "s3:GetObjectVersionTagging";
-        if (!source.object.tags().empty() && !call.has_right(reading, source.bucket.get(), source.key, &source.object))
+        if (!source.object.tags().empty() && !follows_minio(*source.bucket) &&
+            !call.has_right(reading, source.bucket.get(), source.key, &source.object))
             call.deny();
         call.request.headers["x-amz-tagging"] = tags_header(source.object.tags());
     }
@@ -206,7 +211,9 @@ Task<> post_object(Call& call) {
         file = form.feed(bytes);
     }
     form.fields()["bucket"] = call.request.bucket;
-    std::optional<Claim> claim = claim_of_form(form.fields(), call.options.signing_region(call.request));
+    if (value_in(form.fields(), "x-amz-credential").find(call.options.region) == std::string_view::npos)
+        co_await call.gateway().dialect().refresh();
+    std::optional<Claim> claim = claim_of_form(form.fields(), call.gateway().signing_region(call.request));
     LengthRange range;
     if (claim) {
         co_await call.log_in(std::move(claim));
@@ -214,6 +221,7 @@ Task<> post_object(Call& call) {
     }
     call.bucket = co_await call.store.buckets().renew(call.bucket);
     take_fields(std::move(form.fields()), &call.request);
+    apply_dialect(call);
     check_conditions(call.request, "PutObject");
     call.demand_right("s3:PutObject");
     check_request(&call.request, "PostObject");
@@ -236,6 +244,10 @@ Task<> post_object(Call& call) {
 }
 
 Task<> delete_object(Call& call) {
+    if (is_forced_delete(call)) {
+        co_await delete_by_force(call);
+        co_return co_await call.answer(kNoContent);
+    }
     std::optional<std::string> if_match;
     if (call.request.headers.contains("if-match")) if_match = call.request.header("if-match");
     const pb::ObjectChanged changed = co_await remove_version(call, call.request.key, call.version(), if_match);

@@ -147,6 +147,11 @@ constexpr OperationRules kOperationRules[] = {
     {"DeleteBucketConsistency"},
     {"ListenBucketNotification"},
     {"AdministerFeeds", {kBodyHeaders}},
+    {"GetAbsentSetting"},
+    {"GetDialect"},
+    {"PutDialect", {kBodyHeaders}},
+    {"GetBucketDialect"},
+    {"ListPublicGrants", {}, "continuation-token"},
     {"GetBucketQuota"},
     {"PutBucketQuota", {kBodyHeaders}},
 };
@@ -169,7 +174,8 @@ constexpr std::pair<std::string_view, std::string_view> kSchemas[] = {
     {"LifecycleConfiguration",
      "Rule(ID Status Prefix Filter(Prefix Tag(Key Value) ObjectSizeGreaterThan ObjectSizeLessThan "
      "And(Prefix Tag(Key Value) ObjectSizeGreaterThan ObjectSizeLessThan)) "
-     "Expiration(Days Date ExpiredObjectDeleteMarker) NoncurrentVersionExpiration(NoncurrentDays "
+     "Expiration(Days Date ExpiredObjectDeleteMarker ExpiredObjectAllVersions) "
+     "NoncurrentVersionExpiration(NoncurrentDays "
      "NewerNoncurrentVersions) AbortIncompleteMultipartUpload(DaysAfterInitiation) !Transition "
      "!NoncurrentVersionTransition)"},
     {"NotificationConfiguration",

@@ -38,7 +38,8 @@ void read_filter(const Element& filter, pb::LifecycleRule* rule) {
         rule->set_smaller_than(number_argument(size.name, size.text, 1, INT64_MAX));
 }
 
-pb::LifecycleRule lifecycle_rule_in(const Element& xml) {
+pb::LifecycleRule lifecycle_rule_in(const Element& xml, const pb::Bucket& bucket) {
+    const bool is_minio = bucket.dialect() == pb::DIALECT_MINIO;
     if (!xml.all("Transition").empty() || !xml.all("NoncurrentVersionTransition").empty()) {
         fail(kNotImplemented, "Transitions are not implemented: there is one storage class.");
     }
@@ -50,9 +51,12 @@ pb::LifecycleRule lifecycle_rule_in(const Element& xml) {
     rule.set_prefix(xml["Prefix"].text);
     if (xml["Filter"]) read_filter(xml["Filter"], &rule);
     const Element& current = xml["Expiration"];
-    current.allow_only({"Days", "Date", "ExpiredObjectDeleteMarker"});
+    if (!is_minio) current.allow_only({"Days", "Date", "ExpiredObjectDeleteMarker"});
     rule.set_days(count_in(current["Days"]));
     rule.set_lone_markers(current["ExpiredObjectDeleteMarker"].is_true());
+    rule.set_all_versions(current["ExpiredObjectAllVersions"].is_true());
+    if (rule.all_versions() && (rule.days() == 0 || bucket.object_lock()))
+        fail(kInvalidArgument, "ExpiredObjectAllVersions requires Days, and a bucket without Object Lock.");
     if (current["Date"]) {
         rule.set_date_us(parse_xml_time(trimmed(current["Date"].text)).value_or(0));
         if (rule.date_us() == 0 || rule.date_us() % (86'400 * kSecondUs) != 0)
@@ -62,15 +66,16 @@ pb::LifecycleRule lifecycle_rule_in(const Element& xml) {
         fail(kMalformedXml, "An Expiration must have only one of Days, Date and ExpiredObjectDeleteMarker.");
     if (const Element& noncurrent = xml["NoncurrentVersionExpiration"]) {
         noncurrent.allow_only({"NoncurrentDays", "NewerNoncurrentVersions"});
-        rule.set_noncurrent_days(count_in(noncurrent.needed("NoncurrentDays")));
         rule.set_noncurrent_kept(count_in(noncurrent["NewerNoncurrentVersions"]));
+        rule.set_noncurrent_at_once(is_minio && rule.noncurrent_kept() != 0 && !noncurrent["NoncurrentDays"]);
+        if (!rule.noncurrent_at_once()) rule.set_noncurrent_days(count_in(noncurrent.needed("NoncurrentDays")));
     }
     if (const Element& uploads = xml["AbortIncompleteMultipartUpload"]) {
         rule.set_upload_days(count_in(uploads.needed("DaysAfterInitiation")));
         if (!rule.tags().empty() || rule.has_larger_than() || rule.has_smaller_than())
             fail(kInvalidRequest, "AbortIncompleteMultipartUpload cannot be combined with tag or size filters.");
     }
-    if (current.children.empty() && rule.noncurrent_days() == 0 && rule.upload_days() == 0)
+    if (current.children.empty() && !xml["NoncurrentVersionExpiration"] && rule.upload_days() == 0)
         fail(kInvalidRequest, "At least one action needs to be specified in a rule");
     return rule;
 }
@@ -81,7 +86,7 @@ void read_lifecycle(const Element& document, pb::Bucket* bucket) {
     if (document && document.children.empty()) document.needed("Rule");
     std::set<std::string> ids;
     for (const Element& xml : document.children) {
-        const pb::LifecycleRule rule = lifecycle_rule_in(xml);
+        const pb::LifecycleRule rule = lifecycle_rule_in(xml, *bucket);
         if (rule.id().size() > kRuleIdBytesMax || (!rule.id().empty() && !ids.insert(rule.id()).second)) {
             fail(kInvalidArgument, "A rule ID must be unique and have at most 255 characters.");
         }

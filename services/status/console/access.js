@@ -96,6 +96,7 @@ const KINDS = {
       GROUP_ID,
       { name: "root_squash", label: "Treat uid 0 as nobody (root squash)", edit: EDITORS.flag },
       { name: "trusted_host", label: "Mounts act for each local user (trusted host)", edit: EDITORS.flag },
+      { name: "ignore_acls", label: "Ignore S3 ACLs, as MinIO does", edit: EDITORS.flag },
       { name: "disabled", label: "Disabled", edit: EDITORS.flag },
     ],
   },
