@@ -108,36 +108,59 @@ class McBucket {
     std::string name_;
 };
 
-void mc_make_bucket(const std::string& target, bool may_exist) {
-    try {
-        McBucket(target).call({"PUT"});
-    } catch (const s3::Refused& refused) {
-        if (!may_exist || !std::string_view(refused.what()).starts_with("BucketAlreadyOwnedByYou")) throw;
+void mc_set_versioning(const std::string& target, bool is_enabled) {
+    const std::string body =
+        s3::XmlWriter("VersioningConfiguration").add("Status", is_enabled ? "Enabled" : "Suspended").finish();
+    McBucket(target).call({"PUT", {{"versioning", ""}}, {}, body});
+    std::puts(str_cat(target, " versioning is ", is_enabled ? "enabled" : "suspended").c_str());
+}
+
+void mc_make_buckets(std::vector<std::string> words, bool may_exist) {
+    const bool has_lock = std::erase(words, "--with-lock") + std::erase(words, "-l") > 0;
+    const bool has_versions = std::erase(words, "--with-versioning") > 0;
+    const std::string region = take_mc_option(&words, "--region");
+    if (words.empty() || std::ranges::any_of(words, [](const std::string& word) { return word.starts_with('-'); }))
+        throw std::invalid_argument(
+            "expected `mb ALIAS/BUCKET...` with only these flags: --ignore-existing, --with-lock, --with-versioning, "
+            "--region");
+    const std::string where = s3::XmlWriter("CreateBucketConfiguration").add("LocationConstraint", region).finish();
+    s3::Ask ask{"PUT", {}, {}, region.empty() ? std::string_view() : where};
+    if (has_lock) ask.headers["x-amz-bucket-object-lock-enabled"] = "true";
+    for (const std::string& target : words) {
+        try {
+            McBucket(target).call(ask);
+        } catch (const s3::Refused& refused) {
+            if (!may_exist || !std::string_view(refused.what()).starts_with("BucketAlreadyOwnedByYou")) throw;
+            if (has_lock) McBucket(target).call({"GET", {{"object-lock", ""}}});  // Fails if the bucket has none.
+        }
+        std::puts(str_cat("Bucket created successfully `", target, "`.").c_str());
+        if (has_versions) mc_set_versioning(target, true);
     }
-    std::puts(str_cat("Bucket created successfully `", target, "`.").c_str());
 }
 
 void mc_set_anonymous(const std::string& permission, const std::string& target) {
-    McBucket bucket(target);
-    const std::string wanted = anonymous_policy(permission, bucket.name());
+    const size_t slash = target.find('/', target.find('/') + 1);
+    McBucket bucket(target.substr(0, slash));
+    std::string prefix = slash == std::string::npos ? "" : target.substr(slash + 1);
+    if (prefix.ends_with('*')) prefix.pop_back();
     std::string stored;
     try {
         stored = bucket.call({"GET", {{"policy", ""}}}).body;
     } catch (const s3::Refused& refused) {
         if (!std::string_view(refused.what()).starts_with("NoSuchBucketPolicy")) throw;
     }
-    const auto is_stored = [&](std::string_view each) { return stored == anonymous_policy(each, bucket.name()); };
-    if (std::ranges::none_of(s3::list_in("none download upload public", " "), is_stored))
+    std::optional<AnonymousPermissions> permissions = anonymous_permissions_in(stored, bucket.name());
+    if (!permissions)
         throw std::runtime_error(target + " has another policy, which would be lost; edit it in the web console");
+    (*permissions)[prefix] = permission;
+    const std::string wanted = anonymous_policy(*permissions, bucket.name());
     bucket.call({wanted.empty() ? "DELETE" : "PUT", {{"policy", ""}}, {}, wanted});
     std::puts(str_cat("Access permission for `", target, "` is set to `", permission, "`").c_str());
-}
-
-void mc_set_versioning(const std::string& target, bool is_enabled) {
-    const std::string body =
-        s3::XmlWriter("VersioningConfiguration").add("Status", is_enabled ? "Enabled" : "Suspended").finish();
-    McBucket(target).call({"PUT", {{"versioning", ""}}, {}, body});
-    std::puts(str_cat(target, " versioning is ", is_enabled ? "enabled" : "suspended").c_str());
+    for (const auto& [other, granted] : *permissions) {
+        if (granted != permission && (other.starts_with(prefix) || prefix.starts_with(other)))
+            std::fprintf(stderr, "mc: warning: %s/%s* keeps `%s`\n", bucket.name().c_str(), one_line(other).c_str(),
+                         granted.c_str());
+    }
 }
 
 // Scripts use this to see whether a bucket exists, so it prints only names.
@@ -168,7 +191,7 @@ void run_mc(std::vector<std::string> words) {
     const auto is = [&words](std::initializer_list<std::string_view> command) {
         return words.size() > command.size() && std::equal(command.begin(), command.end(), words.begin());
     };
-    const auto is_flag = [](const std::string& word) { return word.starts_with('-'); };
+    const auto open = [](const std::string& target) { return std::bind_front(&McBucket::call, McBucket(target)); };
     if (is({"config", "host", "add"})) words.erase(words.begin());  // The earlier name of `alias set`.
     if (is({"ready"}) && words.size() == 2) return mc_ready(words[1], only_reads);
     if ((is({"alias", "set"}) || is({"host", "add"})) && words.size() == 6)
@@ -178,25 +201,34 @@ void run_mc(std::vector<std::string> words) {
     if (is({"rm"})) return mc_remove({words.begin() + 1, words.end()}, options_of_alias);
     if ((is({"version", "enable"}) || is({"version", "suspend"})) && words.size() == 3)
         return mc_set_versioning(words[2], words[1] == "enable");
-    if (is({"event"})) {
-        return mc_event(words, may_exist,
-                        [](const std::string& target) { return std::bind_front(&McBucket::call, McBucket(target)); });
-    }
+    if (is({"mirror"})) return mc_mirror({words.begin() + 1, words.end()}, options_of_alias);
+    if (is({"stat"})) return mc_stat({words.begin() + 1, words.end()}, options_of_alias);
+    if (is({"event"})) return mc_event(words, may_exist, open);
+    if (is({"ilm", "rule"})) words.erase(words.begin() + 1);  // Earlier releases of mc have no such word.
+    if (is({"ilm", "add"})) return mc_add_lifecycle_rule({words.begin() + 2, words.end()}, open);
     if (is({"ls"}) && words.size() == 2) return mc_list(words[1]);
     if ((is({"anonymous", "set"}) || is({"policy", "set"})) && words.size() == 4)
         return mc_set_anonymous(words[2], words[3]);
-    if (is({"mb"}) && std::ranges::none_of(words, is_flag)) {
-        for (size_t i = 1; i < words.size(); ++i) mc_make_bucket(words[i], may_exist);
-        return;
-    }
+    if (is({"mb"})) return mc_make_buckets({words.begin() + 1, words.end()}, may_exist);
     throw std::invalid_argument(
         "this command is not supported. Sandstore's mc has only `ready ALIAS`, `alias set ALIAS URL KEY SECRET`, "
-        "`admin`, `cp`, `rm`, `version enable|suspend ALIAS/BUCKET`, "
-        "`ls ALIAS[/BUCKET]`, `anonymous set PERMISSION ALIAS/BUCKET` and "
-        "`mb [--ignore-existing] ALIAS/BUCKET`; use MinIO's own mc, or `sandstore s3`");
+        "`admin`, `cp`, `rm`, `mirror`, `stat`, `event`, `ilm rule add`, `version enable|suspend ALIAS/BUCKET`, "
+        "`ls ALIAS[/BUCKET]`, `anonymous set PERMISSION ALIAS/BUCKET[/PREFIX]` and "
+        "`mb ALIAS/BUCKET`; use MinIO's own mc, or `sandstore s3`");
 }
 
 }  // namespace
+
+std::string take_mc_option(std::vector<std::string>* words, const std::string& name, std::string value) {
+    for (auto at = words->begin(); at != words->end(); ++at) {
+        const bool is_joined = at->starts_with(name + "=");
+        if (!is_joined && (*at != name || at + 1 == words->end())) continue;
+        value = is_joined ? at->substr(name.size() + 1) : at[1];
+        words->erase(at, at + (is_joined ? 1 : 2));
+        break;
+    }
+    return value;
+}
 
 int mc_command(int argc, char** argv) {
     std::signal(SIGPIPE, SIG_IGN);

@@ -2,21 +2,9 @@
 
 #include <cstdio>
 
+#include "apps/minio/mc_setup.h"
+
 namespace sandstore {
-namespace {
-
-std::string take_event_option(std::vector<std::string>* words, const std::string& name, std::string value) {
-    for (auto at = words->begin(); at != words->end(); ++at) {
-        const bool is_joined = at->starts_with(name + "=");
-        if (!is_joined && (*at != name || at + 1 == words->end())) continue;
-        value = is_joined ? at->substr(name.size() + 1) : at[1];
-        words->erase(at, at + (is_joined ? 1 : 2));
-        break;
-    }
-    return value;
-}
-
-}  // namespace
 
 void mc_event(std::vector<std::string> words, bool may_exist,
               const std::function<s3::BucketCall(const std::string&)>& open) {
@@ -25,8 +13,8 @@ void mc_event(std::vector<std::string> words, bool may_exist,
     if ((action == "ls" || action == "list") && words.size() == 3) return s3::print_event_rules(open(words[2]));
     if ((action == "rm" || action == "remove") && (words.size() == 4 || (words.size() == 3 && is_forced)))
         return s3::remove_event_rules(open(words[2]), words.size() == 4 ? words[3] : "");
-    s3::EventRule rule{"", s3::event_names(take_event_option(&words, "--event", "put,delete,get")),
-                       take_event_option(&words, "--prefix", ""), take_event_option(&words, "--suffix", "")};
+    s3::EventRule rule{"", s3::event_names(take_mc_option(&words, "--event", "put,delete,get")),
+                       take_mc_option(&words, "--prefix", ""), take_mc_option(&words, "--suffix", "")};
     if (action != "add" || words.size() != 4) {
         throw std::invalid_argument(
             "expected `event add ALIAS/BUCKET ARN [--event LIST] [--prefix TEXT] [--suffix TEXT]`, "

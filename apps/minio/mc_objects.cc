@@ -1,4 +1,5 @@
-// `mc cp` and `mc rm`, in terms of `sandstore s3 cp` and `sandstore s3 rm`.
+// `mc cp`, `rm`, `mirror` and `stat`, in terms of `sandstore s3`.
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 
@@ -46,15 +47,23 @@ class McPaths {
         }
     }
 
+    // Returns whether `path` is a whole bucket, and throws if that does not exist.
+    bool is_bucket(const std::string& path) const {
+        s3::Endpoint endpoint(server_);
+        const s3::Place place = s3::Place::parse(path, &endpoint);
+        if (place.path.empty()) place.list_first_key();
+        return place.path.empty();
+    }
+
     // The alias alone decides about the server and the key, whatever variables the container has.
-    void run(int (*command)(int, char**), std::vector<std::string> arguments, bool is_recursive) const {
+    void run(int (*command)(int, char**), std::vector<std::string> arguments) const {
         for (const auto& [name, value] : process_environment()) {
             if (name.starts_with("AWS_") || name.starts_with("SANDSTORE_")) unsetenv(name.c_str());
         }
         setenv("AWS_ACCESS_KEY_ID", server_.who.access_key.c_str(), 1);
         setenv("AWS_SECRET_ACCESS_KEY", server_.who.secret.c_str(), 1);
         setenv("no_proxy", "*", 1);
-        arguments.insert(arguments.end(), {"--endpoint-url=" + server_.url, str_cat("--recursive=", is_recursive)});
+        arguments.push_back("--endpoint-url=" + server_.url);
         if (server_.who.access_key.empty()) arguments.emplace_back("--no-sign-request");
         std::vector<char*> pointers;
         pointers.reserve(arguments.size());
@@ -93,7 +102,8 @@ void mc_copy(std::vector<std::string> words, McAliases aliases) {
         const bool is_tree = is_recursive && paths.is_directory(source);
         // As with rsync, "dir" copies the directory and "dir/" its content.
         const std::string name = is_tree ? source.substr(source.rfind('/') + 1) : "";
-        paths.run(s3::copy_command, {"cp", source, name == "." || name == ".." ? target : target + name}, is_tree);
+        paths.run(s3::copy_command, {"cp", source, name == "." || name == ".." ? target : target + name,
+                                     str_cat("--recursive=", is_tree)});
     }
 }
 
@@ -104,7 +114,31 @@ void mc_remove(std::vector<std::string> words, McAliases aliases) {
     for (std::string& word : words) demand_alias(word = paths.resolve(word));
     if (words.empty()) throw std::invalid_argument("expected `rm [--recursive --force] ALIAS/BUCKET/KEY...`");
     for (const std::string& target : words)
-        paths.run(s3::remove_command, {"rm", target}, is_recursive && paths.is_directory(target));
+        paths.run(s3::remove_command,
+                  {"rm", target, str_cat("--recursive=", is_recursive && paths.is_directory(target))});
+}
+
+void mc_mirror(std::vector<std::string> words, McAliases aliases) {
+    const bool overwrites = std::erase(words, "--overwrite") > 0;
+    const bool removes = std::erase(words, "--remove") > 0;
+    const bool is_dry_run = std::erase(words, "--dry-run") > 0;
+    McPaths paths(aliases);
+    for (std::string& word : words) word = paths.resolve(word);
+    if (words.size() != 2)
+        throw std::invalid_argument("expected `mirror [--overwrite] [--remove] [--dry-run] SOURCE TARGET`");
+    demand_alias(words[0].starts_with("s3://") ? words[0] : words[1]);
+    paths.run(overwrites ? s3::sync_command : s3::sync_missing_command,
+              {"sync", words[0], words[1], str_cat("--delete=", removes), str_cat("--dry-run=", is_dry_run)});
+}
+
+void mc_stat(std::vector<std::string> words, McAliases aliases) {
+    McPaths paths(aliases);
+    for (std::string& word : words) demand_alias(word = paths.resolve(word));
+    for (const std::string& target : words) {
+        const bool is_folder = paths.is_bucket(target) || paths.is_directory(target);
+        if (!is_folder) paths.run(s3::stat_command, {"stat", target});
+        std::printf("name: %s\ntype: %s\n", target.c_str(), is_folder ? "folder" : "file");
+    }
 }
 
 }  // namespace sandstore

@@ -210,6 +210,45 @@ class MinioTest(S3Test):
             self.assertIn(words, self.mc(f"mc {script}", 1))
         job.get("photos/b")
 
+    def test_a_start_script_configures_buckets(self):
+        self.start(**ROOT)
+        for _ in range(2):
+            self.mc("""mc mb -p --with-lock --region eu-west-3 my/vault; mc mb -p --with-versioning my/site
+                mc ilm rule add my/site --expire-days 7 --prefix tmp/ --tags 'a=b&c=d'
+                mc ilm add --noncurrent-expire-newer=3 my/site
+                mc anonymous set download my/site/pub/; mc anonymous set upload my/site/drop""")
+        s3, anyone = self.client(), self.client(None)
+        self.assertEqual(s3.get("vault", "object-lock").one("ObjectLockEnabled"), "Enabled")
+        self.assertEqual(s3.get("site", "versioning").one("Status"), "Enabled")
+        rules = s3.get("site", "lifecycle")
+        self.assertEqual([rules.all(f"Rule/{path}") for path in ("*/Days", "*/And/Prefix", "*/And/Tag/Key",
+                          "*/NewerNoncurrentVersions")], [["7"], ["tmp/"], ["a", "c"], ["3"]])
+        self.mc("""mkdir -p seed/pub; echo 1 | tee seed/pub/a seed/old seed/public; mc mirror seed my/site
+            echo 22 | tee seed/pub/a seed/new; rm seed/old; mc mirror seed my/site""")
+        self.assertEqual((anyone.get("site/pub/a").body, s3.keys("site")), (b"1\n", ["new", "old", "pub/a", "public"]))
+        self.mc("mc mirror --overwrite --remove seed my/site; mc mirror my/site back; diff -r seed back")
+        self.assertEqual(anyone.keys("site", prefix="pub/"), ["pub/a"])
+        for request in ("GET site", "GET site/public", "PUT site/pub/a", "GET site/drop/a"):
+            self.expect("403 AccessDenied", anyone.ask(*request.split()))
+        self.assertIn("site/pub/* keeps `download`", self.mc("mc anonymous set none my/site"))
+        self.mc("mc anonymous set none my/site/pub/")
+        self.expect("403 AccessDenied", anyone.ask("GET", "site/pub/a"))
+        anyone.put("site/drop/a")
+        self.assertIn("content-length: 3", self.mc("mc stat my/vault my/site/pub my/site/new"))
+        for words, script in (("NoSuchBucket", "stat my/missing"), ("stat failed", "stat my/site/missing"),
+                              ("--watch", "mirror --watch seed my/site"), ("ObjectLock", "mb -p --with-lock my/site"),
+                              ("only these flags", "ilm rule add my/site --expire-days 1 --size-gt 1MiB"),
+                              ("expected download", "anonymous set all my/site/pub")):
+            self.assertIn(words, self.mc(f"mc {script}", 1))
+
+    def test_a_new_directory_has_minios_dialect_until_it_is_changed(self):
+        self.start(**ROOT, MINIO_DEFAULT_BUCKETS="first")
+        self.client().ok("PUT", "", "sandstore-dialect", xml(Dialect="aws"))
+        self.start(**ROOT, MINIO_DEFAULT_BUCKETS="first,second")
+        for bucket, status in (("first", 403), ("second", 200)):
+            self.client(region="auto").put(f"{bucket}/a", x_amz_acl="public-read")
+            self.assertEqual(self.client(None).ask("GET", f"{bucket}/a").status, status)
+
     def test_an_import_skips_what_it_cannot_restrict(self):
         """identity_clients_test.py compares the permissions with those in a real MinIO."""
         self.start(**ROOT, MINIO_DEFAULT_BUCKETS="photos")
