@@ -189,6 +189,7 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	    SANDSTORE_TEST_VAULT=$(CURDIR)/build/vaults/bin/$$program python3 -B tests/s3/offsite_test.py || exit; done
 	@[ -x build/vaults/bin/mc ] || micromamba install -qy -p $(CURDIR)/build/vaults -c conda-forge minio-client
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/feed_clients_test.py
+	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/minio_differential_test.py
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 

@@ -113,6 +113,8 @@ foreach(source ${candidates})
     if(uses AND source MATCHES "/services/search/")
         list(APPEND planted_search_units ${unit})
     elseif(uses AND source MATCHES "/services/feed/jobs/")  # Only sim_replication_test has these.
+    elseif(uses AND source MATCHES "/services/s3/")  # Only sim_s3_test has these.
+        list(APPEND planted_s3_sources ${source})
     elseif(uses OR source MATCHES "/actors/(state|fs|root)/[^/]*$")
         list(APPEND planted_units ${unit})
     endif()
@@ -137,6 +139,12 @@ target_sources(sandstore_planted INTERFACE $<TARGET_OBJECTS:string_instances>)
 
 # Gateways of objects on simulated nodes, with faults of their own to find.
 sandstore_test(sim_objects_test sim/objects sim LINK sandstore_planted sandstore_services_feed)
+
+# S3's handlers and access checks on simulated nodes. A file of theirs with an injected bug must be listed as ALONE.
+sandstore_test(sim_s3_test sim/s3 sim LINK sandstore_planted sandstore_services_s3)
+if(NOT libraries_have_injected_bugs)
+    target_sources(sim_s3_test PRIVATE ${planted_s3_sources})
+endif()
 
 # Webhooks on simulated nodes, with a failing receiver and an operator.
 sandstore_test(sim_webhooks_test sim/webhooks sim LINK sandstore_sim sandstore_services_feed_jobs)
@@ -406,6 +414,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_transfers s3/transfers_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
         sandstore_process_test(s3_identity s3/identity_test.py)
+        sandstore_process_test(s3_dialect s3/dialect_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_addresses s3/addresses_test.py)
         sandstore_process_test(s3_set_id s3/set_id_test.py)
