@@ -11,6 +11,7 @@
 #include "apps/minio/mc_event.h"
 #include "apps/minio/mc_setup.h"
 #include "apps/minio/minio_commands.h"
+#include "apps/operator/http_call.h"
 #include "apps/s3/endpoint.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
