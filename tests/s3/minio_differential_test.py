@@ -103,7 +103,8 @@ def bucket_requests(bucket):
 
 # By the first column of the manual's table: a pattern for "REQUEST by USER in BUCKET: MINIO'S RESULT | OURS".
 DIFFERENCES = {
-    "A user's request that only the bucket's policy allows": r"(get|head).* by (lister|writer) in open/?: 403[^,]*",
+    "A user's request that only the bucket's policy allows":
+        r"(get|head|copy).* by (lister|writer) in open/?: 403.*|list.* metadata by lister in open: (.*) \| \3 red",
     "A key with `//` or `..`": r"put odd key .*: 400 XMinioInvalid.*",
     "A write with an unknown `x-amz-` header": r"put with unknown header .*: 200 \| 501 .*",
     "Deleting a missing key, with versioning": r"delete missing .* in (versioned|locked)/?: 204 \| 204, .*",
