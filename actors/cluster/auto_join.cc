@@ -30,6 +30,15 @@ void AutoJoin::on_configuration(const pb::ConfigurationChanged& change, Context&
     had_their_turn_.insert(members_.begin(), members_.end());
     members_ = members_of(change.configuration());
     const pb::RaftConfiguration& now = change.configuration();
+    // A process that started after the removal has not seen the node as a member.
+    std::set<std::string> removed;
+    for (const pb::RaftStorage& record : now.removed()) {
+        const bool is_listed =
+            view_.members().empty() || std::ranges::count(view_.members(), record.id(), &pb::Member::id) > 0;
+        if (is_listed && !removed_.contains(record.id())) had_their_turn_.insert(record.id());
+        removed.insert(record.id());
+    }
+    removed_ = std::move(removed);
     const bool has_voters = voters_ != 0 && static_cast<uint32_t>(now.voters_size()) >= voters_;
     adds_hosts_ = has_voters && feature_level_of(now.feature_level()) >= kHostsLevel;
     if (change.committed()) propose_next(context);

@@ -117,6 +117,7 @@ void Bootstrap::on_start_node(Message message, Context& context) {
     }
     SANDSTORE_CHECK(held_.contains(pb::Envelope::kStartStatus), "no start message for the StatusService");
     held_[pb::Envelope::kStartStatus]->mutable_start_status()->set_joins_itself(joins_itself());
+    held_[pb::Envelope::kStartStatus]->mutable_start_status()->set_rejoins_after_removal(node_.rejoins_after_removal());
     pass_on(pb::Envelope::kStartStatus, context);  // Answers from now on, also about what the node waits for.
     if (!is_node_name(node_.node_id())) {
         return refuse(

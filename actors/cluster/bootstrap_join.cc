@@ -17,7 +17,13 @@ namespace sandstore {
 
 namespace {
 constexpr uint64_t kJoinTimeoutUs = 5'000'000;
+
+void describe_past(const pb::StartNode& node, bool is_new, pb::ChangeMembership::Change* request) {
+    request->set_is_new(is_new);
+    request->set_was_member(node.was_member());
+    request->set_undoes_removal(node.rejoins_after_removal());
 }
+}  // namespace
 
 // Returns true if the cluster has this node as a member with its profile. Otherwise it has taken the next step.
 bool Bootstrap::has_joined(const pb::ClusterStatus& answer, Context& context) {
@@ -49,6 +55,7 @@ bool Bootstrap::has_joined(const pb::ClusterStatus& answer, Context& context) {
         change.set_address(is_unlisted() ? node_.address() : own_address());
     }
     *change.mutable_profile() = node_.profile();
+    describe_past(node_, fresh_, &change);
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
     cluster_request_ = context.ask(member, message_of(std::move(request)), kJoinTimeoutUs);
     return false;
@@ -92,6 +99,8 @@ void Bootstrap::start_self_join(Context& context) {
     *request.mutable_profile() = node_.profile();
     request.set_voters(node_.voters());
     request.set_may_stand_by(node_.may_stand_by());
+    request.set_storage(identity_->storage());
+    describe_past(node_, fresh_, &request);
     request.set_has_log(identity_->begun());
     request.set_has_domain(std::ranges::any_of(view_->members(), [this](const pb::Member& member) {
         return member.id() == node_.node_id() && !(member.zone().empty() && member.rack().empty());

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/cluster/member_record.h"
+#include "actors/raft/removals.h"
 #include "messages/envelope.pb.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
@@ -85,6 +86,11 @@ void SelfJoin::consider(const pb::ClusterStatus& answer, Context& context) {
     }
     if (members_of(members).contains(options_.request.node_id())) {
         running_ = false;
+        if (is_removed_directory(members, options_.request.storage())) {
+            context.fail_stop(
+                "this data directory was removed from the cluster, and another node has its name now; "
+                "retire this machine, or empty the directory and choose another --node-id");
+        }
         return;
     }
     if (members.voters().empty()) return try_next("", context);
@@ -96,6 +102,11 @@ void SelfJoin::consider(const pb::ClusterStatus& answer, Context& context) {
         return try_next(str_cat("joining automatically requires feature level ", kProfilesLevel,
                                 "; start all initial members, or run `sandstore cluster raise-features`"),
                         context);
+    }
+    if (const std::string why = why_removal_lasts(members, options_.request); !why.empty()) {
+        context.warn("Not joining the cluster", {{"reason", why}});
+        running_ = false;
+        return;
     }
     pb::ChangeMembership request;
     *request.add_changes() = options_.request;

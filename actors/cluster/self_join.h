@@ -1,8 +1,7 @@
-// Adds this node to the cluster if it is not a member when its process starts: it is new, or it was removed. A part of
+// Adds this node to the cluster if it is not a member when its process starts: it is new, or it has --rejoin-removed. A part of
 // Bootstrap. It asks the known members in turn for the configuration, and then asks the leader for membership.
 //
-// It stops for good once it has seen the node as a member. A node that an operator removes therefore stays out for as
-// long as its process runs.
+// It stops for good once it has seen the node as a member, or as removed (actors/raft/removals.h).
 #pragma once
 
 #include <cstdint>

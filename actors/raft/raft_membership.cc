@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "actors/raft/raft_core.h"
+#include "actors/raft/removals.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -121,6 +122,7 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
     if (!options_.may_sleep) *problem = plan_expected_nodes(configuration(), request, &planned);
+    if (!options_.may_sleep && problem->empty()) *problem = plan_removals(configuration().message(), request, &planned);
     if (!problem->empty()) return RequestOutcome::kImpossible;
     const bool adds_hosts = std::ranges::any_of(request.changes(), [](const pb::ChangeMembership::Change& change) {
         return change.kind() == pb::ChangeMembership::Change::ADD_HOST;

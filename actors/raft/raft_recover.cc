@@ -96,6 +96,7 @@ void RaftCore::go_on_alone() {
     }
     alone.set_founding(options_.recover_founding);
     alone.set_feature_level(before.feature_level());
+    *alone.mutable_removed() = before.removed();
     *alone.mutable_recovered() = before.recovered();
     if (!before.founding().empty()) alone.add_recovered(before.founding());
     const uint64_t held = terms_.last_index();

@@ -5,6 +5,7 @@
 #include "actors/status/status_service.h"
 #include "messages/envelope.pb.h"
 #include "runtime/features.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/node_addresses.h"
 #include "runtime/node_condition.h"
@@ -208,7 +209,9 @@ void StatusService::on_raft_status(Message message, Context& context) {
 // What an operator should know of this node's place in the cluster; empty: it is an ordinary member.
 std::string StatusService::standing_of(const pb::RaftStatus& raft) const {
     if (!address_check_.problem().empty()) return address_check_.problem();
-    if (raft.removed() && config_.joins_itself()) {
+    const bool removal_lasts =
+        raft.configuration().feature_level() >= feature::kRemovals && !config_.rejoins_after_removal();
+    if (raft.removed() && config_.joins_itself() && !removal_lasts) {
         return "removed from the cluster; it joins again when it restarts";
     }
     if (raft.removed()) {

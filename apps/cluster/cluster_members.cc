@@ -14,6 +14,8 @@
 #include "apps/terminal/repair_view.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
+#include "net/channel.h"
+#include "net/gate.h"
 #include "runtime/flags.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
@@ -208,6 +210,24 @@ int run_change(int argc, char** argv, CommandSpec spec, size_t names, const Oper
     });
 }
 
+// Runs an operation that removes `node`, and then says what that does not take away from its machine.
+std::string retire(ClusterOperator& cluster, const std::string& node, const std::function<std::string()>& operation) {
+    if (std::string problem = cluster.look_with_leader(); !problem.empty()) return problem;
+    const Standing before = standing_of(best_informed(cluster.status())->raft().configuration(), node);
+    std::string problem = operation();
+    if (!problem.empty() || before == Standing::kNone || FLAGS_check_redundancy) return problem;
+    std::string text = str_cat(node, " still holds the data on its disks",
+                               before == Standing::kHost ? "" : ", with all file metadata and user records", ".\n");
+    if (program_credentials() || program_security()) {
+        text +=
+            "Its keys still give full access: its certificate, and any cluster key and CA key.\n"
+            "  If you have the machine: run `sandstore leave` there or erase the keys, and wipe its disks.\n"
+            "  If it is lost: run `sandstore cluster rotate-keys` on another node.\n";
+    }
+    std::fputs(text.c_str(), stderr);
+    return "";
+}
+
 std::string word(const std::vector<std::string>& words, size_t place) {
     return place < words.size() ? words[place] : "";
 }
@@ -247,7 +267,7 @@ int cluster_remove(int argc, char** argv) {
         "sandstore cluster remove NODE [flags]", 1, 1, "NODE",
         {"force=force_removal", "dry_run=check_redundancy", "shrink"});
     return run_change(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
-        return cluster.remove(words[0], FLAGS_force_removal);
+        return retire(cluster, words[0], [&] { return cluster.remove(words[0], FLAGS_force_removal); });
     });
 }
 
@@ -286,7 +306,8 @@ int cluster_replace(int argc, char** argv) {
         "sandstore cluster replace OLD NEW [HOST:PORT] [flags]", 2, 3, "OLD NEW [HOST:PORT]", {"force=force_removal"});
     return run_change(argc, argv, kSpec, 2, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
         if (words[0] == words[1]) return str_cat(words[0], " cannot replace itself: give the new node a different ID");
-        return cluster.replace(words[0], words[1], word(words, 2), FLAGS_force_removal);
+        return retire(cluster, words[0],
+                      [&] { return cluster.replace(words[0], words[1], word(words, 2), FLAGS_force_removal); });
     });
 }
 

@@ -104,6 +104,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"kv put", "--if=green colour blue"},
     {"kv tables", ""},
     {"kv watch", "--prefix users/"},
+    {"leave", "--shrink", "shrink timeout force"},
     {"limit add", "user:ada --bytes=10MiB"},
     {"limit list", ""},
     {"limit remove", "user:ada"},

@@ -115,6 +115,7 @@ constexpr Belonging kCommands[] = {
     {"whoami", "TLS", "on"},
     {"init", "TLS", "on"},
     {"join", "TLS", "on"},
+    {"leave", "TLS", "on"},
     {"token", "TLS", "on"},
     {"login", "TLS", "on"},
     {"logout", "TLS", "on"},

@@ -30,7 +30,7 @@ constexpr std::string_view kFirstCommands = "demo init join login status";
 constexpr CommandGroup kCommandGroups[] = {
     {"Files and objects", "cp sync mv ls rm mount umount fs s3 quota migrate"},
     {"Tables and search", "kv lock search index"},
-    {"Run a cluster", "node server cluster token backup"},
+    {"Run a cluster", "node server cluster token leave backup"},
     {"Check it", "health top repair doctor smoke fsck scrub salvage bench"},
     {"Users and security", "user group key policy provider limit cert audit"},
     {"Your connection", "env whoami logout"},

@@ -92,6 +92,7 @@ std::vector<Command> commands() {
     std::vector<Command> all = record_commands();
     all.insert(all.begin(), {{"init", init_command, "create a cluster with TLS and authentication on this machine"},
                              {"join", join_command, "add this machine to a cluster, with a token"},
+                             {"leave", leave_command, "remove this machine from its cluster, and erase its keys"},
                              {"token", token_command, "create, list and revoke join tokens"},
                              {"login", login_command, "save a cluster's addresses and your key as a profile"},
                              {"logout", logout_command, "delete a profile"},

@@ -326,6 +326,7 @@ void send_start(Dispatcher& dispatcher, const NodeOptions& options) {
     for (const std::string& address : options.masters) start.add_static_members()->set_address(address);
     start.set_address(options.address);
     start.set_rejoins_after_removal(options.rejoins_after_removal);
+    start.set_was_member(options.was_member);
     start.set_may_stand_by(options.may_stand_by);
     *start.mutable_profile() = profile_of_node(options);
     dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start)));

@@ -22,9 +22,7 @@ DEFINE_string(masters, "",
 DEFINE_string(advertise, "",
               "address (host:port) at which other nodes reach this one if --peers does not name it; empty: --listen, "
               "with the host name in place of a wildcard");
-DEFINE_bool(rejoin_removed, false,
-            "if this node was removed from the cluster, add it again when it starts; a node that --peers does not "
-            "name always does so");
+DEFINE_bool(rejoin_removed, false, "if this node was removed from the cluster, add it again when it starts");
 DEFINE_string(zone, "", "zone of this node, which overrides --zones and etcd");
 DEFINE_string(rack, "", "rack of this node within its zone, which overrides --racks and etcd");
 

@@ -59,7 +59,7 @@ FileDescriptor lock_settings_directory() {
     }
     FileDescriptor lock(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (::flock(lock.number(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-        throw std::runtime_error(str_cat("another `sandstore init` or `join` is working in ", directory));
+        throw std::runtime_error(str_cat("another `sandstore init`, `join` or `leave` is working in ", directory));
     return lock;
 }
 
@@ -342,6 +342,16 @@ bool NodeInstaller::start() {
     }
     std::puts("The service is running, and the node is ready.");
     return true;
+}
+
+bool NodeInstaller::control_service(std::vector<std::string> words) const {
+    if (!has_systemd_) return false;
+    const std::string verb = words.at(0);
+    words.insert(words.begin(), {"systemctl", "--quiet"});
+    words.emplace_back(kServiceName);
+    std::string ignored;
+    if (run_program(std::move(words), &ignored)) return true;
+    throw std::runtime_error(str_cat("`systemctl ", verb, " sandstore` failed; run this command again"));
 }
 
 std::string NodeInstaller::command(std::string_view words) const {

@@ -43,6 +43,8 @@ class NodeInstaller {
 
     // Starts the service and waits until the node is ready, or else prints how to start it. Returns whether it runs.
     bool start();
+    // Runs `systemctl WORDS sandstore.service`. Returns false if systemd does not run this node.
+    bool control_service(std::vector<std::string> words) const;
     std::string command(std::string_view words) const;  // For the user to type on this machine.
     // Runs this program with the node's settings, and returns its output.
     std::optional<std::string> run_on_node(std::vector<std::string> words) const;

@@ -180,6 +180,7 @@ void add_recorded_members(NodeOptions* options) {
     std::string ignored;  // problem_with_upkeep_flags() reports it.
     const bool is_empty = !has_identity(*options);
     for (const pb::Member& member : recorded_members(&ignored).value_or(std::vector<pb::Member>())) {
+        options->was_member |= is_self(member);
         if (is_self(member)) continue;
         if (is_empty)
             std::erase_if(peers, [&](const pb::Member& peer) { return is_self(peer) || peer.id() == member.id(); });

@@ -11,6 +11,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <fstream>
 #include <limits>
 #include <memory>
@@ -79,6 +80,12 @@ std::string own_address_towards(const HostPort& server) {
         }
     }
     return "";
+}
+
+std::string behind_link(const std::string& path) {
+    std::error_code error;
+    const std::filesystem::path target = std::filesystem::read_symlink(path, error);
+    return error ? path : (std::filesystem::path(path).parent_path() / target).string();
 }
 
 std::optional<SystemUser> find_system_user(std::string_view name) {

@@ -21,6 +21,10 @@ std::vector<std::string> machine_addresses();
 // Returns the IP address from which this machine reaches `server`, without sending anything. Empty: there is none.
 std::string own_address_towards(const HostPort& server);
 
+// Returns the target of a symbolic link, or else `path`. It follows one link only, because the service's user may
+// control the next.
+std::string behind_link(const std::string& path);
+
 struct SystemUser {
     uid_t uid = 0;
     gid_t gid = 0;

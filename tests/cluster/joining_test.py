@@ -78,13 +78,19 @@ class Joining(ClusterTest):
         self.assertEqual((down["up"], down["zone"], down["rack"]), (False, "c", "r1"))
         for name in ("node-5", "node-4", "node-6", "data-1"):
             self.ok(cluster, "cluster", "remove", name)
-        wait_until("it knows", lambda: b"joins again when it restarts" in later["node-4"].get("/readyz")[1])
+        wait_until("it knows", lambda: b"cluster add node-4" in later["node-4"].get("/readyz")[1])
         self.ok(cluster, "cluster", "remove", "node-3")
+        wait_until("it knows", lambda: b"joins again when it restarts" in third.get("/readyz")[1])
+        for node in later.values():
+            node.kill()
+            node.start()
+            wait_until(f"{node.node_id} stays out", lambda node=node: "Not joining the cluster" in node.log())
         self.await_members(cluster, FOUNDERS[:2])
 
         for node in (third, *later.values()):
             node.kill()
         for node in (third, later["node-4"], later["node-5"], later["data-1"]):
+            node.flags["rejoin-removed"] = "true"
             node.start()
         self.await_members(cluster, five, hosts=["data-1"])
         self.ok(cluster, "cluster", "remove", "node-3")

@@ -2,6 +2,7 @@
 import http.client
 import json
 import os
+import shutil
 
 from harness import PATIENCE_S, ClusterTest, Node, main, wait_until
 
@@ -52,6 +53,32 @@ class ScaleDown(ClusterTest):
         other.start()
         self.assertEqual(health(second, "--maintenance", f"--wait={PATIENCE_S:.0f}s").returncode, 0)
         wait_until("a rollout may pass set-1", lambda: second.get("/readyz?rollout")[0] == 200)
+
+    def test_the_helm_charts_pods_return_with_a_kept_or_a_new_volume(self):
+        cluster = self.cluster(size=0)
+        flags = {"rejoin-removed": "true", "repair-interval": "500ms"}
+        pods = [Node(cluster, f"set-{number}", **flags) for number in range(5)]
+        cluster.nodes = pods[:3]
+        for pod in pods:
+            pod.flags["peers"] = cluster.peers()
+        cluster.nodes = pods
+        cluster.start()
+
+        def await_voters(count):
+            wait_until(f"{count} voters", lambda: count == len(
+                ((pods[0].status() or {}).get("configuration") or {}).get("voters", [])), 2 * PATIENCE_S)
+        await_voters(5)
+        content = os.urandom(20_000)
+        cluster.put("/file", content)
+        cluster.sandstore("cluster", "scale-down", "set=2", "--shrink", timeout=4 * PATIENCE_S, check=True)
+        await_voters(2)
+        for pod in pods[2:]:
+            pod.kill()
+        shutil.rmtree(pods[4].data_dir)
+        for pod in pods[2:]:
+            pod.start()
+        await_voters(5)
+        self.assertEqual(cluster.cat("/file"), content)
 
     def test_any_node_may_be_stopped_once_a_restarted_leader_has_passed_the_rollout_check(self):
         cluster = self.cluster(**{"repair-interval": "10s"}).start()
