@@ -76,6 +76,22 @@ bool Transport::evict_idle_client() {
     return true;
 }
 
+bool Transport::close_privileged_inbound(uint64_t last) {
+    for (auto entry = inbound_.begin(); entry != inbound_.end() && entry->first <= last; ++entry) {
+        Inbound& inbound = *entry->second;
+        const pb::Hello& hello = inbound.hello();
+        // The gate checks a user's access key with every request.
+        const bool has_user_key = inbound.is_client() && hello.access_key() != options_.credentials->access_key();
+        if (inbound.greeted() && inbound.challenged() &&
+            (has_user_key ||
+             options_.credentials->form_that_verifies(inbound.transcript(Prover::kCaller), hello.proof()) != nullptr))
+            continue;
+        on_inbound_closed(inbound, "the cluster's keys were replaced");
+        return true;
+    }
+    return false;
+}
+
 void Transport::count_inbound() {
     inbound_gauge_.set(static_cast<double>(inbound_.size()));
     if (plain_gauge_ == nullptr) return;

@@ -1,5 +1,5 @@
-// Adds this node to the cluster if it is not a member when its process starts: it is new, or it has --rejoin-removed. A part of
-// Bootstrap. It asks the known members in turn for the configuration, and then asks the leader for membership.
+// Adds this node to the cluster if it is not a member when its process starts. A part of Bootstrap. It asks the known
+// members in turn for the configuration, and then asks the leader for membership.
 //
 // It stops for good once it has seen the node as a member, or as removed (actors/raft/removals.h).
 #pragma once

@@ -52,6 +52,9 @@ int audit_verify(int argc, char** argv) {
     const std::string whole = str_cat("lines ", check.first, " to ", check.last, " are intact",
                                       check.first > 1 ? "; earlier lines are no longer present" : "");
     std::puts(check.last == 0 ? "the log is empty" : whole.c_str());
+    // A line of the current key vouches for all lines before it.
+    if (check.last_signer > key->accepted().front().legacy_for_audit().size())
+        std::puts("the log ends with a replaced cluster key, so a holder of that key could have written it");
     return 0;
 }
 

@@ -40,6 +40,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"cluster rejoin", "node-2"},
     {"cluster remove", "node-3 --dry-run"},
     {"cluster replace", "node-2 node-5 host-5:8080"},
+    {"cluster rotate-keys", "--overlap=1h"},
     {"cluster scale-down", "store=3"},
     {"cluster shrink", ""},
     {"cluster snapshot", "node-1"},

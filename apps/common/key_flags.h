@@ -7,14 +7,18 @@
 
 #include "runtime/flags.h"
 #include "runtime/input_text.h"
-#include "services/crypto/cluster_key.h"
+#include "services/crypto/key_ring.h"
 
 namespace sandstore {
 
 // Return the key that a file contains or a shell command prints. Throw if it cannot be read or is empty.
+// Of a cluster key's file that is the oldest key, so disks and backups that it encrypts survive a key rotation.
 KeyText key_in_file(const std::string& path);
 KeyText key_from_command(const std::string& command);
 
+KeyRing key_ring_at(const std::string& path);
+// Returns a text that differs between files, and changes with their content. Empty: it is not a regular file.
+std::string key_file_mark(const std::string& path);
 ClusterKey cluster_key_in(const std::string& path);
 std::optional<ClusterKey> cluster_key_from_flags();
 // Instead of the command line, before the first connection: this program is root.

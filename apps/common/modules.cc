@@ -116,6 +116,7 @@ constexpr Belonging kCommands[] = {
     {"init", "TLS", "on"},
     {"join", "TLS", "on"},
     {"leave", "TLS", "on"},
+    {"cluster rotate-keys", "TLS", "on"},
     {"token", "TLS", "on"},
     {"login", "TLS", "on"},
     {"logout", "TLS", "on"},

@@ -107,8 +107,7 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
     const DelayedCalls::Sleep sleep = std::bind_front(sleep_on, runtime.base());
     const auto keeper = std::make_shared<Gatekeeper>(sleep, runtime.dispatcher(), std::move(options));
     keeper->set_providers(oidc::make_providers(runtime.base(), *keeper));
-    const ClusterKey& key = keeper->options().key;
-    WebSessions::Options signing{[secret = key.for_sessions()] { return secret; }, {key.root()}, &keeper->cache()};
+    WebSessions::Options signing{.cache = &keeper->cache(), .key = keeper->options().key};
     if (keeper->options().root) signing.root_keys.push_back(*keeper->options().root);
     const auto sessions = std::make_shared<WebSessions>(sleep, runtime.dispatcher(), std::move(signing));
     return {std::make_shared<FrameGate>(keeper), keeper, sessions};

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "apps/common/key_flags.h"
 #include "apps/common/memory_flags.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_routes.h"
@@ -105,7 +106,11 @@ std::vector<std::string> browser_hosts(const NodeDoors& node) {
 // All nodes need the same key, because --s3-advertise may name a load balancer. Without a cluster key the random
 // incarnation serves: programs can read it from /status, but pages of other origins cannot.
 std::function<std::string()> console_key_of(const NodeDoors& node) {
-    if (node.keeper) return [key = Signer(node.keeper->options().key.for_tickets()).sign("console")] { return key; };
+    if (node.keeper) {
+        // Share links survive a key rotation. They also depend on their owner's secret key.
+        const ClusterKey oldest = KeyRing::single(key_ring_at(FLAGS_cluster_key_file).keys.front().bytes);
+        return [key = Signer(oldest.for_tickets()).sign("console")] { return key; };
+    }
     return [&transport = node.transport, fallback = random_bytes(kKeyBytes)] {
         return transport.founding().empty() ? fallback : transport.founding();
     };

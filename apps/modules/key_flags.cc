@@ -2,11 +2,13 @@
 
 #include <gflags/gflags.h>
 
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <mutex>
 #include <stdexcept>
 
 #include "runtime/flag_environment.h"
@@ -30,13 +32,80 @@ KeyText nonempty_key(std::string_view bytes, std::string_view where) {
     return text;
 }
 
+auto about_key_file(const std::string& path, const auto& work) {
+    try {
+        return work();
+    } catch (const std::runtime_error& why) {
+        throw std::runtime_error(str_cat(path, " ", why.what()));
+    }
+}
+
+ClusterKey usable_key(const KeyRing& ring, const std::string& path) {
+    return about_key_file(path, [&] { return ring.cluster_key(); });
+}
+
+// Root's key from the cluster key's file. It follows a key rotation, for nodes and for mounts beside them.
+class ClusterCredentials final : public Credentials {
+ public:
+    explicit ClusterCredentials(std::string path) : path_(std::move(path)), mark_(key_file_mark(path_)) {
+        const KeyRing ring = key_ring_at(path_);
+        loaded_.push_back(credentials_of(usable_key(ring, path_).root()));
+        oldest_id_ = ring.oldest_id();
+    }
+
+    const std::string& access_key() const override { return current().access_key(); }
+    std::string draw_nonce() const override { return current().draw_nonce(); }
+    std::string prove(std::string_view transcript) const override { return current().prove(transcript); }
+    bool verifies(std::string_view transcript, std::string_view proof) const override {
+        return current().verifies(transcript, proof);
+    }
+    const Credentials& for_earlier_release() const override { return current().for_earlier_release(); }
+    const Credentials* form_that_verifies(std::string_view transcript, std::string_view proof) const override {
+        return current().form_that_verifies(transcript, proof);
+    }
+
+ private:
+    const Credentials& current() const {
+        const std::lock_guard lock(mutex_);
+        const std::string mark = key_file_mark(path_);
+        if (mark.empty() || mark == mark_) return *loaded_.back();
+        try {
+            // An unrelated key takes effect at the next start.
+            const KeyRing ring = key_ring_at(path_);
+            if (ring.keys.size() > 1 && ring.oldest_id() == oldest_id_)
+                loaded_.push_back(credentials_of(ring.cluster_key().root()));
+            mark_ = mark;
+        } catch (const std::runtime_error&) {
+            mark_.clear();  // The next handshake tries again.
+        }
+        return *loaded_.back();
+    }
+
+    const std::string path_;
+    std::string oldest_id_;
+    mutable std::mutex mutex_;
+    mutable std::string mark_;
+    mutable std::vector<std::shared_ptr<const Credentials>> loaded_;  // Another thread may still use an earlier one.
+};
+
 }  // namespace
 
-KeyText key_in_file(const std::string& path) {
+std::string key_file_mark(const std::string& path) {
+    struct stat facts {};
+    if (::stat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode)) return "";
+    return str_cat(facts.st_ino, " ", facts.st_size, " ", facts.st_ctim.tv_sec, " ", facts.st_ctim.tv_nsec);
+}
+
+KeyRing key_ring_at(const std::string& path) {
     std::string error;
     const std::optional<std::string> bytes = read_input_bytes(path, kKeyInputBytesMax, &error);
     if (!bytes) throw std::runtime_error(str_cat("cannot read the key from ", path, ": ", error));
-    return nonempty_key(*bytes, path);
+    nonempty_key(*bytes, path);
+    return about_key_file(path, [&] { return KeyRing::parse(*bytes); });
+}
+
+KeyText key_in_file(const std::string& path) {
+    return nonempty_key(key_ring_at(path).keys.front().bytes, path);
 }
 
 KeyText key_from_command(const std::string& command) {
@@ -51,16 +120,11 @@ KeyText key_from_command(const std::string& command) {
     if (status < 0) throw failure(strerror(errno));
     if (WIFSIGNALED(status)) throw failure(str_cat("the command was killed by signal ", WTERMSIG(status)));
     if (status != 0) throw failure(str_cat("the command exited with status ", WEXITSTATUS(status)));
-    return nonempty_key(bytes, str_cat("the output of ", command));
+    return nonempty_key(KeyRing::parse(bytes).keys.front().bytes, str_cat("the output of ", command));
 }
 
 ClusterKey cluster_key_in(const std::string& path) {
-    const KeyText text = key_in_file(path);
-    if (text.key.size() >= ClusterKey::kBytesMin) return ClusterKey(text.key, text.legacy_forms());
-    // A cluster can be running on a key that is long enough only with its blanks.
-    if (text.legacy.size() >= ClusterKey::kBytesMin && !text.key.empty()) return ClusterKey(text.legacy);
-    throw std::runtime_error(
-        str_cat(path, " is shorter than 32 bytes; create a cluster key with `sandstore key cluster FILE`"));
+    return usable_key(key_ring_at(path), path);
 }
 
 std::optional<ClusterKey> cluster_key_from_flags() {
@@ -109,8 +173,10 @@ std::optional<AccessKey> root_key_in(const Environment& environment) {
 std::shared_ptr<const Credentials> program_credentials() {
     static const auto kCredentials = []() -> std::shared_ptr<const Credentials> {
         try {
-            const std::optional<AccessKey> key = access_key_from_flags();
-            return key ? credentials_of(*key) : nullptr;
+            if (auto own = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--"))
+                return credentials_of(std::move(*own));
+            if (FLAGS_cluster_key_file.empty()) return nullptr;
+            return std::make_shared<ClusterCredentials>(FLAGS_cluster_key_file);
         } catch (const std::runtime_error& problem) {
             std::fprintf(stderr, "sandstore: %s\n", problem.what());
             std::exit(2);

@@ -122,6 +122,7 @@ const Module& tls_module() {
         .open_buckets = s3::open_buckets,
         .secure = secure,
         .commands = commands(),
+        .cluster_commands = {{"rotate-keys", rotate_keys_command, "replace the cluster key and the CA", "rotate-keys"}},
         .policy_commands = policy_record_commands(),
     };
     return kModule;

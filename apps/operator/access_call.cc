@@ -57,13 +57,17 @@ Json::Value access_call(const std::vector<std::string>& servers, uint64_t timeou
     call.set_method(method);
     call.set_path(path);
     if (!body.isNull()) call.set_json(json_line(body));
+    const bool is_repeatable = method == "GET" || path.starts_with("rotation/");
     uint64_t until_us = 0;
     for (size_t tried = 1;; ++tried) {
         NodeCalls node(tried == 1 ? servers : std::vector{servers[(tried - 1) % servers.size()]});
         if (tried == 1) until_us = node.now_us() + timeout_us;
-        const Message looked = ask(node, look, kLookUs, until_us);
-        if (looked->has_access_reply()) return value_of(ask(node, call, kCallUs, until_us), method != "GET");
-        if (!is_away(looked) || node.now_us() >= until_us) return value_of(looked, false);
+        Message reply = ask(node, look, kLookUs, until_us);
+        if (reply->has_access_reply()) {
+            reply = ask(node, call, kCallUs, until_us);
+            if (!is_repeatable) return value_of(reply, true);
+        }
+        if (!is_away(reply) || node.now_us() >= until_us) return value_of(reply, false);
         if (tried % servers.size() == 0) node.pause(kAccessPauseUs);
     }
 }

@@ -110,7 +110,7 @@ void complete_secrets(NodeInstaller* installer, ClusterSecrets* secrets) {
     const std::optional<Certificate> authority =
         exists(prefix + ".crt") || exists(prefix + ".key")
             ? read_certificate(prefix, &error)
-            : make_authority(name, {now_s - kCaBackdatedS, kClusterCaDays}, &error);
+            : make_authority(name, {now_s - kCaBackdatedS, kClusterCaDays}, &error, true);
     if (!authority || !signing_certificate(*authority, now_s, &error))
         throw std::runtime_error(
             str_cat("cannot use the CA in ", prefix, ".crt and ca.key: ", error, "; provide both files or neither"));

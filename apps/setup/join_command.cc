@@ -16,6 +16,8 @@
 #include "services/crypto/node_certificate.h"
 
 DEFINE_string(token_file, "", "file with the token, which keeps it out of the process list; -: standard input");
+DEFINE_bool(refresh_keys, false,
+            "on a member that missed `cluster rotate-keys`: fetch the new keys, and restart the service");
 
 namespace sandstore {
 namespace {
@@ -47,6 +49,10 @@ Json::Value request_grant(const JoinToken& token, const std::string& address, co
         request["probe"] = is_probe;
         return call_pinned_node(address, ca, "/join", str_cat(token.id, ":", token.secret), request);
     };
+    if (FLAGS_refresh_keys) {
+        request["member_of"] = settings.get("cluster_id");
+        return call(false);
+    }
     // A member that the others cannot reach would count for write quorums, and so stop a cluster of one.
     std::string error;
     const FileDescriptor listener(open_listening_socket(settings.get("listen"), &error));
@@ -106,31 +112,40 @@ void apply_shared_settings(const Json::Value& shared, NodeSettings* settings) {
                                      settings->path(), " and join again"));
 }
 
-void set_up_further_node(const JoinToken& token, NodeInstaller* installer) {
-    installer->refuse_existing_data();
-    installer->choose_names(own_host_for(token));
-    installer->check_machine();
-    const Json::Value grant = grant_from_any_node(token, installer->settings());
-    apply_shared_settings(grant["settings"], &installer->settings());
+ClusterSecrets secrets_in(const Json::Value& grant) {
     ClusterSecrets secrets;
     secrets.are_received = true;
     secrets.authority = {grant["ca_certificate"].asString(), grant["ca_key"].asString()};
     secrets.cluster_key = base64_decode(grant["cluster_key"].asString()).value();
     if (grant.isMember("root_access_key"))
         secrets.root = {grant["root_access_key"].asString(), grant["root_secret_key"].asString()};
-    installer->install(secrets);
+    return secrets;
+}
+
+void set_up_further_node(const JoinToken& token, NodeInstaller* installer) {
+    installer->refuse_existing_data();
+    installer->choose_names(own_host_for(token));
+    installer->check_machine();
+    const Json::Value grant = grant_from_any_node(token, installer->settings());
+    apply_shared_settings(grant["settings"], &installer->settings());
+    installer->install(secrets_in(grant));
 }
 
 void join_cluster(const std::vector<std::string>& arguments) {
     const JoinToken token = token_of_command(arguments);
     NodeInstaller installer;
     const NodeSettings& settings = installer.settings();
+    if (FLAGS_refresh_keys) {
+        if (!settings.is_complete()) throw std::runtime_error("this machine is not a node yet; omit --refresh-keys");
+        return installer.refresh_keys(secrets_in(grant_from_any_node(token, settings)));
+    }
     if (!settings.is_complete()) {
         set_up_further_node(token, &installer);
     } else if (ca_fingerprint(pem_in(settings.get("tls_ca"))) != token.fingerprint) {
         throw std::runtime_error(
             str_cat("this machine is a node of another cluster, ", settings.get("cluster_id"),
-                    ", and nothing was changed. To give that up, stop the node and move away the contents of ",
+                    ", or has missed a key rotation, which --refresh-keys makes up for. Nothing was changed. To give "
+                    "that cluster up, stop the node and move away the contents of ",
                     installer.path_of(""), " and ", settings.get("data_dir")));
     }
     installer.start();
@@ -147,11 +162,12 @@ int join_command(int argc, char** argv) {
         .name = "join",
         .summary = "Add this machine to a cluster that `sandstore init` has created.",
         .usage = "sandstore join [TOKEN] [flags]",
-        .groups = {{"Setup", {"token_file", "settings_file", "start=start_service"}}, {"Node", NodeSettings::flags()}},
+        .groups = {{"Setup", {"token_file", "refresh_keys", "settings_file", "start=start_service"}},
+                   {"Node", NodeSettings::flags()}},
         .positionals_max = 1,
         .positionals_name = "TOKEN",
         .notes = "`sandstore token create` on a node prints a token. Running this command again changes nothing.",
-        .command_line_only = {"start"},
+        .command_line_only = {"start", "refresh_keys"},
     };
     return run_setup_command(spec, argc, argv, join_cluster);
 }

@@ -17,6 +17,7 @@
 #include "runtime/text.h"
 #include "runtime/text/base64.h"
 #include "services/access/join_tokens.h"
+#include "services/crypto/key_ring.h"
 #include "services/crypto/node_certificate.h"
 #include "services/http/request_access.h"
 #include "services/http/route_table.h"
@@ -98,7 +99,9 @@ class JoinService {
             return error_answer(503, "this node does not know the members yet");
         const std::string address = request["address"].asString();
         const std::string conflict =
-            conflict_with(local.nodes(0).raft().configuration(), request["node_id"].asString(), address);
+            request.isMember("member_of")
+                ? why_no_refresh(request, local)
+                : conflict_with(local.nodes(0).raft().configuration(), request["node_id"].asString(), address);
         if (!conflict.empty()) {
             audit(guest, make_status(pb::STATUS_EEXIST, conflict));
             return error_answer(409, conflict);
@@ -121,6 +124,15 @@ class JoinService {
         } catch (const std::runtime_error& why) {
             return error_answer(500, why.what());
         }
+    }
+
+    // For `join --refresh-keys`.
+    static std::string why_no_refresh(const Json::Value& request, const pb::ClusterStatus& local) {
+        const std::string node_id = request["node_id"].asString();
+        if (request["member_of"] == local.cluster_id() &&
+            members_of(local.nodes(0).raft().configuration()).contains(node_id))
+            return "";
+        return str_cat("this ", node_id, " is not a member of ", local.cluster_id(), ", so it gets no keys");
     }
 
     std::string conflict_with(const pb::RaftConfiguration& members, const std::string& node_id,
@@ -154,6 +166,8 @@ class JoinService {
         const std::optional<std::string> cluster_key =
             read_input_bytes(flag_value("cluster_key_file"), kKeyInputBytesMax, &error);
         if (!cluster_key) throw std::runtime_error("cannot read --cluster-key-file: " + error);
+        if (KeyRing::parse(*cluster_key).stage != KeyRing::Stage::kStable)
+            throw std::runtime_error("a key rotation has begun");
         Json::Value json;
         json["cluster_key"] = base64_encode(*cluster_key);
         json["ca_certificate"] = pem_in(flag_value("tls_ca"));

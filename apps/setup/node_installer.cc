@@ -14,8 +14,10 @@
 
 #include "actors/cluster/member_record.h"
 #include "apps/common/files.h"
+#include "apps/common/key_flags.h"
 #include "apps/common/settings_file.h"
 #include "apps/common/volatile_storage.h"
+#include "apps/setup/cluster_calls.h"
 #include "apps/setup/node_upkeep.h"
 #include "apps/setup/service_limits.h"
 #include "apps/setup/setup_commands.h"
@@ -26,6 +28,8 @@
 #include "runtime/input_text.h"
 #include "runtime/private_files.h"
 #include "runtime/text.h"
+#include "services/crypto/certificate_chain.h"
+#include "services/crypto/certificate_facts.h"
 #include "services/crypto/node_certificate.h"
 
 DECLARE_string(data_dir);
@@ -37,6 +41,7 @@ namespace sandstore {
 namespace {
 
 constexpr const char* kListenFlags[] = {"listen", "http_listen", "s3_listen", "etcd_api_listen", "search_listen"};
+constexpr int64_t kRefreshedCertificateS = 86'400;
 constexpr uint64_t kFreeBytesMin = uint64_t{64} << 20;
 constexpr uint16_t kUnprivilegedPortMin = 1024;
 constexpr const char* kInputFileFlags[] = {"encryption_key_file", "encryption_former_key_file", "root_secret_key_file",
@@ -257,6 +262,59 @@ void NodeInstaller::install(const ClusterSecrets& secrets) {
     std::filesystem::remove(pending);
 }
 
+// The service can write only to node/, because root's commands trust the settings file. So the files that a key
+// rotation replaces move there, and links keep their names. Returns whether any has moved.
+bool NodeInstaller::make_keys_replaceable() const {
+    bool has_moved = false;
+    for (const std::string name : {"ca.crt", "ca.key", "cluster.key"}) {
+        const std::string path = path_of(name), inside = "node/" + name + ".current", link = path + ".link";
+        if (!service_ || !std::filesystem::is_regular_file(std::filesystem::symlink_status(path))) continue;
+        // Every user may read ca.crt.
+        std::filesystem::permissions(path_of("node"), static_cast<std::filesystem::perms>(0711));
+        for (const std::string& leftover : {path_of(inside), link}) std::filesystem::remove(leftover);
+        std::error_code error;
+        std::filesystem::create_hard_link(path, path_of(inside), error);
+        if (error || sync_directory_of(path_of(inside)) != 0) continue;  // As for a mounted file, which must stay.
+        std::filesystem::create_symlink(inside, link);
+        std::filesystem::rename(link, path);
+        has_moved = true;
+    }
+    return has_moved;
+}
+
+void NodeInstaller::refresh_keys(const ClusterSecrets& secrets) {
+    const ClusterKey received = KeyRing::parse(secrets.cluster_key).cluster_key();
+    if (std::ranges::count(received.accepted(0), key_ring_at(cluster_key_path()).oldest_id(), &ClusterKey::id) == 0)
+        throw std::runtime_error("the token is for another cluster of the same name, and nothing was changed");
+    const auto store = [this](const char* flag, const std::string& text, mode_t mode) {
+        const std::string path = behind_link(settings_.get(flag));
+        throw_if_problem(replace_file(path, text, mode));
+        give_to_service(path);
+    };
+    std::string certificate = pem_in(settings_.get("tls_cert"));
+    if (!verify_certificate(certificate, secrets.authority.certificate, CertificateUse::kAny, std::nullopt).empty()) {
+        const std::vector<CertificateFacts> old = read_certificate_facts(certificate);
+        if (old.empty())
+            throw std::runtime_error("the node's certificate is damaged; empty it, and run `sandstore init`");
+        std::string error;
+        const int64_t now_s = std::time(nullptr);
+        // The node extends it when it starts.
+        const std::optional<Certificate> issued =
+            sign_node_key(secrets.authority, settings_.get("node_id"), old[0].hosts, pem_in(settings_.get("tls_key")),
+                          now_s - kRefreshedCertificateS, now_s + kRefreshedCertificateS, &error);
+        if (!issued) throw std::runtime_error(error);
+        certificate = issued->certificate;
+    }
+    store("tls_ca_key_file", secrets.authority.key, 0600);
+    store("tls_ca", secrets.authority.certificate, 0644);
+    store("cluster_key_file", secrets.cluster_key, 0600);
+    throw_if_problem(replace_file(settings_.get("tls_cert"), certificate, 0644));
+    give_to_service(settings_.get("tls_cert"));
+    const bool has_restarted = FLAGS_start_service && control_service({"restart"});
+    std::printf("%s has the cluster's current keys. %s\n", settings_.get("node_id").c_str(),
+                has_restarted ? "The service was restarted." : "Restart the node.");
+}
+
 bool NodeInstaller::replace_lost_certificate() {
     const std::string prefix = path_of("node/" + settings_.get("node_id"));
     std::string error;
@@ -320,7 +378,9 @@ bool NodeInstaller::start() {
     // This is not part of install(), so that a second run covers a port that was changed in the settings file.
     const bool allows_ports = has_systemd_ && has_privileged_port(settings_) && allow_service_privileged_ports();
     if (allows_ports) std::printf("Allowed %s to listen on ports below 1024.\n", kServiceName);
-    if (settings_.is_complete() && !replace_lost_certificate() && !allows_ports) {
+    const bool has_moved_keys = make_keys_replaceable();
+    if (has_moved_keys && settings_.is_complete()) std::puts("Allowed the node to replace its keys in a key rotation.");
+    if (settings_.is_complete() && !replace_lost_certificate() && !has_moved_keys && !allows_ports) {
         std::printf("%s is already set up for the cluster %s. Nothing was changed.\n", settings_.get("node_id").c_str(),
                     settings_.get("cluster_id").c_str());
     }

@@ -1,6 +1,6 @@
 // What `init` and `join` share: the checks, the key files, the settings file and the service.
 //
-// No key file is ever replaced, and the settings file is written last, so an interrupted command can be run again.
+// install() replaces no key file, and writes the settings file last, so an interrupted command can be run again.
 // Functions throw std::runtime_error.
 #pragma once
 
@@ -40,6 +40,8 @@ class NodeInstaller {
     void refuse_existing_data() const;
     void check_machine() const;  // The ports are free, and the service could use the directories and key files.
     void install(const ClusterSecrets& secrets);
+    // Replaces the keys of a member that has missed a key rotation, and restarts the service.
+    void refresh_keys(const ClusterSecrets& secrets);
 
     // Starts the service and waits until the node is ready, or else prints how to start it. Returns whether it runs.
     bool start();
@@ -55,6 +57,7 @@ class NodeInstaller {
     void give_to_service(const std::string& path) const;
     void make_directory(const std::string& path) const;
     void write_certificate_of_node(const Certificate& authority);
+    bool make_keys_replaceable() const;
     bool replace_lost_certificate();
     void write_settings() const;
     std::string start_command() const;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <future>
+#include <mutex>
 
 #include "actors/cluster/identity.h"
 #include "actors/cluster/member_record.h"
@@ -11,6 +12,7 @@
 #include "apps/common/files.h"
 #include "apps/common/settings_file.h"
 #include "apps/setup/cluster_calls.h"
+#include "apps/setup/rotation_service.h"
 #include "apps/terminal/units.h"
 #include "client/client.h"
 #include "net/event_handle.h"
@@ -59,6 +61,7 @@ class NodeUpkeep {
                   static_cast<int64_t>(parse_duration_us(FLAGS_tls_cert_lifetime).value() / 1'000'000)},
           timer_(node.runtime.base(), [this] { start_round(); }) {
         log_renewal(renew_certificate());
+        rotation_ = start_rotation_service(node, [this] { return renew_certificate().problem; });
         timer_.start_us(kUpkeepIntervalUs);
     }
 
@@ -70,6 +73,7 @@ class NodeUpkeep {
 
     Outcome renew_certificate() const {
         if (FLAGS_tls_ca_key_file.empty()) return {};
+        const std::lock_guard lock(renewal_mutex_);
         std::string error;
         try {
             const Certificate current{pem_in(certificate_path_), pem_in(key_path_)};
@@ -164,6 +168,8 @@ class NodeUpkeep {
     std::string recorded_;
     std::string logged_problem_;
     LoopTimer timer_;
+    mutable std::mutex renewal_mutex_;  // A key rotation renews the certificate too, on a thread of its own.
+    std::shared_ptr<void> rotation_;
     std::future<Outcome> recording_;
     std::future<Outcome> renewal_;  // Its thread reads the constants above, and its destructor waits for that thread.
 };
@@ -200,7 +206,8 @@ std::string problem_with_upkeep_flags(const NodeOptions& options) {
 }
 
 std::shared_ptr<void> start_upkeep(const NodeDoors& node) {
-    if (FLAGS_tls_ca_key_file.empty() && FLAGS_members_file.empty()) return nullptr;
+    if (FLAGS_tls_ca_key_file.empty() && FLAGS_members_file.empty())
+        return start_rotation_service(node, [] { return std::string(); });
     return std::make_shared<NodeUpkeep>(node);
 }
 

@@ -12,6 +12,7 @@ namespace sandstore {
 int init_command(int argc, char** argv);
 int join_command(int argc, char** argv);
 int leave_command(int argc, char** argv);
+int rotate_keys_command(int argc, char** argv);
 int token_command(int argc, char** argv);
 int login_command(int argc, char** argv);
 int logout_command(int argc, char** argv);

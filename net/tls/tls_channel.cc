@@ -220,6 +220,12 @@ void TlsChannel::note_peer() {
     if (certificate == nullptr || SSL_get_verify_result(ssl_.get()) != X509_V_OK) return;
     peer_.name = common_name(certificate);
     peer_.nodes = dns_names(certificate);
+    if (const STACK_OF(X509)* chain = SSL_get0_verified_chain(ssl_.get()); sk_X509_num(chain) > 0) {
+        unsigned char digest[EVP_MAX_MD_SIZE];
+        unsigned int size = 0;
+        if (X509_digest(sk_X509_value(chain, sk_X509_num(chain) - 1), EVP_sha256(), digest, &size) == 1)
+            peer_.ca.assign(reinterpret_cast<const char*>(digest), size);
+    }
     tm from{};
     if (ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &from) == 1) peer_.valid_from_s = timegm(&from);
 }

@@ -95,6 +95,7 @@ std::string AuditChain::follow(std::string_view line) {
     std::string hash;
     bool is_signed = false;
     for (size_t i = 0; i < signers_.size() && !is_signed; ++i) {
+        last_signer_ = i;
         hash = audit_hash(signers_[i], text);
         is_signed = line.substr(text.size()) == str_cat(kHashField, hash, "\"}");
     }
@@ -125,6 +126,7 @@ AuditCheck verify_audit_log(const std::string& path, std::string_view key,
                 return check;
             }
             check.last = chain.last_number();
+            check.last_signer = chain.last_signer();
             if (check.first == 0) check.first = check.last;
         }
         if (!file.eof()) return {check.first, check.last, str_cat("cannot read ", name, ": ", std::strerror(errno))};

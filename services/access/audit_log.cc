@@ -83,6 +83,11 @@ void AuditLog::write(AuditEvent event) {
     if (waiting_.size() == 1) has_waiting_.notify_one();
 }
 
+void AuditLog::sign_with(std::string key) {
+    const std::lock_guard lock(mutex_);
+    next_key_ = std::move(key);
+}
+
 AuditLog::News AuditLog::take_news() {
     const std::lock_guard lock(mutex_);
     return {news_.last_number, std::exchange(news_.lost, 0), std::exchange(news_.problem, "")};
@@ -93,6 +98,7 @@ void AuditLog::write_waiting(const std::stop_token& stop) {
     while (has_waiting_.wait(lock, stop, [this] { return !waiting_.empty(); })) {
         std::vector<AuditEvent> events = std::exchange(waiting_, {});
         waiting_bytes_ = 0;
+        if (!next_key_.empty()) chain_.sign_with(std::exchange(next_key_, ""));
         const uint64_t left_out = std::exchange(left_out_, 0);
         lock.unlock();
         if (left_out != 0) {

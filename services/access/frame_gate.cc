@@ -13,6 +13,7 @@ namespace {
 
 constexpr LocalAddress kSelf{pb::PORT_TRANSPORT, 0};
 constexpr uint64_t kOpenMaxUs = 600'000'000;
+constexpr uint64_t kChangePatienceUs = 2'000'000;
 constexpr uint64_t kLateUs = 10'000'000;
 constexpr std::string_view kNativeRoute = "native";
 constexpr size_t kOpenMax = 65'536;
@@ -57,9 +58,7 @@ Need need_of_frame(const Message& request, const std::string* table) {
 }  // namespace
 
 FrameGate::FrameGate(std::shared_ptr<Gatekeeper> keeper)
-    : keeper_(std::move(keeper)),
-      dispatcher_(keeper_->dispatcher()),
-      tickets_(keeper_->options().key.for_tickets(), keeper_->options().key.legacy_for_tickets()) {
+    : keeper_(std::move(keeper)), dispatcher_(keeper_->dispatcher()) {
     give_up_on_overdue();
 }
 
@@ -100,7 +99,9 @@ void FrameGate::take_request(uint64_t connection, Message request) {
         return refuse(reply_to(request), status);
     }
     if (request->has_access_call()) {
-        return keeper_->call(guest, request->access_call(), str_cat(request->request_id()), 0,
+        // A client cannot repeat a change, so that must outlast a reconnection to the leader.
+        const uint64_t patience_us = request->access_call().method() == "GET" ? 0 : kChangePatienceUs;
+        return keeper_->call(guest, request->access_call(), str_cat(request->request_id()), patience_us,
                              [this, asker = reply_to(request)](const pb::Status& refusal, pb::AccessReply reply) {
                                  if (refusal.code() != pb::STATUS_OK) return refuse(asker, refusal);
                                  dispatcher_.reply(asker, kSelf, message_of(std::move(reply)));
@@ -178,8 +179,16 @@ void FrameGate::decide(uint64_t connection, Message request, Need need, bool kno
     dispatcher_.deliver(std::move(request));
 }
 
+// Transfers in progress hold tickets of a retired key. A ticket is of no use without its user's login.
+Tickets& FrameGate::tickets() {
+    const ClusterKey& key = keeper_->options().key;
+    if (tickets_ && key_version_ == key.version()) return *tickets_;
+    key_version_ = key.version();
+    return tickets_.emplace(key.for_tickets(), key.legacy_for_tickets(dispatcher_.wall_us() - Tickets::kLifetimeUs));
+}
+
 void FrameGate::take_tickets(Pass* pass, Message& request) {
-    const pb::StatusCode code = tickets_.take(pass->event.user, dispatcher_.wall_us(), &request.envelope());
+    const pb::StatusCode code = tickets().take(pass->event.user, dispatcher_.wall_us(), &request.envelope());
     if (code == pb::STATUS_OK || !is_required() || pass->account->is_root()) return;
     // `fs setcopies` names chunks that exist, for which it has only read tickets. An administrator may use any chunk.
     if (code == pb::STATUS_EACCES && request->mutation().has_replace_extents() && pass->account->caller.unchecked())
@@ -241,8 +250,8 @@ bool FrameGate::pass_reply(uint64_t connection, Message& reply) {
     }
     auto found = open_.extract(open);
     Pass& pass = found.mapped().pass;
-    tickets_.sign_with_legacy_key(keeper_->uses_legacy_key());
-    if (!pass.event.user.empty()) tickets_.add(pass.event.user, dispatcher_.wall_us(), &reply.envelope());
+    tickets().sign_with_legacy_key(keeper_->uses_legacy_key());
+    if (!pass.event.user.empty()) tickets().add(pass.event.user, dispatcher_.wall_us(), &reply.envelope());
     // Later lines may name it by nothing else.
     if (const uint64_t inode = reply->mutation_result().attributes().inode(); inode != 0)
         pass.event.resource = str_cat("inode ", inode);
@@ -263,6 +272,7 @@ void FrameGate::give_up_on_overdue() {
                         make_status(pb::STATUS_DEADLINE_EXCEEDED, "no response before the deadline"));
         at = open_.erase(at);
     }
+    tickets_.reset();
     keeper_->after(kLateUs, [this] { give_up_on_overdue(); });
 }
 

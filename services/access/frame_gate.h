@@ -43,13 +43,15 @@ class FrameGate final : public Gate {
 
     void decide(uint64_t connection, Message request, Need need, bool known);
     void recheck_reply(uint64_t connection, Recheck recheck, Message reply);
+    Tickets& tickets();
     void take_tickets(Pass* pass, Message& request);
     void refuse(const ReplyTo& asker, pb::Status status);
     void give_up_on_overdue();
 
     const std::shared_ptr<Gatekeeper> keeper_;
     Dispatcher& dispatcher_;
-    Tickets tickets_;
+    std::optional<Tickets> tickets_;  // Rebuilt from time to time, to drop a retired key.
+    uint64_t key_version_ = 0;        // ClusterKey::version() of tickets_.
     std::map<uint64_t, Guest> guests_;
     std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // By connection and request id.
     size_t waiting_bytes_ = 0;  // Of requests that wait for the directory, without their payloads.

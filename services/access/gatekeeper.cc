@@ -88,6 +88,28 @@ void Gatekeeper::check_feature_level() {
     });
 }
 
+// --- Key rotation ----------------------------------------------------------------------------------------------------
+
+void Gatekeeper::replace_key(const ClusterKey& key) {
+    options_.key.replace(key);
+    cluster_root_ = key.root();
+    uses_legacy_key_ = false;
+    temporary_keys_.replace_keys(key, {cluster_root_, options_.root.value_or(cluster_root_)});
+    if (audit_) audit_->sign_with(key.for_audit());
+}
+
+void Gatekeeper::note_proven_secret(const Guest& guest, const std::string& secret) const {
+    if (guest.access_key == cluster_root_.id) guest.key_stamp = std::hash<std::string>()(secret);
+}
+
+bool Gatekeeper::has_retired_credentials(const Guest& guest) const {
+    if (guest.access_key.empty()) return std::ranges::count(withdrawn_cas_, guest.certified_by) > 0;
+    if (guest.key_stamp == 0 || guest.access_key != cluster_root_.id) return false;
+    const std::hash<std::string> stamp_of;
+    return guest.key_stamp != stamp_of(cluster_root_.secret) &&
+           std::ranges::count(cluster_root_.legacy_secrets, guest.key_stamp, stamp_of) == 0;
+}
+
 // --- Who it is -------------------------------------------------------------------------------------------------------
 
 // A certificate that names no user was enough before there were users, and is while they are optional.
@@ -114,6 +136,10 @@ const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) cons
     const Directory& directory = cache_.directory();
     if (guest.session != 0 && is_logged_out(directory, guest.access_key, guest.session)) {
         *why = kLoggedOut;
+        return nullptr;
+    }
+    if (has_retired_credentials(guest)) {
+        *why = "the cluster's keys were replaced, and this key or certificate is no longer valid";
         return nullptr;
     }
     if (is_root(guest)) return directory.account(kRootUser);
@@ -164,7 +190,12 @@ std::vector<std::string> Gatekeeper::accepted_secrets(const Guest& guest) const 
 }
 
 std::string Gatekeeper::problem_with_login(const Guest& guest, const Proof& proof) const {
-    if (!guest.access_key.empty() && std::ranges::none_of(accepted_secrets(guest), proof)) {
+    const auto is_proven = [&](const std::string& secret) {
+        if (!proof(secret)) return false;
+        note_proven_secret(guest, secret);
+        return true;
+    };
+    if (!guest.access_key.empty() && std::ranges::none_of(accepted_secrets(guest), is_proven)) {
         const bool lacks_token = is_temporary_id(key_id_of(guest.access_key)) && !secret_of(guest);
         return std::string(lacks_token ? kBadSessionToken : kWrongKey);
     }

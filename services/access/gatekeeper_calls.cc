@@ -4,7 +4,9 @@
 
 #include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
+#include "runtime/node_addresses.h"
 #include "runtime/text.h"
+#include "services/access/exposed_secrets.h"
 #include "services/access/gatekeeper.h"
 #include "services/access/member_endpoints.h"
 
@@ -97,6 +99,7 @@ void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string requ
 
 void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
     if (!known) return try_again(call, make_status(pb::STATUS_UNAVAILABLE, "this node cannot reach a majority"));
+    if (call->call.path().starts_with(str_cat(kRotationPath, "/"))) return call_rotation(call);
     if (call->call.path() == "endpoints" && call->call.method() == "GET") {
         pb::ClusterStatusRequest request;
         request.set_local(true);
@@ -157,6 +160,33 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
             call->may_have_happened |= code == pb::STATUS_UNAVAILABLE || code == pb::STATUS_DEADLINE_EXCEEDED;
             try_again(call, status);
         });
+}
+
+void Gatekeeper::call_rotation(const std::shared_ptr<Call>& call) {
+    const Guest& guest = call->guest;
+    // Whoever chooses the new key can be a node.
+    if (guest.access_key != cluster_root_.id || guest.route != "native" ||
+        !(guest.secure || is_machine_local(guest.remote))) {
+        constexpr const char* kWhy = "permission denied: key rotation needs the cluster key, and TLS between machines";
+        return end_call(*call, make_status(pb::STATUS_EACCES, kWhy), access_error(kForbidden, kWhy));
+    }
+    if (call->call.path().ends_with("/exposed")) {
+        std::string ignored;
+        const Json::Value request = parse_json(call->call.json(), &ignored).value_or(Json::Value());
+        const std::string after = request.isObject() ? json_string(request, "after").value_or("") : "";
+        Json::Value page = exposed_secrets(cache_.directory(), options_.key, after);
+        if (options_.root) page["root_access_key"] = options_.root->id;
+        pb::AccessReply reply;
+        reply.set_code(200);
+        reply.set_json(json_line(page));
+        return end_call(*call, {}, std::move(reply));
+    }
+    if (!rotation_handler_) return end_call(*call, {}, access_error(kUnavailable, "the node is starting or stopping"));
+    call->pass.changes = !call->call.path().ends_with("/check");
+    rotation_handler_(call->call, [this, call](pb::AccessReply reply) {
+        const pb::StatusCode code = reply.code() < kCallBadRequest ? pb::STATUS_OK : pb::STATUS_INVALID_ARGUMENT;
+        end_call(*call, make_status(code), std::move(reply));
+    });
 }
 
 void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& why) {

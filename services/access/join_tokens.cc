@@ -10,6 +10,9 @@ namespace {
 constexpr std::string_view kJoinTokens = "tokens";
 constexpr std::string_view kJoinTokenPrefix = "tokens/";
 constexpr size_t kJoinTokensMax = 100;
+// A token would hand the new keys to a holder of the old ones.
+constexpr const char* kRotationUnfinished =
+    "a key rotation is unfinished; complete it with `sandstore cluster rotate-keys`";
 
 // A record that cannot be read counts as expired.
 struct StoredJoinToken {
@@ -19,6 +22,11 @@ struct StoredJoinToken {
         if (!json.isObject() || !json["expires_us"].isUInt64()) return;
         expires_us = json["expires_us"].asUInt64();
         sealed = json_string(json, "sealed").value_or("");
+    }
+
+    // Only the current cluster key counts.
+    std::optional<std::string> secret(const ClusterKey& key, std::string_view id) const {
+        return key.accepted().front().open_secret(id, kJoinTokenPrefix, sealed);
     }
 
     uint64_t expires_us = 0;
@@ -39,11 +47,13 @@ Json::Value shown_join_token(const std::string& id, uint64_t expires_us) {
     return json;
 }
 
-Json::Value valid_join_tokens(const Directory& directory, uint64_t wall_us) {
+Json::Value valid_join_tokens(const Directory& directory, const ClusterKey& key, uint64_t wall_us) {
     Json::Value all(Json::arrayValue);
     for (const auto& [path, record] : directory.records()) {
-        const uint64_t expires_us = path.starts_with(kJoinTokenPrefix) ? StoredJoinToken(record).expires_us : 0;
-        if (expires_us > wall_us) all.append(shown_join_token(path.substr(kJoinTokenPrefix.size()), expires_us));
+        if (!path.starts_with(kJoinTokenPrefix)) continue;
+        const std::string id = path.substr(kJoinTokenPrefix.size());
+        const StoredJoinToken stored(record);
+        if (stored.expires_us > wall_us && stored.secret(key, id)) all.append(shown_join_token(id, stored.expires_us));
     }
     return all;
 }
@@ -57,8 +67,9 @@ AccessPlan create_join_token(const pb::AccessCall& call, const Directory& direct
     const uint64_t ttl_s = has_ttl ? body["ttl_seconds"].asUInt64() : 0;
     if (ttl_s == 0 || ttl_s > kJoinTokenTtlMaxS)
         return {access_error(400, str_cat("expected only the field ttl_seconds, from 1 to ", kJoinTokenTtlMaxS)), {}};
-    if (valid_join_tokens(directory, wall_us).size() >= kJoinTokensMax)
+    if (valid_join_tokens(directory, key, wall_us).size() >= kJoinTokensMax)
         return {access_error(409, str_cat("there are already ", kJoinTokensMax, " join tokens; revoke some")), {}};
+    if (key.accepted().size() > 1) return {access_error(409, kRotationUnfinished), {}};
     const std::string id = to_hex(random_bytes(kJoinTokenIdBytes));
     const std::string secret = to_hex(random_bytes(kJoinTokenSecretBytes));
     const uint64_t expires_us = wall_us + ttl_s * 1'000'000;
@@ -88,7 +99,7 @@ bool is_join_token_call(const pb::AccessCall& call) {
 AccessPlan plan_join_token_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
                                 const ClusterKey& key, uint64_t wall_us) {
     const bool names_one = call.path() != kJoinTokens;
-    if (call.method() == "GET" && !names_one) return join_token_reply(200, valid_join_tokens(directory, wall_us));
+    if (call.method() == "GET" && !names_one) return join_token_reply(200, valid_join_tokens(directory, key, wall_us));
     if (call.method() == "POST" && !names_one) {
         if (caller.is_root()) return create_join_token(call, directory, key, wall_us);
         return {access_error(403, "permission denied: only root may create a join token; run the command on a node"),
@@ -106,10 +117,11 @@ AccessPlan plan_join_token_call(const pb::AccessCall& call, const Account& calle
 std::string problem_with_join_token(const Directory& directory, const ClusterKey& key, std::string_view id,
                                     const Gatekeeper::Proof& proof, uint64_t wall_us) {
     constexpr const char* kUnknownToken = "the join token is wrong, was revoked or has expired";
+    if (key.accepted().size() > 1) return kRotationUnfinished;
     const Directory::Record* record = directory.find(kJoinTokens, id);
     if (record == nullptr) return kUnknownToken;
     const StoredJoinToken stored(*record);
-    const std::optional<std::string> secret = key.open_secret(id, kJoinTokenPrefix, stored.sealed);
+    const std::optional<std::string> secret = stored.secret(key, id);
     if (!secret || !proof(*secret)) return kUnknownToken;
     return stored.expires_us > wall_us ? "" : str_cat("the join token expired at ", iso_time(stored.expires_us));
 }

@@ -232,6 +232,10 @@ std::optional<Certificate> make_signed(const Certificate& authority, Plan plan, 
         return std::nullopt;
     }
     made->certificate += intermediates_of(parse_certificates(made->certificate).at(0).get(), authority.certificate);
+    if (plan.organization == kNodeOrganization) {  // Cross-signed certificates (key_rotation.h).
+        for (const X509Pointer& cross : parse_certificates(authority.key))
+            made->certificate += certificate_pem(cross.get());
+    }
     return made;
 }
 

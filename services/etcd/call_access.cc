@@ -66,6 +66,7 @@ Task<> Call::identify() {
     // A node's certificate names no user. Admission checks the name.
     if (const PeerIdentity& peer = exchange.peer(); is_missing && !peer.name.empty() && peer.nodes.empty()) {
         caller_.guest.certified = peer.name;
+        caller_.guest.certified_by = peer.ca;
         caller_.guest.certified_from_s = peer.valid_from_s;
         co_return;
     }

@@ -170,7 +170,9 @@ std::shared_ptr<SigningKey> Gateway::prove(const Guest& guest, const Claim& clai
     for (const std::string& secret : secrets) {
         const bool is_known = known && known->scope == claim.scope && same_secret(known->secret, secret);
         const auto key = is_known ? known : std::make_shared<SigningKey>(secret, claim.scope);
-        if (claim.is_proven_by(*key)) return known = key;
+        if (!claim.is_proven_by(*key)) continue;
+        if (options_.keeper) options_.keeper->note_proven_secret(guest, secret);
+        return known = key;
     }
     XmlWriter details;
     details.add_raw(error_field("AWSAccessKeyId", claim.access_key));

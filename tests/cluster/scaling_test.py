@@ -532,11 +532,36 @@ class AutoJoin(Scaling):
         self.assertEqual(len(self.configuration(cluster)[0]), 5, "a list without them removes nobody")
         self.check(cluster, load, [f"node-{i}" for i in range(1, 6)])
 
+    @harness.long_running
+    def test_a_removed_node_that_etcd_lists_stays_out_after_a_restart(self):
+        cluster = self.cluster(size=1, etcd=True, **{"auto-join": "true", "poll-interval": "200"})
+        cluster.etcd.start()
+        first = cluster.nodes[0]
+        done = run([harness.SANDSTORE, "cluster", "init", f"--etcd-endpoints={cluster.etcd.endpoint}",
+                    f"--nodes=node-1={first.address}"])
+        self.assertEqual(done.returncode, 0, done.stderr.decode())
+        cluster.start()
+        cluster.await_leader()
+
+        def learners():
+            return ((first.status() or {}).get("configuration") or {}).get("learners", [])
+        second = cluster.join("node-2", announce=True).start()
+        wait_until("node-2 is added", learners)
+        self.change(cluster, "remove", "node-2")
+        second.kill()
+        cluster.sandstore("cluster", "snapshot", check=True)
+        first.kill()
+        first.start()
+        cluster.join("node-3", announce=True).start()
+        wait_until("node-3 is added", lambda: "node-3" in learners())
+        self.assertEqual(learners(), ["node-3"])
+
 
 def load_tests(loader, _, __):
-    """AutoJoin has its own test only, not those that it borrows the tools from."""
+    """AutoJoin has its own tests only, not those that it borrows the tools from."""
     suite = loader.loadTestsFromTestCase(Scaling)
     suite.addTest(AutoJoin("test_nodes_that_appear_in_etcd_become_learners"))
+    suite.addTest(AutoJoin("test_a_removed_node_that_etcd_lists_stays_out_after_a_restart"))
     return suite
 
 

@@ -108,6 +108,16 @@ class AsRoot(unittest.TestCase):
     def test_the_printed_command_can_open_a_privileged_port(self):
         output_of(self.on_machine("init --s3-listen=:443; start; : < /dev/tcp/127.0.0.1/443"))
 
+    def test_the_service_can_rotate_its_keys_and_leaving_erases_them(self):
+        self.assertNotIn("key", output_of(self.on_machine("""{
+            init; start; cd etc/sandstore
+            cp ca.crt ca.old; mv node/cluster.key.current cluster.key  # As release 0.5 left it.
+            sandstore cluster rotate-keys 2>&1 | grep 'init` once more'
+            sandstore init; sandstore cluster rotate-keys --overlap=0s
+            test "$(runuser -u sandstore -- cat ca.crt)" != "$(cat ca.old)"
+            setpriv --reuid=12345 --regid=12345 --clear-groups sh -ec 'test -r ca.crt; test ! -r ca.key'
+            sandstore leave --force; } >&2; ls -R""")))
+
     def test_a_group_may_hold_the_key_and_a_log_directory_is_created(self):
         output_of(self.on_machine("""
             head -c 32 /dev/urandom | base64 > key; chgrp keys key; chmod 640 key

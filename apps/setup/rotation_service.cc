@@ -1,0 +1,220 @@
+#include "apps/setup/rotation_service.h"
+
+#include <unistd.h>
+
+#include <cstring>
+#include <filesystem>
+#include <future>
+
+#include "apps/common/key_flags.h"
+#include "apps/gateways/minio_mode.h"
+#include "apps/setup/cluster_calls.h"
+#include "apps/setup/setup_commands.h"
+#include "net/transport.h"
+#include "runtime/check.h"
+#include "runtime/event_runtime.h"
+#include "runtime/flag_environment.h"
+#include "runtime/json/strict_json.h"
+#include "runtime/text.h"
+#include "services/access/gatekeeper.h"
+#include "services/crypto/certificate_chain.h"
+#include "services/crypto/certificate_facts.h"
+#include "services/crypto/key_rotation.h"
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kRotationPollUs = 5'000;
+constexpr uint64_t kReconnectUs = 200'000;  // A peer is connected again before the next one loses its connection.
+
+// The node's key files. Its functions block, and throw std::runtime_error.
+class KeyFiles {
+ public:
+    struct Outcome {
+        KeyRing ring;
+        std::string mark;  // key_file_mark()
+        std::vector<std::string> withdrawn_cas;
+    };
+
+    explicit KeyFiles(std::function<std::string()> renew) : renew_certificate_(std::move(renew)) {}
+
+    // The ring records a new CA before it is trusted, and otherwise a step only when it is complete.
+    Outcome take_step(const std::string& step, const Json::Value& request, uint64_t wall_us) const {
+        const NodeKeys before{key_ring_at(ring_path_), {read(ca_path_), read(ca_key_path_)}};
+        NodeKeys keys = before;
+        if (step == "check") {
+            check(request["replaces_ca"].asBool());
+        } else if (step == "distribute") {
+            const Certificate ca{request["ca"].asString(), request["ca_key"].asString()};
+            keys.distribute(
+                {request["attempt"].asUInt64(), request["purpose"].asString(), request["cluster_key"].asString(), ca},
+                static_cast<int64_t>(wall_us / 1'000'000));
+            store_ring(before.ring, keys.ring);
+            store_authority(before, keys);
+        } else if (step == "switch" || step == "retire") {
+            const std::string key_id = request["key_id"].asString();
+            step == "switch" ? keys.switch_to(key_id) : keys.retire_all_but(key_id, wall_us);
+            store_authority(before, keys);
+            if (!keys.ring.next_ca.key.empty()) throw_if_problem(renew_certificate_());
+            store_ring(before.ring, keys.ring);
+        } else {
+            throw std::runtime_error("unknown step of a key rotation");
+        }
+        return {keys.ring, key_file_mark(ring_path_),
+                step == "retire" ? before.ring.obsolete_cas : std::vector<std::string>()};
+    }
+
+ private:
+    static std::string read(const std::string& path) { return path.empty() ? "" : pem_in(path); }
+
+    static void store(const std::string& path, const std::string& text) {
+        const auto mode = static_cast<mode_t>(std::filesystem::status(path).permissions());
+        throw_if_problem(replace_file(std::filesystem::canonical(path), text, mode));
+    }
+
+    static void check_replaceable(const std::string& path) {
+        if (::access(std::filesystem::canonical(path).parent_path().c_str(), W_OK) == 0) return;
+        throw std::runtime_error(str_cat("the node cannot replace ", path, ": ", std::strerror(errno),
+                                         ". On a host of `init` or `join`, run `sandstore init` once more; otherwise ",
+                                         "let the node write to that directory"));
+    }
+
+    void check(bool replaces_ca) const {
+        check_replaceable(ring_path_);
+        if (!replaces_ca) return;
+        const std::vector<CertificateFacts> own = read_certificate_facts(read(certificate_path_));
+        if (ca_key_path_.empty() || own.empty() || own[0].organization != kNodeOrganization)
+            throw std::runtime_error("the node does not issue its own certificate (--tls-ca-key-file); use --keep-ca");
+        for (const std::string& path : {ca_path_, ca_key_path_, certificate_path_}) check_replaceable(path);
+    }
+
+    void store_ring(const KeyRing& before, const KeyRing& ring) const {
+        const std::string text = ring.text();
+        // Stored secrets need every key that has ever been in use.
+        const KeyRing stored = KeyRing::parse(text);
+        SANDSTORE_CHECK(stored.keys.size() >= before.keys.size() && stored.oldest_id() == before.oldest_id(),
+                        "keys=", stored.keys.size(), " before=", before.keys.size());
+        if (text != before.text()) store(ring_path_, text);
+    }
+
+    void store_authority(const NodeKeys& before, const NodeKeys& keys) const {
+        const Certificate& authority = keys.authority;
+        if (authority.certificate != before.authority.certificate) {
+            const std::string rejection =
+                verify_certificate(read(certificate_path_), authority.certificate, CertificateUse::kAny, std::nullopt);
+            if (!rejection.empty())
+                throw std::runtime_error(
+                    str_cat("the new CA file would not accept ", certificate_path_, ": ", rejection));
+            store(ca_path_, authority.certificate);
+        }
+        if (authority.key != before.authority.key) store(ca_key_path_, authority.key);
+        if (program_security()) throw_if_problem(program_security()->look_at_files().problem);
+    }
+
+    const std::function<std::string()> renew_certificate_;
+    const std::string ring_path_ = flag_value("cluster_key_file");
+    const std::string ca_path_ = flag_value("tls_ca");
+    const std::string ca_key_path_ = flag_value("tls_ca_key_file");
+    const std::string certificate_path_ = flag_value("tls_cert");
+};
+
+class RotationService {
+ public:
+    using Done = std::function<void(pb::AccessReply)>;
+
+    RotationService(const NodeDoors& node, std::function<std::string()> renew_certificate)
+        : keeper_(node.keeper),
+          transport_(node.transport),
+          node_id_(node.options.node_id),
+          files_(std::move(renew_certificate)),
+          step_timer_(node.runtime.base(), [this] { collect_step(); }),
+          closing_timer_(node.runtime.base(), [this] { close_next(); }) {
+        keeper_->set_rotation_handler(std::bind_front(&RotationService::begin_step, this));
+    }
+    ~RotationService() { keeper_->set_rotation_handler(nullptr); }
+    RotationService(const RotationService&) = delete;
+    RotationService& operator=(const RotationService&) = delete;
+
+ private:
+    void begin_step(const pb::AccessCall& call, Done done) {
+        std::string ignored;
+        const Json::Value request = parse_json(call.json(), &ignored).value_or(Json::Value());
+        if (!request.isObject() || request["node"] != node_id_)
+            return done(access_error(400, str_cat("the request is not for this node, ", node_id_)));
+        // The parent process would give a replaced drive the key that it has read at its start.
+        if (minio_mode().is_on && transport_.members().size() > 1)
+            return done(access_error(409, "`sandstore server` with several drives cannot rotate its key"));
+        if (done_) return done(access_error(409, "another step of a key rotation is running"));
+        done_ = std::move(done);
+        step_ = call.path().substr(call.path().find('/') + 1);
+        work_ = std::async(std::launch::async, &KeyFiles::take_step, &files_, step_, request,
+                           keeper_->dispatcher().wall_us());
+        step_timer_.start_us(kRotationPollUs);
+    }
+
+    void collect_step() {
+        if (work_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+            return step_timer_.start_us(kRotationPollUs);
+        pb::AccessReply reply;
+        try {
+            reply = adopt(work_.get());
+        } catch (const std::exception& why) {
+            reply = access_error(409, why.what());
+        }
+        std::exchange(done_, nullptr)(std::move(reply));
+    }
+
+    pb::AccessReply adopt(const KeyFiles::Outcome& outcome) {
+        const ClusterKey key = outcome.ring.cluster_key();
+        if (std::ranges::count(key.accepted(0), keeper_->options().key.id(), &ClusterKey::id) == 0)
+            throw std::runtime_error(
+                "the cluster key's file no longer has the key that the node runs with; restore it");
+        if (step_ != "check") {
+            keeper_->replace_key(key);
+            Dispatcher& dispatcher = keeper_->dispatcher();
+            dispatcher.logger().write(LogLevel::kInfo, dispatcher.wall_us(), "access", "Took a step of a key rotation",
+                                      {{"step", step_}, {"key_id", outcome.ring.newest_id()}});
+        }
+        if (step_ == "retire") {
+            for (const std::string& ca : outcome.withdrawn_cas) keeper_->withdraw_ca(ca);
+            last_to_close_ = transport_.last_inbound();
+            closing_timer_.start_us(kReconnectUs);
+        }
+        Json::Value json;
+        json["stage"] = static_cast<int>(outcome.ring.stage);
+        json["attempt"] = Json::UInt64{outcome.ring.attempt};
+        json["key_id"] = outcome.ring.newest_id();
+        json["file"] = outcome.mark;
+        if (const std::string path = flag_value("tls_ca_key_file"); !path.empty())
+            json["ca_key_file"] = std::filesystem::absolute(path).string();
+        json["closing"] = last_to_close_ != 0;
+        pb::AccessReply reply;
+        reply.set_code(200);
+        reply.set_json(json_line(json));
+        return reply;
+    }
+
+    void close_next() {
+        if (transport_.close_privileged_inbound(last_to_close_)) return closing_timer_.start_us(kReconnectUs);
+        last_to_close_ = 0;
+    }
+
+    const std::shared_ptr<Gatekeeper> keeper_;
+    Transport& transport_;
+    const std::string node_id_;
+    const KeyFiles files_;
+    std::string step_;
+    Done done_;                   // Set while a step runs.
+    uint64_t last_to_close_ = 0;  // A connection's number. 0: none is left.
+    LoopTimer step_timer_;
+    LoopTimer closing_timer_;
+    std::future<KeyFiles::Outcome> work_;  // Its destructor waits for the thread, which uses files_.
+};
+
+}  // namespace
+
+std::shared_ptr<void> start_rotation_service(const NodeDoors& node, std::function<std::string()> renew_certificate) {
+    return node.keeper ? std::make_shared<RotationService>(node, std::move(renew_certificate)) : nullptr;
+}
+
+}  // namespace sandstore
