@@ -28,6 +28,7 @@ class DiskLedger {
     // Sets the verdicts on the disk in `resources`, and publishes the account.
     void on_space(const pb::DiskReply& reply, const pb::ResourceLimits& limits, pb::NodeResources* resources,
                   Context& context);
+    void set_search_full(bool is_full) { account_.set_search_full(is_full); }
     // Asks the groups with the most log and garbage to release it, if the node exceeds its bound.
     void on_usage(const pb::DiskReply& reply, Context& context);
 

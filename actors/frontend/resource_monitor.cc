@@ -184,6 +184,7 @@ void ResourceMonitor::on_disk_reply(const pb::DiskReply& reply, Context& context
     if (reply.error() != 0 || reply.total_bytes() == 0) return;
     shares_.note_disk(saturating_difference(reply.free_bytes(), disk_.segment_reserve_bytes()),
                       disk_reserve(limits_.disk_reserve_bytes(), reply.total_bytes()));
+    disk_.set_search_full(shares_.is_out_of_disk(StateOwner::kSearch));
     disk_.on_space(reply, limits_, &current_, context);
     broadcast_if_news(context);
     if (usage_request_ != 0) return;

@@ -41,6 +41,16 @@ std::string unacknowledged(const std::string& node_id, const pb::RaftStatus& raf
     return lacks > kEntriesBehindMax ? str_cat("the node is ", lacks, " entries behind") : "";
 }
 
+// Which writes the node rejects for lack of space. Empty: none.
+std::string rejected_writes(const pb::NodeStatus& node) {
+    const pb::ChunkStats& chunks = node.chunks();
+    if (has_full_log(node)) return "the disk is full: writes are rejected";
+    if (chunks.chunk_count_max() != 0 && chunks.chunk_count() >= chunks.chunk_count_max())
+        return "the chunk index is full: this node stores no new file or object data";
+    if (has_full_chunk_store(node)) return "the disk is full: this node has no space for new file or object data";
+    return node.disk().search_full() ? "the disk is nearly full: search rejects new documents" : "";
+}
+
 }  // namespace
 
 std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
@@ -61,7 +71,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     // One long sync is no reason to disconnect the clients. Nodes before 0.5 have no view.
     if ((has_stalled_log(node) && (condition.slow() || !node.has_view())) || has_hung_disk(node))
         disk = "the disk is not responding";
-    const bool is_full = disk.empty() && has_full_log(node);
+    const std::string full = disk.empty() ? rejected_writes(node) : "";
     const bool stops = node.view().condition().stopping();
     const std::string& chunks = node.chunks().problem();
     const std::string memory = memory_problem(node);
@@ -79,7 +89,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
         {"leader", led, led ? raft.leader_id() : leaderless},
         check("acknowledged", unheard, raft.role() == pb::RoleChanged::LEADER ? "this node is the leader" : "ok"),
         {"applied", caught_up && level.empty(), level.empty() ? applied : level},
-        is_full ? ReadyCheck{"disk", true, "the disk is full: writes are rejected", true} : check("disk", disk, "ok"),
+        full.empty() ? check("disk", disk, "ok") : ReadyCheck{"disk", true, full, true},
         check("chunks", chunks, "ok"),
         {"deletions", true, brake ? node.repair().problem() : "ok", brake},
         check("tables", started ? replicas.not_ready() : waits, "ok"),

@@ -41,14 +41,28 @@ class DiskSpace(PagedTest):
             stream += backup.stdout.read()
         self.assertTrue(old in stream)
 
-    @unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
-    def test_deleting_at_random_keys_frees_a_full_disk(self):
+    def begin_on_small_disk(self):
         cluster = self.cluster(size=1, **{"state-cache": "4MiB"})
         folder = cluster.nodes[0].data_dir
         os.makedirs(folder, exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=160m", "tmpfs", folder], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", folder], check=True)
         self.begin(cluster)
+
+    @unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
+    def test_health_names_a_disk_that_is_full_of_objects(self):
+        self.begin_on_small_disk()
+        count, content = 0, os.urandom(4 * MIB)
+        while (answer := self.s3.ask("PUT", f"data/{count}", None, content)).status == 200:
+            count += 1
+        self.assertEqual(answer.status, 507)
+        wait_until("health warns, and succeeds", lambda: "disk: the disk is full" in self.command(0, "health"))
+        self.assertEqual(self.s3.get("data/0").body, content)
+        self.s3.ok("DELETE", "data/0")
+
+    @unittest.skipUnless(os.geteuid() == 0, "mounting a small file system needs root")
+    def test_deleting_at_random_keys_frees_a_full_disk(self):
+        self.begin_on_small_disk()
         count = 0
         while (answer := self.put_many(range(count, count + 100))).status == 200:
             count += 100

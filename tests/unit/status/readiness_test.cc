@@ -91,6 +91,25 @@ TEST(Readiness, what_its_detail_says_anyway_is_not_said_twice) {
     EXPECT_EQ(not_ready_remark(node), "") << "that it is down stands there";
 }
 
+TEST(Readiness, a_node_that_rejects_writes_for_lack_of_space_warns_and_stays_ready) {
+    pb::NodeStatus node = follower();
+    const auto expect_warning = [&node](std::string_view words) {
+        const std::vector<ReadyCheck> checks = ready_checks(node);
+        const ReadyCheck& disk = *std::ranges::find(checks, "disk", &ReadyCheck::name);
+        EXPECT_TRUE(disk.warns && disk.detail.find(words) != std::string::npos) << disk.detail;
+        EXPECT_EQ(not_ready(node), "");
+    };
+    node.mutable_disk()->set_search_full(true);
+    expect_warning("search rejects");
+    node.mutable_chunks()->set_disk_total_bytes(1 << 30);
+    expect_warning("no space for new file or object data");
+    node.mutable_chunks()->set_chunk_count(5);
+    node.mutable_chunks()->set_chunk_count_max(5);
+    expect_warning("the chunk index is full");
+    node.mutable_raft()->set_disk_full(true);
+    expect_warning("writes are rejected");
+}
+
 TEST(Readiness, each_check_has_its_name) {
     const std::vector<ReadyCheck> checks = ready_checks(follower());
     ASSERT_EQ(checks.size(), std::size(kReadyChecks));
