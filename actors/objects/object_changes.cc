@@ -362,7 +362,8 @@ class Step {
     void write(const std::string& row, const google::protobuf::MessageLite& message) {
         const RowKind kind = kind_of(row);
         std::string value = message.SerializeAsString();
-        if (tags_rows() && (kind == RowKind::kVersion || kind == RowKind::kLoose || kind == RowKind::kUpload))
+        if (tags_rows() && (kind == RowKind::kVersion || kind == RowKind::kLoose || kind == RowKind::kUpload ||
+                            kind == RowKind::kPart))
             value = with_tag(std::move(value));
         rows_->put_unwatched(row, value, when_.index);
     }

@@ -19,6 +19,8 @@ RowUsage usage_of_row(std::string_view key, std::string_view value) {
         usage.bytes = fields.number(pb::ObjectVersion::kSizeFieldNumber);
     } else if (kind == 'p') {
         usage.part_bytes = fields.number(pb::ObjectPart::kSizeFieldNumber);
+        // A part counts like its upload, so that a listing of versions skips both as one run of pending rows.
+        usage.pending_rows = usage.uploads = is_tagged(value) ? 1 : 0;
     } else if (kind == 'u') {
         usage.uploads = is_tagged(value) ? 1 : 0;
     } else if (kind == 'b') {

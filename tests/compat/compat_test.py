@@ -20,6 +20,7 @@ import make_mounts
 import make_outages
 import make_packed_backup
 import make_paged_state
+import make_part_index
 import make_search_backup
 import make_semantic
 import site_data
@@ -366,6 +367,26 @@ class StoredData(CompatTest):
         site.do("replicate", "confirm", "rule")
         site.await_feed("rule", in_sync=True)
         self.assertEqual(site.keys("replicas"), [])
+
+    def test_state_with_part_indices_opens(self):
+        part, parts = make_part_index.PART, make_part_index.PARTS
+        border = 32 * len(part)  # Of two rows of the index.
+        for variant in make_grants.VARIANTS:
+            with self.subTest(variant):
+                s3 = s3_of(start(self.cluster_from(make_part_index.NAME, variant, 1, s3=True)))
+                listed = s3.get("data", "versions")
+                self.assertEqual(listed.all("*/Key"), ["long", "long", "long", "part"])
+                for version in ({"versionId": each} for each in listed.all("Version/VersionId")[:2]):
+                    s3.ok("DELETE", "data/long", {**version, "tagging": ""})
+                    self.assertEqual(s3.get("data/long", version, range=f"bytes={border - 5}-{border + 4}").body,
+                                     part[-5:] + part[:5])
+                    self.assertEqual(s3.get("data/long", {**version, "partNumber": parts}).body, part)
+                    s3.ok("DELETE", "data/long", version)
+                self.assertEqual(s3.keys("data"), ["part"])
+                upload = {"uploadId": s3.get("data", "uploads").one("Upload/UploadId")}
+                self.assertEqual(s3.get("data/open", upload).all("Part/Size"), ["10"])
+                s3.ok("DELETE", "data/open", upload)
+                self.assertEqual(s3.get("data", "uploads").all("Upload/Key"), [])
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:

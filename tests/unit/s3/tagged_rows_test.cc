@@ -38,6 +38,16 @@ struct TaggedBucket {
         }
         return apply(key, step);
     }
+    void begin_upload(const std::string& key, uint32_t parts) {
+        pb::ChangeObject step;
+        step.mutable_begin_upload();
+        const uint64_t upload = apply(key, step);
+        step.mutable_put_part()->set_upload(upload);
+        for (uint32_t number = 1; number <= parts; ++number) {
+            step.mutable_put_part()->mutable_part()->set_number(number);
+            apply(key, step);
+        }
+    }
     std::string reserve(const std::string& key) {
         pb::ChangeObject step;
         step.set_reserve(big_endian(index) + big_endian(index));
@@ -103,7 +113,7 @@ TEST(TaggedRows, a_bucket_that_is_upgraded_midway_answers_like_one_that_is_not) 
             if (choice == 2) versions.emplace_back(key, bucket->remove(key));
             const auto [old_key, version] = versions[dice.below(versions.size())];
             pb::ChangeObject step;
-            if (choice == 3) step.mutable_begin_upload();
+            if (choice == 3) bucket->begin_upload(round % 2 == 0 ? old_key : key + "/", round % 3);
             if (choice == 4) step.mutable_amend()->mutable_tags()->add_tags()->set_name(key);
             if (choice == 4) step.mutable_amend()->set_version(version);
             if (choice == 5 || choice == 6) step.mutable_remove()->set_version(version);
