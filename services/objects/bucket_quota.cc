@@ -6,13 +6,13 @@
 #include "actors/objects/object_quota.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
+#include "services/objects/bucket_cache.h"
 
 namespace sandstore::s3 {
 namespace {
 
 static_assert(kQuotaKnownEverywhereUs > Buckets::kFreshUs);
 
-constexpr size_t kKnownQuotasMax = 10'000;
 constexpr size_t kUsageReadsInFlightMax = 32;
 // Concurrent writers that fit one by one, but not together, release their holds and retry after a random pause.
 constexpr int kHoldAttempts = 9;
@@ -111,8 +111,10 @@ void BucketQuotas::read_ahead(const std::string& name) {
 }
 
 Task<pb::ObjectUsage> BucketQuotas::limit(BucketPointer bucket) {
-    if (known_.size() >= kKnownQuotasMax) known_.clear();
-    std::shared_ptr<Known>& entry = known_[bucket->settings.name()];
+    const auto read_us = [this](const std::shared_ptr<Known>& other) {
+        return other.use_count() > 1 ? router_.now_us() : other->fresh_until_us;
+    };
+    std::shared_ptr<Known>& entry = cache_entry(&known_, bucket->settings.name(), router_.now_us(), read_us);
     if (!entry || entry->bucket_id != bucket->settings.id()) {
         entry = std::make_shared<Known>();
         entry->bucket_id = bucket->settings.id();

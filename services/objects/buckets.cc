@@ -6,6 +6,7 @@
 #include "runtime/features.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
+#include "services/objects/bucket_cache.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -14,7 +15,6 @@ constexpr const char* kFirstName = "0";  // Before it stands only the mark of a 
 constexpr uint64_t kRoundTripsCached = 16;
 constexpr size_t kKeptFreshMax = 256;
 constexpr size_t kIdBytes = 8;
-constexpr size_t kKnownMax = 10'000;
 constexpr uint32_t kOnlyRootDirectory = 0700;
 
 // Null, and why, when this node cannot read all of it: a policy may deny something.
@@ -128,8 +128,7 @@ Task<BucketPointer> Buckets::read(std::string name, Reading* reading) {
     const pb::RowsRead found = co_await read_rows(name, name + '\0', reading);
     if (found.rows().empty()) co_return nullptr;
     if (is_at(reading, pb::CONSISTENCY_ONE)) co_return bucket_in(found.rows(0));  // Others must not go by it.
-    if (known_.size() >= kKnownMax) known_.clear();
-    Known& known = known_[name];
+    Known& known = cache_entry(&known_, name, asked_us, [](const Known& other) { return other.asked_us; });
     if (!known.bucket || known.bucket->version != found.rows(0).version()) {
         known.bucket = bucket_in(found.rows(0));
         // A restore can bring back a deleted bucket with a table of the same name, but in new groups.

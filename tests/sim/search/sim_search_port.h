@@ -30,6 +30,7 @@ class SimSearchPort final : public Port {
         if (message->shard_job().cancelled_search_id() != 0) return;  // A job takes no time here.
         uint64_t at_us = runtime_.now_us() + delay_us();
         if (JobRunner::is_ordered(message)) {
+            std::erase_if(ordered_until_us_, [this](const auto& group) { return group.second < runtime_.now_us(); });
             uint64_t& last_us = ordered_until_us_[message->shard_job().group()];
             at_us = last_us = std::max(at_us, last_us + 1);
         }
