@@ -40,9 +40,11 @@ void GroupMetrics::set(const std::vector<Look>& replicas) {
     leaderless_.set(count(&Look::has_leader, false));
     const std::map<uint32_t, Look> before = std::exchange(seen_, {});
     for (const Look& now : replicas) {
-        Counters& counters = counters_of(now.group);
         seen_.emplace(now.group, now);
         const auto last = before.find(now.group);
+        // Series are never removed, so short-lived groups must not use them up.
+        if (last == before.end() && !before.empty()) continue;
+        Counters& counters = counters_of(now.group);
         if (last == before.end()) continue;
         // A replica that left and came back begins anew.
         const auto risen = [](uint64_t from, uint64_t to) { return to > from ? to - from : 0; };

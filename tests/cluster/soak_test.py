@@ -24,7 +24,7 @@ FLAGS = {"state-cache": "2MiB", "s3-cache": "1MiB", "search-cache": "1MiB", "sna
          "inline-size": "32KiB", "repair-interval": "10s"}
 # From the third quarter to the fourth, each of about 1,800 rounds. The disk changes by whole log segments, and thread
 # pools and the series of rare events appear on demand.
-GROWTH_MAX = {"memory": 2 * MIB, "disk": 20 * MIB, "files": 64, "descriptors": 16, "threads": 8, "series": 16}
+GROWTH_MAX = {"memory": 2 * MIB, "disk": 20 * MIB, "files": 64, "descriptors": 16, "threads": 4, "series": 16}
 # Under load these rise and fall with each checkpoint, so they are compared at rest, in the middle and at the end.
 AT_REST = ("disk", "files")
 REST_S = 30
@@ -110,6 +110,7 @@ class Soak(harness.ClusterTest):
                 if len(samples) in (SAMPLES // 2, SAMPLES):
                     time.sleep(REST_S)
                     rested.append([measure(node) for node in cluster.nodes])
+                    print("at rest:", rested[-1], flush=True)
         for place, node in enumerate(cluster.nodes):
             for name, growth_max in GROWTH_MAX.items():
                 values = [sample[place][name] for sample in (rested if name in AT_REST else samples[SAMPLES // 2:])]

@@ -44,6 +44,15 @@ TEST(GroupMetrics, what_was_committed_counts_from_the_first_look_on) {
     EXPECT_EQ(registry.counter_total("sandstore_group_commits_total"), 21u);
 }
 
+TEST(GroupMetrics, groups_that_only_one_scrape_sees_leave_no_series) {
+    MetricsRegistry registry;
+    GroupMetrics metrics(registry);
+    const Look lasting{1, 1, 1, false, true, true};
+    metrics.set({lasting});
+    for (uint32_t id = 2; id < 10; ++id) metrics.set({lasting, {id, 1, 1, false, true, true}});
+    EXPECT_EQ(lines_with(registry.render(), "sandstore_group_commits_total{"), 1u);
+}
+
 TEST(GroupMetrics, only_so_many_have_series_of_their_own_however_many_come_and_go) {
     MetricsRegistry registry;
     GroupMetrics metrics(registry);
