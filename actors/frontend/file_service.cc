@@ -391,6 +391,8 @@ void FileService::on_query(Message message, Context& context) {
     pending.origin = origin;
     pending.query = std::move(*message->mutable_query());
     pending.query.clear_clock_only();
+    if (pending.query.has_read_rows() && message->from_node().starts_with('~'))
+        pending.query.mutable_read_rows()->clear_with_heartbeats();
     if (pending.query.has_copies_at() || pending.query.read_extents().mismatches() ||
         pending.query.chunks_of_node().has_mismatches_from()) {
         pending.query.set_default_copies(settings_.copies());

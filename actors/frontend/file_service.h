@@ -26,6 +26,7 @@
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/frontend/admission.h"
+#include "actors/frontend/row_heartbeats.h"
 #include "actors/keyspace/lease_renewals.h"
 #include "actors/placement/chunk_nodes.h"
 #include "actors/placement/placement.h"
@@ -193,6 +194,7 @@ class FileService final : public Actor {
     uint64_t next_number_ = 1;
     std::map<RequestId, Pending> pending_;
     Admission admission_;
+    RowHeartbeats heartbeats_;
     keyspace::LeaseRenewals renewals_;         // Of the term caught_up_term_.
     std::map<RequestId, Message> recoveries_;  // Of groups, and new tables: until the Balancer has chosen nodes.
 

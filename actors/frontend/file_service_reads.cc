@@ -9,6 +9,7 @@
 #include "actors/objects/stored_blob.h"
 #include "actors/root/grant_conflicts.h"
 #include "runtime/crc32c.h"
+#include "runtime/features/jobs.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -117,6 +118,11 @@ bool FileService::waits_for_grant(const pb::Conflict& conflict, const Origin& or
 void FileService::answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context) {
     if (result->has_conflict() && waits_for_grant(result->conflict(), pending.origin, context)) return;
     result->clear_conflict();
+    if (pending.query.read_rows().with_heartbeats() && result->has_rows() &&
+        usable_level() >= feature::kRowHeartbeats) {
+        if (!is_leader()) return refuse(pending.origin, not_leader(role_.leader_id()), context);
+        heartbeats_.answer(pending.query.read_rows(), role_.term(), context.now_us(), result->mutable_rows());
+    }
     if (feature_level_ < kBlobBlocksLevel) result->clear_coding();
     if (pending.query.stat().handle_root() != 0)  // A forced recovery can use inode numbers again.
         result->set_handle_generation(result->handle_generation() +

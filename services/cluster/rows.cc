@@ -11,6 +11,7 @@ Task<std::vector<pb::TableRow>> Rows::list(std::string from, std::string to, boo
             wanted.mutable_range()->set_from(from);
             wanted.mutable_range()->set_to(to);
             wanted.set_keys_only(keys_only);
+            wanted.set_with_heartbeats(true);
             Message reply = co_await router_.ask_table(table_, from, std::move(query));
             pb::RowsRead& page = *reply->mutable_query_result()->mutable_rows();
             for (pb::TableRow& row : *page.mutable_rows()) rows.push_back(std::move(row));
@@ -52,6 +53,23 @@ Task<pb::RowsChanged> Rows::remove(const std::string& key) const {
     pb::ChangeRows request;
     add_removal(&request, key);
     return change(std::move(request));
+}
+
+Task<bool> Rows::send_heartbeat(pb::TableRow row) const {
+    Message query;
+    pb::ReadRows& wanted = *query->mutable_query()->mutable_read_rows();
+    wanted.mutable_range()->set_from(row.key());
+    wanted.mutable_range()->set_to(row.key() + '\0');
+    wanted.set_keys_only(true);
+    wanted.set_with_heartbeats(true);
+    *wanted.mutable_heartbeat() = row;
+    try {
+        const Message reply = co_await router_.ask_table(table_, row.key(), std::move(query));
+        co_return reply->query_result().rows().heartbeat_accepted();
+    } catch (const Error& error) {
+        if (error.code != kNoSuchTable) throw;
+    }
+    co_return false;
 }
 
 Task<uint64_t> Rows::lease(uint64_t lease_id, uint64_t lifetime_us) const {

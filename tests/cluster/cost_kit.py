@@ -1,4 +1,5 @@
 """One node with every interface, and the counters of its work."""
+import contextlib
 import functools
 import http.client
 import json
@@ -33,9 +34,10 @@ class MeasuredNode:
         self.gateway = Gateway(self.node.etcd_port)
         self.http = http.client.HTTPConnection("127.0.0.1", self.node.http_port, timeout=2 * harness.PATIENCE_S)
         self.used_at = time.monotonic()
+        self.cleanups = contextlib.ExitStack()
 
     def close(self):
-        for client in (self.s3.connection, self.search, self.gateway, self.http):
+        for client in (self.s3.connection, self.search, self.gateway, self.http, self.cleanups):
             client.close()
 
     @functools.cached_property

@@ -16,6 +16,7 @@ from cost_kit import COUNTERS, MeasuredNode
 from etcd_kit import b64
 
 # isort: split
+from feed_kit import Receiver, Site
 from s3_kit import MIB, S3, xml
 
 ALLOCATED = "allocated bytes"
@@ -279,6 +280,52 @@ ACCESS = {
     "GetObject": OBJECTS["GetObject"],
 }
 
+
+# --- Jobs
+
+def attach(**source):
+    return steps(lambda n: n.search.await_ready(), search("PUT", "/_sources/attached", source))
+
+
+def await_indexed(n, numbers):
+    harness.wait_until("all are indexed", lambda: n.search.ok("GET", "/attached/_count")["count"] == numbers.stop + 1)
+
+
+def replicate(n):
+    site = Site(n.s3.port)
+    n.s3.put("replicas")
+    site.do("replicate", "add", "rule", "s3://data", *site.as_target("replicas"), "--delete", "--delete-delay=1d",
+            "--delete-limit=1000")
+
+
+def add_pending_deletes(n, numbers):
+    batches("put")(n, numbers)
+    harness.wait_until("all are replicated", lambda: len(n.s3.keys("replicas")) == numbers.stop + 1)
+    batches("delete")(n, numbers)
+    Site(n.s3.port).await_feed("rule", state="following", backlog=0, pending_deletes=numbers.stop)
+
+
+def notify(n):
+    n.hook = n.cleanups.enter_context(Receiver())
+    Site(n.s3.port).do("webhook", "set", "app", n.hook.url)
+    Site(n.s3.port).do("events", "s3://data", "app")
+
+
+def await_events(n, numbers):
+    n.hook.await_keys(*(f"data/k/{i:05}" for i in numbers))
+
+
+def add_managed_index(n, name):
+    add_index(n, name)
+    assert n.search.ok("POST", f"/_plugins/_ism/add/{name}", {"policy_id": "expire"})["updated_indices"] == 1
+
+
+POLICY = search("PUT", "/_plugins/_ism/policies/expire", {"policy": {"default_state": "hot", "states": [
+    {"name": "hot", "transitions": [{"state_name": "old", "conditions": {"min_index_age": "30d"}}]},
+    {"name": "old", "actions": [{"delete": {}}]}]}})
+SOURCES = {"status": search("GET", "/_sources/attached")}
+OVERWRITE = {"PutObject": s3("PUT", "data/z", None, b"x")}
+
 AUDITED_CHUNKS = {"idle": ["rows", ALLOCATED]}  # Each audit round checks 1,000 chunks.
 SURROUNDINGS = {
     "objects": Surroundings(200, bucket(), batches("put"), OBJECTS),
@@ -289,7 +336,8 @@ SURROUNDINGS = {
                                             steps(each_s3(put_locked), batches("delete")), LISTINGS),
     "garbage_blobs": Surroundings(50, bucket(), steps(each_s3(lambda client, i: client.put(f"data/k/{i:05}", BLOB)),
                                                       batches("delete")), OBJECTS, AUDITED_CHUNKS),
-    "uploads": Surroundings(50, bucket(), each_s3(lambda client, i: client.begin_upload(f"data/k/{i}")), OBJECTS),
+    "uploads": Surroundings(50, bucket(),
+                            each_s3(lambda client, i: client.begin_upload(f"data/k/{i}", [b""] * (i % 2))), OBJECTS),
     "parts_of_an_upload": Surroundings(50, steps(bucket(), begin_upload), add_parts, {
         **LISTINGS, "UploadPart": lambda n: add_parts(n, [0]),
         "ListParts": lambda n: n.s3.get("data/k/open", {"uploadId": n.upload, "max-parts": 2})}),
@@ -317,6 +365,14 @@ SURROUNDINGS = {
                               DOCUMENTS),
     "indices": Surroundings(5, INDEX, each(add_index), DOCUMENTS),
     "users": Surroundings(100, bucket(), add_users, ACCESS),
+    "indexed_objects": Surroundings(50, steps(bucket(), attach(bucket="data")), steps(batches("put"), await_indexed),
+                                    {**SOURCES, **OVERWRITE}),
+    "indexed_files": Surroundings(30, steps(put_file("/d/z"), attach(directory="/d")),
+                                  steps(each(lambda n, name: put_file(f"/d/{name}")(n)), await_indexed),
+                                  {**SOURCES, "overwrite": FILES["overwrite"]}),
+    "indices_with_a_policy": Surroundings(2, steps(INDEX, POLICY), each(add_managed_index), DOCUMENTS),
+    "pending_deletes": Surroundings(30, steps(bucket(), replicate), add_pending_deletes, OVERWRITE),
+    "delivered_events": Surroundings(30, steps(bucket(), notify), steps(batches("put"), await_events), OVERWRITE),
 }
 
 

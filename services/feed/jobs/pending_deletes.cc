@@ -9,6 +9,8 @@ namespace {
 
 constexpr uint32_t kDeletesPerPage = 64;
 constexpr uint64_t kDeleteRetryUs = 3'000'000;
+constexpr uint64_t kClockWritesPerDelay = 64;
+constexpr uint64_t kUnstoredClockMaxUs = 2'000'000;
 constexpr uint64_t kRecentDeletesUs = 3'600'000'000;
 // A deletion is held from these numbers of objects on, if it takes all, half, a tenth, or any share of the source.
 constexpr uint64_t kAllDeletedMin = 3, kHalfDeletedMin = 10, kTenthDeletedMin = 100, kAnyDeletedMin = 10'000;
@@ -30,14 +32,28 @@ PendingDeletes::PendingDeletes(const RunningRule& running, SiteComparer& compare
       comparer_(comparer),
       rows_(delete_rows_of(running.job.name, running.rule)),
       schedule_(running.rule.delete_delay_us),
-      ticked_us_(running.site.router.now_us()) {}
+      ticked_us_(running.site.router.now_us()),
+      renewed_clock_us_(state_.clock_us) {}
 
 uint64_t PendingDeletes::clock_us() {
     const uint64_t now_us = running_.site.router.now_us();
     return state_.clock_us += now_us - std::exchange(ticked_us_, now_us);
 }
 
+// A restart loses the time since the last update, which lengthens the delay. A confirmation covers only the deletes
+// that were noted before the stored time.
+void PendingDeletes::tick() {
+    uint64_t every_us = cluster::JobLease::kStoredAgeMaxUs;
+    if (state_.pending != 0 && !state_.is_held)
+        every_us = std::min(every_us, running_.rule.delete_delay_us / kClockWritesPerDelay);
+    if (std::exchange(has_added_, false) || schedule_.has_unordered()) every_us = 0;
+    if (running_.site.router.now_us() >= ticked_us_ + every_us) clock_us();
+    renewed_clock_us_ = state_.clock_us;
+}
+
 Task<> PendingDeletes::add(const Replica& replica, std::string moved_to, bool needs_confirmation) {
+    // After a crash, the row would otherwise wait until the clock has caught up with it.
+    if (clock_us() > renewed_clock_us_ + kUnstoredClockMaxUs) co_await running_.job.save();
     Json::Value json;
     write_state(PendingDelete{.etag = replica.etag,
                               .stamp = std::string(replica.header(kStampHeader)),
@@ -49,6 +65,7 @@ Task<> PendingDeletes::add(const Replica& replica, std::string moved_to, bool ne
     cluster::add_put(&request, rows_ + replica.key, json_line(json));
     co_await running_.site.rows.change(std::move(request));
     ++state_.pending;
+    has_added_ = true;
     schedule_.note_change();
 }
 

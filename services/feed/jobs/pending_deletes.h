@@ -15,6 +15,7 @@ class PendingDeletes {
     PendingDeletes(const RunningRule& running, SiteComparer& comparer);
 
     uint64_t clock_us();  // The rule's clock. It also updates the progress.
+    void tick();          // Call before each renewal. It updates the clock only when that is worth a write.
     Task<> add(const Replica& replica, std::string moved_to, bool needs_confirmation);
     bool confirm(uint64_t noted_before_us);  // Returns whether that is news.
 
@@ -50,7 +51,9 @@ class PendingDeletes {
     const std::string rows_;
     SweepSchedule schedule_;
     uint64_t ticked_us_;
-    uint64_t objects_min_ = 0;  // That the source had before the recent deletions.
+    uint64_t renewed_clock_us_;  // As of the last tick().
+    bool has_added_ = false;     // Since then.
+    uint64_t objects_min_ = 0;   // That the source had before the recent deletions.
 };
 
 std::string delete_rows_of(const std::string& name);  // The prefix of all, also stale ones.

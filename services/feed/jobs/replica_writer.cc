@@ -185,7 +185,7 @@ Task<std::string> ReplicaWriter::copy_bytes(const Replica* equal, RemoteRequest 
 }
 
 Task<ServiceResponse> ReplicaWriter::write(RemoteRequest request) {
-    co_await running_.job.lease.wait_until_held();
+    co_await running_.job.lease.wait_until_stored();  // After a crash, the mark in its stamp must not seem lost.
     co_return co_await running_.target.call(std::move(request));
 }
 

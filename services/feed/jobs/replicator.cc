@@ -61,7 +61,7 @@ void Replicator::describe(pb::FeedStatus* status) {
     if (running_.target.take_was_missing()) scanner_.request_full(false);
     const uint64_t now_us = router_.wall_us();
     keys_.tick();
-    deletes_.clock_us();
+    deletes_.tick();
     copier_.history().note_renewal(now_us);
     for (const std::string& error :
          {keys_.outage(), reader_.failure(), scanner_.error(), tree_error_, settle_error_, keys_.failure()}) {

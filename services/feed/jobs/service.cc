@@ -60,13 +60,21 @@ class Service::Holder {
         return {.key = kLeaseRows + id,
                 .valid_us = kLeaseHeldUs,
                 .encode = encode,
-                .adopt = [this](const pb::TableRow& row) { return json_in(row)["token"] == state_["token"]; }};
+                .adopt = [this](const pb::TableRow& row) { return json_in(row)["token"] == state_["token"]; },
+                .durable_part = std::bind_front(&Holder::durable_part, this)};
+    }
+
+    std::string durable_part() const {
+        Json::Value state = state_;
+        state["status"].removeMember("lag_ms");
+        for (const char* time : {"synced_us", "renewed_ms"}) state["progress"].removeMember(time);
+        return json_line(state);
     }
 
     Task<> keep_renewing() {
         while (!has_ended()) {
             try {
-                co_await lease_.renew();
+                co_await lease_.keep_alive();
             } catch (const cluster::Error&) {
                 // The job notices through is_held().
             }
@@ -121,6 +129,7 @@ Task<std::string> Service::supervise() {
 
 Task<> Service::take_jobs() {
     cluster::Router& router = site_.router;
+    const uint64_t asked_us = router.now_us();
     // In this order, a lease without a definition is that of a removed job.
     Documents leases = co_await site_.list(kLeaseRows);
     const Documents definitions = co_await site_.list(kDefinitionRows);
@@ -134,9 +143,9 @@ Task<> Service::take_jobs() {
         const std::string& id = definition.first;
         const Document& lease = leases[id];
         SeenLease& seen = leases_[id];
-        if (std::exchange(seen.version, lease.version) != lease.version) seen.since_us = router.now_us();
+        seen.watch.note(lease.version, lease.heartbeat, router.now_us());
         seen.status = lease.json["status"];
-        const bool is_free = lease.version == 0 || router.now_us() >= seen.since_us + kLeaseExpiryUs ||
+        const bool is_free = seen.watch.has_expired(asked_us, kLeaseExpiryUs) ||
                              lease.json["node"] == router.world().dispatcher.node_id();
         if (is_free && !holders_.contains(id)) {
             co_await router.sleep(kTakeoverDelayPerJobUs * holders_.size());

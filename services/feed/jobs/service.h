@@ -3,6 +3,7 @@
 #pragma once
 
 #include "runtime/metrics.h"
+#include "services/cluster/lease_watch.h"
 #include "services/feed/jobs/listener.h"
 #include "services/feed/jobs/site.h"
 
@@ -22,8 +23,7 @@ class Service {
  private:
     class Holder;
     struct SeenLease {
-        uint64_t version = 0;
-        uint64_t since_us = 0;
+        cluster::LeaseWatch watch;
         Json::Value status;
     };
 

@@ -28,7 +28,8 @@ Task<Document> Site::get(std::string key) const {
 Task<Documents> Site::list(std::string prefix) const {
     const std::vector<pb::TableRow> found = co_await rows.list(prefix, behind_prefix(prefix), false);
     Documents documents;
-    for (const pb::TableRow& row : found) documents[row.key().substr(prefix.size())] = {json_in(row), row.version()};
+    for (const pb::TableRow& row : found)
+        documents[row.key().substr(prefix.size())] = {json_in(row), row.version(), row.heartbeat()};
     co_return documents;
 }
 

@@ -38,7 +38,8 @@ struct SiteOptions {
 
 struct Document {
     Json::Value json = Json::objectValue;
-    uint64_t version = 0;  // Of its row. 0: there is none.
+    uint64_t version = 0;    // Of its row. 0: there is none.
+    uint64_t heartbeat = 0;  // As in pb::TableRow. Only list() sets it.
 };
 using Documents = std::map<std::string, Document>;
 

@@ -73,8 +73,9 @@ bool Indexer::learn_indices(const MetadataPointer& metadata) {
 
 Task<> Indexer::supervise() {
     cluster::Router& router = shared_.router;
+    const uint64_t asked_us = router.now_us();
     // In this order, a record without an index is that of a deleted one.
-    const std::map<std::string, uint64_t> versions = co_await read_source_record_versions(router);
+    std::map<std::string, pb::TableRow> versions = co_await read_source_record_versions(router);
     const MetadataPointer metadata = co_await shared_.catalog.read_latest();
     learn_indices(metadata);
     std::erase_if(jobs_, [](const auto& job) { return job.second->has_ended(); });
@@ -84,11 +85,10 @@ Task<> Indexer::supervise() {
     }
     for (const auto& attached : attached_) {
         const std::string& uuid = attached.first;
-        const uint64_t version = versions.contains(uuid) ? versions.at(uuid) : 0;
-        SeenLease& seen = leases_[uuid];
-        if (std::exchange(seen.version, version) != version) seen.since_us = router.now_us();
-        const bool has_expired = version == 0 || router.now_us() >= seen.since_us + SourceLease::kExpiryUs;
-        if (!has_expired || jobs_.contains(uuid)) continue;
+        const uint64_t version = versions[uuid].version();
+        cluster::LeaseWatch& seen = leases_[uuid];
+        seen.note(version, versions[uuid].heartbeat(), router.now_us());
+        if (!seen.has_expired(asked_us, SourceLease::kExpiryUs) || jobs_.contains(uuid)) continue;
         co_await router.world().sleep(kTakeoverDelayPerJobUs * jobs_.size());
         SourceRecord record = co_await read_source_record(router, uuid);
         if (record.version == version)

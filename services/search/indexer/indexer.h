@@ -10,6 +10,7 @@
 #include <string>
 
 #include "search/index/metadata.h"
+#include "services/cluster/lease_watch.h"
 #include "services/search/core/call.h"
 
 namespace sandstore::search {
@@ -31,11 +32,6 @@ class Indexer {
     ~Indexer();
 
  private:
-    struct SeenLease {
-        uint64_t version = 0;
-        uint64_t since_us = 0;
-    };
-
     Task<> keep_supervising();
     Task<> supervise();
     bool learn_indices(const MetadataPointer& metadata);  // Returns whether an index was attached or detached.
@@ -45,7 +41,7 @@ class Indexer {
     const std::unique_ptr<SourcePermissions> permissions_;
     MetadataPointer metadata_;
     std::map<std::string, IndexPointer> attached_;  // By UUID, as are the next two.
-    std::map<std::string, SeenLease> leases_;
+    std::map<std::string, cluster::LeaseWatch> leases_;
     std::map<std::string, std::unique_ptr<SourceJob>> jobs_;
     std::optional<Task<>> supervisor_;
 };

@@ -28,7 +28,7 @@ Task<> SourceLease::save() {
 Task<> SourceLease::keep_renewing(const AsyncClock& clock) {
     while (!is_lost()) {
         try {
-            co_await save();
+            co_await lease_.keep_alive();
         } catch (const std::exception&) {
             // The job notices through is_held().
         }

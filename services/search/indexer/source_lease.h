@@ -1,7 +1,7 @@
 // Holds the lease of one job, and publishes the job's state with each renewal.
 //
-// The lease is the job's record. Its holder rewrites the row every second. Another node takes it over after it has seen
-// the same version for kExpiryUs on its own clock, and the holder stops writing documents before that.
+// The lease is the job's record. Its holder renews it every second. Another node takes it over after it has seen
+// no renewal for kExpiryUs on its own clock, and the holder stops writing documents before that.
 #pragma once
 
 #include "services/search/sources/source_record.h"

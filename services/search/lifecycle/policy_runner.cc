@@ -225,7 +225,7 @@ Task<> PolicyRunner::keep_running() {
 
 Task<int64_t> PolicyRunner::claim_round() {
     TaskTable& table = shared_.tasks->table();
-    const pb::TableRow row = co_await table.get(kPolicyRoundRow);
+    pb::TableRow row = co_await table.get(kPolicyRoundRow);
     const auto now_us = static_cast<int64_t>(shared_.router.wall_us());
     int64_t round = 1;
     if (row.version() != 0) {
@@ -234,11 +234,16 @@ Task<int64_t> PolicyRunner::claim_round() {
             co_return 0;
         round += last.get("round").as_int64("round");
     }
+    row.set_value(TaskTable::encode(Json::object({{"round", round}, {"time_us", now_us}})));
+    if (row.heartbeat() != 0) {  // If a new leader forgets the claim, the next round merely begins early.
+        const bool is_accepted = co_await table.rows().send_heartbeat(row);
+        if (is_accepted) co_return round;
+        const pb::TableRow latest = co_await table.get(kPolicyRoundRow);
+        if (latest.heartbeat() != row.heartbeat()) co_return 0;
+    }
     cluster::JobLease::Terms terms;
     terms.key = kPolicyRoundRow;
-    terms.encode = [=](pb::ChangeRows*) {
-        return TaskTable::encode(Json::object({{"round", round}, {"time_us", now_us}}));
-    };
+    terms.encode = [&row](pb::ChangeRows*) { return row.value(); };
     cluster::JobLease lease(table.rows(), std::move(terms), row.version());
     const bool is_claimed = co_await lease.renew();
     co_return is_claimed ? round : 0;

@@ -1,5 +1,5 @@
 // Applies lifecycle policies in rounds, with the current permissions of the user who attached each one. Every node that
-// serves the search API has a runner, and claims a round with a JobLease in the TaskTable. Rounds may overlap:
+// serves the search API has a runner, and claims a round through a row of the TaskTable. Rounds may overlap:
 // each step changes the catalog only if the index's record is the one on which it was decided.
 #pragma once
 

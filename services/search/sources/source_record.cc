@@ -34,6 +34,13 @@ std::string encode_source_record(const SourceRecord& record) {
     return json.dump();
 }
 
+// A time of 0 has a meaning of its own.
+std::string durable_part_of(SourceRecord record) {
+    record.synced_ms = record.synced_ms != 0 ? 1 : 0;
+    if (record.embedding) record.embedding->embedded_ms = record.embedding->embedded_ms != 0 ? 1 : 0;
+    return encode_source_record(record);
+}
+
 SourceRecord decode_source_record(const pb::TableRow& row) {
     SourceRecord record;
     record.version = row.version();
@@ -66,11 +73,11 @@ Task<SourceRecord> read_source_record(cluster::Router& router, std::string uuid)
     co_return decode_source_record(row);
 }
 
-Task<std::map<std::string, uint64_t>> read_source_record_versions(cluster::Router& router) {
+Task<std::map<std::string, pb::TableRow>> read_source_record_versions(cluster::Router& router) {
     const cluster::Rows rows(router, kSearchTasksTable);
     const std::vector<pb::TableRow> found = co_await rows.list(std::string(kSourceRows), kBehindSourceRows, true);
-    std::map<std::string, uint64_t> versions;
-    for (const pb::TableRow& row : found) versions.emplace(row.key().substr(kSourceRows.size()), row.version());
+    std::map<std::string, pb::TableRow> versions;
+    for (const pb::TableRow& row : found) versions.emplace(row.key().substr(kSourceRows.size()), row);
     co_return versions;
 }
 
@@ -85,7 +92,8 @@ cluster::JobLease source_record_lease(cluster::Router& router, const std::string
         .key = str_cat(kSourceRows, uuid),
         .valid_us = valid_us,
         .encode = [record](pb::ChangeRows*) { return encode_source_record(*record); },
-        .adopt = [record](const pb::TableRow& row) { return decode_source_record(row).token == record->token; }};
+        .adopt = [record](const pb::TableRow& row) { return decode_source_record(row).token == record->token; },
+        .durable_part = [record] { return durable_part_of(*record); }};
     return {{router, kSearchTasksTable}, std::move(terms), record->version};
 }
 

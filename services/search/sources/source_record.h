@@ -53,7 +53,8 @@ struct SourceRecord {
 
 // A row that is missing, or of an unknown format, gives the defaults.
 Task<SourceRecord> read_source_record(cluster::Router& router, std::string uuid);
-Task<std::map<std::string, uint64_t>> read_source_record_versions(cluster::Router& router);  // By the index's UUID.
+// The rows without their values, by the index's UUID.
+Task<std::map<std::string, pb::TableRow>> read_source_record_versions(cluster::Router& router);
 
 Task<> remove_source_record(cluster::Router& router, std::string uuid);
 
