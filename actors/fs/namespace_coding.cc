@@ -9,6 +9,26 @@
 #include "runtime/planted.h"
 
 namespace sandstore {
+namespace {
+
+constexpr size_t kSettingsComparedMax = 4096;
+
+// Returns the inode whose setting needs the most nodes, or 0 if one node suffices for all.
+uint64_t find_widest_setting(const InodeTable& inodes, pb::QueryResult* result) {
+    uint64_t widest = 0;
+    size_t compared = 0;
+    for (auto at = inodes.wishes().begin(); at.valid() && compared++ < kSettingsComparedMax; at.next()) {
+        const FileCoding coding = coding_in(at.value());
+        const uint32_t nodes = std::max(copies_in(at.value()), coding.data + coding.parity);
+        if (nodes <= std::max(result->widest_setting().nodes(), 1U)) continue;
+        widest = at.key();
+        result->mutable_widest_setting()->set_nodes(nodes);
+        result->mutable_widest_setting()->set_parity(nodes > copies_in(at.value()) ? coding.parity : 0);
+    }
+    return widest;
+}
+
+}  // namespace
 
 // The nearest word on the way up counts.
 FileCoding Namespace::coding_at(uint64_t directory) const {
@@ -46,6 +66,14 @@ void Namespace::ranges_to_code(const pb::RangesToCode& query, uint32_t default_c
     result->set_clock_us(clock_us_);
     if (!has_own_copies()) return;
     result->set_fingerprint(inodes_.hash() + extents_hash_);
+    const uint64_t widest = query.from().directory() == 0 ? find_widest_setting(inodes_, result) : 0;
+    if (widest == kRootInode) {
+        result->mutable_widest_setting()->set_path("/");
+    } else if (widest != 0 && inodes_.at(widest).is_directory() &&
+               inodes_.at(widest).parent == inodes_.find_entry(kRootInode, kObjectData) && !is_removed(widest)) {
+        // Finding a name takes a scan of the parent, which is worth it only for a bucket.
+        result->mutable_widest_setting()->set_path(path_of(widest));
+    }
     const EntryView from{query.from().directory(), query.from().name()};
     const uint32_t limit = std::clamp<uint32_t>(query.limit(), 1, kRangesToCodeMax);
     uint64_t directory = 0;

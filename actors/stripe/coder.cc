@@ -7,9 +7,22 @@
 #include "runtime/check.h"
 #include "runtime/features/membership.h"
 #include "runtime/message_of.h"
+#include "runtime/node_pools.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 
 namespace sandstore {
+namespace {
+
+// /health needs no key, so it names buckets, as for other problems, but no path of a user.
+std::string owner_of_setting(std::string_view path) {
+    constexpr std::string_view kBuckets = "/.objects/";  // Followed by NAME.ID.
+    if (!path.starts_with(kBuckets)) return path == "/" ? "the root directory" : "a file or directory";
+    path.remove_prefix(kBuckets.size());
+    return str_cat("the bucket ", path.substr(0, path.rfind('.')));
+}
+
+}  // namespace
 
 void Coder::receive(Message message, Context& context) {
     using Body = pb::Envelope;
@@ -42,6 +55,8 @@ void Coder::receive(Message message, Context& context) {
             return on_answer(std::move(message), context);
         case Body::kConfigurationChanged:
             feature_level_ = message->configuration_changed().configuration().feature_level();
+            data_nodes_ = pool_size(expected_nodes(message->configuration_changed().configuration()), kDataPool);
+            report_unmet_setting(context);
             [[fallthrough]];
         case Body::kPeerUp:
         case Body::kPeerDown:
@@ -56,6 +71,8 @@ void Coder::on_role_changed(const pb::RoleChanged& role, Context& context) {
     const bool leads = role.role() == pb::RoleChanged::LEADER;
     if (leads == leads_) return;
     leads_ = leads;
+    widest_setting_.Clear();
+    report_unmet_setting(context);
     drop_round(context);
     is_first_walk_ = true;
     if (started_) plan_round(std::min(settings_.interval_ms() * 1000, kFirstRoundUs), context);
@@ -182,6 +199,10 @@ bool Coder::repeats_empty_walk(const pb::QueryResult& page, Context& context) {
 
 void Coder::take_ranges(const pb::QueryResult& result, Context& context) {
     if (result.status().code() != pb::STATUS_OK) return fail_round(result.status(), context);
+    if (next_.directory() == 0) {
+        widest_setting_ = result.widest_setting();
+        report_unmet_setting(context);
+    }
     if (repeats_empty_walk(result, context)) {
         drop_round(context);
         return plan_round(settings_.interval_ms() * 1000, context);
@@ -198,6 +219,23 @@ void Coder::take_ranges(const pb::QueryResult& result, Context& context) {
         for (const pb::Extent& extent : found.extents()) range.length += extent.length();
     }
     go_on(context);
+}
+
+void Coder::report_unmet_setting(Context& context) {
+    constexpr uint64_t kUntilEndedUs = UINT64_MAX / 2;
+    const uint32_t nodes = widest_setting_.nodes(), parity = widest_setting_.parity();
+    const bool is_unmet = data_nodes_ != 0 && nodes > data_nodes_;
+    if (!std::exchange(has_unmet_setting_, is_unmet) && !is_unmet) return;
+    pb::ReportedProblem problem;
+    problem.set_kind(pb::ReportedProblem::REDUNDANCY_UNMET);
+    if (is_unmet) {
+        problem.set_lifetime_us(kUntilEndedUs);
+        problem.set_detail(
+            str_cat(escape_invalid_utf8(owner_of_setting(widest_setting_.path())), " asks for ",
+                    parity == 0 ? str_cat(nodes, " replicas") : str_cat("erasure coding ", nodes - parity, "+", parity),
+                    ", but the number of data nodes is ", data_nodes_));
+    }
+    context.send(pb::ACTOR_STATUS, message_of(std::move(problem)));
 }
 
 // A record that fails only makes the next leader repeat a part of the walk.

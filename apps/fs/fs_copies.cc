@@ -9,6 +9,8 @@
 #include "apps/common/relabel_tree.h"
 #include "apps/common/remote_path.h"
 #include "apps/fs/fs_redundancy.h"
+#include "apps/operator/node_calls.h"
+#include "runtime/node_pools.h"
 #include "runtime/text.h"
 
 DEFINE_bool(new_only, false, "apply the replication factor only to data written from now on");
@@ -25,6 +27,22 @@ std::optional<uint32_t> parse_copies(std::string_view text) {
     if (text == kInherit) return 0;
     if (text.size() != 1 || text[0] < '1' || text[0] > static_cast<char>('0' + kOwnCopiesMax)) return std::nullopt;
     return static_cast<uint32_t>(text[0] - '0');
+}
+
+void warn_if_too_few_nodes(Client& client, uint32_t copies) {
+    if (copies <= 1) return;
+    std::string ignored;  // The user may lack the permission; health warns too.
+    const std::optional<pb::ClusterStatus> status =
+        NodeCalls(client.options().servers).cluster_status(false, client.options().timeout_us, &ignored);
+    if (!status) return;
+    const auto leader = std::ranges::find(status->nodes(), status->leader_id(), &pb::NodeStatus::id);
+    if (leader == status->nodes().end()) return;
+    const uint32_t nodes = pool_size(expected_nodes(leader->raft().configuration()), kDataPool);
+    if (nodes == 0 || copies <= nodes) return;
+    std::fprintf(stderr,
+                 "sandstore: warning: the replication factor is %u, but the number of data nodes is %u. A node keeps "
+                 "one replica, however many disks it has.\n",
+                 copies, nodes);
 }
 
 void set_copies(Client& client, const std::string& path, uint32_t copies, FsErrors& errors) {
@@ -82,6 +100,7 @@ int fs_setcopies(int argc, char** argv) {
     Client client(fs_client_options());
     FsErrors errors;
     for (size_t i = 1; i < parsed.positionals.size(); ++i) set_copies(client, parsed.positionals[i], *copies, errors);
+    if (errors.exit_status() == 0) warn_if_too_few_nodes(client, *copies);
     return errors.exit_status();
 }
 

@@ -22,5 +22,6 @@ std::optional<FileCoding> parse_coding(std::string_view text);
 ClientStatus set_coding(Client& client, const std::string& path, const FileCoding& coding);
 // Prints a warning if the cluster has too few nodes for `coding`.
 void warn_if_coding_waits(Client& client, const FileCoding& coding);
+void warn_if_too_few_nodes(Client& client, uint32_t copies);
 
 }  // namespace sandstore

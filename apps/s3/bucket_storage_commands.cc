@@ -71,9 +71,13 @@ ClientStatus print_redundancy(Client& client, const std::string& directory) {
         if (!found.ok()) return found.status();
         const std::string origin = path == directory ? "" : str_cat(" (inherited from ", path, ")");
         const FileCoding scheme = coding_of(found->coding());
-        if (copies.empty() && found->copies() != 0) copies = str_cat(found->copies(), origin);
+        if (copies.empty() && found->copies() != 0) {
+            copies = str_cat(found->copies(), origin);
+            warn_if_too_few_nodes(client, found->copies());
+        }
         if (coding.empty() && scheme.data != 0) {
             coding = (is_coded(scheme) ? str_cat(scheme.data, "+", scheme.parity) : "off") + origin;
+            if (is_coded(scheme)) warn_if_coding_waits(client, scheme);
         }
     }
     std::printf("Replication factor: %s\nErasure coding: %s\n",
@@ -95,7 +99,6 @@ void show_or_set_redundancy(Client& client, const std::string& bucket, FsErrors&
         if (const ClientStatus status = set_coding(client, directory, *coding); !status.ok()) {
             return errors.say(url, status);
         }
-        if (is_coded(*coding)) warn_if_coding_waits(client, *coding);
     }
     if (const std::optional<uint32_t> copies = parse_copies(FLAGS_s3_copies)) {
         set_copies(client, directory, *copies, errors);

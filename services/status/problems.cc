@@ -163,6 +163,15 @@ class NodeProblems {
                     str_cat(id_, " cannot fetch the signing keys of the identity provider ", report.subject()),
                     "Check the provider; the node's log gives the cause. Existing keys and sessions still work.");
                 break;
+            case pb::ReportedProblem::DRIVE_OFFLINE:
+                add("drive_offline", str_cat("the drive ", report.subject(), " is offline: ", report.detail()),
+                    "Mount or replace it; the server needs no restart. See docs/operations/drives.md.")
+                    .is_critical = true;
+                break;
+            case pb::ReportedProblem::REDUNDANCY_UNMET:
+                add("redundancy_unmet", report.detail(),
+                    "Add nodes, or ask for less with `sandstore s3 redundancy`, `fs setcopies` or `fs setcoding`.");
+                break;
             case pb::ReportedProblem::LOG_STUCK:
                 add("log_stuck",
                     str_cat("the Raft log of group ", report.subject(), " is stuck: its leader, ", id_,
@@ -265,6 +274,10 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
         add_suspended_probation(status, node, &all);
         add_feed_problems(node, &all);
     }
+    std::set<std::string> drives;  // Every node of a server reports the same ones.
+    std::erase_if(all, [&drives](const Problem& problem) {
+        return problem.kind == "drive_offline" && !drives.insert(problem.message).second;
+    });
     return all;
 }
 
