@@ -168,7 +168,7 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	@$(SETUP) --exports
 	@unshare --net --mount python3 -B tests/cluster/mount_exports_test.py
 	@python3 -m venv build/clients && build/clients/bin/pip -q install --upgrade boto3 awscli pyspark==4.3.0 \
-	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas ./workers
+	    pyarrow deltalake duckdb duckdb-extension-httpfs pandas pytest-html ./workers
 	@# s3fs pins an older botocore. Beside the newest one, pip would choose a release of s3fs from 2020.
 	@rm -rf build/clients/s3fs && build/clients/bin/pip -q install --no-warn-conflicts \
 	    --target build/clients/s3fs 's3fs>=2025'
@@ -183,6 +183,7 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/more_clients_test.py
 	@SANDSTORE_S3_CLIENTS=$(CURDIR)/build/clients python3 -B tests/s3/directory_clients_test.py
+	@SANDSTORE_TEST_PYTEST=$(CURDIR)/build/clients/bin/pytest python3 -B tests/s3/website_test.py
 	@[ -x build/vaults/bin/weed ] || \
 	    micromamba create -qy -p $(CURDIR)/build/vaults -c conda-forge minio-server garage=2 seaweedfs=4.18
 	@for program in minio garage weed; do \

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <memory>
 
+#include "net/passed_connections.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -117,11 +118,12 @@ Listener::~Listener() {
 
 std::string Listener::listen(std::string_view address) {
     std::string error;
-    const int socket = open_listening_socket(address, &error);
+    const int channel = channel_of_passed_connections(address);
+    const int socket = channel < 0 ? open_listening_socket(address, &error) : channel;
     if (socket < 0) return error;
     close();
     socket_ = socket;
-    port_ = port_of_socket(socket);
+    port_ = channel < 0 ? port_of_socket(socket) : parse_listen_address(address, &error).value_or(HostPort()).port;
     event_.reset(event_new(net_.base, socket, EV_READ | EV_PERSIST, &Listener::on_readable, this));
     event_add(event_.get(), nullptr);
     return "";
@@ -144,8 +146,7 @@ void Listener::accept_some() {
         if (delay_us > 0) return pause_for(delay_us);
         sockaddr_storage address{};
         socklen_t length = sizeof(address);
-        const int socket =
-            ::accept4(socket_, reinterpret_cast<sockaddr*>(&address), &length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        const int socket = next_connection(socket_, reinterpret_cast<sockaddr*>(&address), &length);
         if (socket >= accepted_below_) {
             ::close(socket);
             return pause("the remaining file descriptors are reserved for disk I/O");

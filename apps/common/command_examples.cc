@@ -150,6 +150,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"s3 policy", "s3://photos policy.json"},
     {"s3 presign", "s3://photos/cat.jpg --expires-in=1h"},
     {"s3 events", "s3://photos thumbnails --events=put --suffix=.jpg"},
+    {"s3 website", "s3://reports website.xml"},
     {"s3 webhook", "set thumbnails https://app.example.com/events"},
     {"s3 replicate", "add offsite s3://photos https://s3.example.com/photos"},
     {"s3 public", "s3://photos"},

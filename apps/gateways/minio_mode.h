@@ -19,6 +19,8 @@ struct MinioMode {
     std::string directory = {};             // A subdirectory that appears in it becomes a bucket.
     std::map<std::string, std::string> bucket_policies = {};  // For those of `buckets` that are created.
     std::map<std::string, std::string> providers = {};        // Records in JSON, by name.
+    size_t drives = 1;
+    int supervisor = -1;  // With several drives, the socket of drive_link.h.
 };
 
 // The setting of this process. Like a flag, it changes only before the node starts.

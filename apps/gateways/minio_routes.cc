@@ -103,6 +103,7 @@ Task<> MinioRoutes::serve_after_start(HttpExchange& exchange) {
 }
 
 Task<bool> MinioRoutes::passes(Check check) {
+    if (check == Check::kMaintenance && minio_mode().drives > 1) co_return false;  // All nodes stop with the server.
     cluster::Router& router = gateway_.store().router();
     pb::ClusterStatus status;
     try {

@@ -17,6 +17,7 @@ class MinioRoutes {
     MinioRoutes(event_base* loop, s3::Gateway& gateway);  // `gateway` must outlive this.
 
     Task<> serve(HttpExchange& exchange);
+    bool is_starting() const { return is_starting_; }
 
  private:
     enum class Check { kWrite, kRead, kMaintenance };

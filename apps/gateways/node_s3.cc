@@ -6,11 +6,13 @@
 
 #include "apps/common/key_flags.h"
 #include "apps/common/memory_flags.h"
+#include "apps/gateways/drive_link.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_routes.h"
 #include "apps/gateways/node_console.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
+#include "apps/gateways/node_https.h"
 #include "apps/gateways/node_proxies.h"
 #include "apps/terminal/units.h"
 #include "client/client_actor.h"
@@ -25,6 +27,7 @@
 #include "services/objects/blob_registration.h"
 #include "services/objects/sweeper.h"
 #include "services/s3/gateway.h"
+#include "services/s3/website.h"
 #include "services/status/http_server.h"
 
 DECLARE_string(cluster_key_file);
@@ -51,6 +54,9 @@ DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content
 DEFINE_string(s3_journal_size, "16MiB",
               "how many bytes of changes a key range or directory keeps for each new webhook or replication rule");
 DEFINE_string(s3_day, "24h", "for tests only: length of a day in lifecycle rules");
+DEFINE_string(website_listen, "", "listen address for buckets that are static websites; empty: no websites");
+DEFINE_string(website_domain, "",
+              "domain under which BUCKET.DOMAIN is a website; a bucket that is named like the host always is");
 
 namespace sandstore {
 namespace {
@@ -61,6 +67,7 @@ const ValueRule kAddressOrNone{"host:port or :port",
                                [](std::string_view text) { return text.empty() || listen_address().accepts(text); }};
 const FlagRule kListenRule("s3_listen", kAddressOrNone);
 const FlagRule kAdvertiseRule("s3_advertise", kAddressOrNone);
+const FlagRule kWebsiteListenRule("website_listen", kAddressOrNone);
 const FlagRule kCacheRule("s3_cache", size_between(0, uint64_t{1} << 40));
 const FlagRule kRegionRule("s3_region", {"lower-case letters, digits and dashes", [](std::string_view text) {
                                              return !text.empty() &&
@@ -165,10 +172,10 @@ s3::GatewayOptions with_feeds(s3::GatewayOptions options, const NodeDoors& node,
     return options;
 }
 
-HttpDoor::Options door_options(const DescriptorPlan& descriptors) {
-    HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+HttpDoor::Options door_options(const NodeDoors& node) {
+    HttpDoor::Options options{.accepted_below = node.descriptors.accepted_below, .security = node.options.https};
     options.service = LoopService::kS3;
-    options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 1, options.connections_max);
+    options.connections_max = std::clamp<size_t>(node.descriptors.connections / 2, 1, options.connections_max);
     return options;
 }
 
@@ -188,7 +195,7 @@ struct Doors {
           minio_routes(node.runtime.base(), gateway) {
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
-            s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node.descriptors),
+            s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node),
                             std::bind_front(&MinioRoutes::serve, &minio_routes));
             start_sweeper();
             http.add_door(&*s3_door);
@@ -207,10 +214,24 @@ struct Doors {
         if (search_module().open_search != nullptr) search_api = search_module().open_search(node, store, &search);
         console =
             open_console(node, gateway, api->sessions, std::move(search), std::bind_front(&Doors::start_sweeper, this));
+        if (!FLAGS_website_listen.empty()) open_websites(node);
         trust_proxies(http);
+        certificates.emplace(watch_public_certificates(node.runtime, node.options.https));
+        if (minio_mode().supervisor >= 0)
+            drive_link.emplace(keep_drive_link(store.router(), http, [this] { return minio_routes.is_starting(); }));
     }
     Doors(const Doors&) = delete;
     ~Doors() { http.close_connections(); }
+
+    void open_websites(const NodeDoors& node) {
+        HttpDoor::Options options = door_options(node);
+        options.connections_max = options.connections_max / 2 + 1;  // Visitors must leave descriptors for S3.
+        website_door.emplace(node.runtime.base(), node.runtime.dispatcher(), std::move(options),
+                             [this](HttpExchange& exchange) { return gateway.serve_site(exchange, websites); });
+        http.add_door(&*website_door);
+        if (const std::string problem = website_door->listener().listen(FLAGS_website_listen); !problem.empty())
+            throw std::runtime_error(str_cat(problem, " (use --website-listen to choose another address)"));
+    }
 
     // A node without --s3-listen has nothing to sweep until the console changes a bucket through it.
     void start_sweeper() {
@@ -223,18 +244,22 @@ struct Doors {
     s3::Gateway gateway;
     MinioRoutes minio_routes;
     std::optional<HttpDoor> s3_door;
+    const s3::WebsiteOptions websites{FLAGS_website_domain, http.hosts()};
+    std::optional<HttpDoor> website_door;
     std::optional<Task<>> sweeper;
     std::optional<api::ClusterApi> api;
     std::shared_ptr<void> etcd_api;
     std::shared_ptr<void> search_api;
     std::shared_ptr<void> console;
+    std::optional<Task<>> certificates;
+    std::optional<Task<>> drive_link;
 };
 
 }  // namespace
 
 std::vector<std::string_view> s3_flags() {
-    return {"s3_listen",      "s3_advertise",     "s3_region",        "s3_domain", "s3_cache",
-            "s3_inline_size", "s3_inline_memory", "s3_reclaim_delay", "s3_day",    "s3_journal_size"};
+    return {"s3_listen",        "s3_advertise",     "s3_region", "s3_domain",       "s3_cache",       "s3_inline_size",
+            "s3_inline_memory", "s3_reclaim_delay", "s3_day",    "s3_journal_size", "website_listen", "website_domain"};
 }
 
 void read_s3_flags(NodeOptions* options) {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "apps/minio/minio_commands.h"
-#include "apps/operator/http_request.h"
 #include "apps/terminal/units.h"
+#include "net/curl/service_client.h"
 #include "net/http/http_words.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -16,13 +16,15 @@ namespace sandstore {
 namespace {
 
 constexpr int kCurlUsageError = 2, kCurlNoResponse = 7, kCurlHttpError = 22;
+constexpr uint64_t kCurlResponseBytesMax = 64 << 20;
 
 struct CurlOptions {
     // Returns false for an option that is not supported. `value` is the next argument, which it may use up.
     bool read(std::string_view option, std::optional<std::string_view>* value) {
         if (s3::is_among("-f --fail", option)) return fails_on_error = true;
         if (s3::is_among("-I --head", option)) return is_head = true;
-        if (s3::is_among("-s --silent -S --show-error -L --location -k --insecure -q", option)) return true;
+        if (s3::is_among("-k --insecure", option)) return skips_verification = true;
+        if (s3::is_among("-s --silent -S --show-error -L --location -q", option)) return true;
         const std::string_view text = std::exchange(*value, std::nullopt).value_or("");
         if (s3::is_among("-o --output", option)) return drops_body = text == "/dev/null";
         if (s3::is_among("-w --write-out", option)) return prints_code = text == "%{http_code}";
@@ -34,6 +36,7 @@ struct CurlOptions {
 
     std::string url;
     bool fails_on_error = false;
+    bool skips_verification = false;
     bool is_head = false;
     bool drops_body = false;
     bool prints_code = false;
@@ -66,13 +69,17 @@ int curl_command(int argc, char** argv) {
     const std::optional<CurlOptions> options = parse_curl_options(argc, argv);
     if (!options) {
         std::fputs(
-            "curl: not supported. Sandstore's curl is for health checks: one http:// URL, and the options -f, -s, -S, "
+            "curl: not supported. Sandstore's curl is for health checks: one URL, and the options -f, -k, -s, -S, "
             "-I, -m SECONDS, -o /dev/null and -w '%{http_code}'\n",
             stderr);
         return kCurlUsageError;
     }
-    const HttpResponse response =
-        http_request({options->is_head ? "HEAD" : "GET", options->url, "", ""}, options->timeout_ms);
+    const ServiceResponse response = ServiceClient().send({.method = options->is_head ? "HEAD" : "GET",
+                                                           .url = options->url,
+                                                           .response_bytes_max = kCurlResponseBytesMax,
+                                                           .timeout_ms = options->timeout_ms,
+                                                           .is_direct = true,
+                                                           .skips_verification = options->skips_verification});
     const bool is_error = options->fails_on_error && response.code >= 400;
     std::string text = response.body;
     if (options->is_head && response.code != 0) {

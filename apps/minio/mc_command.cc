@@ -11,7 +11,6 @@
 #include "apps/minio/mc_event.h"
 #include "apps/minio/mc_setup.h"
 #include "apps/minio/minio_commands.h"
-#include "apps/operator/http_call.h"
 #include "apps/s3/endpoint.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
@@ -63,7 +62,10 @@ void mc_ready(std::string_view alias, bool only_reads) {
     const std::string check = str_cat(url, "/minio/health/cluster", only_reads ? "/read" : "");
     const auto deadline = std::chrono::steady_clock::now() + kMcReadyPatience;
     while (true) {
-        const HttpAnswer answer = http_call(check, "", kMcRequestTimeoutMs);
+        const ServiceResponse answer = ServiceClient().send({.url = check,
+                                                             .timeout_ms = kMcRequestTimeoutMs,
+                                                             .is_direct = true,
+                                                             .skips_verification = s3::Endpoint::skips_verification});
         if (answer.code == 200) break;
         if (std::chrono::steady_clock::now() >= deadline) {
             throw std::runtime_error(str_cat(
@@ -183,7 +185,8 @@ void mc_list(const std::string& target) {
 
 void run_mc(std::vector<std::string> words) {
     const auto take_flag = [&words](std::string_view flag) { return std::erase(words, flag) > 0; };
-    for (const char* flag : {"--quiet", "-q", "--no-color", "--insecure"}) take_flag(flag);
+    for (const char* flag : {"--quiet", "-q", "--no-color"}) take_flag(flag);
+    s3::Endpoint::skips_verification = take_flag("--insecure");
     // The server accepts both signature versions.
     if (const auto api = std::ranges::find(words, "--api"); words.end() - api >= 2) words.erase(api, api + 2);
     std::erase_if(words, [](const std::string& word) { return word.starts_with("--api="); });

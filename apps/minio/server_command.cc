@@ -1,4 +1,4 @@
-// sandstore server: one node with authentication, started by MinIO's command line and variables.
+// sandstore server: a node with authentication for each drive, started by MinIO's command line and variables.
 #include <gflags/gflags.h>
 #include <netinet/in.h>
 #include <unistd.h>
@@ -12,22 +12,25 @@
 #include "apps/common/modules.h"
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
+#include "apps/minio/drive_list.h"
+#include "apps/minio/drive_settings.h"
+#include "apps/minio/drive_supervisor.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/minio/minio_variables.h"
 #include "apps/minio/server_directory.h"
 #include "apps/node/node_command.h"
 #include "net/address.h"
+#include "net/tls/public_tls.h"
 #include "runtime/disk/disk_files.h"
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
-#include "runtime/path_arguments.h"
 #include "runtime/text.h"
 
 DEFINE_string(minio_address, "", "listen address for S3; empty: MINIO_ADDRESS, or :9000");
 DEFINE_string(minio_console_address, "",
               "listen address for the web console; empty: MINIO_CONSOLE_ADDRESS, or a free port on 127.0.0.1");
-DEFINE_string(minio_certs_dir, "", "MinIO's certificate directory; a certificate in it is refused, not used");
-DEFINE_string(minio_config_dir, "", "MinIO's old configuration directory; only its certs directory is checked");
+DEFINE_string(minio_certs_dir, "", "directory with public.crt and private.key for HTTPS; empty: ~/.minio/certs");
+DEFINE_string(minio_config_dir, "", "MinIO's old configuration directory; only its certs directory is read");
 DEFINE_bool(minio_quiet, false, "log only warnings and errors");
 DEFINE_bool(minio_json, false, "log in JSON");
 DEFINE_bool(minio_anonymous, false, "no effect: the log never contains credentials");
@@ -44,8 +47,8 @@ const FlagRule kMinioConsoleRule("minio_console_address", kMinioAddress);
 const CommandSpec& server_spec() {
     static const CommandSpec kSpec = {
         .name = "server",
-        .summary = "Run a single node in place of `minio server`, with MinIO's flags and environment variables.",
-        .usage = "sandstore server DIRECTORY [flags]",
+        .summary = "Run a single server in place of `minio server`, with MinIO's flags and environment variables.",
+        .usage = "sandstore server DIRECTORY... [flags]",
         .groups = {{"MinIO",
                     {"address=minio_address", "console_address=minio_console_address", "certs_dir=minio_certs_dir",
                      "config_dir=minio_config_dir", "quiet=minio_quiet", "json=minio_json", "anonymous=minio_anonymous",
@@ -55,7 +58,8 @@ const CommandSpec& server_spec() {
         .letters = {{'S', "certs_dir"}, {'C', "config_dir"}},
         .notes =
             "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD set root's access key. Set the flags of `sandstore node` as\n"
-            "SANDSTORE_ variables. The data is not replicated.",
+            "SANDSTORE_ variables. One directory has no redundancy. Three or more, as in /data{1...4}, survive the\n"
+            "loss of any one drive.",
         .absent = {{"ftp", "is not supported: Sandstore has no FTP server"},
                    {"sftp", "is not supported: Sandstore has no SFTP server"}},
         .command_line_only = {"address", "console_address", "certs_dir", "config_dir", "quiet", "json", "anonymous",
@@ -68,36 +72,20 @@ void print_server_warning(std::string_view text) {
     std::fprintf(stderr, "sandstore server: warning: %s\n", one_line(text).c_str());
 }
 
-const std::string& only_directory(const std::vector<std::string>& given) {
-    if (given.empty() || given[0].empty()) throw std::invalid_argument("needs a directory: sandstore server /data");
-    if (given[0].find("://") != std::string::npos) {
-        throw std::invalid_argument(
-            str_cat("\"", given[0], "\" is an address, and MinIO's distributed mode is not ",
-                    "supported; run a cluster with `sandstore node` instead (see docs/operations/containers.md)"));
-    }
-    if (const std::string problem = problem_with_path_flag("data_dir", given[0]); !problem.empty())
-        throw std::invalid_argument(problem);
-    if (given.size() > 1 || (given[0].find('{') != std::string::npos && given[0].find("..") != std::string::npos)) {
-        throw std::invalid_argument(
-            "several drives are not supported: Sandstore replicates across nodes, so the data would not survive the "
-            "loss of a drive as with MinIO. Name one directory, or run a cluster (see docs/operations/containers.md)");
-    }
-    return given[0];
-}
-
-// MinIO serves HTTPS whenever it finds a certificate, so plaintext in its place would go unnoticed.
-void refuse_minio_certificate(const Environment& environment) {
-    if (environment.contains("SANDSTORE_TLS_CERT")) return;
+// MinIO serves HTTPS whenever it finds a certificate.
+void find_minio_certificates(const Environment& environment, Environment* node) {
+    if (environment.contains("SANDSTORE_TLS_CERT")) return;  // Its clients may trust only that certificate.
     std::string directory = FLAGS_minio_certs_dir;
     if (directory.empty() && !FLAGS_minio_config_dir.empty()) directory = FLAGS_minio_config_dir + "/certs";
     if (directory.empty()) directory = plain_variable(environment, "HOME") + "/.minio/certs";
     // Compose files mount the directory in root's home, whichever user this is.
     if (!exists(directory)) directory = "/root/.minio/certs";
-    if (!exists(directory + "/public.crt")) return;
-    throw std::invalid_argument(
-        str_cat("MinIO would serve HTTPS with ", directory,
-                "/public.crt, which Sandstore does not read. Set SANDSTORE_TLS_CA, ",
-                "SANDSTORE_TLS_CERT and SANDSTORE_TLS_KEY (see docs/operations/tls.md), or remove the certificate"));
+    // A directory that was named, but is closed to this user, must not lead to plain HTTP.
+    const bool is_closed =
+        directory == FLAGS_minio_certs_dir && exists(directory) && ::access(directory.c_str(), X_OK) != 0;
+    if (!is_closed && certificate_directories(directory).empty()) return;
+    if (!node->emplace("SANDSTORE_CERTS_DIR", directory).second) return;
+    if (std::string error; !make_public_tls({directory, nullptr}, &error)) throw std::invalid_argument(error);
 }
 
 // A fixed port could belong to another program, since MinIO's users reserve only two. The socket holds the port until
@@ -134,38 +122,37 @@ void choose_addresses(MinioVariables* variables, std::vector<FileDescriptor>* re
     if (s3 == console) throw std::invalid_argument("--address and --console-address need different ports");
     variables->node.emplace("SANDSTORE_S3_LISTEN", s3);
     variables->node.emplace("SANDSTORE_HTTP_LISTEN", console);
-    variables->node.emplace("SANDSTORE_LISTEN", reserve_loopback_port(reservations));
 }
 
-int run_server(const std::vector<std::string>& directories) {
-    if (replicator_module().value == "noop") throw std::invalid_argument("needs REPLICATOR=raft; this build has noop");
-    const Environment environment = process_environment();
-    MinioVariables variables(environment);
-    const ServerDirectory directory(only_directory(directories.empty() ? variables.volumes : directories));
-    refuse_minio_certificate(environment);
-    std::vector<FileDescriptor> reservations;
-    choose_addresses(&variables, &reservations);
-    directory.prepare(variables.has_default_credentials);
+// The addresses for peers and native clients: consecutive ports from SANDSTORE_LISTEN, or else free ones.
+std::vector<std::string> node_addresses(const Environment& node, size_t count,
+                                        std::vector<FileDescriptor>* reservations) {
+    const std::string listen = plain_variable(node, "SANDSTORE_LISTEN");
+    if (count == 1 && !listen.empty()) return {listen};
+    std::string ignored;
+    HostPort next = parse_listen_address(listen, &ignored).value_or(HostPort());
+    if (!listen.empty() && (next.port == 0 || next.port + count - 1 > UINT16_MAX))
+        throw std::invalid_argument(str_cat("bad value \"", listen, "\" in SANDSTORE_LISTEN: expected host:port"));
+    std::vector<std::string> addresses;
+    for (; addresses.size() < count; ++next.port)
+        addresses.push_back(listen.empty() ? reserve_loopback_port(reservations) : to_string(next));
+    return addresses;
+}
 
-    Environment& node = variables.node;
+int serve_directory(const ServerDirectory& directory, Environment node) {
     node["SANDSTORE_DATA_DIR"] = directory.node_path;
     node.emplace("SANDSTORE_CLUSTER_KEY_FILE", directory.cluster_key_path);
-    node.emplace("SANDSTORE_NODE_ID", "node-1");
-    // A Raft group of one, because --replicator=noop has neither buckets nor snapshots.
-    const std::string& listen = node["SANDSTORE_LISTEN"];
-    node.emplace("SANDSTORE_PEERS",
-                 str_cat(node["SANDSTORE_NODE_ID"], listen.starts_with(':') ? "=127.0.0.1" : "=", listen));
-    if (FLAGS_minio_quiet) node.emplace("SANDSTORE_LOG_LEVEL", "warning");
-    if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
-    minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), directory.buckets, variables.cors_origins};
     minio_mode().directory = directory.path;
-    minio_mode().providers = variables.providers;
-    for (const auto& [name, policy] : variables.buckets) {
-        minio_mode().buckets.push_back(name);
-        if (!policy.empty()) minio_mode().bucket_policies[name] = policy;
-    }
+    minio_mode().buckets.insert(minio_mode().buckets.end(), directory.buckets.begin(), directory.buckets.end());
+    return run_node(node);
+}
 
+void prepare_directory(const ServerDirectory& directory, const MinioVariables& variables) {
+    directory.prepare(variables.has_default_credentials);
     for (const std::string& warning : directory.warnings) print_server_warning(warning);
+}
+
+void print_server_summary(const MinioVariables& variables) {
     std::string unused;
     for (const std::string& name : variables.unused) str_append(&unused, " ", name);
     if (!unused.empty()) print_server_warning("these variables have no effect:" + unused);
@@ -174,12 +161,67 @@ int run_server(const std::vector<std::string>& directories) {
             "using the default credentials minioadmin:minioadmin; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
     }
     if (!FLAGS_minio_quiet && !FLAGS_minio_json) {
-        std::printf("API: %s\nWebUI: %s\n", node["SANDSTORE_S3_LISTEN"].c_str(), node["SANDSTORE_HTTP_LISTEN"].c_str());
+        std::printf("API: %s\nWebUI: %s\n", variables.node.at("SANDSTORE_S3_LISTEN").c_str(),
+                    variables.node.at("SANDSTORE_HTTP_LISTEN").c_str());
         std::fflush(stdout);
     }
+}
+
+int serve_one_drive(const std::string& path, const std::string& listen, const MinioVariables& variables) {
+    const ServerDirectory directory(path);
+    if (exists(directory.label_path))
+        throw std::runtime_error(str_cat(path, " is one of several drives; name them all"));
+    prepare_directory(directory, variables);
+    Environment node = variables.node;
+    node["SANDSTORE_LISTEN"] = listen;
+    node.emplace("SANDSTORE_NODE_ID", "node-1");
+    // A Raft group of one, because --replicator=noop has neither buckets nor snapshots.
+    node.emplace("SANDSTORE_PEERS",
+                 str_cat(node["SANDSTORE_NODE_ID"], listen.starts_with(':') ? "=127.0.0.1" : "=", listen));
+    print_server_summary(variables);
     // The image's health check, `sandstore health`, does not see this command line.
     announce_http_address("", node["SANDSTORE_HTTP_LISTEN"]);
-    return run_node(node);
+    return serve_directory(directory, std::move(node));
+}
+
+int serve_drives(const std::vector<std::string>& drives, const std::vector<std::string>& peers,
+                 const MinioVariables& variables) {
+    const DriveSettings settings(variables.node, peers);
+    const auto run = [&](const std::string& path, const DriveLabel& label) {
+        const ServerDirectory directory(path);
+        prepare_directory(directory, variables);
+        return serve_directory(directory, settings.of_node(label));
+    };
+    LogOptions log;
+    log.node_id = "server";
+    log.json = plain_variable(variables.node, "SANDSTORE_LOG_FORMAT") == "json";
+    parse_log_level(plain_variable(variables.node, "SANDSTORE_LOG_LEVEL"), &log.level);
+    print_server_summary(variables);
+    supervise_drives({drives, settings.shared_addresses(), variables.has_default_credentials, log, run});
+    return 0;
+}
+
+int run_server(const std::vector<std::string>& directories) {
+    if (replicator_module().value == "noop") throw std::invalid_argument("needs REPLICATOR=raft; this build has noop");
+    const Environment environment = process_environment();
+    MinioVariables variables(environment);
+    const std::vector<std::string> drives = expand_drives(directories.empty() ? variables.volumes : directories);
+    Environment& node = variables.node;
+    find_minio_certificates(environment, &node);
+    std::vector<FileDescriptor> reservations;
+    choose_addresses(&variables, &reservations);
+    const std::vector<std::string> peers = node_addresses(node, drives.size(), &reservations);
+    if (FLAGS_minio_quiet) node.emplace("SANDSTORE_LOG_LEVEL", "warning");
+    if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
+    minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), {}, variables.cors_origins};
+    minio_mode().drives = drives.size();
+    minio_mode().providers = variables.providers;
+    for (const auto& [name, policy] : variables.buckets) {
+        minio_mode().buckets.push_back(name);
+        if (!policy.empty()) minio_mode().bucket_policies[name] = policy;
+    }
+    return drives.size() == 1 ? serve_one_drive(drives[0], peers[0], variables)
+                              : serve_drives(drives, peers, variables);
 }
 
 }  // namespace

@@ -48,6 +48,7 @@ ServerDirectory::ServerDirectory(const std::string& directory)
       own_path(directory + "/.sandstore"),
       node_path(own_path + "/node"),
       cluster_key_path(own_path + "/cluster.key"),
+      label_path(own_path + "/drive.json"),
       credentials_mark_path(own_path + "/own-credentials"),
       adoption_mark_path(own_path + "/adopted") {
     if (const std::string refusal = refusal_of_minio_data(path); !refusal.empty()) throw std::runtime_error(refusal);

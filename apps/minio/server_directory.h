@@ -19,6 +19,7 @@ struct ServerDirectory {
     std::string own_path;
     std::string node_path;
     std::string cluster_key_path;
+    std::string label_path;             // Exists on each of several drives.
     std::string credentials_mark_path;  // Exists once it was served with other than the default credentials.
     std::string adoption_mark_path;     // Exists once `sandstore init --adopt` has made it a cluster's node.
     std::vector<std::string> buckets;

@@ -11,6 +11,7 @@
 #include "apps/common/volatile_storage.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
+#include "apps/gateways/node_https.h"
 #include "apps/gateways/node_s3.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/s3/s3_commands.h"
@@ -30,6 +31,7 @@ namespace {
 
 void read_node_flags(NodeOptions* options) {
     read_gate_flags(options);
+    read_https_flags(options);
     read_s3_flags(options);
     read_etcd_api_flags(options);
     add_recorded_members(options);
@@ -38,6 +40,7 @@ void read_node_flags(NodeOptions* options) {
 std::string check_node(const NodeOptions& options) {
     std::string error = problem_with_gate_flags();
     if (error.empty()) error = problem_with_upkeep_flags(options);
+    if (error.empty()) error = problem_with_https_flags();
     if (error.empty()) error = problem_with_s3_flags();
     if (error.empty()) error = problem_with_etcd_api_flags();
     if (!error.empty() || !security_from_flags(&error)) return error;
@@ -65,7 +68,7 @@ std::string secure(const std::string& directory, std::span<const std::string> no
 
 std::vector<std::string_view> node_flags() {
     std::vector<std::string_view> names = tls_flags();
-    names.insert(names.end(), {"tls_ca_key_file", "tls_cert_lifetime", "members_file"});
+    names.insert(names.end(), {"certs_dir", "tls_ca_key_file", "tls_cert_lifetime", "members_file"});
     for (const std::string_view name : gate_flags()) names.push_back(name);
     names.insert(names.end(), {"http_data_api", "proxy_protocol_from", "forwarded_for_from"});
     for (const std::string_view name : encryption_flags()) names.push_back(name);
@@ -101,7 +104,7 @@ std::vector<Command> commands() {
     all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
     all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
     all.push_back({"migrate", migrate_command, "copy a bucket between S3 services, or import a running etcd"});
-    all.push_back({"server", server_command, "run a single node in place of `minio server`"});
+    all.push_back({"server", server_command, "run a single server in place of `minio server`"});
     return all;
 }
 

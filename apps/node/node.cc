@@ -473,6 +473,7 @@ std::string Node::listen() {
                                                 ask_status(dispatcher, options_.status_timeout_ms),
                                                 HttpServerOptions{.connections_max = descriptors.http_connections,
                                                                   .accepted_below = descriptors.accepted_below,
+                                                                  .security = options_.https,
                                                                   .open_metrics = options_.open_metrics,
                                                                   .open_to_all = options_.open_to_all,
                                                                   .hosts = options_.http_hosts});

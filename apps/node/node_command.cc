@@ -226,6 +226,7 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.new_cluster_id = cluster_name_alias(process_environment());
     options.listen = FLAGS_listen;
     options.http_listen = FLAGS_http_listen;
+    options.http_hosts = split_servers(FLAGS_http_hosts);
     options.shutdown_delay_us = parse_duration_us(FLAGS_shutdown_delay);
     options.status_timeout_ms = status_timeout_ms_from_flags();
     options.data_directory = FLAGS_data_dir;
@@ -301,10 +302,10 @@ int run_with_parsed_flags() {
         options.identities != IdentityUse::kRequired && !FLAGS_insecure &&
         (is_reached_from_elsewhere(options.listen) || is_reached_from_elsewhere(options.etcd_api_listen) ||
          is_reached_from_elsewhere(options.search_listen));
-    options.http_hosts = split_servers(FLAGS_http_hosts);
     const std::vector<std::string> problems = node_problems(options);
     for (const std::string& problem : problems) usage_error(spec(), problem);
     if (!problems.empty()) return 2;
+    if (!options.https) options.https = program_security();
     // Earlier releases started in any directory, and such a node must still start.
     if (const std::string refusal = refusal_of_minio_data(options.data_directory);
         !refusal.empty() && !exists(str_cat(options.data_directory, "/", kIdentityFile))) {

@@ -99,7 +99,8 @@ Reply Endpoint::attempt(Request request, std::string_view body, const BucketRout
                                              .headers = std::move(request.headers),
                                              .body = body,
                                              .response_bytes_max = kPartBytesMax,
-                                             .is_direct = options_.is_direct});
+                                             .is_direct = options_.is_direct,
+                                             .skips_verification = skips_verification});
     if (response.failure == ServiceResponse::Failure::kUnreachable)
         return {0, {}, str_cat(origin, " is not responding: ", response.error)};
     if (response.code == 0) {

@@ -46,8 +46,9 @@ class Endpoint {
         bool is_direct = false;  // The cluster's own service, which is reached without a proxy.
         // Returns the URL of a working node of the same service, or "". It is called after a transient failure.
         std::function<std::string()> find_gateway = {};
-        bool skips_verification = false;  // Of the certificate, for `mc --insecure`.
     };
+
+    static inline bool skips_verification = false;  // Of certificates. `mc --insecure` sets it before any request.
 
     explicit Endpoint(Options options);  // All here throws std::runtime_error,
     ~Endpoint();

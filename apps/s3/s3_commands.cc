@@ -175,6 +175,8 @@ std::string_view summary_of_setting(std::string_view setting) {
     if (setting == "versioning") return "Show, enable or suspend the versioning of a bucket.";
     if (setting == "policy") return "Show, set or delete a bucket policy. FILE is an S3 policy in JSON.";
     if (setting == "cors") return "Show, set or delete a bucket's CORS rules. FILE is an S3 CORSConfiguration in XML.";
+    if (setting == "website")
+        return "Show, set or delete a bucket's website. FILE is an S3 WebsiteConfiguration in XML.";
     if (setting == "lifecycle") {
         return "Show, set or delete a bucket's lifecycle rules. FILE is an S3 LifecycleConfiguration in XML.";
     }
@@ -220,6 +222,7 @@ constexpr Command kCommands[] = {
     {"policy", configure, "show or set a bucket policy"},
     {"cors", configure, "show or set a bucket's CORS rules"},
     {"lifecycle", configure, "show or set a bucket's lifecycle rules"},
+    {"website", configure, "show or set a bucket's index and error documents"},
     {"quota", bucket_quota_command, "show or set a bucket's quota"},
     {"consistency", configure, "show or set a bucket's consistency level: one, quorum or all"},
     {"redundancy", bucket_redundancy_command, "show or set a bucket's replication factor and erasure coding"},

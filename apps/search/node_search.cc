@@ -82,10 +82,10 @@ search::GatewayOptions search_gateway_options(const NodeDoors& node) {
                 share_from_flag(MemoryUse::kSearchRequests, "search_buffer", search::Call::kCopiesOfHeldBytes)};
 }
 
-HttpDoor::Options search_door_options(const DescriptorPlan& descriptors) {
-    HttpDoor::Options options{.accepted_below = descriptors.accepted_below, .security = program_security()};
+HttpDoor::Options search_door_options(const NodeDoors& node) {
+    HttpDoor::Options options{.accepted_below = node.descriptors.accepted_below, .security = node.options.https};
     options.service = LoopService::kSearch;
-    options.connections_max = std::clamp<size_t>(descriptors.connections / 2, 2, options.connections_max);
+    options.connections_max = std::clamp<size_t>(node.descriptors.connections / 2, 2, options.connections_max);
     return options;
 }
 
@@ -97,7 +97,7 @@ struct SearchApiService {
           indexer(gateway.shared(), extractor.get()),
           tasks(gateway.shared()),
           policies(gateway.shared(), node.options.repair_interval_us),
-          door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node.descriptors),
+          door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node),
                std::bind_front(&search::Gateway::serve, &gateway)) {
         gateway.shared().embeddings = embeddings.get();
         gateway.add_routes(search::source_routes());

@@ -4,6 +4,7 @@
 #include "apps/operator/access_call.h"
 #include "apps/operator/node_calls.h"
 #include "net/curl/service_client.h"
+#include "net/tls/public_tls.h"
 #include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
@@ -47,13 +48,15 @@ Json::Value call_pinned_node(const std::string& address, const std::string& ca, 
                              const std::string& bearer, const Json::Value& body) {
     if (ca.empty()) throw std::runtime_error("the CA file is empty");
     const std::string text = body.isNull() ? "" : json_line(body);
-    const ServiceRequest request{.method = body.isNull() ? "GET" : "POST",
-                                 .url = str_cat("https://", address, path),
-                                 .headers = {{"authorization", "Bearer " + bearer}},
-                                 .body = text,
-                                 .timeout_ms = kPinnedCallTimeoutMs,
-                                 .is_direct = true,
-                                 .only_ca = ca};
+    const ServiceRequest request{
+        .method = body.isNull() ? "GET" : "POST",
+        .url = str_cat("https://", address, path),
+        .headers = {{"authorization", "Bearer " + bearer}},
+        .body = text,
+        .timeout_ms = kPinnedCallTimeoutMs,
+        .is_direct = true,
+        .only_ca = ca,
+        .prepare_tls = [&ca](void* context) { announce_trusted_cas(static_cast<SSL_CTX*>(context), ca); }};
     std::string error;
     std::optional<Json::Value> json = parse_json(body_from_node(address, request), &error);
     if (!json) throw std::runtime_error(str_cat("the response of ", address, " is not valid JSON"));

@@ -24,6 +24,7 @@
 #include "apps/terminal/units.h"
 #include "client/client.h"
 #include "net/listener.h"
+#include "net/tls/public_tls.h"
 #include "runtime/flag_environment.h"
 #include "runtime/input_text.h"
 #include "runtime/private_files.h"
@@ -40,8 +41,9 @@ DEFINE_bool(start_service, true, "enable and start sandstore.service, if the mac
 namespace sandstore {
 namespace {
 
-constexpr const char* kListenFlags[] = {"listen", "http_listen", "s3_listen", "etcd_api_listen", "search_listen"};
 constexpr int64_t kRefreshedCertificateS = 86'400;
+constexpr const char* kListenFlags[] = {"listen",          "http_listen",   "s3_listen",
+                                        "etcd_api_listen", "search_listen", "website_listen"};
 constexpr uint64_t kFreeBytesMin = uint64_t{64} << 20;
 constexpr uint16_t kUnprivilegedPortMin = 1024;
 constexpr const char* kInputFileFlags[] = {"encryption_key_file", "encryption_former_key_file", "root_secret_key_file",
@@ -188,6 +190,9 @@ void NodeInstaller::check_machine() const {
                 str_cat("the node will run as the user sandstore; first run `chown -R sandstore: ", top, "`"));
         }
     }
+    const std::string certificates = settings_.get("certs_dir");
+    if (std::string error; !certificates.empty() && !make_public_tls({certificates, nullptr}, &error))
+        throw std::runtime_error(error);
     if (!service_) return;
     if (has_systemd_) check_environment_file_syntax(settings_.path(), settings_.original_text());
     const ServiceAccess access(*service_, has_systemd_);
@@ -197,6 +202,10 @@ void NodeInstaller::check_machine() const {
     for (const std::string& directory : further_log_directories()) access.check_writable(directory);
     for (const char* flag : kInputFileFlags) {
         if (!settings_.get(flag).empty()) access.check_readable(settings_.get(flag));
+    }
+    if (certificates.empty()) return;
+    for (const std::string& place : certificate_directories(certificates)) {
+        for (const char* name : {"/public.crt", "/private.key"}) access.check_readable(place + name);
     }
 }
 

@@ -53,6 +53,7 @@ std::vector<std::string_view> NodeSettings::flags() {
                                            "advertise=setup_advertise",
                                            "data_dir",
                                            "http_hosts=setup_http_hosts",
+                                           "certs_dir",
                                            "zone",
                                            "rack",
                                            "proxy_protocol_from",
@@ -81,7 +82,8 @@ NodeSettings::NodeSettings(std::string path) : path_(std::move(path)) {
         const std::string_view flag = entry.substr(0, entry.find('='));
         if (flag_source(flag) == "default") continue;
         std::string value = flag_value(flag);
-        if (flag == "data_dir") value = (std::filesystem::absolute(value) / "").lexically_normal().parent_path();
+        if (flag == "data_dir" || (flag == "certs_dir" && !value.empty()))
+            value = (std::filesystem::absolute(value) / "").lexically_normal().parent_path();
         // The first run has extended these two.
         const bool is_same = get(flag) == value || (flag == "http_hosts" && get(flag).starts_with(value + ",")) ||
                              (flag == "data_dir" && get(flag) == value + "/.sandstore/node");

@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include <array>
 #include <mutex>
 
 #include "net/tls/pem_files.h"
 #include "net/tls/tls_channel.h"
+#include "net/tls/tls_context.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -31,23 +31,10 @@ struct Contexts {
     uint64_t expires_us = 0;
 };
 
-// By which a changed file is known.
-struct FileMark {
-    int64_t changed_ns = 0;
-    uint64_t inode = 0;
-    int64_t bytes = -1;
-    bool operator==(const FileMark&) const = default;
-};
-using FileMarks = std::array<FileMark, 3>;
-
 FileMark mark_of(const std::string& path) {
     struct stat found {};
     if (path.empty() || ::stat(path.c_str(), &found) != 0) return {};
     return {int64_t{found.st_mtim.tv_sec} * 1'000'000'000 + found.st_mtim.tv_nsec, found.st_ino, found.st_size};
-}
-
-FileMarks marks_of(const TlsOptions& options) {
-    return {mark_of(options.ca), mark_of(options.certificate), mark_of(options.key)};
 }
 
 std::string load_certificate(SSL_CTX* context, const TlsOptions& options) {
@@ -79,7 +66,8 @@ ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method,
     SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS | SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_verify(context.get(), verify, nullptr);
     SSL_CTX_set_max_cert_list(context.get(), kCertificatesBytesMax);
-    if (const std::string problem = load_ca_file(context.get(), options.ca); !problem.empty()) {
+    const bool has_ca = verify != SSL_VERIFY_NONE || !options.ca.empty();
+    if (const std::string problem = has_ca ? load_ca_file(context.get(), options.ca) : ""; !problem.empty()) {
         *error = str_cat("cannot use the CA certificate ", options.ca, ": ", problem);
         return nullptr;
     }
@@ -87,22 +75,15 @@ ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method,
     return error->empty() ? context : nullptr;
 }
 
-uint64_t expiry_us(SSL_CTX* context) {
-    const X509* certificate = SSL_CTX_get0_certificate(context);
-    tm end{};
-    if (certificate == nullptr || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) return 0;
-    return static_cast<uint64_t>(std::max<time_t>(timegm(&end), 1)) * 1'000'000;
-}
-
 std::shared_ptr<const Contexts> load(const TlsOptions& options, std::string* error) {
     auto contexts = std::make_shared<Contexts>();
     contexts->dialled = make_context(options, TLS_client_method(), SSL_VERIFY_PEER, TLS1_3_VERSION, error);
     if (!contexts->dialled) return nullptr;
-    contexts->expires_us = expiry_us(contexts->dialled.get());
+    contexts->expires_us = certificate_expiry_us(contexts->dialled.get());
     if (options.certificate.empty()) return contexts;  // A client: nobody calls it.
     contexts->accepted = make_context(options, TLS_server_method(), SSL_VERIFY_PEER, TLS1_3_VERSION, error);
     if (!contexts->accepted) return nullptr;
-    contexts->accepted_http = make_context(options, TLS_server_method(), SSL_VERIFY_NONE, TLS1_2_VERSION, error);
+    contexts->accepted_http = make_https_context(options, error);
     if (!contexts->accepted_http) return nullptr;
     TlsChannel::enable_alpn(contexts->accepted_http.get());
     return contexts;
@@ -161,6 +142,21 @@ class Tls final : public Security {
 };
 
 }  // namespace
+
+FileMarks marks_of(const TlsOptions& options) {
+    return {mark_of(options.ca), mark_of(options.certificate), mark_of(options.key)};
+}
+
+uint64_t certificate_expiry_us(SSL_CTX* context) {
+    const X509* certificate = SSL_CTX_get0_certificate(context);
+    tm end{};
+    if (certificate == nullptr || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) return 0;
+    return static_cast<uint64_t>(std::max<time_t>(timegm(&end), 1)) * 1'000'000;
+}
+
+ContextPointer make_https_context(const TlsOptions& options, std::string* error) {
+    return make_context(options, TLS_server_method(), SSL_VERIFY_NONE, TLS1_2_VERSION, error);
+}
 
 std::shared_ptr<Security> make_tls(const TlsOptions& options, std::string* error) {
     const FileMarks marks = marks_of(options);  // Before they are read: what changes meanwhile is read again.

@@ -186,6 +186,12 @@ Channel::Greeting TlsChannel::look_at_first_bytes() {
     plain_ = !first.empty() && first[0] != kHandshakeRecord;
     if (!plain_ && first.size() < kFirstBytes) return ended_ ? fail_greeting() : Greeting::kReading;
     undecided_ = false;
+    if (plain_ && refuses_plain_) {
+        output_ = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+        flush();
+        problem_ = "the peer does not use TLS";
+        return Greeting::kFailed;
+    }
     if (plain_) return Greeting::kDone;
     uint32_t hello_bytes = 0;
     for (const char byte : first.substr(kFirstBytes - 3, 3))

@@ -26,6 +26,9 @@ class TlsChannel final : public Channel {
     // for a client certificate. One that does not verify is ignored.
     void expect_grpc();
     static void enable_alpn(SSL_CTX* context);
+    // Also before greet().
+    SSL* ssl() { return ssl_.get(); }
+    void refuse_plain_http() { refuses_plain_ = true; }
 
     Greeting greet() override;
     ssize_t read(std::span<const iovec> areas) override;
@@ -58,6 +61,7 @@ class TlsChannel final : public Channel {
     SslPointer ssl_;
     bool undecided_;  // Whether it is plain.
     bool plain_ = false;
+    bool refuses_plain_ = false;
     size_t may_receive_ = 0;  // Bytes, in this call.
     bool ended_ = false;      // By the other side.
     bool broken_ = false;     // OpenSSL must not be asked again.

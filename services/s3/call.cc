@@ -96,12 +96,12 @@ void Call::add_version(uint64_t version) {
 
 Task<> Call::answer(int code, uint64_t length, Payload first) {
     constexpr int kFirstError = 400;
-    code_ = code;
+    code_ = code == kOk ? success_code : code;
     tell_consistency();
     if (code < kFirstError && (request.method == "GET" || request.method == "HEAD")) isolate_content();
     if (code < kFirstError) outcome_.Clear();
     if (request.method != "HEAD") sent_bytes_ = length;
-    return exchange.answer(code, common_headers_ += headers_, length, std::move(first));
+    return exchange.answer(code_, common_headers_ += headers_, length, std::move(first));
 }
 
 // Nothing may precede the XML declaration, so it is sent before the blanks.

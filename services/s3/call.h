@@ -111,6 +111,8 @@ class Call {
     void pace_transfers() { access_.pace("s3"); }
 
     // --- The answer
+    bool is_sandboxed = true;  // False for a website under a host name of its own.
+    int success_code = kOk;    // Replaces 200, for a website's error document.
     void add_header(std::string_view name, const TextPiece& value);
     void add_headers(std::string_view lines) { headers_ += lines; }
     void clear_headers() { headers_.clear(); }

@@ -99,6 +99,7 @@ Task<> Call::check_origin() {
 }
 
 void Call::isolate_content() {
+    if (!is_sandboxed) return;
     if (exchange.console_caller() != nullptr) return;  // Its port adds stricter headers to every response.
     const bool is_embeddable = !claim_ || is_from_console_ || gateway_.serves_any_host(bucket.get()) ||
                                (bucket && !bucket->settings.cors().empty());

@@ -120,6 +120,7 @@ class ConditionValues {
     void add_creation() {
         values_.add("s3:ObjectCreationOperation", str_cat(!is_upload_step()));
         add_header("x-amz-storage-class");
+        add_header("x-amz-website-redirect-location");
         add_header("x-amz-server-side-encryption");
         add_header("x-amz-server-side-encryption-customer-algorithm");
         if (!is_upload_step()) {

@@ -4,6 +4,7 @@
 #include "services/s3/content.h"
 #include "services/s3/protocol/content_types.h"
 #include "services/s3/protocol/directory_headers.h"
+#include "services/s3/protocol/website_settings.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -28,6 +29,7 @@ void check_directory_request(const Call& call) {
     if (call.operation == "PutBucketVersioning") fail_in_directory_bucket("versioning");
     if (is_among("PutObjectLockConfiguration PutObjectRetention PutObjectLegalHold", call.operation))
         fail_in_directory_bucket("object lock");
+    if (!call.request.header(kRedirectHeader).empty()) fail_in_directory_bucket("website redirects");
     if (customer_key(call)) fail_in_directory_bucket("customer-provided keys (SSE-C)");
     for (const char* header : {"x-amz-object-lock-mode", "x-amz-object-lock-legal-hold"}) {
         if (!call.request.header(header).empty()) fail_in_directory_bucket("object lock");

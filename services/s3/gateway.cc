@@ -11,6 +11,7 @@
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
 #include "services/s3/sts.h"
+#include "services/s3/website.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -83,14 +84,16 @@ const pb::Bucket& Gateway::cors_of(const Bucket* bucket) const {
     return acts_as_minio(bucket) ? options_.default_cors : pb::Bucket::default_instance();
 }
 
-Task<> Gateway::serve(HttpExchange& exchange) {
+Task<> Gateway::serve_call(HttpExchange& exchange, const WebsiteOptions* sites) {
     std::string id = to_hex(big_endian(++requests_));
-    if (is_sts_request(exchange, options_)) co_return co_await serve_sts(*this, exchange, std::move(id));
+    if (sites == nullptr && is_sts_request(exchange, options_))
+        co_return co_await serve_sts(*this, exchange, std::move(id));
     const uint64_t since_us = dispatcher_.now_us();
     Call call(*this, exchange, std::move(id));
     std::optional<Error> failure;
     try {
-        co_await dispatch(call);
+        const Task<> work = sites == nullptr ? dispatch(call) : serve_website(call, *sites);
+        co_await work;
     } catch (const Error& error) {
         failure = error;
     }

@@ -20,6 +20,7 @@ class Service;
 namespace sandstore::s3 {
 
 class Call;
+struct WebsiteOptions;
 
 // A parameter of the URLs that the web console uses. With console_token() as its value, the console's origin needs no
 // CORS rule.
@@ -50,7 +51,8 @@ class Gateway {
  public:
     Gateway(ObjectStore& store, GatewayOptions options);
 
-    Task<> serve(HttpExchange& exchange);
+    Task<> serve(HttpExchange& exchange) { return serve_call(exchange, nullptr); }
+    Task<> serve_site(HttpExchange& exchange, const WebsiteOptions& sites) { return serve_call(exchange, &sites); }
 
     ObjectStore& store() { return store_; }
     const GatewayOptions& options() const { return options_; }
@@ -69,6 +71,7 @@ class Gateway {
     const pb::Bucket& cors_of(const Bucket* bucket) const;
 
  private:
+    Task<> serve_call(HttpExchange& exchange, const WebsiteOptions* sites);
     Task<> dispatch(Call& call);
     void measure(const Call& call, uint64_t took_us);
 

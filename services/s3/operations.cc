@@ -81,6 +81,9 @@ constexpr Operation kOperations[] = {
     {"DeleteBucketTagging", "DELETE", kBucket, "tagging", "s3:PutBucketTagging", delete_bucket_setting},
     {"GetBucketVersioning", "GET", kBucket, "versioning", "s3:GetBucketVersioning", get_bucket_setting},
     {"PutBucketVersioning", "PUT", kBucket, "versioning", "s3:PutBucketVersioning", put_bucket_setting},
+    {"GetBucketWebsite", "GET", kBucket, "website", "s3:GetBucketWebsite", get_bucket_setting},
+    {"PutBucketWebsite", "PUT", kBucket, "website", "s3:PutBucketWebsite", put_bucket_setting},
+    {"DeleteBucketWebsite", "DELETE", kBucket, "website", "s3:DeleteBucketWebsite", delete_bucket_setting},
     {"GetBucketNotification", "GET", kBucket, "notification", "s3:GetBucketNotification", get_bucket_notification},
     {"PutBucketNotification", "PUT", kBucket, "notification", "s3:PutBucketNotification", put_bucket_notification},
 

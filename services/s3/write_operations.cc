@@ -11,6 +11,7 @@
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/form.h"
 #include "services/s3/protocol/request_rules.h"
+#include "services/s3/protocol/website_settings.h"
 #include "services/s3/request_checks.h"
 
 namespace sandstore::s3 {
@@ -187,11 +188,18 @@ Task<> copy_object(Call& call) {
     pb::ObjectVersion& object = *step.mutable_put()->mutable_object();
     const pb::ChecksumKind wanted = checksum_called(request.header("x-amz-checksum-algorithm"));
     if (!replaces(request, "x-amz-metadata-directive")) {
-        *object.mutable_headers() = source.object.headers();
+        // As in AWS, a redirect is not copied, but taken from the request.
+        auto& headers = *object.mutable_headers();
+        const auto is_copied = [](const pb::NamedValue& header) { return header.name() != kRedirectHeader; };
+        headers.erase(std::remove_if(headers.begin(), headers.end(), is_copied), headers.end());
+        for (const pb::NamedValue& header : source.object.headers()) {
+            if (is_copied(header)) *headers.Add() = header;
+        }
         const bool is_itself = source.bucket->settings.name() == request.bucket && source.key == request.key &&
                                source.version == kCurrentVersion;
         const bool changes = wanted != pb::CHECKSUM_NONE || object.key_check() != source.object.key_check() ||
                              request.headers.contains("x-amz-storage-class") ||
+                             request.headers.contains(kRedirectHeader) ||
                              request.headers.contains("x-amz-server-side-encryption");
         if (is_itself && !changes)
             fail(kInvalidRequest,

@@ -369,11 +369,14 @@ class MinioTest(S3Test):
         data = str(self.data)
         for words, arguments, variables in (
                 ("needs a directory", [], {}),
-                ("several drives", [data + "{1...4}"], {}),
-                ("several drives", [data + "1", data + "2"], {}),
+                ("three dots", [data + "{1..4}"], {}),
+                ("at most 32", [data + "{1...99999999999}"], {}),
+                ("named twice", [data + "{1...3}", data + "2/"], {}),
+                ("need 512 MiB", [data + "{1...4}"], {"SANDSTORE_MEMORY_LIMIT": "256MiB"}),
+                ("two drives", [data + "1", data + "2"], {}),
                 ("distributed mode", ["http://127.0.0.{1...4}" + data], {}),
                 ("no FTP", [data, "--ftp=address=:8021"], {}),
-                ("would serve HTTPS", [data, "--certs-dir", self.home], {}),
+                ("cannot use the certificate", [data, "--certs-dir", self.home], {}),
                 ("at least 8 characters", [data], {"MINIO_ROOT_PASSWORD": "seven77"}),
                 ("valid bucket name", [data], {"MINIO_DEFAULT_BUCKETS": "photos,Not_One"}),
                 ("set CONFIG_URL", [data], {"MINIO_IDENTITY_OPENID_CLIENT_ID": "store"}),

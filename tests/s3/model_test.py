@@ -42,12 +42,14 @@ VALUES = {
     "*event-hold-duration-*": "1",
     "x-amz-bucket-namespace": "account-regional",
     "x-amz-write-offset-bytes": "0",
+    "x-amz-website-redirect-location": "/probe",
     "fetch-owner": "true",
 }
 # Members with free text. For a write, reading the text back shows that it was honoured.
 STORED = ["cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires",
           "x-amz-meta-", "x-amz-tagging", "Rule/ID", "*/Prefix", "*Tag/Key", "*Tag/Value", "CORSRule/ID",
-          "CORSRule/AllowedOrigin", "CORSRule/AllowedHeader", "CORSRule/ExposeHeader"]
+          "CORSRule/AllowedOrigin", "CORSRule/AllowedHeader", "CORSRule/ExposeHeader", "IndexDocument/Suffix",
+          "ErrorDocument/Key", "x-amz-website-redirect-location"]
 # Members that need no probe, with the reason.
 EXEMPT = {
     "content-length": "HTTP frames the body with it",
@@ -80,6 +82,7 @@ DOCUMENTS = {
     "PutBucketTagging": {"Tagging": {"TagSet": {"Tag": TAG}}},
     "PutObjectTagging": {"Tagging": {"TagSet": {"Tag": TAG}}},
     "PutBucketVersioning": {"VersioningConfiguration": {"Status": "Enabled"}},
+    "PutBucketWebsite": {"WebsiteConfiguration": {"IndexDocument": {"Suffix": "index.html"}}},
     "PutObjectLegalHold": {"LegalHold": {"Status": "OFF"}},
     "PutObjectLockConfiguration": {"ObjectLockConfiguration": {"ObjectLockEnabled": "Enabled", "Rule": {
         "DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}}},

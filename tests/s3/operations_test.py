@@ -51,7 +51,7 @@ class Buckets(OnOneCluster):
 
     def test_what_is_not_implemented_is_never_taken_for_the_plain_operation(self):
         self.s3.put(self.key, b"kept")
-        for method, path, name in (("DELETE", self.bucket, "website"), ("PUT", self.key, "somethingNew")):
+        for method, path, name in (("DELETE", self.bucket, "analytics"), ("PUT", self.key, "somethingNew")):
             self.expect("501 NotImplemented", self.s3.ask(method, path, name))
         self.expect("405 MethodNotAllowed", self.s3.ask("DELETE", self.key, "acl"))
         self.expect("400 InvalidArgument", self.s3.ask("PUT", self.key, {"partNumber": 1}))

@@ -24,7 +24,7 @@ constexpr std::string_view kCommonHeaders =
 // Clients send the directives with plain uploads too, where there is nothing to copy.
 constexpr std::string_view kNewObjectHeaders =
     "acl meta-* tagging storage-class server-side-encryption object-lock-mode object-lock-retain-until-date "
-    "object-lock-legal-hold metadata-directive tagging-directive";
+    "object-lock-legal-hold metadata-directive tagging-directive website-redirect-location";
 constexpr std::string_view kCustomerKeyHeaders =
     "server-side-encryption-customer-algorithm server-side-encryption-customer-key "
     "server-side-encryption-customer-key-md5";
@@ -135,6 +135,9 @@ constexpr OperationRules kOperationRules[] = {
     {"GetBucketTagging"},
     {"PutBucketTagging", {kBodyHeaders}},
     {"DeleteBucketTagging"},
+    {"GetBucketWebsite"},
+    {"PutBucketWebsite", {kBodyHeaders}},
+    {"DeleteBucketWebsite"},
     {"GetBucketNotification"},
     {"PutBucketNotification", {kBodyHeaders}},
     {"GetBucketVersioning"},
@@ -190,6 +193,7 @@ constexpr std::pair<std::string_view, std::string_view> kSchemas[] = {
      "BlockedEncryptionTypes(EncryptionType))"},
     {"Tagging", "TagSet(Tag(Key Value))"},
     {"VersioningConfiguration", "Status !MfaDelete=Disabled !MFADelete=Disabled"},
+    {"WebsiteConfiguration", "IndexDocument(Suffix) ErrorDocument(Key) !RedirectAllRequestsTo !RoutingRules"},
 };
 
 bool lists_header(std::string_view list, std::string_view name) {

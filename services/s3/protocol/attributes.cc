@@ -7,6 +7,7 @@
 #include "runtime/text/utf8.h"
 #include "services/objects/errors.h"
 #include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/website_settings.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -86,6 +87,9 @@ NamedValues metadata_in(const Fields& headers) {
                 std::ranges::all_of(value, [](unsigned char c) { return c == '\t' || (c >= ' ' && c < 0x7f); });
             kept.Add(
                 named_value(name, is_plain ? value : str_cat("=?UTF-8?B?", base64_encode(value), "?=")));  // RFC 2047
+        } else if (name == kRedirectHeader && !value.empty()) {
+            check_redirect_location(value);
+            kept.Add(named_value(name, value));
         } else if (std::ranges::count(kContentHeaders, name) > 0) {
             check_header_value(value);
             const std::string meant = name == "content-encoding" ? without_framing(value) : value;

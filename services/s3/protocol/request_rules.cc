@@ -152,7 +152,7 @@ void check_repeated_headers(const Fields& headers, const pb::ObjectVersion& uplo
     if (has_default_encryption && upload.key_check().empty()) created["x-amz-server-side-encryption"] = "AES256";
     for (const std::string_view name :
          list_in("acl tagging storage-class server-side-encryption object-lock-mode object-lock-retain-until-date "
-                 "object-lock-legal-hold",
+                 "object-lock-legal-hold website-redirect-location",
                  " ")) {
         const std::string header = str_cat(kAmzPrefix, name);
         const std::string_view value = value_in(headers, header);

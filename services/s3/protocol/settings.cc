@@ -9,6 +9,7 @@
 #include "services/policy/vocabulary.h"
 #include "services/s3/protocol/attributes.h"
 #include "services/s3/protocol/request_rules.h"
+#include "services/s3/protocol/website_settings.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -240,6 +241,10 @@ void read_tagging(const Element& document, pb::Bucket*) {
     if (document) tags_in(document, kBucketTagsMax);
 }
 
+void read_website(const Element& document, pb::Bucket*) {
+    if (document) WebsiteSettings::read(document);
+}
+
 constexpr Setting kSettings[] = {
     {"cors", "CORSConfiguration", "NoSuchCORSConfiguration", read_cors},
     {"encryption", "ServerSideEncryptionConfiguration", "ServerSideEncryptionConfigurationNotFoundError",
@@ -251,6 +256,7 @@ constexpr Setting kSettings[] = {
     {"publicAccessBlock", "PublicAccessBlockConfiguration", "NoSuchPublicAccessBlockConfiguration", read_public_access},
     {"tagging", "Tagging", "NoSuchTagSet", read_tagging},
     {"versioning", "VersioningConfiguration", "", read_versioning},
+    {"website", "WebsiteConfiguration", "NoSuchWebsiteConfiguration", read_website},
     {"consistency", "ConsistencyConfiguration", "", read_consistency},
 };
 

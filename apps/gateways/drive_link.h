@@ -1,0 +1,30 @@
+// The node's end of its link to the supervisor of `sandstore server` (apps/minio/drive_supervisor.h).
+//
+// Out  {"ready", "hung", "drained"}       the heartbeat
+// In   {"offline": {DIRECTORY: REASON}}   for health
+//      {"drain": true}                    finish the requests in progress, and accept no more
+#pragma once
+
+#include <json/value.h>
+
+#include <functional>
+#include <optional>
+
+#include "runtime/task.h"
+
+namespace sandstore {
+
+class HttpServer;
+
+namespace cluster {
+class Router;
+}
+
+// Neither waits. A message that does not fit into the socket is dropped.
+void send_drive_message(int link, const Json::Value& message);
+std::optional<Json::Value> receive_drive_message(int link);
+
+// Serves MinioMode::supervisor until the task is destroyed, and sets the server's default erasure coding.
+Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting);
+
+}  // namespace sandstore

@@ -1,0 +1,72 @@
+#include "apps/gateways/node_https.h"
+
+#include <gflags/gflags.h>
+
+#include "apps/common/security_flags.h"
+#include "apps/gateways/minio_mode.h"
+#include "net/certificate_watch.h"
+#include "net/sleep.h"
+#include "net/tls/public_tls.h"
+#include "runtime/async/job_runner.h"
+#include "runtime/event_runtime.h"
+#include "runtime/input_text.h"
+#include "runtime/message_of.h"
+#include "services/crypto/certificate_facts.h"
+
+DEFINE_string(certs_dir, "",
+              "directory with public.crt and private.key for HTTPS, and a subdirectory for each further certificate; "
+              "empty: use only --tls-cert");
+
+namespace sandstore {
+namespace {
+
+constexpr uint64_t kPublicCertificateLookUs = 2'000'000;
+
+std::string& https_flag_problem() {
+    static std::string problem;
+    return problem;
+}
+
+}  // namespace
+
+void read_https_flags(NodeOptions* options) {
+    if (FLAGS_certs_dir.empty()) return;
+    security_from_flags(&https_flag_problem());
+    if (!https_flag_problem().empty()) return;
+    // MinIO serves no plain HTTP once it has a certificate.
+    const bool refuses_http = minio_mode().is_on && !program_security();
+    options->https = make_public_tls({FLAGS_certs_dir, program_security(), refuses_http}, &https_flag_problem());
+    std::string ignored;
+    const std::vector<CertificateFacts> chain =
+        read_certificate_facts(read_pem_file(FLAGS_certs_dir + "/public.crt", &ignored).value_or(""));
+    if (chain.empty()) return;
+    // Wildcards and further certificates may be for websites, whose names the console must refuse.
+    for (const std::string& name : chain.front().hosts) {
+        if (name.find('*') == std::string::npos) options->http_hosts.push_back(name);
+    }
+}
+
+std::string problem_with_https_flags() {
+    return https_flag_problem();
+}
+
+Task<> watch_public_certificates(EventRuntime& runtime, std::shared_ptr<Security> https) {
+    if (FLAGS_certs_dir.empty()) co_return;
+    Dispatcher& dispatcher = runtime.dispatcher();
+    const auto pause = [&] { return sleep_on(runtime.base(), kPublicCertificateLookUs); };
+    const auto round = [&]() -> Task<std::string> {
+        const Security::Files files = https->look_at_files();
+        const uint64_t now_us = dispatcher.wall_us();
+        if (files.changed)
+            dispatcher.logger().write(LogLevel::kInfo, now_us, "main", "Reloaded the certificates of --certs-dir", {});
+        pb::ReportedProblem expiry = certificate_expiry_report(files.expires_us, now_us);
+        expiry.set_subject("--certs-dir");
+        expiry.set_detail("in --certs-dir " + expiry.detail());
+        dispatcher.send(pb::ACTOR_STATUS, message_of(std::move(expiry)));
+        co_return files.problem;
+    };
+    const Task<> running = run_job(dispatcher, {"certificate_reload", pause, round});
+    co_await running;
+}
+
+}  // namespace sandstore
