@@ -156,9 +156,9 @@ std::string_view Stream::add_header(std::string_view name, std::string_view valu
     if (name == ":path") head_.target = value;
     if (name == ":authority") head_.headers.emplace("host", value);
     if (name.starts_with(':')) return "";
-    // A proxy may add its own X-Forwarded-For after the client's, which must not hide it.
+    // A proxy may add its own X-Forwarded- header after the client's, which must not hide it.
     const auto [field, is_new] = head_.headers.emplace(name, value);
-    if (!is_new && name == "x-forwarded-for") field->second.append(",").append(value);
+    if (!is_new && name.starts_with("x-forwarded-")) field->second.append(",").append(value);
     return "";
 }
 

@@ -23,7 +23,8 @@ Call::Call(Shared& gateway, HttpExchange& connection, const RequestHead& request
       caller_(gateway.options.keeper.get(), connection, "etcd") {
     caller_.patience_us = KeyspaceClient::kTimeoutUs;
     if (!is_grpc() || caller_.keeper == nullptr) return;
-    caller_.guest = Guest(connection.client_address(head), connection.is_secure());  // Each stream has its own headers.
+    caller_.guest =
+        Guest(connection.client_address(head), connection.is_client_secure(head));  // Each stream has its own headers.
     caller_.guest.route = str_cat("etcd POST ", head.path().substr(0, RequestAccess::kAuditedPathBytesMax));
 }
 

@@ -20,7 +20,9 @@ constexpr uint64_t kWrongRootKeyDelayUs = 1'000'000;
 
 RequestAccess::RequestAccess(Gatekeeper* gatekeeper, HttpExchange& exchange, std::string_view port,
                              size_t path_bytes_max)
-    : keeper(gatekeeper), guest(exchange.client_address(exchange.head()), exchange.is_secure()), exchange_(&exchange) {
+    : keeper(gatekeeper),
+      guest(exchange.client_address(exchange.head()), exchange.is_client_secure(exchange.head())),
+      exchange_(&exchange) {
     if (const ConsoleCaller* caller = exchange.console_caller()) {
         guest.access_key = caller->access_key;
         guest.session = caller->session;

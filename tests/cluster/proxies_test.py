@@ -121,6 +121,26 @@ class Proxies(SetupTest):
         wait_until("the client is limited", lambda: status(CLIENT) == 429)
         self.assertEqual([status("192.0.2.8") for _ in range(5)], [200] * 5)
 
+    def test_secure_transport_is_that_of_the_client(self):
+        self.start()
+        statement = {"Effect": "Allow", "Action": "*", "Resource": "*",
+                     "Condition": {"Bool": {"aws:SecureTransport": "true"}}}
+        self.node.ok("policy", "add", "tls", "-", input=json.dumps({"Version": "2012-10-17", "Statement": statement}))
+        key = [("authorization", bearer(self.node.user("ada", "--policies=tls")))]
+        with_tls, without_tls = (binary_header(0x21, 0x11, bytes(12) + b"\4\0\1x\x20\0\5" + flags + bytes(4))
+                                 for flags in (b"\1", b"\0"))
+        for source, preamble, values, status in [
+                (HTTP_PROXY, b"", ["HTTPS"], 200), (HTTP_PROXY, b"", [], 200), (HTTP_PROXY, b"", ["http"], 403),
+                (HTTP_PROXY, b"", ["https", "http"], 403), (HTTP_PROXY, b"", ["http, https"], 403),
+                (DIRECT, b"", ["http"], 200), (TCP_PROXY, TEXT_HEADER, ["http"], 200),
+                (TCP_PROXY, with_tls, [], 200), (TCP_PROXY, without_tls, ["https"], 403)]:
+            headers = key + [("x-forwarded-proto", value) for value in values]
+            for listener, line, body in (("http-listen", "GET /status", ""),
+                                         ("etcd-api-listen", "POST /v3/kv/put", '{"key": "YQ=="}')):
+                with self.subTest((source, values, listener)):
+                    connection = self.connect(source, preamble, listener)
+                    self.assertEqual(self.request(connection, line, headers, body), status)
+
 
 if __name__ == "__main__":
     harness.main()
