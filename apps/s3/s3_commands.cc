@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "apps/common/client_flags.h"
+#include "apps/common/exported_key.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/optional_variables.h"
 #include "apps/common/saved_settings.h"
@@ -287,7 +288,10 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
     const std::string region = options.who.region;
     const bool prefers_flag = flag_source("access_key") == "command line" && (!has_cluster_path || options.url.empty());
     // A saved key is for the cluster's own service, where local_service() applies it.
-    if (!FLAGS_no_sign_request && !is_saved_flag("access_key") && (options.who.access_key.empty() || prefers_flag)) {
+    const bool uses_own_key = !is_saved_flag("access_key") && (options.who.access_key.empty() || prefers_flag);
+    // The caller may have changed since `sandstore env`.
+    const bool has_newer_key = !FLAGS_access_key.empty() && is_exported_key(options.who.access_key, options.url);
+    if (!FLAGS_no_sign_request && (uses_own_key || has_newer_key)) {
         const AccessKey key =
             access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
         options = {options.url, {key.id, key.secret, region}, "", options.ca_file};

@@ -7,6 +7,7 @@
 
 #include "actors/cluster/member_record.h"
 #include "apps/common/client_flags.h"
+#include "apps/common/exported_key.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/saved_settings.h"
 #include "apps/common/settings_file.h"
@@ -40,8 +41,10 @@ class ClientVariables {
         if (url.empty()) return "";
         const AccessKey key = key_ ? *key_ : root_key_in(environment_with_saved_root_key()).value_or(AccessKey());
         std::string region;
+        std::vector<std::string> addresses;
         for (const Json::Value& member : members_) {
             if (!member["s3_url"].asString().empty()) region = member["s3_region"].asString();
+            addresses.push_back(member["address"].asString());
         }
         return lines({{"AWS_ENDPOINT_URL", url},
                       {"AWS_ENDPOINT_URL_S3", ""},
@@ -50,7 +53,8 @@ class ClientVariables {
                       {"AWS_ACCESS_KEY_ID", key.id},
                       {"AWS_SECRET_ACCESS_KEY", key.secret},
                       {"AWS_SESSION_TOKEN", ""},
-                      {"AWS_CA_BUNDLE", ca_}});
+                      {"AWS_CA_BUNDLE", ca_},
+                      {kExportedKeyVariable, origin_of_exported_key(key.id, url, addresses)}});
     }
 
     std::string etcdctl() const {

@@ -333,6 +333,13 @@ class FindingTheCluster(SetupTest):
                                                    AWS_ENDPOINT_URL=f"http://{stale}", AWS_ACCESS_KEY_ID="other")))
         script = 'eval "$("$0" env)"; "$0" s3 ls; etcdctl --command-timeout=1m --dial-timeout=1m put key value'
         self.assertRegex(output_of(self.ask("-ec", script, SANDSTORE, program="sh")), "bucket\nOK")
+        as_ada = "export " + " ".join(f"{name}={value}" for name, value in ada.items())
+        for change in as_ada, '"$0" login --profile=ada':
+            script = f'eval "$("$0" env --profile=default)"; {change}; "$0" ls s3://bucket'
+            self.assertIn("User ada is not authorized", self.ask("-ec", script, SANDSTORE, program="sh").stderr)
+        output_of(self.ask("login", "--profile=default"))
+        script = f'eval "$("$0" env)"; {as_ada} SANDSTORE_SERVERS={stale}; "$0" s3 ls'  # A key of another cluster.
+        self.assertIn("bucket", output_of(self.ask("-ec", script, SANDSTORE, program="sh")))
 
         plain = self.cluster(size=1).start()
         plain.await_ready()
