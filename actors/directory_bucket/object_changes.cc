@@ -206,6 +206,7 @@ class FileObjectChange {
         choose_ownership(attributes, place_.wants_directory ? place_.inode : 0);
         follow_directory_changes(false);
         tree_.choose_owner(place_.directory, &when_);
+        if (request_.caller().anonymous()) choose_anonymous_modes();
         uint64_t id = 0;
         if (Outcome outcome = make_directories(&id); !outcome.ok()) return outcome;
         if (!place_.wants_directory) {
@@ -220,6 +221,15 @@ class FileObjectChange {
             ++files_.inodes_.edit(id)->change_time_us;
         files_.fill_attributes(id, result_->mutable_attributes());
         return {};
+    }
+
+    // An anonymous caller does not own what it creates. So that it can continue there, new entries are as open as
+    // their directory, in which everybody may replace them anyway unless it is sticky.
+    void choose_anonymous_modes() {
+        constexpr uint32_t kSticky = 01000;
+        directory_mode_ = files_.inodes_.at(place_.directory).mode & (kAccessBits | kSticky);
+        if ((directory_mode_ & kSticky) != 0) file_mode_ &= ~kUmask;
+        when_.umask = 0;
     }
 
     Outcome check_content(uint64_t size) {
@@ -243,7 +253,7 @@ class FileObjectChange {
         pb::MakeDirectory make;
         make.mutable_at()->set_inode(tree_.top());
         make.mutable_at()->set_path(step_.key().substr(0, step_.key().rfind('/')));
-        make.set_mode(kAccessBits);
+        make.set_mode(directory_mode_);
         if (Outcome outcome = files_.make_missing_directories(make, when_, innermost); !outcome.ok()) return outcome;
         size_t height = place_.wants_directory ? 0 : 1;  // Above the object.
         for (uint64_t id = *innermost; id != place_.directory; id = files_.inodes_.at(id).parent, ++height) {
@@ -257,7 +267,7 @@ class FileObjectChange {
     // The new file is open to the same users as the one that it replaces.
     uint64_t make_file(uint64_t directory) {
         const std::string_view name = place_.names.back();
-        if (!exists_) return files_.add_child(directory, name, InodeKind::kFile, kNewFileMode, when_);
+        if (!exists_) return files_.add_child(directory, name, InodeKind::kFile, file_mode_, when_);
         const Inode old = files_.inodes_.at(place_.inode);
         const uint32_t copies = files_.inodes_.copies_of(place_.inode);
         const std::string* old_acl = files_.attributes_.find(place_.inode, AttributeTable::kAccessAcl);
@@ -342,6 +352,8 @@ class FileObjectChange {
     Occasion when_;
     Namespace& files_;
     ServedTree tree_;
+    uint32_t directory_mode_ = kAccessBits;  // Of new ones, before the umask.
+    uint32_t file_mode_ = kNewFileMode;
     pb::MutationResult* result_;
     ServedTree::Place place_;
     bool exists_ = false;

@@ -40,10 +40,12 @@ bool is_plain_directory(const Namespace& files, const pb::ChangeFileObject& requ
         const bool is_acl = name == AttributeTable::kDefaultAcl || name == AttributeTable::kAccessAcl;
         return is_plain = is_acl && inherited != nullptr && value == *inherited;
     });
-    const bool is_callers = request.has_caller() && own.uid == request.caller().uid();
+    const bool was_callers = own.uid == kNobody && request.caller().owns_nobody();
+    const bool is_callers = request.has_caller() && (own.uid == request.caller().uid() || was_callers);
     const uint32_t mode = own.mode & ~(above.mode & kSetGroupBit);
     return is_plain && (own.uid == above.uid || is_callers) &&
-           (own.gid == above.gid || (is_callers && own.gid == request.caller().gid())) &&
+           (own.gid == above.gid || (is_callers && own.gid == request.caller().gid()) ||
+            (was_callers && own.gid == kNobody)) &&
            (own.mode == above.mode || mode == 0755 || mode == 0775);
 }
 

@@ -9,6 +9,7 @@
 #include "actors/objects/stored_blob.h"
 #include "actors/root/grant_conflicts.h"
 #include "runtime/crc32c.h"
+#include "runtime/features/access.h"
 #include "runtime/features/jobs.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -142,6 +143,9 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
     }
     if (result->keyspace().has_lease()) answer_lease_query(pending.query, result, context);
     if (result->has_changes()) result->mutable_changes()->set_feature_level(feature_level_);
+    // The first change of a new cluster is planned before its leader has raised the level.
+    if (result->has_identities() && (feature_level_ >= feature::kOwnUids || (log_is_new_ && feature_level_ == 1)))
+        result->mutable_identities()->set_has_own_uids(true);
     if (pending.query.has_stat_file_system()) {
         result->set_disk_total_bytes(nodes_.disk_total_bytes());
         result->set_disk_free_bytes(nodes_.disk_free_bytes());

@@ -16,12 +16,14 @@ bool ActingUser::is_root() const {
 
 // A trusted host could name any user: so it is each of them, as with NFS, and keeps them apart itself.
 bool ActingUser::is_user(uint32_t uid) const {
-    if (is_squashed()) return uid == kNobody;
+    if (is_squashed()) return uid == kNobody && !caller_.anonymous();
+    if (uid == kNobody && caller_.owns_nobody()) return true;
     return caller_.trusted_host() ? uid != 0 : uid == caller_.uid();
 }
 
 bool ActingUser::is_in_group(uint32_t gid) const {
-    if (is_squashed()) return gid == kNobody;
+    if (is_squashed()) return gid == kNobody && !caller_.anonymous();
+    if (gid == kNobody && caller_.owns_nobody() && caller_.gid() == caller_.uid()) return true;
     if (gid == 0 && caller_.root_squash()) return false;
     return caller_.trusted_host() || gid == caller_.gid() || std::ranges::count(caller_.groups(), gid) > 0;
 }

@@ -24,7 +24,7 @@
 #include "services/policy/policy.h"
 
 DEFINE_string(record_role, "", "cluster administration role: admin, operator, reader or none");
-DEFINE_string(record_uid, "", "POSIX user ID for file ownership; empty: nobody (65534)");
+DEFINE_string(record_uid, "", "POSIX user ID for file ownership; empty: a unique one");
 DEFINE_string(record_gid, "", "POSIX group ID for files; empty for a user: same as the user ID");
 DEFINE_string(record_groups, "", "groups whose permissions the user inherits, comma separated");
 DEFINE_string(record_policies, "", "names of attached policies, comma separated");
@@ -33,6 +33,9 @@ DEFINE_bool(record_root_squash, false, "never grant the permissions of uid 0 (ro
 DEFINE_bool(record_trusted_host, false,
             "let a mount with this identity act on behalf of the local users of its machine");
 DEFINE_bool(record_ignore_acls, false, "ignore the S3 ACLs that the user sends, and grant the user nothing by an ACL");
+DEFINE_bool(record_owns_nobody, false,
+            "also own the files of nobody (65534), which users without a uid created up to release 0.5");
+DEFINE_bool(record_check, true, "fetch the discovery document and keys of a new issuer, and refuse one that is wrong");
 DEFINE_bool(record_disabled, false, "disable the user, access key or provider, so that its requests are denied");
 DEFINE_string(record_requests, "", "rate limit in requests per second, on each node; 0: no limit");
 DEFINE_string(record_bytes, "", "rate limit in bytes per second, on each node, such as 10MiB; 0: no limit");
@@ -116,7 +119,7 @@ Json::Value call(const std::string& method, const std::string& path, const Json:
 }
 
 bool is_flag(const RecordField& field) {
-    return field.type != Type::kUser && field.type != Type::kDocument;
+    return field.type != Type::kUser && field.type != Type::kDocument && field.type != Type::kClaim;
 }
 
 Json::Value document_in(const std::string& path) {
@@ -210,7 +213,8 @@ void print_list(const RecordKind& kind, const Json::Value& records) {
     for (const RecordField& field : kind.fields) {
         const bool is_used = std::any_of(records.begin(), records.end(),
                                          [&](const Json::Value& one) { return one.isMember(field.name); });
-        if (is_used && field.type != Type::kDocument) names.push_back(field.name);
+        const bool is_in_name = field.type == Type::kClaim && std::string_view(field.name) != "login";
+        if (is_used && field.type != Type::kDocument && !is_in_name) names.push_back(field.name);
     }
     std::vector<std::vector<std::string>> rows = {names};
     for (std::string& heading : rows[0])
@@ -258,6 +262,7 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
     }
     if (writes && (collection == kKeys || collection == kProviders))
         flags.insert(flags.end(), {"secret=record_secret", "secret_file=record_secret_file"});
+    if (writes && collection == kProviders) flags.emplace_back("check=record_check");
     if (is_new_key) flags.insert(flags.begin(), "id=record_id");
     const std::string_view arguments = arguments_of(collection, verb);
     const size_t words = arguments.empty() ? 0 : 1 + std::ranges::count(arguments, ' ');
@@ -288,7 +293,10 @@ int run(Collection collection, Verb verb, int argc, char** argv) {
     }
     const Json::Value record = writes ? record_of(kind, verb, parsed.positionals) : Json::Value();
     if (verb == kSet && record.empty()) return usage_error(spec, "nothing to set: --help lists the fields");
-    const Json::Value answer = call(kVerbs[verb].method, path, record);
+    const bool checks = FLAGS_record_check && (record.isMember("issuer") || record.isMember("discovery_url"));
+    const ClientOptions cluster = client_options_from_flags();
+    const Json::Value answer =
+        access_call(cluster.servers, cluster.timeout_us, kVerbs[verb].method, path, record, checks);
     if (FLAGS_json || verb == kShow || is_new_key) {
         print_record(answer);
     } else if (verb == kList) {

@@ -14,6 +14,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/access/records.h"
+#include "services/access/user_ids.h"
 
 namespace sandstore {
 namespace {
@@ -122,6 +123,10 @@ class MinioImport {
     void remember(const char* collection, Json::Value record) {
         Json::Value name;
         record.removeMember("name", &name);
+        if (is_automatic_uid(record.get("uid", 0).asUInt())) {  // The cluster has added these.
+            record.removeMember("uid");
+            record.removeMember("owns_nobody");
+        }
         present_[str_cat(collection, "/", name.asString())] = std::move(record);
     }
 
@@ -129,6 +134,7 @@ class MinioImport {
         Json::Value body;
         body["records"] = records;
         body["dry_run"] = is_dry_run;
+        body["new_users"] = true;
         call_("POST", "import", body);
     }
 

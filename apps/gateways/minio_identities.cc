@@ -65,7 +65,9 @@ bool is_outdated_provider(const Directory& directory, const std::string& path, c
     std::string ignored;
     Json::Value fields = parse_json(wanted, &ignored).value_or(Json::Value());
     fields.removeMember("secret");
-    return fields != stored->second.fields;
+    Json::Value present = stored->second.fields;
+    present.removeMember("owns_nobody");  // The cluster adds it.
+    return fields != present;
 }
 
 }  // namespace

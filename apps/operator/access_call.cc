@@ -2,6 +2,7 @@
 
 #include <json/reader.h>
 
+#include <cstdio>
 #include <stdexcept>
 
 #include "apps/operator/node_calls.h"
@@ -43,19 +44,22 @@ Json::Value value_of(const Message& reply, bool was_change) {
     if (!Json::Reader().parse(reply->access_reply().json(), value))
         throw std::runtime_error("the response is not valid JSON");
     if (reply->access_reply().code() / 100 != 2) throw std::runtime_error(one_line(value["error"].asString()));
+    if (const std::string& warning = reply->access_reply().warning(); !warning.empty())
+        std::fprintf(stderr, "sandstore: warning: %s\n", one_line(warning).c_str());
     return value;
 }
 
 }  // namespace
 
 Json::Value access_call(const std::vector<std::string>& servers, uint64_t timeout_us, const std::string& method,
-                        const std::string& path, const Json::Value& body) {
+                        const std::string& path, const Json::Value& body, bool checks_provider) {
     pb::AccessCall look;
     look.set_method("GET");
     look.set_path("whoami");
     pb::AccessCall call;
     call.set_method(method);
     call.set_path(path);
+    call.set_checks_provider(checks_provider);
     if (!body.isNull()) call.set_json(json_line(body));
     const bool is_repeatable = method == "GET" || path.starts_with("rotation/");
     uint64_t until_us = 0;

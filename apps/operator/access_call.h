@@ -12,6 +12,6 @@ namespace sandstore {
 // Looks for a node that can answer, for so long; a change is sent once. Throws std::runtime_error with the sentence of
 // whoever refused it.
 Json::Value access_call(const std::vector<std::string>& servers, uint64_t timeout_us, const std::string& method,
-                        const std::string& path, const Json::Value& body = {});
+                        const std::string& path, const Json::Value& body = {}, bool checks_provider = false);
 
 }  // namespace sandstore

@@ -11,9 +11,12 @@
 #include "services/access/dialect_record.h"
 #include "services/access/join_tokens.h"
 #include "services/access/logouts.h"
+#include "services/access/people.h"
 #include "services/access/provider_record.h"
 #include "services/access/records.h"
+#include "services/access/sign_on_keys.h"
 #include "services/access/user_epochs.h"
+#include "services/access/user_ids.h"
 #include "services/policy/vocabulary.h"
 
 namespace sandstore {
@@ -154,7 +157,11 @@ AccessPlan remove(const Target& target, const Directory& directory, uint64_t wal
     }
     if (is_shared && provider_count(directory) > 0)
         end_all_sessions(directory, target.path(), wall_us, &plan.change);  // Those that a wildcard rule has given it.
-    if (collection == "users") note_user_removed(directory, target.name, wall_us, &plan.change);
+    if (const Json::Value& fields = directory.records().at(target.path()).fields; is_person(fields)) {
+        end_all_sessions(directory, person_revocation_name(person_key(fields)), wall_us, &plan.change);
+    } else if (collection == "users") {
+        note_user_removed(directory, target.name, wall_us, &plan.change);
+    }
     if (collection == "policies") note_policy_changed(directory, target.name, true, &plan.change);
     return plan;
 }
@@ -190,7 +197,9 @@ std::string problem_with_references(const Target& target, const Json::Value& rec
 // Enabling a key or user again must not revive the sessions that disabling it has cut off.
 void end_sessions_of(const Target& target, const Directory& directory, uint64_t wall_us, pb::ChangeIdentities* change) {
     if (target.is_key()) return end_all_sessions(directory, target.name, wall_us, change);
-    if (target.is_provider()) return;                             // It has a new stamp.
+    if (target.is_provider()) return;  // It has a new stamp.
+    if (const Json::Value& fields = directory.records().at(target.path()).fields; is_person(fields))
+        return end_all_sessions(directory, person_revocation_name(person_key(fields)), wall_us, change);
     end_all_sessions(directory, target.path(), wall_us, change);  // For logins through a provider.
     for (const std::string& path : directory.paths_of_user(target.name))
         end_all_sessions(directory, target_of(path).name, wall_us, change);
@@ -268,12 +277,15 @@ AccessPlan put(const pb::AccessCall& call, Target target, const Directory& direc
     if (const std::optional<uint64_t> bytes = parse_size(json_string(record, "bytes").value_or("")))
         record["bytes"] = Json::UInt64{*bytes};
     problem = problem_with_record(*target.kind, record);
+    if (problem.empty() && target.kind->collection == "users") problem = keep_person(directory, target.name, &record);
+    if (problem.empty()) problem = problem_with_owner_fields(directory, record);
     if (problem.empty()) problem = problem_with_references(target, record, directory);
     if (problem.empty()) problem = problem_with_new_policy(record);
     if (problem.empty()) problem = problem_with_secret(target, secret);
     if (!problem.empty()) return refusal(kBadRequest, problem);
     if (target.is_provider() && before == nullptr && provider_count(directory) >= kProvidersMax)
         return refusal(kConflict, str_cat("too many providers (limit ", kProvidersMax, "): remove one first"));
+    UidAllocator(directory).complete(target.kind->collection, target.name, &record);
     Json::Value told = record;
     Json::Value kept = record;
     const bool is_chosen_key = target.is_key() && !target.name.empty();
@@ -434,6 +446,11 @@ std::string import_record(const std::string& path, Json::Value fields, const Dir
     if (target.has_secret()) fields.removeMember("secret");
     std::string problem = problem_with_name(*target.kind, target.name);
     if (problem.empty()) problem = problem_with_record(*target.kind, fields);
+    if (problem.empty()) problem = problem_with_owner_fields(directory, fields);
+    if (problem.empty() && is_person(fields)) {
+        const auto* same = directory.find_person(person_key(fields));
+        if (same != nullptr && same->first != path) problem = str_cat("is the same person as ", same->first);
+    }
     if (problem.empty() && !is_dry_run) problem = problem_with_references(target, fields, directory);
     if (!problem.empty()) return problem;
     const std::string user = json_string(fields, "user").value_or("");
@@ -445,7 +462,8 @@ std::string import_record(const std::string& path, Json::Value fields, const Dir
     if (target.has_secret()) fields["sealed"] = key.seal_secret({target.name, secret}, user);
     if (target.is_key()) end_all_sessions(directory, target.name, wall_us, &plan->change);
     add_record(path, json_line(fields), plan);
-    if (target.kind->collection == "users") note_user_added(directory, target.name, &plan->change);
+    if (target.kind->collection == "users" && !is_person(fields))
+        note_user_added(directory, target.name, &plan->change);
     return "";
 }
 
@@ -461,8 +479,15 @@ AccessPlan plan_import(const pb::AccessCall& call, const Account& caller, const 
     if (!records.isObject() || !dry_run.isBool())
         return refusal(kBadRequest, "expected the object records and the boolean dry_run");
     AccessPlan plan = answer(kOk, Json::objectValue);
+    UidAllocator uids(directory);
     for (const std::string& path : records.getMemberNames()) {
-        problem = import_record(path, records[path], directory, key, wall_us, dry_run.asBool(), &plan);
+        Json::Value fields = records[path];
+        // A backup's user without a uid was nobody. One who is new to Sandstore, or is here already, gets a uid.
+        const Target target = target_of(path);
+        if (path.starts_with("users/") && problem_with_record(*target.kind, fields).empty() &&
+            ((*body)["new_users"] == true || directory.records().contains(path)))
+            uids.complete("users", target.name, &fields);
+        problem = import_record(path, std::move(fields), directory, key, wall_us, dry_run.asBool(), &plan);
         if (!problem.empty()) return refusal(kConflict, str_cat(path, ": ", problem));
     }
     if (dry_run.asBool()) plan.change.Clear();
@@ -485,6 +510,7 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
     const char* verb = reads ? "Get" : call.method() == "DELETE" ? "Delete" : "Put";
     if (is_own_keys(call) && caller != nullptr)
         return {{}, !reads, false, "iam", {{str_cat("iam:", verb, "AccessKey"), caller->principal}}};
+    if (call.path() == kSignOnKeysPath) return {{}, !reads, false, "iam", {{"sts:AssumeRoleWithWebIdentity", "*"}}};
     if (is_join_token_call(call)) return {{{"cluster:Internal", "*"}}, !reads};
     if (call.path() == kImport) return {{{"iam:PutUser", "*"}}, true};
     if (target.kind == nullptr) return {};
@@ -510,6 +536,7 @@ AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, c
     if (caller.is_from_sts && call.method() != "GET") made = denial("a temporary key cannot change identities");
     if (!caller.is_root() && redirects_token_file(made.change, directory))
         made = denial("only root may set a provider's token_file, or change where it is sent");
+    keep_displaced_uids(directory, &made.change);
     made.change.set_version(directory.version());
     return made;
 }

@@ -66,6 +66,10 @@ std::vector<std::string> ClaimRule::select(const Json::Value& claims) const {
     return names;
 }
 
+bool ClaimRule::can_decide(const Json::Value& claims) const {
+    return find_claim(claims, claim) != nullptr && (claim != "email" || claims.isMember("email_verified"));
+}
+
 std::string ClaimRule::digest() const {
     constexpr size_t kDigestBytes = 6;
     return base64url_encode(Signer(claim).sign(str_cat(collection, "/", name, " ", value)).substr(0, kDigestBytes));

@@ -20,7 +20,8 @@ struct ClaimRule {
 
     // Returns the names in `collection` that the claims select. They need not exist.
     std::vector<std::string> select(const Json::Value& claims) const;
-    std::string digest() const;  // Short, and the same on every node.
+    bool can_decide(const Json::Value& claims) const;  // Whether all claims are present that select() reads.
+    std::string digest() const;                        // Short, and the same on every node.
     // Returns the name under which logouts.h records the removal of this rule from a provider.
     std::string revocation_name(std::string_view provider) const;
 

@@ -6,8 +6,11 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "runtime/text/base64.h"
+#include "services/access/people.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
+#include "services/access/user_ids.h"
+#include "services/policy/decision.h"
 #include "services/policy/named_users.h"
 #include "services/policy/roles.h"
 
@@ -78,6 +81,20 @@ void Account::restrict(const Policy* boundary, uint64_t until_us) {
     has_own_policies = true;
 }
 
+pb::Caller Account::file_system_caller() const {
+    if (!caller.unchecked()) return caller;
+    const auto may = [this](std::string_view action) {
+        return decide_for_prefix(access_request(principal, action, ""), policies, nullptr) == Decision::kAllow;
+    };
+    pb::Caller root;
+    root.set_name(caller.name());
+    root.set_unchecked(!has_boundary() || may("cluster:Backup") || may(kInternalAction));
+    if (root.unchecked()) return root;
+    root.set_trusted_host(true);
+    *root.add_exports() = parse_export("/:rw").value();
+    return root;
+}
+
 std::string arn_of(std::string_view noun, std::string_view name) {
     return str_cat("arn:aws:iam:::", noun, "/", name);
 }
@@ -98,6 +115,7 @@ void Directory::update(const pb::Identities& identities) {
         for (const uint32_t group : identities.removed_groups()) tables_.erase(group);
         for (const pb::Identities::Table& table : identities.tables()) tables_[table.group()] = table.name();
     }
+    if (std::exchange(has_own_uids_, identities.has_own_uids()) != has_own_uids_) derive_uids();
     if (identities.version() == version_) return;
     version_ = identities.version();
     accounts_.clear();
@@ -111,6 +129,28 @@ void Directory::update(const pb::Identities& identities) {
         for (const std::string& path : removed) set_record(path, "");
     }
     for (const pb::IdentityRecord& record : identities.records()) set_record(record.path(), record.json());
+    if (must_derive_uids_) derive_uids();
+}
+
+// Stored uids do not count: an administrator may give a derived uid to a second user, which must not shift it.
+void Directory::derive_uids() {
+    must_derive_uids_ = false;
+    accounts_.clear();
+    key_accounts_.clear();
+    displaced_users_.clear();
+    std::unordered_set<uint32_t> taken;
+    for (const std::string& path : users_without_uid_) {
+        Record& user = records_.at(path);
+        if (!has_own_uids_) {
+            if (user.fields.isMember("uid")) user = read_record(path, user.text);
+            continue;
+        }
+        const uint32_t preferred = preferred_uid(identity_of_user(*this, path.substr(path.find('/') + 1), user.fields));
+        const uint32_t uid = take_uid(preferred, &taken);
+        if (uid != preferred) displaced_users_.push_back(path);
+        user.fields["uid"] = uid;
+        if (!user.fields.isMember("owns_nobody")) user.fields["owns_nobody"] = true;
+    }
 }
 
 void Directory::set_record(const std::string& path, const std::string& text) {
@@ -119,11 +159,22 @@ void Directory::set_record(const std::string& path, const std::string& text) {
     if (const auto known = kept.find(path); known != kept.end()) {
         if (known->second.text == text) return;
         paths_by_user_.erase({user_in(known->second), path});
+        if (is_person(known->second.fields)) paths_by_person_.erase(person_key(known->second.fields));
+        // Without displaced users, no other uid depends on this one.
+        must_derive_uids_ |= users_without_uid_.erase(path) > 0 && !displaced_users_.empty();
         kept.erase(known);
     }
     if (text.empty()) return;
-    const std::string user = user_in(kept.emplace(path, read_record(path, text)).first->second);
-    if (!user.empty()) paths_by_user_.emplace(user, path);
+    const Record& added = kept.emplace(path, read_record(path, text)).first->second;
+    if (const std::string user = user_in(added); !user.empty()) paths_by_user_.emplace(user, path);
+    if (!path.starts_with("users/") || added.fields.isNull()) return;
+    if (is_person(added.fields)) paths_by_person_[person_key(added.fields)] = path;
+    if (!added.fields.isMember("uid")) must_derive_uids_ |= users_without_uid_.insert(path).second;
+}
+
+const Directory::Records::value_type* Directory::find_person(std::string_view key) const {
+    const auto found = paths_by_person_.find(key);
+    return found == paths_by_person_.end() ? nullptr : &*records_.find(found->second);
 }
 
 std::ranges::subrange<Directory::Records::const_iterator> Directory::records_in(std::string_view collection) const {
@@ -194,8 +245,6 @@ Account Directory::make_account(std::string_view name, const Json::Value& user) 
     account.principal = arn_of("user", name);
     pb::Caller& caller = account.caller;
     caller.set_name(std::string(name));
-    caller.set_uid(user.get("uid", kNobody).asUInt());
-    caller.set_gid(user.get("gid", caller.uid()).asUInt());
     caller.set_root_squash(user["root_squash"].asBool());
     caller.set_trusted_host(user["trusted_host"].asBool());
     account.ignores_acls = user["ignore_acls"].asBool();
@@ -206,6 +255,11 @@ Account Directory::make_account(std::string_view name, const Json::Value& user) 
         add_rights(fields, &account);
         if (fields.isMember("gid")) caller.add_groups(fields["gid"].asUInt());
     }
+    // An administrator's new files belong to root or to their directory's owner, unless somebody chose a uid.
+    const uint32_t uid = user.get("uid", kNobody).asUInt();
+    caller.set_uid(caller.unchecked() && is_automatic_uid(uid) ? kNobody : uid);
+    caller.set_gid(user.get("gid", caller.uid()).asUInt());
+    caller.set_owns_nobody(has_own_uids_ && user["owns_nobody"].asBool());
     if (!caller.exports().empty()) account.policies.push_back(built_in("files"));
     if (caller.exports_size() > kCallerListMax)
         account.problem = "has more than 64 exports, including those of its groups";

@@ -68,7 +68,8 @@ void DirectoryCache::keep_fresh() {
         if (!reply->query_result().has_identities()) return;
         const pb::Identities& found = reply->query_result().identities();
         const pb::ReadIdentities known = directory_.question();
-        if (found.version() == known.version() && found.groups_version() == known.groups_version()) {
+        if (found.version() == known.version() && found.groups_version() == known.groups_version() &&
+            found.has_own_uids() == directory_.has_own_uids()) {
             fresh_until_us_ = std::max(fresh_until_us_, asked_us + kFreshUs);
         } else if (!asking_) {
             ask();

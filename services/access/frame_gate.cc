@@ -42,8 +42,8 @@ void name_caller(const Pass& pass, auto* asked) {
     asked->clear_caller();
     if (pass.account == nullptr) return;
     pb::Caller& caller = *asked->mutable_caller();
-    if (pass.event.action.starts_with("fs:") && !pass.account->caller.unchecked()) {
-        caller = pass.account->caller;
+    if (pass.event.action.starts_with("fs:")) {
+        caller = pass.account->file_system_caller();
     } else {
         caller.set_name(pass.event.user);
         caller.set_unchecked(true);

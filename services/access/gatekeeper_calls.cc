@@ -9,6 +9,7 @@
 #include "services/access/exposed_secrets.h"
 #include "services/access/gatekeeper.h"
 #include "services/access/member_endpoints.h"
+#include "services/access/sign_on_keys.h"
 
 namespace sandstore {
 namespace {
@@ -65,6 +66,7 @@ struct Gatekeeper::Call {
     Pass pass = {};
     std::optional<AccessPlan> plan = {};  // That was sent last.
     bool may_have_happened = false;
+    std::string warning = {};
 };
 
 void Gatekeeper::call(const Guest& guest, pb::AccessCall asked, std::string request_id, uint64_t patience_us,
@@ -127,8 +129,11 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
                 : check_rights(call->guest, *account, need_of(call->call, directory, account), &call->pass.event);
         if (allowed.code() != pb::STATUS_OK)
             return end_call(*call, allowed, access_error(kForbidden, allowed.message()));
-        call->plan = plan_access_call(call->call, *account, directory,
-                                      uses_legacy_key_ ? options_.key.legacy() : options_.key, dispatcher_.wall_us());
+        call->plan =
+            call->call.path() == kSignOnKeysPath
+                ? plan_sign_on_key(call->call, temporary_keys_, call->guest.access_key)
+                : plan_access_call(call->call, *account, directory,
+                                   uses_legacy_key_ ? options_.key.legacy() : options_.key, dispatcher_.wall_us());
     }
     for (const std::string& id : {cluster_root_.id, options_.root.value_or(cluster_root_).id}) {
         const auto is_shadowed = [&id](const auto& record) {
@@ -141,11 +146,13 @@ void Gatekeeper::try_call(const std::shared_ptr<Call>& call, bool known) {
     if (plan.reply.code() == kForbidden)
         return end_call(*call, make_status(pb::STATUS_EACCES, plan.subject), plan.reply);
     if (plan.change.records().empty()) {
+        if (call->call.path() == kSignOnKeysPath && !plan.subject.empty()) call->pass.event.subject = plan.subject;
         return end_call(*call,
                         make_status(plan.reply.code() < kCallBadRequest ? pb::STATUS_OK : pb::STATUS_INVALID_ARGUMENT),
                         plan.reply);
     }
     call->pass.event.subject = plan.subject;
+    if (start_provider_check(call)) return;
     pb::Mutation mutation;
     mutation.mutable_caller()->set_name(call->pass.event.user);
     *mutation.mutable_change_identities() = plan.change;
@@ -189,6 +196,28 @@ void Gatekeeper::call_rotation(const std::shared_ptr<Call>& call) {
     });
 }
 
+// Returns true if the call continues after the check. A provider that is down is no reason to refuse its record,
+// because a set-up script may start it later.
+bool Gatekeeper::start_provider_check(const std::shared_ptr<Call>& call) {
+    const pb::IdentityRecord& record = call->plan->change.records(0);
+    if (!call->call.checks_provider() || !providers_ || !record.path().starts_with("providers/")) return false;
+    call->call.clear_checks_provider();
+    std::string ignored;
+    const std::optional<Json::Value> provider = parse_json(record.json(), &ignored);
+    if (!provider || (*provider)["disabled"].asBool()) return false;
+    providers_->check(*provider, [this, call](const pb::Status& status) {
+        if (status.code() == pb::STATUS_INVALID_ARGUMENT) {
+            const std::string why =
+                str_cat("cannot use the provider: ", status.message(), "; correct the issuer, or use --no-check");
+            return end_call(*call, status, access_error(kCallBadRequest, why));
+        }
+        if (status.code() != pb::STATUS_OK) call->warning = "cannot check the provider's issuer: " + status.message();
+        call->until_us = dispatcher_.now_us() + kCallUs;
+        try_again(call, status);
+    });
+    return true;
+}
+
 void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& why) {
     if (dispatcher_.now_us() < call->until_us) {
         return after(kPauseUs, [this, call] { cache_.renew(0, [this, call](bool known) { try_call(call, known); }); });
@@ -202,6 +231,7 @@ void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& 
 
 void Gatekeeper::end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply) {
     --calls_;
+    reply.set_warning(std::move(call.warning));
     finish(std::move(call.pass), outcome, reply.json().size());
     call.done({}, std::move(reply));
 }

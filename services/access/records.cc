@@ -10,6 +10,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/access/claim_rules.h"
+#include "services/access/people.h"
 #include "services/access/provider_record.h"
 #include "services/policy/policy.h"
 #include "services/policy/roles.h"
@@ -31,6 +32,10 @@ constexpr RecordField kUserFields[] = {{"role", Type::kRole},
                                        {"root_squash", Type::kSwitch},
                                        {"trusted_host", Type::kSwitch},
                                        {"ignore_acls", Type::kSwitch},
+                                       {"owns_nobody", Type::kSwitch},
+                                       {"login", Type::kClaim},
+                                       {"issuer", Type::kClaim},
+                                       {"subject", Type::kClaim},
                                        {"disabled", Type::kSwitch}};
 constexpr RecordField kGroupFields[] = {
     {"role", Type::kRole}, {"gid", Type::kId}, {"policies", Type::kNames}, {"exports", Type::kExports}};
@@ -41,7 +46,8 @@ constexpr RecordField kProviderFields[] = {
     {"client_id", Type::kText},   {"display_name", Type::kText}, {"scopes", Type::kTexts},
     {"redirect_url", Type::kUrl}, {"lifetime", Type::kLifetime}, {"discovery_url", Type::kUrl},
     {"jwks_url", Type::kUrl},     {"jwks", Type::kKeySet},       {"ca", Type::kCertificates},
-    {"token_file", Type::kText},  {"allow_http", Type::kSwitch}, {"disabled", Type::kSwitch},
+    {"token_file", Type::kText},  {"allow_http", Type::kSwitch}, {"owns_nobody", Type::kSwitch},
+    {"disabled", Type::kSwitch},
 };
 constexpr RecordField kPolicyFields[] = {{"document", Type::kDocument}};
 constexpr RecordField kLimitFields[] = {
@@ -76,7 +82,7 @@ bool is_limit_name(std::string_view name) {
     if (name.starts_with("api:"))
         return whose == "fs" || whose == "kv" || whose == "s3" || whose == "search" || whose == "cluster" ||
                whose == "iam";
-    return (name.starts_with("user:") && is_name(whose)) ||
+    return (name.starts_with("user:") && (is_name(whose) || is_person_name(whose))) ||
            (name.starts_with("source:") && is_address(std::string(whose)));
 }
 
@@ -124,6 +130,7 @@ std::string problem_with_value(Type type, const Json::Value& value) {
         case Type::kNames:
             return is_list_of(value, is_name) ? "" : "expected a list of at most 64 names";
         case Type::kUser:
+            if (is_person_name(word)) return "a provider's user can have only temporary keys";
             return value.isString() && is_name(value.asString()) ? "" : "expected a user name";
         case Type::kExports:
             if (is_list_of(value, [](std::string_view text) { return parse_export(text).has_value(); })) return "";
@@ -139,6 +146,8 @@ std::string problem_with_value(Type type, const Json::Value& value) {
             return "expected 1 to 43200 seconds (12h)";
         case Type::kText:
             return is_field_text(word) ? "" : "expected one line of at most 1024 bytes";
+        case Type::kClaim:
+            return value.isString() ? "" : "expected a string";
         case Type::kTexts:
             return is_list_of(value, is_field_text) ? "" : "expected a list of at most 64 strings";
         case Type::kUrl:
@@ -171,6 +180,7 @@ std::string problem_with_name(const RecordKind& kind, std::string_view name) {
                "api:kv, api:s3, api:search, api:cluster or api:iam";
     }
     if (kind.collection == "users" && name == kRootUser) return "root is a built-in user and cannot be changed";
+    if (kind.collection == "users" && is_person_name(name)) return "";
     return is_name(name)
                ? ""
                : "a name must have 1 to 64 letters, digits, '-', '_', '.' or '@', and start with a letter or digit";

@@ -35,6 +35,7 @@ struct RecordField {
         kRules,         // A list of claim_rules.h.
         kCertificates,  // PEM text.
         kKeySet,        // A JSON Web Key Set.
+        kClaim,         // Text from the token of a first sign-on (people.h).
     };
     const char* name;
     Type type;

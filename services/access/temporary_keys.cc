@@ -8,7 +8,9 @@
 #include "runtime/text/base64.h"
 #include "services/access/claim_rules.h"
 #include "services/access/logouts.h"
+#include "services/access/people.h"
 #include "services/access/records.h"
+#include "services/access/user_ids.h"
 #include "services/crypto/crypto.h"
 
 namespace sandstore {
@@ -53,6 +55,21 @@ Account revoked_account(std::string_view why) {
 Account checked_account(Account account) {
     if (!account.problem.empty()) account.problem = str_cat("user ", account.caller.name(), " ", account.problem);
     return account;
+}
+
+// Returns the fields of a person's record, and sets `*name` to its name. A key can be older than that record, or reach
+// this node before it; the person then has the uid that the record gets.
+Json::Value fields_of_person(const Directory& directory, const std::string& key, const Json::Value& provider,
+                             std::string* name) {
+    Json::Value user(Json::objectValue);
+    if (const auto* stored = directory.find_person(key)) {
+        *name = stored->first.substr(stored->first.find('/') + 1);
+        user = stored->second.fields;
+    } else if (directory.has_own_uids()) {
+        user["uid"] = UidAllocator(directory).allocate(key);
+    }
+    if (!user.isMember("owns_nobody")) user["owns_nobody"] = provider.get("owns_nobody", true);
+    return user;
 }
 
 }  // namespace
@@ -163,8 +180,9 @@ TemporaryKeys::Key* TemporaryKeys::load(std::string_view token) const {
 
 const TemporaryKeys::Key* TemporaryKeys::find(std::string_view token) const {
     Key* key = is_session_token(token) && token.size() <= kSessionTokenBytesMax ? load(token) : nullptr;
-    if (key == nullptr || key->version == directory_.version()) return key;
-    key->version = directory_.version();
+    const uint64_t version = 2 * directory_.version() + directory_.has_own_uids();  // Either changes the account.
+    if (key == nullptr || key->version == version) return key;
+    key->version = version;
     key->account = key->grant.subject.empty() ? account_of_child(key->grant) : account_of_subject(key->grant);
     key->account.restrict(key->boundary ? &*key->boundary : nullptr, key->grant.expires_us);
     key->account.is_temporary = true;
@@ -211,11 +229,18 @@ Account TemporaryKeys::account_of_subject(const KeyGrant& grant) const {
         }
     }
     if (!unseen.empty()) return revoked_account("a rule of its identity provider was removed");
+    const std::string principal = arn_of("user", name);  // A person's record can have a shortened or earlier name.
+    if (name == grant.subject) {
+        const std::string key = name.substr(grant.parent.size() + 1);
+        if (has_ended(person_revocation_name(key))) return revoked_account("its user was removed or disabled");
+        user = fields_of_person(directory_, key, provider->fields, &name);
+    }
     for (const auto& [collection, member] : memberships) {
         Json::Value& list = user[collection];
         if (std::find(list.begin(), list.end(), Json::Value(member)) == list.end()) list.append(member);
     }
     Account account = directory_.make_account(name, user);
+    account.principal = principal;
     if (account.epoch != grant.user_epoch) return revoked_account("its user was removed");
     return checked_account(std::move(account));
 }

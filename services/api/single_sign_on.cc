@@ -11,7 +11,8 @@ namespace sandstore::api {
 namespace {
 
 constexpr std::string_view kProvidersPath = "/session/providers";
-constexpr std::string_view kAttemptCookie = "sandstore-login=";
+constexpr std::string_view kAttemptCookie = "sandstore-login";
+constexpr size_t kAttemptCookiesBytesMax = 3000;  // Proxies limit a header to 8 KiB, and the session needs up to half.
 constexpr uint64_t kAttemptLifetimeS = 900;
 constexpr size_t kReturnPageBytesMax = 1024;
 constexpr size_t kCookieTokenBytesMax = 3900;  // Browsers drop cookies over 4096 bytes.
@@ -21,17 +22,37 @@ std::string attempt_key(const RequestAccess& access) {
     return Signer(access.keeper->options().key.for_sessions()).sign("login attempts");
 }
 
+// Each attempt has its own cookie, so that several tabs can log in. A node of release 0.5 finds only the plain name.
+std::string attempt_cookie_name(const RequestAccess& access, std::string_view state) {
+    constexpr size_t kStateBytes = 8;
+    if (!access.keeper->cache().directory().has_own_uids()) return std::string(kAttemptCookie);
+    return str_cat(kAttemptCookie, "-", state.substr(0, kStateBytes));
+}
+
 // The provider's redirect comes from another site, so SameSite=Strict would withhold the cookie.
-std::string attempt_cookie(std::string_view value, bool is_secure) {
-    return str_cat("Set-Cookie: ", kAttemptCookie, value, "; Path=/; Max-Age=", value.empty() ? 0 : kAttemptLifetimeS,
+std::string attempt_cookie(std::string_view name, std::string_view value, bool is_secure) {
+    return str_cat("Set-Cookie: ", name, "=", value, "; Path=/; Max-Age=", value.empty() ? 0 : kAttemptLifetimeS,
                    "; HttpOnly; SameSite=Lax", is_secure ? "; Secure" : "", "\r\n");
+}
+
+// Deletes the oldest attempts, which browsers send first, until a cookie of `bytes` fits beside the others.
+std::string drop_old_attempts(const RequestHead& head, size_t bytes, bool is_secure) {
+    const auto cookies = s3::list_in(head.header("cookie"), ";");
+    std::string lines;
+    for (auto cookie = cookies.rbegin(); cookie != cookies.rend(); ++cookie) {
+        if (!cookie->starts_with(str_cat(kAttemptCookie, "-"))) continue;
+        bytes += cookie->size();
+        if (bytes > kAttemptCookiesBytesMax)
+            lines += attempt_cookie(cookie->substr(0, cookie->find('=')), "", is_secure);
+    }
+    return lines;
 }
 
 // Returns null unless the browser has an attempt with this state that has not expired.
 Json::Value attempt_in(const RequestAccess& access, const RequestHead& head, const std::string& state) {
     for (const std::string_view cookie : s3::list_in(head.header("cookie"), ";")) {
         if (!cookie.starts_with(kAttemptCookie)) continue;
-        const std::string sealed = base64url_decode(cookie.substr(kAttemptCookie.size())).value_or("");
+        const std::string sealed = base64url_decode(cookie.substr(cookie.find('=') + 1)).value_or("");
         std::string ignored;
         const auto fields = parse_json(unseal(attempt_key(access), "state " + state, sealed).value_or(""), &ignored);
         if (fields && access.keeper->dispatcher().wall_us() < (*fields)["until_us"].asUInt64()) return *fields;
@@ -106,8 +127,10 @@ Task<HttpAnswerText> begin_sign_on(RequestAccess& access, const RequestHead& hea
     if (!page.empty() && page.size() <= kReturnPageBytesMax) kept["page"] = "#" + page;
     const std::string sealed = base64url_encode(seal(attempt_key(access), "state " + attempt.state, json_line(kept)));
     result["url"] = url;
+    const bool is_secure = attempt.redirect_url.starts_with("https://");
     co_return HttpAnswerText{200, kJsonType, json_line(result) + "\n",
-                             attempt_cookie(sealed, attempt.redirect_url.starts_with("https://"))};
+                             attempt_cookie(attempt_cookie_name(access, attempt.state), sealed, is_secure) +
+                                 drop_old_attempts(head, sealed.size(), is_secure)};
 }
 
 Task<HttpAnswerText> finish_sign_on(RequestAccess& access, WebSessions& sessions, const RequestHead& head) {
@@ -138,10 +161,10 @@ Task<HttpAnswerText> finish_sign_on(RequestAccess& access, WebSessions& sessions
     const pb::Status status = co_await access.authorize(need);
     if (status.code() != pb::STATUS_OK) co_return failure_page(status);
     const bool is_secure = attempt.redirect_url.starts_with("https://");
-    co_return HttpAnswerText{
-        303, kTextType, "",
-        str_cat("Location: ./", kept["page"].asString(), "\r\nReferrer-Policy: no-referrer\r\n",
-                sessions.open(access.guest.access_key, is_secure, &access.csrf_token), attempt_cookie("", is_secure))};
+    co_return HttpAnswerText{303, kTextType, "",
+                             str_cat("Location: ./", kept["page"].asString(), "\r\nReferrer-Policy: no-referrer\r\n",
+                                     sessions.open(access.guest.access_key, is_secure, &access.csrf_token),
+                                     attempt_cookie(attempt_cookie_name(access, state), "", is_secure))};
 }
 
 }  // namespace

@@ -139,8 +139,8 @@ void Call::name_caller(const Need& need, Message& request) const {
     const bool is_change = request->has_mutation();
     pb::Caller& caller =
         is_change ? *request->mutable_mutation()->mutable_caller() : *request->mutable_query()->mutable_caller();
-    if (need.api() == "fs" && !user->caller.unchecked()) {
-        caller = user->caller;
+    if (need.api() == "fs") {
+        caller = user->file_system_caller();
     } else {
         caller.set_name(user->caller.name());
         caller.set_unchecked(true);

@@ -101,7 +101,8 @@ bool describe_caller(Call& call) {
     set_area(call, "search", Area::kSearch, has("search:"));
     set_area(call, "access", Area::kNone, has("iam:Get"));
     set_area(call, "own_keys", Area::kNone,
-             account != nullptr && !account->is_root() && !account->has_restricted_key());
+             account != nullptr && !account->is_root() &&
+                 (!account->has_restricted_key() || (json.isMember("provider") && !account->is_from_sts)));
     if (call.keeper == nullptr) json["notes"]["access"] = "users and policies require --cluster-key-file";
     if (call.keeper != nullptr && !has_key) json["areas"]["access"] = "login";
     return !has("s3:") && call.obstacle_to(Area::kBuckets).why.empty();

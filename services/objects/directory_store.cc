@@ -2,6 +2,7 @@
 
 #include "actors/objects/file_ownership.h"
 #include "runtime/check.h"
+#include "runtime/features/access.h"
 #include "runtime/features/replication.h"
 #include "runtime/text.h"
 #include "services/objects/change_origin.h"
@@ -66,6 +67,13 @@ Request request_for(const pb::BucketDirectory& directory, FileCaller caller) {
     request.mutable_directory()->set_birth_time_us(directory.birth_time_us());
     if (caller) *request.mutable_caller() = std::move(*caller);
     return request;
+}
+
+// A replica of an earlier release would take an anonymous caller for nobody, and decide differently.
+Task<> fit_caller_to_level(DirectoryStore& store, pb::ChangeFileObject* change) {
+    if (!change->caller().anonymous()) co_return;
+    const bool is_supported = co_await store.has_level(feature::kOwnUids);
+    change->mutable_caller()->set_anonymous(is_supported);
 }
 
 FileCaller writer_of(const BucketPointer& bucket) {
@@ -160,6 +168,7 @@ Task<pb::ObjectVersion> DirectoryStore::lease(BucketPointer bucket, FileCaller c
     Message request;
     pb::ChangeFileObject& change = *request->mutable_mutation()->mutable_change_file_object();
     change = request_for<pb::ChangeFileObject>(bucket->settings.directory(), std::move(caller));
+    co_await fit_caller_to_level(*this, &change);
     change.set_lease(std::move(key));
     const Message reply = co_await ask_files(router_, std::move(request));
     demand(refusal_for(status_of(reply)));
@@ -211,7 +220,9 @@ Task<pb::ChangeFileObject> DirectoryStore::authorize(BucketPointer bucket, pb::C
     co_await bucket.confirm(step.key());
     bucket = co_await store_.buckets().renew(bucket);
     auto change = request_for<pb::ChangeFileObject>(bucket->settings.directory(), writer_of(bucket));
-    change.set_restores_ownership(has_ownership && (!change.has_caller() || change.caller().unchecked()));
+    co_await fit_caller_to_level(*this, &change);
+    const bool is_administrator = change.caller().unchecked() && !change.caller().root_squash();
+    change.set_restores_ownership(has_ownership && (!change.has_caller() || is_administrator));
     if (prunes) *change.mutable_pruning() = pruning_;
     *change.mutable_change() = std::move(step);
     co_return change;

@@ -93,9 +93,11 @@ uint64_t Jwt::expires_us() const {
 bool Jwt::has_audience(const Json::Value& audience) const {
     if (!audience.isString()) return false;
     const Json::Value& named = claims["aud"];
-    if (named.isArray()) return std::find(named.begin(), named.end(), audience) != named.end();
+    const auto names = [&named](const Json::Value& one) {
+        return named.isArray() ? std::find(named.begin(), named.end(), one) != named.end() : named == one;
+    };
     // Keycloak's access tokens name their client only as the authorized party.
-    return named == audience || ((named.isNull() || named == "account") && claims["azp"] == audience);
+    return names(audience) || ((named.isNull() || names("account")) && claims["azp"] == audience);
 }
 
 std::string Jwt::problem_with_claims(uint64_t wall_us) const {
@@ -107,6 +109,19 @@ std::string Jwt::problem_with_claims(uint64_t wall_us) const {
     if (subject.empty() || subject.size() > kSubjectBytesMax) return "the token has no valid subject (sub)";
     const bool is_other = claims.isMember("events") || claims["typ"] == "Refresh" || claims["typ"] == "Offline";
     return is_other ? "the token is neither an ID token nor an access token" : "";
+}
+
+void Jwt::add_user_info(Json::Value info) {
+    for (const char* name : {"iss", "aud", "azp", "exp", "nbf", "typ", "events"}) info.removeMember(name);
+    // Each source can vouch only for its own address.
+    if (!claims.isMember("email")) {
+        claims.removeMember("email_verified");
+    } else if (claims["email"] != info.get("email", {})) {
+        info.removeMember("email_verified");
+    }
+    for (const std::string& name : info.getMemberNames()) {
+        if (!claims.isMember(name)) claims[name] = info[name];
+    }
 }
 
 KeySet::KeySet(const Json::Value& set) {

@@ -23,6 +23,8 @@ struct Jwt {
     bool has_audience(const Json::Value& audience) const;
     // Checks exp, nbf, sub and the kind of token. Returns an empty string, or what is wrong.
     std::string problem_with_claims(uint64_t wall_us) const;
+    // Adds the claims about the user that the token lacks, from a UserInfo response for its subject.
+    void add_user_info(Json::Value info);
 
     std::string text;
     std::string algorithm;

@@ -43,7 +43,9 @@ Task<Json::Value> call_provider(OutsideClient& outside, const Json::Value& provi
     std::string detail = body.isObject() ? json_string(body, "error").value_or("") : "without a JSON object";
     detail.resize(std::min(detail.size(), kQuotedErrorBytesMax));
     const std::string failure = str_cat(url, ": HTTP status ", response.code, " ", one_line(detail));
-    if (response.code >= 500 || response.code == 429) throw ProviderUnavailable(failure);
+    // Kubernetes responds with 401 or 403 until the record has a token_file.
+    if (response.code >= 500 || response.code == 429 || response.code == 401 || response.code == 403)
+        throw ProviderUnavailable(failure);
     throw std::runtime_error(failure);
 }
 
@@ -81,6 +83,7 @@ Task<ProviderMetadata> fetch_metadata(OutsideClient& outside, const Json::Value 
         if (keys_url.empty()) keys_url = text("jwks_uri");
         if (is_web_url(text("authorization_endpoint"))) metadata.authorization_url = text("authorization_endpoint");
         metadata.token_url = text("token_endpoint");
+        metadata.userinfo_url = text("userinfo_endpoint");
         const Json::Value& methods = document["token_endpoint_auth_methods_supported"];
         metadata.takes_basic = methods.empty() || std::find(methods.begin(), methods.end(),
                                                             Json::Value("client_secret_basic")) != methods.end();
@@ -93,7 +96,7 @@ Task<ProviderMetadata> fetch_metadata(OutsideClient& outside, const Json::Value 
     co_return metadata;
 }
 
-Task<std::string> redeem_code(OutsideClient& outside, Json::Value provider, ProviderMetadata metadata,
+Task<Json::Value> redeem_code(OutsideClient& outside, Json::Value provider, ProviderMetadata metadata,
                               std::string secret, LoginAttempt attempt, std::string code) {
     const std::string client = form_value(provider["client_id"].asString());
     std::string form = str_cat("grant_type=authorization_code&code=", form_value(code),
@@ -109,8 +112,16 @@ Task<std::string> redeem_code(OutsideClient& outside, Json::Value provider, Prov
         str_append(&form, "&client_id=", client, secret.empty() ? "" : "&client_secret=", form_value(secret));
     }
     call.body = std::move(form);
-    const Json::Value tokens = co_await call_provider(outside, provider, std::move(call));
-    co_return json_string(tokens, "id_token").value_or("");
+    co_return co_await call_provider(outside, provider, std::move(call));
+}
+
+Task<Json::Value> fetch_user_info(OutsideClient& outside, Json::Value provider, std::string url,
+                                  std::string access_token) {
+    if (one_line(access_token) != access_token) throw std::runtime_error("the access token has control characters");
+    OutsideCall call;
+    call.request.url = std::move(url);
+    call.request.headers.emplace("authorization", "Bearer " + access_token);
+    co_return co_await call_provider(outside, provider, std::move(call));
 }
 
 std::string login_url(const Json::Value& provider, const ProviderMetadata& metadata, const LoginAttempt& attempt) {

@@ -27,11 +27,13 @@ struct ProviderMetadata {
     KeySet keys;
 };
 
-// `provider` has the fields of its record. Both throw std::runtime_error with the cause.
+// `provider` has the fields of its record. All three throw std::runtime_error with the cause.
 Task<ProviderMetadata> fetch_metadata(OutsideClient& outside, Json::Value provider);
-// Returns the ID token for an authorization code. `secret` is empty for a public client.
-Task<std::string> redeem_code(OutsideClient& outside, Json::Value provider, ProviderMetadata metadata,
+// Returns the token response for an authorization code. `secret` is empty for a public client.
+Task<Json::Value> redeem_code(OutsideClient& outside, Json::Value provider, ProviderMetadata metadata,
                               std::string secret, LoginAttempt attempt, std::string code);
+Task<Json::Value> fetch_user_info(OutsideClient& outside, Json::Value provider, std::string url,
+                                  std::string access_token);
 
 // Returns the provider's login page for this attempt.
 std::string login_url(const Json::Value& provider, const ProviderMetadata& metadata, const LoginAttempt& attempt);

@@ -2,16 +2,18 @@
 
 #include <unordered_map>
 
+#include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/text/base64.h"
-#include "runtime/text/percent.h"
 #include "services/access/claim_rules.h"
 #include "services/access/logouts.h"
+#include "services/access/people.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
 #include "services/crypto/crypto.h"
+#include "services/oidc/enrollment.h"
 #include "services/oidc/metadata_cache.h"
 
 namespace sandstore::oidc {
@@ -48,11 +50,10 @@ std::string audience_of(const Jwt& token, const Json::Value& provider) {
     return token.has_audience(provider["client_id"]) ? provider["client_id"].asString() : "";
 }
 
-// An identity is its issuer and its subject. No local name has a colon, and aws:username would start after a slash.
-std::string subject_name(const std::string& provider, const Jwt& token) {
-    constexpr size_t kIssuerHashBytes = 4;
-    return str_cat(provider, "-", to_hex(Signer("issuer").sign(token.text_claim("iss")).substr(0, kIssuerHashBytes)),
-                   ":", percent_encode(token.text_claim("sub"), "-_.@:"));
+bool acts_as_local_user(const Json::Value& provider, const KeyGrant& grant) {
+    return std::ranges::any_of(ClaimRule::all_of(provider), [&grant](const ClaimRule& rule) {
+        return rule.collection == "users" && grant.matches.isMember(rule.digest());
+    });
 }
 
 // All rules for groups and policies apply, but only the first one for a user. Returns why access is denied, if it is.
@@ -239,7 +240,25 @@ class Providers final : public IdentityProviders {
                               str_cat("the token's key (kid) is not a signing key of the provider ", name));
         }
         if (!metadata.keys.verifies(token)) co_return refused(pb::STATUS_EPERM, "the token's signature is invalid");
-        co_return identity_of(name, record, token);
+        WebIdentity identity = identity_of(name, record, token);
+        if (identity.status.code() == pb::STATUS_OK && directory_.has_own_uids() &&
+            !acts_as_local_user(record.fields, identity.grant))
+            identity.status = co_await enroll(identity);
+        co_return identity;
+    }
+
+    Task<pb::Status> enroll(const WebIdentity& identity) {
+        Json::Value user;
+        user["issuer"] = identity.issuer;
+        user["subject"] = identity.subject;
+        if (identity.grant.label != identity.subject) user["login"] = identity.grant.label;
+        if (const auto* known = directory_.find_person(person_key(user))) {
+            if (known->second.fields["issuer"] == user["issuer"]) co_return pb::Status();
+            co_return make_status(pb::STATUS_EACCES, str_cat(known->first, " belongs to another issuer"));
+        }
+        const Awaited<pb::Status> stored;
+        enrollment_.add(identity.grant.subject, std::move(user), stored.callback());
+        co_return co_await stored;
     }
 
     // The token's signature and issuer are verified.
@@ -257,7 +276,9 @@ class Providers final : public IdentityProviders {
         grant.stamp = record.stamp;
         grant.issued_us = wall_us();
         grant.expires_us = std::min(token.expires_us(), grant.issued_us + kTemporaryKeyMaxUs);
-        grant.subject = subject_name(name, token);
+        const std::string key = person_key(identity.issuer, identity.subject);
+        grant.subject = str_cat(name, "-", key);
+        grant.issued_us = std::max(grant.issued_us, lowest_session_id(directory_, person_revocation_name(key)));
         for (const char* claim : {"preferred_username", "email", "sub"}) {
             if (grant.label.empty()) grant.label = shown_claim(token, claim);
         }
@@ -287,23 +308,50 @@ class Providers final : public IdentityProviders {
         const Json::Value& provider = service.record.fields;
         const std::string secret =
             keeper_.options().key.open_secret(attempt.provider, "", service.record.sealed).value_or("");
-        std::string text, error;
+        Json::Value tokens;
+        std::string error;
         try {
-            text = co_await redeem_code(outside_, provider, service.metadata, secret, attempt, code);
+            tokens = co_await redeem_code(outside_, provider, service.metadata, secret, attempt, code);
         } catch (const std::runtime_error& failure) {
             co_return refused(pb::STATUS_EPERM, str_cat("the provider did not confirm the login: ", failure.what()));
         }
-        const std::optional<Jwt> token = Jwt::parse(text, &error);
+        std::optional<Jwt> token = Jwt::parse(json_string(tokens, "id_token").value_or(""), &error);
         if (!token) co_return refused(pb::STATUS_EPERM, error);
         if (!token->has_audience(provider["client_id"]) || !same_secret(token->text_claim("nonce"), attempt.nonce))
             co_return refused(pb::STATUS_EPERM, "the ID token belongs to another login: its audience or nonce differs");
+        const std::string access_token = json_string(tokens, "access_token").value_or("");
+        const pb::Status completed = co_await complete_claims(service, access_token, &*token);
+        if (completed.code() != pb::STATUS_OK) co_return refused(completed.code(), completed.message());
         co_return co_await verify_at(attempt.provider, *token);
+    }
+
+    // An ID token need only name the subject (OpenID Connect Core, section 5.4). A login can do without the user's
+    // name, but not without a rule's claim, which may select a Deny.
+    Task<pb::Status> complete_claims(const LoginService& service, std::string access_token, Jwt* token) {
+        const Json::Value& provider = service.record.fields;
+        const bool can_decide = std::ranges::all_of(
+            ClaimRule::all_of(provider), [token](const ClaimRule& rule) { return rule.can_decide(token->claims); });
+        const bool has_name = token->claims.isMember("preferred_username") || token->claims.isMember("email");
+        if ((can_decide && has_name) || service.metadata.userinfo_url.empty() || access_token.empty())
+            co_return pb::Status();
+        Json::Value info;
+        try {
+            info = co_await fetch_user_info(outside_, provider, service.metadata.userinfo_url, access_token);
+        } catch (const std::runtime_error& failure) {
+            if (can_decide) co_return pb::Status();
+            co_return make_status(pb::STATUS_UNAVAILABLE, str_cat("cannot fetch the user's claims: ", failure.what()));
+        }
+        if (json_string(info, "sub") != token->text_claim("sub"))
+            co_return make_status(pb::STATUS_EPERM, "the provider's UserInfo is about another subject (sub)");
+        token->add_user_info(std::move(info));
+        co_return pb::Status();
     }
 
     OutsideClient outside_;  // Its own threads, so that slow webhooks cannot delay a login.
     Gatekeeper& keeper_;
     const Directory& directory_;
     MetadataCache metadata_;
+    Enrollment enrollment_{keeper_};
     Signer hasher_{random_bytes(kKeyBytes)};
     std::unordered_map<std::string, Exchanged> exchanged_;  // By the hash of the bearer token.
     std::list<Task<>> redemptions_;

@@ -117,18 +117,33 @@ FileCaller Authorization::file_caller(bool writes) const {
         all.set_path("/");
         all.set_writable(true);
         all.set_squash(true);
+        caller.set_anonymous(true);
         return caller;
     }
     if (!gateway_.options().keeper) return std::nullopt;
     const Account* user = account();
     const Permission permission{writes ? "fs:Write" : "fs:Read", "*", {}, std::nullopt};
-    if (user == nullptr || !allows(*user, permission, nullptr, nullptr)) {
+    const bool has_file_access = user != nullptr && allows(*user, permission, nullptr, nullptr);
+    // An inline policy selects objects by their S3 actions. It need not allow the file action, but can deny it.
+    const auto has_object_access = [&] {
+        if (user == nullptr || !user->has_boundary()) return false;
+        Account parent = *user;
+        std::erase_if(parent.policies, std::mem_fn(&Policy::is_boundary));
+        Need need;
+        need.not_denied.push_back({permission.action, permission.resource});
+        AuditEvent unused;
+        return allows(parent, permission, nullptr, nullptr) &&
+               check_permissions(guest_, *user, need, gateway_.store().router().wall_us(), &unused).code() ==
+                   pb::STATUS_OK;
+    };
+    if (!has_file_access && !has_object_access()) {
         fail(kAccessDenied, str_cat("User ", user_, " is not authorized to perform ", permission.action,
-                                    ". A directory bucket also requires an export of its directory, and an inline "
-                                    "policy must allow this action too."));
+                                    ". A directory bucket also requires an export of its directory."));
     }
     caller = user->caller;
     caller.clear_trusted_host();  // No kernel checks the modes for an S3 client.
+    // Such a key of an administrator must not serve other directories, or set owners and modes.
+    if (caller.unchecked()) caller.set_root_squash(!has_file_access);
     return caller;
 }
 

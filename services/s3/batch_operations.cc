@@ -66,7 +66,7 @@ Task<Json::Value> read_all(Call& call, const std::vector<BatchItem>& items) {
     for (const pb::ObjectEntry& entry : found.entries()) {
         call.request.key = keys[reads.size()];
         if (!call.has_right("s3:GetObject", call.bucket.get(), call.request.key, &entry.object())) call.deny();
-        if (!entry.has_object() && !call.has_right("s3:ListBucket", call.bucket.get(), "")) call.deny();
+        if (!entry.has_object() && !call.may_learn_absence(*call.bucket, call.request.key)) call.deny();
         customer_key(call).demand_fits(entry.object());
         if ((bytes += entry.object().size()) > kJsonBytesMax)
             fail(kEntityTooLarge, "The objects in a batch must not exceed 1 MiB in total.");

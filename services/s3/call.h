@@ -73,6 +73,7 @@ class Call {
     Task<pb::ObjectVersion> open(BucketPointer in, std::string key, uint64_t version, std::string_view action,
                                  bool with_data, std::optional<pb::PartSelection> parts = std::nullopt);
     bool bypasses_governance(std::string_view key);
+    bool may_learn_absence(const Bucket& in, std::string_view key);  // Whether a missing key is 404 and not 403.
     FileCaller file_caller(bool writes) const { return authorization_->file_caller(writes); }
     Task<> confirm_rights() { return authorization_->confirm(""); }  // The second check, where there is no bucket.
     uint64_t user_epoch() const;  // To be stored with user() (services/access/user_epochs.h).

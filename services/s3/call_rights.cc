@@ -118,6 +118,16 @@ bool Call::has_right(std::string_view action, const Bucket* in, std::string_view
     return true;
 }
 
+// A listing with the key as its prefix would reveal the same.
+bool Call::may_learn_absence(const Bucket& in, std::string_view key) {
+    if (has_right("s3:ListBucket", &in, "")) return true;
+    Authorization::Permission listing = permission_for("s3:ListBucket", resource_of(in.settings.name(), ""), nullptr);
+    listing.facts.add("s3:prefix", std::string(key));
+    if (!authorization_->allows(listing, &in)) return false;
+    authorization_->remember(std::move(listing), &in, "");
+    return true;
+}
+
 bool Call::may_show(std::string_view action) const {
     if (authorization_->is_unrestricted(action, bucket.get())) return true;
     const std::string resource = resource_of(request.bucket, request.key);
@@ -225,7 +235,7 @@ Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t v
     }
     const bool is_there = found.has_object() && !found.object().marker();
     if (!has_right(action_on(action, version), in.get(), key, &found.object())) deny();
-    if (!is_there && !follows_minio(*in) && !has_right("s3:ListBucket", in.get(), "")) deny();
+    if (!is_there && !follows_minio(*in) && !may_learn_absence(*in, key)) deny();
     co_await confirm_rights();  // The read may have waited, and has_right() goes by what was known before it.
     exchange.welcome();
     demand(found.refusal());

@@ -18,6 +18,8 @@ namespace {
 Task<> bind_directory(Call& call, std::string path, pb::Bucket* bucket) {
     const FileCaller caller = call.file_caller(true);
     if (caller && !caller->unchecked()) fail(kAccessDenied, "Only an administrator may serve a directory as a bucket.");
+    if (caller && caller->root_squash())
+        fail(kAccessDenied, "To serve a directory as a bucket, the key's inline policy must allow fs:Write.");
     if (bucket->object_lock()) fail_in_directory_bucket("object lock");
     pb::BucketDirectory directory = co_await call.store.directories().bind(std::move(path));
     *bucket->mutable_directory() = std::move(directory);

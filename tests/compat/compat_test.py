@@ -21,6 +21,7 @@ import make_outages
 import make_packed_backup
 import make_paged_state
 import make_part_index
+import make_people
 import make_search_backup
 import make_semantic
 import site_data
@@ -348,6 +349,31 @@ class StoredData(CompatTest):
                                      ("expired", "GET photos", 400)):
             s3.key = key
             self.assertEqual(s3.ask(*request.split()).status, status)
+
+    def test_users_without_a_uid_keep_their_files_and_stop_sharing_new_ones(self):
+        cluster = self.cluster_from(make_identities.NAME, "single", 1, s3=True)
+        root = make_identities.start_with_key(cluster)
+        root("fs", "chmod", "1777", "/")
+
+        def user(name):
+            root("user", "add", name, "--exports=/:rw")
+            key = root.json("key", "add", name)
+            return Cli(SANDSTORE, cluster, SANDSTORE_ACCESS_KEY=key["name"], SANDSTORE_SECRET_KEY=key["secret"])
+        ann, bob = user("ann"), user("bob")
+        self.assertEqual(ann.json("whoami")["uid"], 65534)
+        ann.put("/old", b"old")
+        root("cluster", "raise-features")
+        eve = user("eve")
+        ann.put("/new", b"new")
+        for path, readers in ("/old", [ann, bob]), ("/new", [ann]):
+            ann("fs", "chmod", "600", path)
+            self.assertEqual([cli for cli in (ann, bob, eve) if not cli.attempt("fs", "cat", path).returncode], readers)
+
+    def test_the_record_of_a_person_opens(self):
+        cluster = self.cluster_from(make_people.NAME, "single", 1, s3=True)
+        root = make_identities.start_with_key(cluster)
+        self.assertEqual(make_people.sign_on(cluster).get("team/private").body, b"content")
+        self.assertEqual([user["login"] for user in root.json("user", "list")], ["erin"])
 
     def test_state_with_journals_opens(self):
         for variant in make_grants.VARIANTS:

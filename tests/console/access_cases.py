@@ -43,7 +43,8 @@ class Access(ConsoleTest):
         page.fill({"User ID (uid)": "1002"})
         page.click("Save")
         page.sees("someone else has changed this user")
-        self.assertNotIn("uid", json.loads(store.ok("GET", "/access/users/lin")))
+        self.assertEqual(json.loads(store.ok("GET", "/access/users/lin"))["uid"],
+                         json.loads(store.ok("GET", "/api/files/stat?path=/users/lin/first"))["uid"])
         page.click("Save", "Files", "users", "lin", "Permissions")
         page.fill({"Owner": "lin"})
         page.click("Save")

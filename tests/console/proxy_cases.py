@@ -10,7 +10,7 @@ from browser_kit import HERE, ConsoleTest, free_port, png, wait_until
 from harness import spawn
 
 sys.path.append(str(HERE.parent / "s3"))
-from identity_kit import Provider  # noqa: E402
+from identity_kit import Provider, Signer  # noqa: E402
 
 NGINX_FRAME = """daemon off; master_process off; pid pid; events {{}}
 http {{
@@ -72,6 +72,9 @@ class Proxy(ConsoleTest):
         page.click("Continue")
         page.lists("user:nemo")
         self.store.ok("DELETE", "/access/limits/user:nemo")
+        page.click("My keys", "Create temporary key")
+        key = [page.value(name) for name in ("Access key", "Secret key", "Session token")]
+        Signer(int(self.store.node.flags["s3-listen"].split(":")[1]), *key).get("team")
 
     def test_a_session_works_on_every_node_below_a_path_and_its_end_loses_no_edit(self):
         page, store, key = self.page, self.store, self.store.keys["grace"]

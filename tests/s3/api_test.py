@@ -44,7 +44,7 @@ class Api(WithApi):
         self.keep_records()
         self.take_nodes_out()
         self.assertTrue(all(self.s3.get(f"photos/{number}").body == bytes([number]) * MIB for number in range(8)))
-        self.assertEqual(self.api.unseen, set())
+        self.assertEqual(self.api.unseen, {("post", "/access/temporary-keys")})  # See people_test.py.
         with open(f"{harness.SOURCE_DIR}/services/api/cluster_api.cc") as file:
             for method, path in re.findall(r'\{"([A-Z]+)", "(/\S+)",', file.read()):
                 self.api.check(method, path, 400, {"error": ""})

@@ -12,7 +12,7 @@ import urllib.parse
 import urllib.request
 import zipfile
 
-from identity_kit import Signer, policy, statement
+from identity_kit import Signer, policy, statement, table_policy
 from identity_test import IdentityTest
 from s3_kit import KEY, SECRET, b64, xml
 
@@ -45,6 +45,28 @@ print(boto3.Session().get_credentials().access_key)"""],
     "javascript": ["node", "-e", """const s3 = new (require("@aws-sdk/client-s3").S3)();
 s3.putObject({Bucket: process.argv[1], Key: "javascript", Body: "content"})
   .then(() => s3.config.credentials()).then((key) => console.log(key.accessKeyId))"""]}
+# With its defaults, the ID token names only the subject.
+OIDC_PROVIDER = """import Provider from "oidc-provider";
+const [port, callback] = process.argv.slice(1);
+new Provider(`http://127.0.0.1:${port}`, {
+  clients: [{client_id: "sandstore", client_secret: "a+b/c d", redirect_uris: [callback]}],
+  claims: {profile: ["preferred_username", "groups"]},
+  findAccount: (_, sub) => ({accountId: sub, claims: () => ({
+    sub, preferred_username: sub.toUpperCase(), groups: sub === "erin" ? ["/eng"] : []})}),
+}).listen(port, "127.0.0.1");"""
+PYICEBERG = """import sys, pyarrow
+from pyiceberg.catalog.sql import SqlCatalog
+bucket, *values = sys.argv[1:]
+names = "s3.region", "s3.endpoint", "s3.access-key-id", "s3.secret-access-key", "s3.session-token"
+catalog = SqlCatalog("test", uri="sqlite:///:memory:", **dict(zip(names, values)))
+catalog.create_namespace("shop")
+rows = pyarrow.table({"amount": [1, 2, 3]})
+table = catalog.create_table("shop.sales", rows.schema, f"s3://{bucket}/sales")
+table.append(rows)
+table.delete("amount = 2")
+print(catalog.load_table("shop.sales").scan().to_arrow().to_pydict())
+catalog.purge_table("shop.sales")
+catalog.create_table("shop.wages", rows.schema, f"s3://{bucket}/wages")"""
 
 
 def check_sdks(test, node, bucket, error=None, **variables):
@@ -150,6 +172,43 @@ class Services(IdentityTest):
         (self.folder / "config").write_text(f"[default]\nrole_arn = {ROLE}\nsource_profile = parent\n[profile parent]\n"
                                             f"aws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n")
         check_sdks(self, self.node, "photos", AWS_CONFIG_FILE=str(self.folder / "config"))
+
+    def test_pyiceberg_with_the_session_policy_of_a_catalog(self):
+        self.do("fs", "mkdir", "/lake")
+        self.expect("200", self.s3.serve("lake", "/lake"))
+        for bucket in ("photos", "lake"):
+            key = self.s3.assume(Policy=table_policy(bucket, "sales"))
+            done = run([PROGRAMS / "python/bin/python3", "-c", PYICEBERG, bucket, "us-east-1",
+                        f"http://127.0.0.1:{key.port}", *key.credentials()], text=True,
+                       env={"HOME": str(self.folder), "AWS_EC2_METADATA_DISABLED": "true"})
+            self.assertEqual(done.stdout, "{'amount': [1, 3]}\n", done.stderr)
+            self.assertRegex(done.stderr.splitlines()[-1], "(?i)denied.*wages|wages.*denied")
+
+    def test_two_tabs_log_in_at_oidc_provider(self):
+        port, console = free_port(), f"http://127.0.0.1:{self.node.http_port}"
+        issuer, callback = f"http://127.0.0.1:{port}", f"{console}/oauth_callback"
+        server = Process("oidc-provider", ["env", "-C", PROGRAMS, "node", "--input-type=module", "-e", OIDC_PROVIDER,
+                                           str(port), callback], self.folder / "provider.log")
+        self.addCleanup(server.start().kill)
+        wait_until("the provider serves", lambda: http_get(f"{issuer}/jwks")[0] == 200)
+        add = ("provider", "add", "sso", "--client-id=sandstore", "--secret=a+b/c d",
+               "--rules=groups=/eng => policy:readwrite")
+        self.refused("404", self.root, *add, f"--issuer={issuer}/realms/main")
+        self.do(*add, f"--issuer={issuer}")
+
+        def log_in(user):
+            browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
+            browser.addheaders.append(("X-CSRF-Token", "none"))
+            body = json.dumps({"provider": "sso", "redirect_url": callback}).encode()
+            first, second = (json.load(browser.open(f"{console}/session/providers", body))["url"] for _ in range(2))
+            page = browser.open(first)
+            for form in (f"prompt=login&login={user}&password=any", "prompt=consent"):
+                page = browser.open(page.url, form.encode())
+            self.assertEqual([page.url, browser.open(second).url], [f"{console}/"] * 2)
+            return json.load(browser.open(f"{console}/api/me"))["display_name"]
+        self.assertEqual(log_in("erin"), "ERIN")
+        self.assertRaisesRegex(OSError, "403", log_in, "otto")
+        self.assertEqual([user["subject"] for user in self.call("GET /access/users")], ["erin"])
 
     def start_apiserver(self):
         """Returns its issuer, and a function that calls it."""

@@ -36,6 +36,13 @@ def policy(*statements):
     return {"Version": "2012-10-17", "Statement": list(statements)}
 
 
+def table_policy(bucket, table, *more):
+    """The session policy that Iceberg catalogs write."""
+    return policy(statement("Allow", "s3:GetObject s3:PutObject s3:DeleteObject", f"{bucket}/{table}/*"),
+                  statement("Allow", "s3:ListBucket", bucket, Condition={"StringLike": {"s3:prefix": f"{table}/*"}}),
+                  *more)
+
+
 class SigningKey:
     def __init__(self, folder, name, rsa_bits=None, **fields):
         self.path = f"{folder}/{name}.pem"
@@ -79,12 +86,16 @@ class ProviderHandler(http.server.BaseHTTPRequestHandler):
             self.reply(503, {})
         elif path == "/keys":
             self.reply(200, {"keys": [key.jwk for key in provider.keys.values()]})
+        elif path == "/userinfo":
+            is_served = provider.user_info and self.headers["Authorization"] == "Bearer opaque"
+            self.reply(*((200, provider.user_info) if is_served else (500, {})))
         elif path == "/login":
             self.reply(302, {}, Location=provider.log_in(query))
         else:
             self.reply(200, {"issuer": provider.url, "jwks_uri": f"{provider.url}/keys",
                              "authorization_endpoint": f"{provider.url}/login".replace("127.0.0.1", "localhost"),
-                             "token_endpoint": f"{provider.url}/token"})
+                             "token_endpoint": f"{provider.url}/token",
+                             "userinfo_endpoint": f"{provider.url}/userinfo"})
 
     def do_POST(self):
         form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
@@ -92,7 +103,8 @@ class ProviderHandler(http.server.BaseHTTPRequestHandler):
         is_valid = (asked.get("code_challenge") == b64url(hashlib.sha256(form["code_verifier"].encode()).digest()) and
                     asked["redirect_uri"] == form["redirect_uri"] and
                     self.headers["Authorization"] == "Basic " + base64.b64encode(b"store:client-secret").decode())
-        self.reply(*((200, {"id_token": token}) if is_valid else (400, {"error": "invalid_grant"})))
+        tokens = {"id_token": token, "access_token": "opaque"}
+        self.reply(*((200, tokens) if is_valid else (400, {"error": "invalid_grant"})))
 
     def log_message(self, *_):
         pass
@@ -105,6 +117,7 @@ class Provider(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", free_port()), ProviderHandler)
         self.url, self.folder = f"http://127.0.0.1:{self.server_port}", folder
         self.keys, self.codes, self.requests, self.is_down = {}, {}, [], False
+        self.user_info = {"sub": "1234"}
         self.add_key("ec")
         self.responds = threading.Event()
         self.responds.set()

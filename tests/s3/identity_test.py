@@ -184,13 +184,14 @@ class Keys(IdentityTest):
         self.assertEqual(self.s3.keys("photos"), ["a", "in/a", "in/form"])
 
 
-class Providers(IdentityTest):
+class ProviderTest(IdentityTest):
     def begin_with_provider(self, size=1):
         self.begin(size)
         self.provider = Provider(self, self.nodes.folder)
         self.do("group", "add", "staff", "--policies=readwrite")
         self.do("provider", "add", "sso", f"--issuer={self.provider.url}", "--client-id=store",
                 "--secret=client-secret", "--rules=groups=/eng => group:staff")
+        self.provider.requests.clear()  # Those of the issuer's check.
 
     def assume(self, *key, **claims):
         return self.stranger.assume(WebIdentityToken=self.provider.token(*key, **claims))
@@ -215,6 +216,8 @@ class Providers(IdentityTest):
         self.assertIn(b"invalid_grant", self.web(self.node, "GET", target, Cookie=cookie)[1])
         return headers["Set-Cookie"].split(";")[0]
 
+
+class Providers(ProviderTest):
     def test_rules_decide_and_their_end_revokes(self):
         self.begin_with_provider()
         until = int(time.time()) + 300
@@ -338,13 +341,13 @@ class Providers(IdentityTest):
                               for each in (ended, kept)], [401, 200])
 
         self.do("provider", "add", "public", f"--issuer={self.provider.url}", "--audiences=other")
-        folder, before = self.nodes.folder, self.do("provider", "list")
+        folder, before = self.nodes.folder, self.do("provider", "list") + self.do("user", "list")
         pathlib.Path(folder, "key").write_text("the key of this test's backup, long enough")
         backup = f"{folder}/backup", f"--encryption-key-file={folder}/key"
         self.do("backup", "create", *backup, "--identities", f"--cluster-key-file={self.key_file}")
         self.begin()
         self.do("backup", "restore", *backup, "--only=identities")
-        self.assertEqual(self.do("provider", "list"), before)
+        self.assertEqual(self.do("provider", "list") + self.do("user", "list"), before)
         self.call("GET /api/me", None, {}, Cookie=self.log_in())
 
 

@@ -92,7 +92,7 @@ const KINDS = {
     fields: [
       ...PERMISSION_FIELDS,
       { name: "groups", label: "Groups", edit: EDITORS.names, isColumn: true, hint: "Names, separated by commas." },
-      { name: "uid", label: "User ID (uid)", edit: EDITORS.number, hint: "The owner of the user's files." },
+      { name: "uid", label: "User ID (uid)", edit: EDITORS.number, hint: "Owns the user's files. Empty: automatic." },
       GROUP_ID,
       { name: "root_squash", label: "Treat uid 0 as nobody (root squash)", edit: EDITORS.flag },
       { name: "trusted_host", label: "Mounts act for each local user (trusted host)", edit: EDITORS.flag },
@@ -229,6 +229,7 @@ function recordActions(collection, record) {
   const check = { users: { user: name }, policies: { policy: name } }[collection];
   return [
     collection === "users" &&
+      !record.subject &&
       may("iam:PutAccessKey") &&
       iconButton("key", `Create a key for ${name}`, async () => showNewKey(await createKey(name))),
     check && h("a", { class: "button plain", href: href("access/check", check), "aria-label": `Try ${name}` }, "Try"),
@@ -263,7 +264,7 @@ async function recordsView(route, collection) {
   const records = await get(`/access/${collection}`, route.signal);
   const { rows, pages } = pageOf(
     route,
-    records.filter(({ name, user }) => `${name} ${user ?? ""}`.includes(filter)),
+    records.filter(({ name, user, login }) => `${name} ${user ?? login ?? ""}`.includes(filter)),
   );
   return h(
     "div",
@@ -281,7 +282,11 @@ async function recordsView(route, collection) {
       [
         {
           title: "Name",
-          cell: (record) => [named(symbol, record.name), " ", record.disabled && badge("disabled", "warn")],
+          cell: (record) => [
+            named(symbol, record.login ? `${record.login} (${record.name})` : record.name),
+            " ",
+            record.disabled && badge("disabled", "warn"),
+          ],
         },
         ...fields
           .filter((each) => each.isColumn)

@@ -1,6 +1,7 @@
 // The user's own access keys, and their rotation.
 import { call, callJson, get, loadSession, session } from "./api.js";
 import { h } from "./dom.js";
+import { time } from "./format.js";
 import { confirmed, copyField, dialog } from "./forms.js";
 import { policyCheckView } from "./policy_check.js";
 import { href, refresh } from "./router.js";
@@ -90,8 +91,29 @@ async function keysView(signal) {
   );
 }
 
+async function createTemporaryKey() {
+  /** @type {NewKey & {session_token: string, expires_at_ms: number}} */
+  const key = await callJson("POST", "/access/temporary-keys");
+  await dialog({
+    title: "New temporary key",
+    body: [
+      copyField("Access key", key.name),
+      copyField("Secret key", key.secret),
+      copyField("Session token", key.session_token),
+      h("p", "notice", `An S3 client needs all three values. The key expires on ${time(key.expires_at_ms)}.`),
+    ],
+  });
+}
+
+/** A permanent key would outlast the user's permissions at their identity provider. */
+const temporaryKeysView = () => [
+  heading("My keys", [], button("Create temporary key", createTemporaryKey, { kind: "primary" })),
+  h("p", "", "A temporary key gives an S3 client your permissions until this login expires, even if you log out."),
+];
+
 /** @type {import("./router.js").Page} */
 export async function accountPage(route) {
+  if (session.me?.provider) return temporaryKeysView();
   const isCheck = route.parts[0] === "check";
   const create = async () => showNewKey(await callJson("POST", OWN_KEYS)).then(refresh);
   return [

@@ -24,14 +24,16 @@ struct ApiKit {
         if (!table.change(change, table.version() + 1).ok()) return;
         pb::Identities all;
         table.fill(directory.question(), &all);
+        all.set_has_own_uids(has_own_uids);
         directory.update(all);
     }
 
     ClusterKey key{"the key of a cluster in a test.."};
     IdentityTable table;
     Directory directory;
-    Need need;        // Of the last call,
-    AccessPlan plan;  // and so is this.
+    bool has_own_uids = false;  // From the next call on.
+    Need need;                  // Of the last call,
+    AccessPlan plan;            // and so is this.
 };
 
 }  // namespace sandstore
