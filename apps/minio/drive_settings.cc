@@ -5,6 +5,7 @@
 
 #include "apps/node/memory_limit.h"
 #include "apps/terminal/units.h"
+#include "runtime/check.h"
 #include "runtime/flag_environment.h"
 #include "runtime/io_pool.h"
 #include "runtime/text.h"
@@ -33,6 +34,7 @@ DriveSettings::DriveSettings(Environment server, std::vector<std::string> peers)
         if (common_.contains(name)) throw std::invalid_argument(str_cat(name, " cannot be set with several drives"));
     }
     const size_t drives = peers_.size();
+    SANDSTORE_CHECK(drives != 0, "a server without drives");
     for (size_t i = 0; i < drives; ++i) {
         str_append(&common_["SANDSTORE_PEERS"], i == 0 ? "" : ",", node_of_drive(i + 1),
                    peers_[i].starts_with(':') ? "=127.0.0.1" : "=", peers_[i]);

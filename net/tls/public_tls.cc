@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <map>
 #include <mutex>
+#include <utility>
 
 #include "net/address.h"
 #include "net/tls/tls_channel.h"
@@ -125,7 +126,7 @@ class PublicTls final : public Security {
         const std::shared_ptr<SSL_CTX> chosen = context_for(name);
         if (!chosen) return 1;
         STACK_OF(X509)* chain = nullptr;
-        SSL_CTX_get0_chain_certs(chosen.get(), &chain);
+        SSL_CTX_get0_chain_certs(chosen.get(), static_cast<void*>(&chain));
         SSL_certs_clear(ssl);  // Otherwise a certificate with another type of key would remain a candidate.
         return SSL_use_cert_and_key(ssl, SSL_CTX_get0_certificate(chosen.get()), SSL_CTX_get0_privatekey(chosen.get()),
                                     chain, 1);
