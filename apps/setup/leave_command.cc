@@ -21,6 +21,7 @@
 #include "apps/setup/service_limits.h"
 #include "apps/setup/setup_commands.h"
 #include "apps/terminal/units.h"
+#include "runtime/members.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/status_json.h"
@@ -28,7 +29,7 @@
 DECLARE_string(settings_file);
 DEFINE_string(leave_timeout, "1h", "how long to wait for this node's data to move");
 DEFINE_bool(leave_shrink, false, "declare that the smaller cluster is intended, as `cluster remove --shrink` does");
-DEFINE_bool(leave_force, false, "erase the keys without asking the cluster; no data is moved and no member is removed");
+DEFINE_bool(leave_force, false, "erase the keys of a removed, cut-off or last member without moving its data");
 
 namespace sandstore {
 namespace {
@@ -86,19 +87,45 @@ void await_repairs_elsewhere(ClusterOperator* cluster, uint64_t timeout_us) {
     }
 }
 
-void hand_over_data(const NodeSettings& settings) {
+void use_keys_of_node(const NodeSettings& settings) {
     gflags::SetCommandLineOption("tls_ca", settings.get("tls_ca").c_str());
     use_cluster_key(settings.get("cluster_key_file"));
+}
+
+// Stopping a member without removing it can cost the others their majority, and without keys it cannot restart.
+// --force exists for a host that gets no response, so only a response refuses it.
+void refuse_if_serving_with_others(const NodeSettings& settings) {
+    if (!exists(settings.get("tls_ca")) || !exists(settings.get("cluster_key_file"))) return;
+    use_keys_of_node(settings);
+    ClusterOperator cluster(servers_for_leaving(settings),
+                            std::min(parse_duration_us(FLAGS_leave_timeout).value(), kLeaveContactUs), report_leaving);
+    if (!cluster.look_with_leader().empty()) return;
+    const std::string id = settings.get("node_id");
+    const pb::ClusterStatus& status = cluster.status();
+    const std::set<std::string> members = members_of(best_informed(status)->raft().configuration());
+    const auto line = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
+    const bool is_at_this_address = line != status.nodes().end() && line->address() == settings.get("advertise");
+    if (members.size() > 1 && members.contains(id) && is_at_this_address)
+        throw std::runtime_error(str_cat(id, " is still a member, which the others may need. Nothing was changed. ",
+                                         "Omit --force, or first run `sandstore cluster remove ", id, " --force`"));
+}
+
+void hand_over_data(const NodeSettings& settings) {
+    use_keys_of_node(settings);
     const std::vector<std::string> servers = servers_for_leaving(settings);
     const uint64_t timeout_us = parse_duration_us(FLAGS_leave_timeout).value();
     ClusterOperator contact(servers, std::min(timeout_us, kLeaveContactUs), report_leaving);
     if (const std::string problem = contact.look_with_leader(); !problem.empty())
-        throw std::runtime_error(str_cat(problem, ". Nothing was changed. If this node was removed and the cluster's ",
-                                         "keys were replaced, use --force"));
+        throw std::runtime_error(
+            str_cat(problem, ". Nothing was changed. Start the nodes that are down. ",
+                    "Use --force only if this node was removed and the cluster's keys were replaced"));
     ClusterOperator cluster(servers, timeout_us, report_leaving);
     if (!is_this_host_a_member(contact.status(), settings)) return await_repairs_elsewhere(&cluster, timeout_us);
     cluster.set_departure_options({.shrink = FLAGS_leave_shrink});
-    throw_if_problem(cluster.remove(settings.get("node_id"), false));
+    std::string problem = cluster.remove(settings.get("node_id"), false);
+    if (problem.find("--force") != std::string::npos)
+        str_append(&problem, " (with `sandstore cluster remove ", settings.get("node_id"), "`, not with `leave`)");
+    throw_if_problem(problem);
 }
 
 // The content stays if the file has another name, which may be somebody's only copy.
@@ -156,6 +183,7 @@ void leave_cluster(const std::vector<std::string>& /*arguments*/) {
     const std::string certificate = read_settings_text(settings.get("tls_cert"), &ignored).value_or("");
     const bool resumes = exists(pending) && (certificate.find("CERTIFICATE") == std::string::npos ||
                                              read_settings_text(pending, &ignored) == certificate);
+    if (!resumes && FLAGS_leave_force) refuse_if_serving_with_others(settings);
     if (!resumes && !FLAGS_leave_force) hand_over_data(settings);
     const bool is_stopped = installer.control_service({"disable", "--now"});
     throw_if_problem(replace_file(pending, certificate, 0644));

@@ -64,6 +64,7 @@ class Leaving(SetupTest):
         self.assert_fails(self.host("stranger").ask("leave"), "is not from `sandstore init`")
         self.assert_fails(first.ask("leave"), "last voter")
         second = self.joined("second", first.token())
+        self.assert_fails(second.ask("leave", "--force"), "is still a member")
         first.kill()
         self.assert_fails(second.ask("leave", "--timeout=300ms"), "Nothing was changed")
         self.assertEqual(keys_on(second), ["ca.key", "cluster.key", "second.key"])
