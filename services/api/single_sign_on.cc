@@ -18,8 +18,8 @@ constexpr size_t kReturnPageBytesMax = 1024;
 constexpr size_t kCookieTokenBytesMax = 3900;  // Browsers drop cookies over 4096 bytes.
 constexpr size_t kProviderErrorBytesMax = 200;
 
-std::string attempt_key(const RequestAccess& access) {
-    return Signer(access.keeper->options().key.for_sessions()).sign("login attempts");
+std::string attempt_key(const ClusterKey& key) {
+    return Signer(key.for_sessions()).sign("login attempts");
 }
 
 // Each attempt has its own cookie, so that several tabs can log in. A node of release 0.5 finds only the plain name.
@@ -53,9 +53,11 @@ Json::Value attempt_in(const RequestAccess& access, const RequestHead& head, con
     for (const std::string_view cookie : s3::list_in(head.header("cookie"), ";")) {
         if (!cookie.starts_with(kAttemptCookie)) continue;
         const std::string sealed = base64url_decode(cookie.substr(cookie.find('=') + 1)).value_or("");
-        std::string ignored;
-        const auto fields = parse_json(unseal(attempt_key(access), "state " + state, sealed).value_or(""), &ignored);
-        if (fields && access.keeper->dispatcher().wall_us() < (*fields)["until_us"].asUInt64()) return *fields;
+        for (const ClusterKey& key : access.keeper->options().key.accepted()) {  // Two during a key rotation.
+            std::string ignored;
+            const auto fields = parse_json(unseal(attempt_key(key), "state " + state, sealed).value_or(""), &ignored);
+            if (fields && access.keeper->dispatcher().wall_us() < (*fields)["until_us"].asUInt64()) return *fields;
+        }
     }
     return {};
 }
@@ -125,7 +127,8 @@ Task<HttpAnswerText> begin_sign_on(RequestAccess& access, const RequestHead& hea
     kept["until_us"] = access.keeper->dispatcher().wall_us() + kAttemptLifetimeS * s3::kSecondUs;
     const std::string page = percent_encode(text("page"), "-._~/?=&%+");
     if (!page.empty() && page.size() <= kReturnPageBytesMax) kept["page"] = "#" + page;
-    const std::string sealed = base64url_encode(seal(attempt_key(access), "state " + attempt.state, json_line(kept)));
+    const std::string sealed =
+        base64url_encode(seal(attempt_key(access.keeper->options().key), "state " + attempt.state, json_line(kept)));
     result["url"] = url;
     const bool is_secure = attempt.redirect_url.starts_with("https://");
     co_return HttpAnswerText{200, kJsonType, json_line(result) + "\n",
