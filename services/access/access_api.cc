@@ -17,6 +17,7 @@
 #include "services/access/sign_on_keys.h"
 #include "services/access/user_epochs.h"
 #include "services/access/user_ids.h"
+#include "services/crypto/reseal.h"
 #include "services/policy/vocabulary.h"
 
 namespace sandstore {
@@ -236,8 +237,8 @@ std::string seal_record(const Target& target, const Json::Value& secret, const D
             return "";
         }
     }
-    (*record)["sealed"] =
-        key.seal_secret({target.name, secret.isNull() ? earlier.value_or("") : secret.asString()}, user);
+    (*record)["sealed"] = reseal_secret(key, {target.name, secret.isNull() ? earlier.value_or("") : secret.asString()},
+                                        user, before == nullptr ? "" : before->sealed);
     return "";
 }
 

@@ -83,7 +83,8 @@ class RuleCommand {
         rule_.deletes = request_.get("delete", rule_.deletes).asBool();
         rule_.delete_delay_us = request_.get("delete_delay_ms", rule_.delete_delay_us / 1000).asUInt64() * 1000;
         rule_.delete_limit = request_.get("delete_limit", rule_.delete_limit).asUInt64();
-        if (request_.isMember("secret")) rule_.secret = site_.encrypt(request_["secret"].asString(), rule_.url);
+        if (request_.isMember("secret"))
+            rule_.secret = site_.encrypt(request_["secret"].asString(), rule_.url, before_.secret);
         if (s3::is_among("pause resume resync", action_)) rule_.is_paused = action_ == "pause";
         if (action_ == "keep" || rule_.deletes != before_.deletes) rule_.deletes_since_us = site_.router.wall_us();
     }

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/site.h"
 
 #include "actors/objects/feed_table.h"
+#include "services/crypto/reseal.h"
 #include "services/s3/protocol/cluster_header.h"
 
 namespace sandstore::feed {
@@ -94,16 +95,16 @@ Task<s3::BucketPointer> Site::find_bucket(std::string name, std::string id) cons
 }
 
 void Site::set_secret(const std::string& secret, Json::Value* definition) const {
-    (*definition)["secret"] = encrypt(secret, (*definition)["url"].asString());
+    (*definition)["secret"] = encrypt(secret, (*definition)["url"].asString(), (*definition)["secret"].asString());
 }
 
 std::string Site::secret_of(const Json::Value& definition) const {
     return decrypt(definition["secret"].asString(), definition["url"].asString());
 }
 
-std::string Site::encrypt(const std::string& secret, const std::string& url) const {
+std::string Site::encrypt(const std::string& secret, const std::string& url, const std::string& stored) const {
     if (options.keys.empty()) cluster::fail(s3::kInvalidRequest, "this node has no key to encrypt the secret with");
-    return options.keys.at(0).seal_secret({kSecretPurpose, secret}, url);
+    return reseal_secret(options.keys.at(0), {kSecretPurpose, secret}, url, stored);
 }
 
 std::string Site::decrypt(const std::string& encrypted, const std::string& url) const {

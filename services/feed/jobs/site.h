@@ -58,8 +58,8 @@ class Site {
     // Returns null if that bucket was deleted, even if another one has its name.
     Task<s3::BucketPointer> find_bucket(std::string name, std::string id) const;
 
-    // The secret opens only together with the definition's URL.
-    std::string encrypt(const std::string& secret, const std::string& url) const;
+    // The secret opens only together with the definition's URL. `stored` is the encrypted secret that it replaces.
+    std::string encrypt(const std::string& secret, const std::string& url, const std::string& stored = "") const;
     std::string decrypt(const std::string& encrypted, const std::string& url) const;
     void set_secret(const std::string& secret, Json::Value* definition) const;
     std::string secret_of(const Json::Value& definition) const;
