@@ -222,7 +222,7 @@ std::string retire(ClusterOperator& cluster, const std::string& node, const std:
         text +=
             "Its keys still give full access: its certificate, and any cluster key and CA key.\n"
             "  If you have the machine: run `sandstore leave` there or erase the keys, and wipe its disks.\n"
-            "  If it is lost: run `sandstore cluster rotate-keys` on another node.\n";
+            "  If it is lost: run `sandstore cluster rotate-keys --overlap=10s` on another node.\n";
     }
     std::fputs(text.c_str(), stderr);
     return "";

@@ -29,8 +29,8 @@
 #include "services/crypto/node_certificate.h"
 #include "services/status/status_json.h"
 
-DEFINE_string(rotation_overlap, "10s",
-              "how long the old keys stay valid after all nodes have begun to use the new ones");
+DEFINE_string(rotation_overlap, "",
+              "how long the old keys stay valid after all nodes have begun to use the new ones; required to rotate");
 DEFINE_bool(skip_down, false, "continue without members that are down; each then needs `join --refresh-keys`");
 DEFINE_bool(keep_ca, false, "replace only the cluster key");
 DEFINE_bool(list_exposed, false, "only list the secrets that a replaced cluster key decrypts");
@@ -248,6 +248,12 @@ void rotate_keys(const std::vector<std::string>& /*arguments*/) {
     if (flag_value("cluster_key_file").empty())
         throw std::runtime_error(
             "needs a node's --cluster-key-file; run it as root on a node, without a profile's key");
+    // No default suits both a lost host and clients that must not fail, and the cluster has no list of temporary keys.
+    if (!FLAGS_list_exposed && FLAGS_rotation_overlap.empty())
+        throw std::invalid_argument(
+            "--overlap is required: after that time, earlier temporary keys, console sessions, client certificates "
+            "and root's key from `sandstore env` stop working. Use --overlap=12h to let sessions expire and to "
+            "replace the rest, or --overlap=10s after losing a host");
     if (!FLAGS_list_exposed && !KeyRotator().run()) {
         throw std::runtime_error(
             str_cat("the old keys are still in use, because the old CA cannot cross-sign the new one ",
@@ -258,9 +264,10 @@ void rotate_keys(const std::vector<std::string>& /*arguments*/) {
     std::vector<std::string> lines;
     add_exposed_identities(cluster, &lines);
     add_exposed_targets(cluster, &lines);
-    report_rotation(lines.empty()
-                        ? "No stored secret is encrypted with a replaced key."
-                        : "These secrets still work, and a retired host's disk can reveal them. Replace them:");
+    report_rotation(
+        lines.empty()
+            ? "No stored secret is encrypted with a replaced key."
+            : "A retired host's disk can reveal these secrets, and gives their access until you replace them:");
     for (const std::string& line : lines) report_rotation("  " + line);
 }
 
@@ -270,7 +277,7 @@ int rotate_keys_command(int argc, char** argv) {
     const CommandSpec spec = {
         .name = "cluster rotate-keys",
         .summary = "Replace the cluster key and the CA on all nodes, while they keep serving.",
-        .usage = "sandstore cluster rotate-keys [flags]",
+        .usage = "sandstore cluster rotate-keys --overlap=DURATION [flags]",
         .groups = {{"Options", {"overlap=rotation_overlap", "skip_down", "keep_ca", "list_exposed"}},
                    with_security({"Cluster", {"servers", "timeout"}})},
         .notes = "Run it as root on a node. After an interruption, run it again on any node to resume.",

@@ -14,7 +14,7 @@ from harness import PATIENCE_S, SANDSTORE, Process, clean_environment, free_port
 from setup_kit import SetupTest, output_of
 
 sys.path.insert(0, f"{harness.SOURCE_DIR}/tests/s3")
-from identity_kit import Signer  # noqa: E402
+from identity_kit import Provider, Signer  # noqa: E402
 
 ROTATE = ("cluster", "rotate-keys", "--overlap=0s")
 CONTENT = b"x" * 100_000
@@ -39,7 +39,9 @@ def console(host, method, path, body=None, **headers):
     connection = http.client.HTTPSConnection(host.address("http-listen"), context=host.tls(), timeout=PATIENCE_S)
     try:
         connection.request(method, path, body and json.dumps(body), {"X-CSRF-Token": "none", **headers})
-        return connection.getresponse()
+        response = connection.getresponse()
+        response.body = response.read()
+        return response
     finally:
         connection.close()
 
@@ -185,6 +187,28 @@ class KeyRotation(SetupTest):
         third.serve().ok("health", "--fault-tolerant", f"--wait={4 * PATIENCE_S}", **key)
         self.assert_refused(third, old)
 
+    def test_a_sign_on_continues_and_secrets_are_listed_until_they_change(self):
+        first, provider = self.founder(), Provider(self, self.folder)
+        first.ok("group", "add", "staff", "--policies=readwrite")
+        first.ok("provider", "add", "sso", f"--issuer={provider.url}", "--client-id=store", "--secret=client-secret",
+                 "--rules=groups=/eng => group:staff")
+        set_hook = "s3", "webhook", "set", "hook", provider.url
+        first.ok(*set_hook, "--webhook-token=secret")
+        begun = console(first, "POST", "/session/providers",
+                        {"provider": "sso", "redirect_url": "https://console.test/oauth_callback"})
+        self.interrupt_after_switch(first)
+        self.assert_fails(first.ask(*ROTATE[:2]), "--overlap is required")
+        callback = provider.log_in(json.loads(begun.body)["url"].split("?")[1]).removeprefix("https://console.test")
+        self.assertEqual(console(first, "GET", callback, Cookie=begun.headers["Set-Cookie"].split(";")[0]).status, 303)
+
+        first.ok(*ROTATE)
+        first.ok("provider", "set", "sso", "--disabled")
+        first.ok(*set_hook, "--webhook-token=secret")
+        self.assertRegex(first.ok(*ROTATE[:2], "--list-exposed"), r"provider sso\n.*webhook/hook")
+        first.ok("provider", "set", "sso", "--secret=another-secret")
+        first.ok(*set_hook, "--webhook-token=another")
+        self.assertIn("No stored secret", first.ok(*ROTATE[:2], "--list-exposed"))
+
     def test_a_host_that_is_removed_during_a_rotation_keeps_no_valid_key(self):
         first = self.founder()
         second = self.joined("second", first.token())
@@ -193,6 +217,7 @@ class KeyRotation(SetupTest):
         self.assertIn("Starting another", first.ok(*ROTATE))
         self.assert_refused(first, self.copy_keys(second))
         self.assert_fails(second.ask("join", "--refresh-keys", first.token()), "is not a member")
+        self.assertIn("Erased", second.ok("leave", "--force", "--timeout=1s"))
         self.joined("third", first.token())
 
     def test_a_ca_that_cannot_cross_sign_waits_for_the_clients(self):

@@ -112,7 +112,7 @@ class AsRoot(unittest.TestCase):
         self.assertNotIn("key", output_of(self.on_machine("""{
             init; start; cd etc/sandstore
             cp ca.crt ca.old; mv node/cluster.key.current cluster.key  # As release 0.5 left it.
-            sandstore cluster rotate-keys 2>&1 | grep 'init` once more'
+            sandstore cluster rotate-keys --overlap=0s 2>&1 | grep 'init` once more'
             sandstore init; sandstore cluster rotate-keys --overlap=0s
             test "$(runuser -u sandstore -- cat ca.crt)" != "$(cat ca.old)"
             setpriv --reuid=12345 --regid=12345 --clear-groups sh -ec 'test -r ca.crt; test ! -r ca.key'
