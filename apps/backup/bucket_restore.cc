@@ -13,6 +13,7 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "services/objects/buckets.h"
+#include "services/objects/dialect_mark.h"
 
 namespace sandstore {
 
@@ -113,6 +114,12 @@ ClientStatus rename_bucket(const std::string& name, pb::Bucket* bucket) {
     }
     bucket->set_name(name);
     return {};
+}
+
+ClientStatus recover_dialect(Client& client, const std::string& directory, pb::Bucket* bucket) {
+    const Result<std::string> mark = client.extended_attribute(directory, s3::kMinioDialectMark);
+    if (mark.ok()) bucket->set_dialect(pb::DIALECT_MINIO);
+    return mark.code() == pb::STATUS_ENODATA ? ClientStatus() : mark.status();
 }
 
 // --- Records ---------------------------------------------------------------------------------------------------------

@@ -24,6 +24,9 @@ int disable_lifecycle(pb::Bucket* bucket);
 // Renames the bucket, and the resources in its policy. Fails with EINVAL if the policy is not valid JSON.
 ClientStatus rename_bucket(const std::string& name, pb::Bucket* bucket);
 
+// Gives the bucket MinIO's dialect if its blob directory, which must exist, is marked so.
+ClientStatus recover_dialect(Client& client, const std::string& directory, pb::Bucket* bucket);
+
 // --- Records
 
 struct BucketRecord {

@@ -486,6 +486,9 @@ ClientStatus RestoreJob::finish_bucket(const std::string& source, const Item& it
     if (status.ok()) status = make_blob_directory(client_, directory);
     pb::Bucket settings = item.settings.value();
     if (status.ok()) status = rename_bucket(item.bucket, &settings);
+    if (status.ok()) status = recover_dialect(client_, directory, &settings);  // For replace_lost_settings().
+    // The cluster may have gateways of a release without dialects.
+    if (settings.dialect() == pb::DIALECT_MINIO) settings.set_ignore_public_acls(true);
     if (status.ok() && !item.replaced) status = bind_restored_directory(client_, selection_.files, &settings);
     // The objects come from the backup, but the settings that the cluster still has are newer.
     if (item.replaced) settings = item.replaced->settings;

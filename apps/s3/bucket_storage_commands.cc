@@ -178,6 +178,7 @@ ClientStatus attach_bucket(Client& client, const std::string& name, pb::Bucket* 
     ClientStatus status = derive_settings(table, bucket);
     if (status.ok()) status = make_blob_directory(client, std::string(kBlobsDirectory));
     if (status.ok()) status = make_blob_directory(client, blob_directory(*found));
+    if (status.ok()) status = recover_dialect(client, blob_directory(*found), bucket);
     if (status.ok()) status = publish_bucket(client, *bucket, 0);
     if (status.code != pb::STATUS_EEXIST) return status;
     return ClientStatus(status.code, "a bucket of this name is being created or deleted; try again");

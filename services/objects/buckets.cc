@@ -7,6 +7,7 @@
 #include "runtime/hex.h"
 #include "runtime/text.h"
 #include "services/objects/bucket_cache.h"
+#include "services/objects/dialect_mark.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -253,6 +254,13 @@ Task<> Buckets::make_places(const Bucket& bucket) {
     // The table needs the higher feature level, so a refused attempt leaves no directory behind.
     co_await router_.ask_root(make_table(bucket.table()));
     co_await router_.ask_root(make_directory(blob_directory(bucket.table())));
+    if (bucket.settings.dialect() != pb::DIALECT_MINIO) co_return;
+    Message request;
+    pb::SetExtendedAttribute& mark = *request->mutable_mutation()->mutable_set_extended_attribute();
+    mark.mutable_at()->set_path(blob_directory(bucket.table()));
+    mark.set_name(kMinioDialectMark);
+    mark.set_value("1");
+    co_await router_.ask_root(std::move(request));
 }
 
 Task<> Buckets::remove_places(const Bucket& bucket) {

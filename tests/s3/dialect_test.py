@@ -173,13 +173,17 @@ class WithUsers(S3Test):
             self.root.put(f"{bucket}/a")
             self.assertEqual(self.app.ask("DELETE", bucket, **FORCE).status, status)
 
-    def test_a_restore_keeps_the_dialects_and_an_import_marks_earlier_users(self):
+    def test_restore_and_reattach_keep_the_dialects_and_an_import_marks_earlier_users(self):
         keys = [f"--{name}-key-file={self.folder}/key" for name in ("cluster", "encryption")]
         command(self.nodes, "backup", "create", "--identities", self.folder / "backup", *keys)
         other = self.start_cluster()
         command(other, "backup", "restore", self.folder / "backup", *keys)
         self.assertEqual([command(other, "s3", "dialect", *words) for words in ([], ["s3://old"], ["s3://new"])],
                          ["minio\n", "aws\n", "minio\n"])
+        command(other, "kv", "drop", "--force", "s3.buckets")
+        for bucket, dialect in (("old", "aws\n"), ("new", "minio\n")):
+            command(other, "s3", "reattach", f"s3://{bucket}")
+            self.assertEqual(command(other, "s3", "dialect", f"s3://{bucket}"), dialect)
         command(other, "user", "remove", "small")
         command(other, "user", "add", "small", "--policies=small")
         self.assertIn("user small: now ignores ACLs", command(other, "user", "import", self.folder / "iam.zip"))
