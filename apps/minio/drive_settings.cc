@@ -44,6 +44,8 @@ DriveSettings::DriveSettings(Environment server, std::vector<std::string> peers)
     common_.emplace("SANDSTORE_S3_CACHE", str_cat(std::min(memory_bytes / 16, kServerCacheBytesMax / drives)));
     common_.emplace("SANDSTORE_IO_THREADS", str_cat(IoPool::default_threads(usable_cpus() / drives)));
     common_["SANDSTORE_SHUTDOWN_DELAY"] = "0";  // The supervisor has closed the ports by then.
+    // The number of drives is fixed, so a replacement takes its place even after `cluster remove`.
+    common_.emplace("SANDSTORE_REJOIN_REMOVED", "true");
 }
 
 std::vector<std::string> DriveSettings::shared_addresses() const {

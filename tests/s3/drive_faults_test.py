@@ -51,6 +51,22 @@ class DriveFaults(DrivesTest):
         self.await_healthy()
         self.check_service()
 
+    def test_replaced_after_its_node_was_removed(self):
+        self.start()
+        self.await_healthy()
+        self.check_service()
+        drive = self.drives[1]
+        drive.rename(self.home / "failed")
+        self.await_offline(drive, "it is empty")
+        self.sandstore("cluster", "remove", "drive-2")
+        drive.mkdir()
+        (drive / "new-disk").touch()
+        self.await_healthy()
+        self.assertEqual(self.stop(), 0)
+        self.start()  # The nodes get other ports.
+        self.await_healthy()
+        self.check_service()
+
     def test_hung(self):
         self.serve()
         for drive in self.drives:
