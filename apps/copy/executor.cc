@@ -267,6 +267,10 @@ class CopyExecutor {
             file.progress(file.source.size);
             return report_.add(metadata == kSame ? CopyReport::kUnchanged : CopyReport::kCopied, step.name);
         }
+        if (!options_.overwrites && file.target.exists()) {
+            file.progress(file.source.size);
+            return report_.warn_not_overwritten(step.name);
+        }
         // Times may be whole seconds. Within one second, the content is protected and the headers are updated.
         if (options_.keeps_newer && file.target.exists() &&
             file.target.modified_us >= file.source.modified_us + (has_content ? 1 : 0))
@@ -279,7 +283,6 @@ class CopyExecutor {
     bool is_current(const FileCopy& file) {
         using enum CopyComparison;
         const TreeEntry &source = file.source, &target = file.target;
-        if (options_.comparison == kExistence) return target.exists();
         if (options_.comparison == kNever || !target.is_file() || source.size != target.size) return false;
         if (options_.comparison == kTime) return source.modified() == target.modified();
         // S3 has whole seconds, and a download gives the file its object's time.

@@ -10,8 +10,8 @@
 
 namespace sandstore {
 
-// How a file of equal size is found to be up to date. With kExistence, any file is, whatever its size.
-enum class CopyComparison { kNever, kTime, kContent, kTimeOrContent, kBytes, kExistence };
+// How a file of equal size is found to be up to date.
+enum class CopyComparison { kNever, kTime, kContent, kTimeOrContent, kBytes };
 
 struct CopyOptions {
     CopyComparison comparison = CopyComparison::kNever;
@@ -19,6 +19,7 @@ struct CopyOptions {
     bool moves = false;                // A source is deleted once its copy is verified, or it is renamed.
     bool migrates = false;             // Also compares metadata, copies directory markers, and verifies each copy.
     bool keeps_newer = false;          // A different file that is not older than its source is an error.
+    bool overwrites = true;            // Otherwise a different file stays, with a warning. Only with buckets.
     bool in_place = false;             // Existing files keep their inodes and ACLs, as with cp(1).
     bool makes_parents = true;         // Of a single file.
     bool sets_top_mode = true;         // A new destination directory gets the mode of the source.

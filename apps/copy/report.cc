@@ -50,6 +50,12 @@ void CopyReport::fail(const std::string& name, const std::string& why) {
     print(stderr, one_line(head + why));
 }
 
+void CopyReport::warn_not_overwritten(const std::string& name) {
+    const std::lock_guard lock(mutex_);
+    print(stderr, one_line(str_cat("warning: ", job_.to.at(name).text(),
+                                   " differs from its source, and was not replaced; use --overwrite")));
+}
+
 void CopyReport::print(FILE* stream, const std::string& line) const {
     if (bar_) std::fputs("\r\033[K", stderr);  // The bar is drawn again below the line.
     std::fprintf(stream, "%s\n", line.c_str());

@@ -19,6 +19,7 @@ class CopyReport {
     // `name` is relative to the job's ends.
     void add(Event event, const std::string& name, uint64_t bytes = 0);
     void fail(const std::string& name, const std::string& why);
+    void warn_not_overwritten(const std::string& name);
     bool has_failures() const { return counts_.failed != 0; }  // Only while no other thread reports.
 
     void start_progress(uint64_t files, uint64_t bytes);

@@ -55,7 +55,7 @@ void copy(bool moves, Endpoint& endpoint, const Arguments& given) {
 void sync_trees(bool overwrites, Endpoint& endpoint, const Arguments& given) {
     AwsCommand command(endpoint, given);
     command.options.comparison = FLAGS_trust_times ? CopyComparison::kTimeOrContent : CopyComparison::kContent;
-    if (!overwrites) command.options.comparison = CopyComparison::kExistence;
+    command.options.overwrites = overwrites;
     command.options.deletes = FLAGS_sync_delete;
     command.copy_contents(command.open(given[0]), command.open(given[1]), command.options);
 }

@@ -223,8 +223,10 @@ class MinioTest(S3Test):
         rules = s3.get("site", "lifecycle")
         self.assertEqual([rules.all(f"Rule/{path}") for path in ("*/Days", "*/And/Prefix", "*/And/Tag/Key",
                           "*/NewerNoncurrentVersions")], [["7"], ["tmp/"], ["a", "c"], ["3"]])
-        self.mc("""mkdir -p seed/pub; echo 1 | tee seed/pub/a seed/old seed/public; mc mirror seed my/site
+        output = self.mc("""mkdir -p seed/pub; echo 1 | tee seed/pub/a seed/old seed/public; mc mirror seed my/site
             echo 22 | tee seed/pub/a seed/new; rm seed/old; mc mirror seed my/site""")
+        self.assertEqual((output.count("warning"), output.count("site/pub/a differs")), (1, 1), output)
+        self.assertIn("site/public differs", self.mc("echo 2 > seed/public; mc mirror seed my/site"))
         self.assertEqual((anyone.get("site/pub/a").body, s3.keys("site")), (b"1\n", ["new", "old", "pub/a", "public"]))
         self.mc("mc mirror --overwrite --remove seed my/site; mc mirror my/site back; diff -r seed back")
         self.assertEqual(anyone.keys("site", prefix="pub/"), ["pub/a"])
