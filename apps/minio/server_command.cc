@@ -83,7 +83,11 @@ void find_minio_certificates(const Environment& environment, Environment* node) 
     // A directory that was named, but is closed to this user, must not lead to plain HTTP.
     const bool is_closed =
         directory == FLAGS_minio_certs_dir && exists(directory) && ::access(directory.c_str(), X_OK) != 0;
-    if (!is_closed && certificate_directories(directory).empty()) return;
+    if (!is_closed && certificate_directories(directory).empty()) {
+        if (!FLAGS_minio_certs_dir.empty() && !node->contains("SANDSTORE_CERTS_DIR"))
+            print_server_warning(str_cat("serving plain HTTP, because ", FLAGS_minio_certs_dir, " has no public.crt"));
+        return;
+    }
     if (!node->emplace("SANDSTORE_CERTS_DIR", directory).second) return;
     if (std::string error; !make_public_tls({directory, nullptr}, &error)) throw std::invalid_argument(error);
 }

@@ -243,6 +243,11 @@ class MinioTest(S3Test):
                               ("expected download", "anonymous set all my/site/pub")):
             self.assertIn(words, self.mc(f"mc {script}", 1))
 
+    def test_a_certs_dir_without_a_certificate_is_reported(self):
+        (self.home / "fullchain.pem").touch()
+        self.start(SANDSTORE, "server", self.data, *self.addresses, "--certs-dir", self.home, **ROOT)
+        self.assertIn(f"{self.home} has no public.crt", self.log())
+
     def test_a_new_directory_has_minios_dialect_until_it_is_changed(self):
         self.start(**ROOT, MINIO_DEFAULT_BUCKETS="first")
         self.client().ok("PUT", "", "sandstore-dialect", xml(Dialect="aws"))
