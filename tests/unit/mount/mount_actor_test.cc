@@ -264,16 +264,16 @@ TEST_F(MountTest, what_is_read_ahead_of_a_write_that_is_on_its_way_is_read_again
         pb::KernelCall request;
         request.mutable_read()->set_handle(handle);
         request.mutable_read()->set_offset(offset);
-        request.mutable_read()->set_length(4096);
+        request.mutable_read()->set_length(ReadAhead::kBlockBytes / 2);
         return call(request);
     };
-    read(0);
-    kit_.take(Body::kClientRead);
     EXPECT_EQ(code(write(handle, 1, "old")), pb::STATUS_OK);
-    read(4096);  // Waits for that,
+    read(0);
+    read(ReadAhead::kBlockBytes / 2);  // Waits for that,
     EXPECT_EQ(code(write(handle, 9, "new")), pb::STATUS_OK);
     store();  // and not for this.
     const Message later = kit_.take(Body::kClientWrite);
+    kit_.take(Body::kClientRead);
     const Message block = kit_.take(Body::kClientRead);
     EXPECT_EQ(block->client_read().length(), ReadAhead::kBlockBytes);
     kit_.answer(block, message_of(pb::ClientReadReply(), Payload(std::string(8192, 'o'))));
@@ -624,7 +624,10 @@ TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel
 
 TEST_F(MountReadTest, what_was_read_ahead_for_an_earlier_open_is_not_used) {
     const auto read_ahead = [this](uint64_t handle) {
-        const uint64_t first = read(handle, 0);
+        pb::KernelCall earning;
+        earning.mutable_read()->set_handle(handle);
+        earning.mutable_read()->set_length(ReadAhead::kBlockBytes / 2);
+        const uint64_t first = call(earning);
         give(kit_.take(Body::kClientRead), "1234");
         EXPECT_EQ(code(first), pb::STATUS_OK);
         return read(handle, 4);
