@@ -19,7 +19,7 @@ constexpr uint64_t kAttemptUs = 2'000'000;
 constexpr uint64_t kPauseUs = 50'000;
 constexpr size_t kCallsMax = 256;
 constexpr size_t kNamedBytesMax = 256;
-constexpr uint32_t kCallBadRequest = 400, kForbidden = 403, kUnavailable = 503, kOutcomeUnknown = 504;
+constexpr uint32_t kCallBadRequest = 400, kForbidden = 403, kUnavailable = 503, kCallOutcomeUnknown = 504;
 
 bool has_happened(const pb::ChangeIdentities& change, const Directory& directory) {
     return std::ranges::all_of(change.records(), [&](const pb::IdentityRecord& record) {
@@ -225,8 +225,9 @@ void Gatekeeper::try_again(const std::shared_ptr<Call>& call, const pb::Status& 
     if (!call->may_have_happened)
         return end_call(*call, make_status(pb::STATUS_EAGAIN, why.message()),
                         access_error(kUnavailable, why.message()));
-    end_call(*call, make_status(pb::STATUS_UNAVAILABLE, why.message()),
-             access_error(kOutcomeUnknown, str_cat("the change may or may not have been applied: ", why.message())));
+    end_call(
+        *call, make_status(pb::STATUS_UNAVAILABLE, why.message()),
+        access_error(kCallOutcomeUnknown, str_cat("the change may or may not have been applied: ", why.message())));
 }
 
 void Gatekeeper::end_call(Call& call, const pb::Status& outcome, pb::AccessReply reply) {
