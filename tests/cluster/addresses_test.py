@@ -22,6 +22,7 @@ ARGUMENTS = {
     "s3 policy": "s3://b @", "s3 sync": "@ @", "scrub": "@", "server": "@", "trace diff": "@ @", "trace print": "@",
     "trace replay": "@ --actor=RaftNode", "trace sequence": "@ @", "trace stat": "@", "umount": "@",
     "cp": "@ @ @", "ls": "@", "mv": "@ @ @", "rm": "-rf @", "sync": "@ @", "user import": "@", "key master": "@",
+    "s3 website": "s3://b @",
 }
 UNDERSTOOD = {"fs sync": ":", "s3 cp": "s3://", "s3 mv": "s3://", "s3 sync": "s3://",
               **{command: "s3://" for command in ARGUMENTS if command.startswith("backup ")},
