@@ -47,6 +47,7 @@ constexpr auto kCommandPaths = [] {
         {"s3 mv", kLocalOrBucket, kNone, kLocalOrBucket},
         {"s3 policy", kNone, kNone, kLocal},
         {"s3 sync", kLocalOrBucket, kNone, kLocalOrBucket},
+        {"s3 website", kNone, kNone, kLocal},
         {"scrub", kLocal, kLocal, kLocal},
         {"sync", kAny, kAny, kAny},
         {"trace", kLocal, kLocal, kLocal},
