@@ -98,7 +98,10 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     problems_.add_to(&line, context.now_us());
     if (peers_.version() != 0) {
         auto& peers = *(*line.mutable_view() = peers_.view()).mutable_peers();
-        const auto is_well = [](const auto& peer) { return peer.route() == pb::PeerView::DIRECT && !peer.poor_link(); };
+        const auto is_well = [](const auto& peer) {
+            return peer.route() == pb::PeerView::DIRECT && !peer.poor_link() &&
+                   peer.suspended_probation() == pb::PROBATION_NONE;
+        };
         peers.erase(std::ranges::remove_if(peers, is_well).begin(), peers.end());
     }
     if (!repair_state_.problem().empty()) *line.mutable_repair() = repair_state_;

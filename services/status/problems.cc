@@ -235,8 +235,9 @@ void add_suspended_probation(const pb::ClusterStatus& status, const pb::NodeStat
     pb::Probation reason = pb::PROBATION_NONE;
     for (const pb::NodeStatus& other : status.nodes()) {
         const auto& peers = other.view().peers();
-        const auto seen = std::ranges::lower_bound(peers, node.id(), {}, &pb::PeerView::Peer::id);
-        if (!other.up() || seen == peers.end() || seen->id() != node.id()) continue;
+        if (!other.up() || other.id() == node.id()) continue;
+        const auto seen = std::ranges::find(peers, node.id(), &pb::PeerView::Peer::id);
+        if (seen == peers.end()) return;
         reason = seen->suspended_probation();
         if (reason <= pb::PROBATION_CRASHES) return;
     }
