@@ -130,6 +130,8 @@ sandstore_library(services/search/semantic COLD USES services/search/core NEEDS 
 sandstore_library(services/search/admin COLD USES services/search/core NEEDS search)
 sandstore_library(services/search/indexer COLD USES services/search/admin services/search/semantic NEEDS search
                   HOT charsets plain_text)
+sandstore_library(services/search/readers COLD USES services/search/indexer
+                  LINK PkgConfig::EXPAT PkgConfig::MINIZIP ZLIB::ZLIB NEEDS search)
 sandstore_library(services/search USES services/search/admin services/search/semantic NEEDS search)
 sandstore_library(services/search/files COLD USES services/search services/search/indexer NEEDS search)
 sandstore_library(services/search/tasks COLD USES services/search NEEDS search)
@@ -140,7 +142,8 @@ sandstore_library(services/console COLD USES actors/keyspace services/s3 NEEDS o
 
 sandstore_library(apps/terminal COLD USES services/status)
 sandstore_library(apps/operator COLD USES apps/terminal actors/raft runtime/json)
-sandstore_library(apps/common COLD USES apps/operator client services/objects ALONE no_search_tools)
+sandstore_library(apps/common COLD USES apps/operator client services/objects
+                  ALONE no_document_readers no_search_tools)
 sandstore_library(apps/config COLD USES runtime LINK PkgConfig::YAML)
 sandstore_library(apps/smoke COLD USES apps/common)
 sandstore_library(apps/copy COLD USES apps/common HOT external_sorter)
@@ -166,6 +169,7 @@ sandstore_library(apps/minio COLD USES apps/access apps/gateways apps/node apps/
 sandstore_library(apps/setup COLD USES apps/minio NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common apps/node services/search/files services/search/lifecycle
                   services/search/snapshots net/curl NEEDS search)
+sandstore_library(apps/search_readers COLD USES apps/common services/search/readers NEEDS search)
 sandstore_library(apps/search_tools COLD USES apps/common services/search/core NEEDS search)
 sandstore_library(apps/search_command COLD USES apps/common services/search/indexer NEEDS search)
 sandstore_library(apps/sandstore COLD USES apps/cluster apps/fs apps/smoke)

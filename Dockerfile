@@ -94,6 +94,14 @@ RUN xargs -a /selection cmake -DSANDSTORE_COMMIT="$SANDSTORE_COMMIT" /build \
     && /source/scripts/compile /build sandstore \
     && /source/scripts/image-root /build /libraries /image "$CREATED"
 
+# --- Poppler's pdftotext with its libraries, character maps and licences ----------------------------------------------
+FROM debian:bookworm-slim AS poppler
+RUN apt-get update -qq \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends poppler-utils poppler-data \
+    && mkdir /poppler \
+    && cp -rL --parents /usr/bin/pdftotext $(ldd /usr/bin/pdftotext | grep -o '/[^ ]*') /usr/share/poppler \
+        /usr/share/common-licenses /usr/share/doc/*/copyright /var/lib/dpkg/status /etc/debian_version /poppler
+
 # --- What the containers run ------------------------------------------------------------------------------------------
 FROM scratch AS node
 COPY --from=build /image/root/ /
@@ -141,6 +149,10 @@ CMD ["--help"]
 # --- The same with a shell, for looking around: docker build --target debug -------------------------------------------
 FROM node AS debug
 COPY --from=build /image/shell/ /
+
+# --- The same with pdftotext, so that search reads PDF files: docker build --target pdf -------------------------------
+FROM node AS pdf
+COPY --from=poppler /poppler/ /
 
 # --- In place of MinIO's image: docker build --target minio -----------------------------------------------------------
 # Compose files written for that image expect root, which can write to any bind mount, and Bash.

@@ -225,7 +225,8 @@ add_library(sandstore_fuzz_kit STATIC fuzz/seals.cc fuzz/served_group.cc unit/ch
 sandstore_optimize(sandstore_fuzz_kit)
 target_link_libraries(sandstore_fuzz_kit PUBLIC sandstore_sim_disk sandstore_test_kit sandstore_actors_frontend
                                                 sandstore_apps_backup sandstore_apps_trace sandstore_actors_etcd
-                                                sandstore_services_etcd sandstore_services_s3 sandstore_search_query)
+                                                sandstore_services_etcd sandstore_services_s3 sandstore_search_query
+                                                sandstore_services_search_readers)
 set(fuzz_libraries sandstore_fuzz_kit)
 if(has_sanitizers)  # AddressSanitizer registers every global, so the linker keeps code that refers to the modules.
     list(APPEND fuzz_libraries ${default_modules} sandstore_apps_sandstore)

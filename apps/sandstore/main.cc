@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "apps/common/commands.h"
+#include "apps/common/document_readers.h"
 #include "apps/common/modules.h"
 #include "apps/common/saved_settings.h"
 #include "apps/common/short_help.h"
@@ -138,6 +139,9 @@ int run(int argc, char** argv) {
 }  // namespace sandstore
 
 int main(int argc, char** argv) {
+    // This comes first, because a reader must not load the saved settings, which hold keys.
+    if (argc > 0 && argv[0] == sandstore::kReaderProcessName && sandstore::document_readers() != nullptr)
+        sandstore::document_readers()->run_process(argc, argv);
     sandstore::open_standard_streams();
     sandstore::enable_saved_settings(sandstore::read_config_file);
     sandstore::enable_short_help();

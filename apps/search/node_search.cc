@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "actors/table/search_tables.h"
+#include "apps/common/document_readers.h"
 #include "apps/common/memory_flags.h"
 #include "apps/node/memory_limit.h"
 #include "apps/search/embeddings_client.h"
@@ -37,9 +38,8 @@ DEFINE_string(search_cache, "auto",
 DEFINE_string(search_buffer, "auto",
               "memory for the search API's requests and responses in flight, beyond which they get HTTP 429; "
               "auto: 1/8 of --memory-limit");
-DEFINE_string(
-    search_tika_url, "",
-    "Apache Tika server that reads PDF and office documents for attached indices; empty: index only their names");
+DEFINE_string(search_tika_url, "",
+              "Apache Tika server for the documents of attached indices that the node cannot read itself; empty: none");
 
 namespace sandstore {
 namespace {
@@ -60,7 +60,7 @@ const FlagRule kTikaUrlRule("search_tika_url", {"http[s]://HOST:PORT[/PATH]", []
                                                     return text.empty() || HttpUrl::parse(text, &error);
                                                 }});
 
-std::unique_ptr<search::DocumentExtractor> extractor_from_flags(event_base* loop) {
+std::unique_ptr<search::DocumentExtractor> tika_from_flags(event_base* loop) {
     std::string error;
     const std::optional<HttpUrl> url = HttpUrl::parse(FLAGS_search_tika_url, &error);
     return url ? make_tika_client(loop, *url) : nullptr;
@@ -93,8 +93,9 @@ struct SearchApiService {
     SearchApiService(const NodeDoors& node, s3::ObjectStore& store, std::shared_ptr<search::WorkerPool> pool)
         : embeddings(embeddings_from_flags(node.runtime.base(), store.router())),
           gateway(store, std::move(pool), search_gateway_options(node)),
-          extractor(extractor_from_flags(node.runtime.base())),
-          indexer(gateway.shared(), extractor.get()),
+          readers(document_readers() != nullptr ? document_readers()->make_extractor(node.runtime.base()) : nullptr),
+          tika(tika_from_flags(node.runtime.base())),
+          indexer(gateway.shared(), {readers.get(), tika.get()}),
           tasks(gateway.shared()),
           policies(gateway.shared(), node.options.repair_interval_us),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node),
@@ -109,7 +110,8 @@ struct SearchApiService {
 
     const std::unique_ptr<search::Embeddings> embeddings;
     search::Gateway gateway;
-    const std::unique_ptr<search::DocumentExtractor> extractor;
+    const std::unique_ptr<search::DocumentExtractor> readers;
+    const std::unique_ptr<search::DocumentExtractor> tika;
     search::Indexer indexer;
     search::TaskManager tasks;
     search::PolicyRunner policies;

@@ -35,13 +35,19 @@ class TikaClient final : public search::DocumentExtractor {
  public:
     TikaClient(event_base* loop, HttpUrl url) : url_(std::move(url)), pool_(loop, 1) {}
 
-    Task<search::Extraction> extract(Payload document) override {
+    bool reads(search::DocumentFormat format) const override {
+        using enum search::DocumentFormat;
+        return format == kPdf || format == kPackage || format == kRtf || format == kBinaryOffice;
+    }
+    std::vector<std::string> reader_names() const override { return {"tika"}; }
+
+    Task<search::Extraction> extract(search::DocumentBytes document) override {
         const auto call = std::make_shared<TikaCall>();
         const ScopeExit abandon([call] { call->is_abandoned = true; });
         const Awaited<bool> ended;
         pool_.post(
             search::WorkerPool::Lane::kRequests,
-            [this, call, document] { call_tika(client_, url_, document, call.get()); },
+            [this, call, document] { call_tika(client_, url_, document.bytes, call.get()); },
             [done = ended.callback()] { done(true); });
         co_await ended;
         co_return extraction_in(std::move(call->response));

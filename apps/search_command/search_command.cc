@@ -42,12 +42,13 @@ constexpr std::string_view kMatchEnd = "\uFDD1";
 
 using StatusReason = std::pair<std::string_view, std::string_view>;
 constexpr StatusReason kUnreadReasons[] = {
-    {"binary", "binary (PDF and office documents need --search-tika-url on the nodes)"},
+    {"binary", "binary (on the nodes, PDF needs pdftotext, and .doc, .xls and .ppt need --search-tika-url)"},
     {"truncated", "too long, so only the beginning is indexed"},
     {"undecodable", "in an undeclared or unsupported encoding, or with invalid bytes; convert to UTF-8"},
-    {"pending", "waiting for the Tika server"},
+    {"pending", "waiting for text extraction"},
     {"unparsable", "damaged or password-protected"},
-    {"too_large", "too large for text extraction"},
+    {"partial", "with an attachment or another part that is damaged or has no reader"},
+    {"too_large", "too large or complex for text extraction"},
     {"no_text", "without extractable text"},
     {"encrypted", "encrypted with a customer's key"},
     {"unreadable", "unreadable for now"},

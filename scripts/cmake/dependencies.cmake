@@ -1,5 +1,5 @@
 # Finds the third-party libraries. needs_<part> says whether this build uses the optional ones of that part.
-# Those of search are in search-engine.cmake.
+# Those of the search engine are in search-engine.cmake.
 find_package(Threads REQUIRED)
 foreach(part curl fuse openssl search)
     if(SANDSTORE_TESTS OR SELECTED_PARTS MATCHES "${part}")  # The tests try all modules.
@@ -53,4 +53,8 @@ if(needs_openssl AND NOT SANDSTORE_CLIENT_ONLY)
     pkg_check_modules(PUGIXML REQUIRED IMPORTED_TARGET pugixml)
     pkg_check_modules(CJOSE REQUIRED IMPORTED_TARGET cjose)
     pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+endif()
+if(needs_search AND NOT SANDSTORE_CLIENT_ONLY)
+    pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
+    pkg_check_modules(MINIZIP REQUIRED IMPORTED_TARGET minizip)
 endif()

@@ -25,7 +25,7 @@ set(theirs ${libraries}/lib/libjsoncpp.a ${libraries}/lib/libisal.a ${libraries}
            -lgflags -levent -lz -lleveldb -lsnappy -ljemalloc_pic)
 if(SELECTED_PARTS MATCHES "search")
     pkg_check_modules(RE2 QUIET re2)  # Newer versions need Abseil.
-    list(APPEND theirs -lre2 ${RE2_STATIC_LIBRARIES} -lstemmer -lutf8proc -lzstd)
+    list(APPEND theirs -lre2 ${RE2_STATIC_LIBRARIES} -lstemmer -lutf8proc -lzstd -lexpat -lminizip)
 endif()
 if(SELECTED_PARTS MATCHES "fuse")
     list(APPEND theirs -lfuse3)

@@ -24,6 +24,7 @@ import make_part_index
 import make_people
 import make_search_backup
 import make_semantic
+import make_unread_documents
 import site_data
 import surface
 import surface_services
@@ -339,6 +340,13 @@ class StoredData(CompatTest):
         self.assertEqual(server.texts, [make_semantic.PENDING])
         self.assertIn(b"passage: The car needs new brakes.", cli("search", "-n1", "automobile"))
         self.assertEqual(cli("search", "-l", "-n1", "physician"), b"/notes/pending\n")
+
+    def test_documents_that_were_indexed_without_readers_get_their_text(self):
+        cli = Cli(SANDSTORE, start(self.cluster_from(make_unread_documents.NAME, "single", 1, services=True)))
+        cli("index", "status", "--wait")
+        self.assertEqual(sorted(cli("search", "-l", "Kündigung").decode().split()),
+                         sorted(f"/d/{name}" for name in make_unread_documents.encoded_files()))
+        self.assertEqual(cli("search", "-l", "base64 | S8O8bmRpZ3VuZw*"), b"/d/plain.txt\n")
 
     def test_providers_and_restricted_keys_open(self):
         cluster = self.cluster_from(make_identities.NAME, "single", 1, s3=True)

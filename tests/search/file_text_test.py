@@ -1,7 +1,23 @@
 """`sandstore search` finds the words that a person sees in a file, or says which files it has not read."""
+import base64
+import contextlib
+import ctypes
+import email.message
+import email.policy
 import http.server
+import io
 import json
+import os
+import pathlib
+import shutil
+import signal
+import tempfile
 import threading
+import unittest
+import unittest.mock
+import zipfile
+
+import make_documents
 
 from search_kit import Search, serve_search, wait_until
 
@@ -61,6 +77,70 @@ UNDECODABLE = {
 }
 
 
+def mail(subject, body, attachments=(), html=None, **encoding):
+    message = email.message.EmailMessage(policy=email.policy.SMTP)
+    message["From"], message["To"], message["Subject"] = "Zoë Brontë <zoe@example.com>", "b@example.com", subject
+    message.set_content(body, **encoding)
+    if html:
+        message.add_alternative(html, subtype="html", cte="base64")
+    for name, kind, content in attachments:
+        if isinstance(content, bytes):
+            message.add_attachment(content, *kind.split("/"), filename=name)
+        else:
+            message.add_attachment(content)
+    return message
+
+
+def archive(members):
+    with zipfile.ZipFile(packed := io.BytesIO(), "w", zipfile.ZIP_DEFLATED) as file:
+        for name, content in members.items():
+            file.writestr(name, content)
+    return packed.getvalue()
+
+
+def word(body):
+    return archive({"word/document.xml": f"<w:document xmlns:w='w'>{body}</w:document>"})
+
+
+with zipfile.ZipFile(make_documents.SAMPLES) as samples:
+    SAMPLES = {name: samples.read(name) for name in samples.namelist()}
+PIXELS = base64.b64encode(b"/" * 30).decode()  # "Ly8vLy8v..."
+# As LANGUAGES. None of them shows the word "unseen", or PIXELS.
+ENCODED = {
+    "wrapped.eml": (mail("Kündigung " + "ß" * 60, "x" * 70 + " reimbursement", cte="quoted-printable").as_bytes(),
+                    ["kündigung " + "ß" * 60, "reimbursement"]),
+    "cur:2,S": (mail("Письмо", "unseen", html="<p>pass<b>port</b> caf&eacute;").as_bytes(), ["письмо passport café"]),
+    "legacy.eml": (mail("a", "請求書です", charset="iso-2022-jp").as_bytes(), ["請求書"]),
+    "attached.eml": (mail("a", "b", [("Übersicht 2031.bin", "application/octet-stream", SAMPLES["python.docx"]),
+                                     ("sheet.xlsx", "application/octet-stream", SAMPLES["openpyxl.xlsx"]),
+                                     ("Straße.jpg", "image/jpeg", b"/" * 300),
+                                     ("", "", mail("Forwarded", "albatross", cte="base64"))]).as_bytes()
+                     .replace(b"2031.bin", b"2031.docx"), ["übersicht 2031 straße albatross forwarded zoë"]),
+    "Inbox": (b"From a Mon Jan  1 00:00:00 2024\n" + mail("a", "plover\nFrom here on: no", cte="8bit").as_bytes() +
+              b"\nFrom b Mon Jan  1 00:00:00 2024\n" + mail("b", "dunlin", cte="base64").as_bytes(), ["plover dunlin"]),
+    "split.eml": (b"Subject: =?utf-8?q?Gr=C3?=\n =?utf-8?q?=BCnkohl?=\nContent-Type: text/plain; format=flowed; "
+                  b"delsp=yes\n\nsand \npiper", ["grünkohl sandpiper"]),
+    "note.eml": (b"just a wagtail", ["wagtail"]),
+    "phone.vcf": (b"BEGIN:VCARD\r\nN;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:=C3=85s=\r\ntr=C3=B6m;Eva\r\n"
+                  b"PHOTO;ENCODING=BASE64:\r\n " + PIXELS.encode() + b"\r\n\r\nEND:VCARD\r\n", ["åström eva"]),
+    "event.ics": (b"BEGIN:VCALENDAR\r\nSUMMARY:retro\r\n spective\\nagenda\r\n", ["retrospective agenda"]),
+    "plot.ipynb": (json.dumps({"cells": [{"source": ["regres", "sion"], "outputs": [
+        {"data": {"image/png": PIXELS, "text/plain": ["residual"]}}]}]}).encode(), ["regression residual"]),
+    "inline.md": (f"![dotterel](data:image/png;base64,{PIXELS})".encode(), ["dotterel"]),
+    "feed.xml": (b"<t>Malm&#246; &#x3A9;mega</t>", ["malmö ωmega"]),
+    "app.properties": (rb"city=Besan\u00e7on", ["besançon"]),
+    "ansi.rtf": (rb"{\rtf1\ansicpg1252{\fonttbl{\f1\fcharset204 unseen;}}{\*\generator unseen}{\deleted unseen}"
+                 rb"{\f1\'f1\'ee\'e2\'e0} d\'e9{\b j}\u224?\par vu}", ['"сова déjà vu"']),
+    "boxes.docx": (word("<w:p><w:t>avo</w:t><w:del><w:t>unseen</w:t></w:del><w:t>cet</w:t><Fallback><w:t> unseen</w:t>"
+                        "</Fallback><w:instrText> unseen</w:instrText></w:p>"), ["avocet"]),
+    "kobo.epub": (archive({
+        "META-INF/container.xml": "<container><rootfile full-path='a/book.opf'/></container>",
+        "a/book.opf": "<package><item id='c' href='../Text/c%201.xhtml'/><itemref idref='c'/></package>",
+        "Text/c 1.xhtml": "<html><head><script src='kobo.js'/></head><p>godwit&nbsp;curlew</p></html>"}),
+        ["godwit curlew"]),
+}
+
+
 class FakeTika(http.server.BaseHTTPRequestHandler):
     """Speaks the protocol of Tika's PUT /tika. A document is "%PDF-STATUS TEXT"."""
 
@@ -104,6 +184,26 @@ class FileText(ClusterTest):
     def source(self):
         return json.loads(self.do("index", "status", "--json"))["sources"][0]
 
+    def statuses(self):
+        search = Search(self.nodes.nodes[0].search_port)
+        self.addCleanup(search.close)
+        hits = search.ok("POST", "/d/_search", {"size": 100, "_source": ["name", "content_status"]})["hits"]["hits"]
+        return {hit["_source"]["name"]: hit["_source"]["content_status"] for hit in hits}
+
+    def restart(self):
+        self.nodes.nodes[0].terminate()
+        self.nodes.nodes[0].start()
+        self.nodes.await_ready()
+
+    def use_programs(self, **scripts):
+        """Nodes that start from now on find only these programs."""
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-test-")), "bin")
+        folder.mkdir()
+        for name, script in scripts.items():
+            (folder / name).write_text(f"#!/bin/sh\n{script}\n")
+            (folder / name).chmod(0o755)
+        self.enterContext(unittest.mock.patch.dict(os.environ, PATH=str(folder)))
+
     def start_tika(self):
         tika = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), FakeTika))
         tika.is_down, tika.is_hanging, tika.texts = False, False, []
@@ -136,6 +236,106 @@ class FileText(ClusterTest):
         self.assertIn(f"{len(UNDECODABLE)} files were not fully read: in an undeclared", self.notices)
         self.assertIn("1 file was not fully read: too long", self.notices)
 
+    def test_documents_of_libreoffice_and_python(self):
+        files = {name: content for name, content in SAMPLES.items() if not name.endswith(".pdf")}
+        self.attach({**files, "download": files["letter.odt"]})
+        self.assertEqual(set(self.statuses().values()), {"text"})
+        for words, names in make_documents.SHOWN.items():
+            found = [*names.split(), *["download"] * ("letter.odt" in names)]
+            self.assertEqual(self.hits(words), sorted(name for name in found if not name.endswith(".pdf")), words)
+        self.assertEqual(self.hits("unseen | xmlns | 45366 | 0.30000000000000004"), [])
+
+    def test_mail_and_other_encoded_text(self):
+        self.attach({name: content for name, (content, _) in ENCODED.items()})
+        self.assertEqual(set(self.statuses().values()), {"text"})
+        for name, (_, queries) in ENCODED.items():
+            for words in queries:
+                self.assertEqual(self.hits(words), [name], words)
+        self.assertEqual(self.hits("Donaudampfschiff Gläubiger"), ["attached.eml"])
+        self.assertEqual(self.hits(f"unseen | {PIXELS[:8]}*"), [])
+
+    @unittest.skipUnless(shutil.which("pdftotext"), "needs poppler-utils")
+    def test_pdf_is_read_once_pdftotext_is_installed(self):
+        path = os.environ["PATH"]
+        self.use_programs()
+        self.attach({"letter.pdf": SAMPLES["letter.pdf"], "scan": SAMPLES["letter.pdf"], "bad.pdf": b"%PDF-1.4",
+                     "a.eml": mail("a", "b", [("a", "application/pdf", SAMPLES["letter.pdf"])]).as_bytes()})
+        self.assertEqual(self.statuses(), {"letter.pdf": "binary", "scan": "binary", "bad.pdf": "binary",
+                                           "a.eml": "partial"})
+        self.nodes.nodes[0].env["PATH"] = path
+        self.restart()
+        self.do("index", "status", "--wait")
+        self.assertEqual(self.hits("Donaudampfschiff Новгород"), ["a.eml", "letter.pdf", "scan"])
+        self.assertEqual(self.statuses(), {"letter.pdf": "text", "scan": "text", "bad.pdf": "unparsable",
+                                           "a.eml": "text"})
+
+    def test_a_bad_document_is_reported_and_costs_only_itself(self):
+        nested = mail("a", "b")
+        for _ in range(8):
+            nested = mail("legible", "b", [("", "", nested)])
+        entities = "".join(f"<!ENTITY e{n + 1} '{f'&e{n};' * 10}'>" for n in range(9))
+        files = {
+            "cut.docx": (SAMPLES["python.docx"][:-100], "unparsable"),
+            "locked.odt": (archive({"content.xml": bytes(range(256))}), "unparsable"),
+            "other.docx": (archive({"a.txt": "a"}), "unparsable"),
+            "empty.docx": (word(""), "no_text"),
+            "broken.docx": (word("<w:t>legible</w:t><"), "partial"),
+            "deep.docx": (word("<w:t>legible</w:t>" + "<a>" * 300 + "</a>" * 300), "partial"),
+            "entities.docx": (archive({"word/document.xml": f"<!DOCTYPE t [<!ENTITY e0 'a'>{entities}]><t>&e9;</t>"}),
+                              "unparsable"),
+            "long.docx": (word("<w:t>legible " + ("=" * 1000 + " ") * 5000 + "</w:t>"), "truncated"),
+            "bomb.epub": (archive({
+                "META-INF/container.xml": "<rootfile full-path='b'/>", "c": bytes(1 << 20),
+                "b": "<p><item id='c' href='c'/>" + "<itemref idref='c'/>" * 60_000 + "</p>"}), "too_large"),
+            "memory.ipynb": (b'{"cells": [' + b"[0]," * 1_000_000 + b"0]}", "too_large"),
+            "deep.eml": (nested.as_bytes(), "partial"),
+            "old.eml": (mail("legible", "b", [("a.doc", "application/msword", bytes(9))]).as_bytes(), "partial"),
+            "deep.rtf": (rb"{\rtf1 legible" + b"{" * 100_000, "partial"),
+            "old.doc": (bytes(9), "binary"),
+            "good.docx": (word("<w:t>legible</w:t>"), "text")}
+        self.attach({name: content for name, (content, _) in files.items()}, **{"memory-limit": "256M"})
+        self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()})
+        self.assertEqual(self.hits("legible"), sorted(name for name, (_, status) in files.items()
+                                                      if status in ("partial", "truncated", "text")))
+        self.assertIn("5 files were not fully read: with an attachment", self.notices)
+
+    def test_a_reader_has_nothing_of_the_node_and_ends_with_it(self):
+        self.use_programs(pdftotext='read -r line; case $line in *wait) echo early; exec /bin/sleep 600;; esac\n'
+                                    'read -r file; read -r text <"$file" && echo "$text"; echo x >"$file"; echo tried')
+        self.attach({})
+        node = self.nodes.nodes[0]
+        private = pathlib.Path(node.data_dir).with_name("private")
+        private.write_text("hunter2\n")
+        self.nodes.put("/d/files.pdf", f"%PDF-\n{private}\n".encode())
+        self.do("index", "status", "--wait")
+        self.assertEqual((self.hits("tried"), private.read_text()), (["files.pdf"], "hunter2\n"))
+        if ctypes.CDLL(None).syscall(444, None, 0, 1) > 0:  # The kernel has Landlock.
+            self.assertEqual(self.hits("hunter2"), [])
+
+        def await_reader(other_than=None):
+            def find():
+                for children in pathlib.Path(f"/proc/{node.child.pid}/task").glob("*/children"):
+                    with contextlib.suppress(OSError):
+                        for child in children.read_text().split():
+                            process = pathlib.Path("/proc", child)
+                            if process != other_than and (process / "comm").read_text() == "sleep\n":
+                                return process
+                return None
+            return wait_until("a reader waits", find)
+        self.nodes.put("/d/slow.pdf", b"%PDF- wait\n")
+        reader = await_reader()
+        self.assertNotIn(b"PATH=", (reader / "environ").read_bytes())
+        self.assertEqual(sorted(os.listdir(reader / "fd")), ["0", "1", "2"])
+        self.assertRegex((reader / "limits").read_text(), r"(?s)cpu time +30 .*data size +\d+ .*core file size +0 ")
+        os.kill(int(reader.name), signal.SIGKILL)  # It is not the document's fault, so there is another attempt.
+        os.kill(int(await_reader(reader).name), signal.SIGXCPU)
+        self.do("index", "status", "--wait")
+        self.assertEqual((self.hits("early"), self.statuses()["slow.pdf"]), (["slow.pdf"], "truncated"))
+        self.nodes.put("/d/slower.pdf", b"%PDF-1 wait\n")
+        reader = await_reader()
+        self.assertEqual(node.terminate()[0], 0)
+        self.assertFalse(reader.exists())
+
     def test_unchanged_bytes_are_not_extracted_again(self):
         tika = self.start_tika()
         large = b"%PDF-200 " + bytes(5 << 20)
@@ -166,17 +366,16 @@ class FileText(ClusterTest):
         self.assertEqual((self.hits("oslo"), len(tika.texts)), (["z.pdf"], 5))
 
     def test_documents_are_read_by_tika_and_its_failures_are_lag(self):
+        self.use_programs()
         self.attach({"early.pdf": "%PDF-200 Zürich".encode(), "locked.pdf": b"%PDF-422 ", "scan.pdf": b"%PDF-200 \n"})
         self.assertEqual(self.hits("zürich"), [])
         self.assertIn("3 files were not fully read: binary", self.notices)
         tika = self.start_tika()
         node = self.nodes.nodes[0]
-        node.terminate()
         node.flags["search-tika-url"] = f"http://127.0.0.1:{tika.server_port}"
-        node.start()
-        self.nodes.await_ready()
+        self.restart()
         self.nodes.put("/d/large", b"%PDF-200 " + bytes(5 << 20) + "Zürich".encode())
-        self.nodes.put("/d/recovery.key", "%PDF-200 Zürich".encode())
+        self.nodes.put("/d/recovery.key", "%PDF-200 Zürich key".encode())
         self.nodes.fs("truncate", "-s", "33M", "/d/huge.docx")
         self.do("index", "status", "--wait")
         self.assertEqual(self.hits("zürich"), ["early.pdf", "large"])
@@ -204,6 +403,8 @@ class FileText(ClusterTest):
 
         self.nodes.put("/d/a.pdf", b"%PDF-000 ")
         wait_until("a request hangs", lambda: tika.is_hanging)
+        self.nodes.put("/d/local.rtf", rb"{\rtf1 Troms\'f8}")
+        wait_until("the node's own readers go on", lambda: self.hits("tromsø") == ["local.rtf"])
         self.assertEqual(node.terminate()[0], 0)
 
 

@@ -139,7 +139,8 @@ class Sources(AccessTest):
             found = self.run_ok("search", "--index=texts", "--limit=100", "-l", words)
             self.assertEqual(sorted(found.split()), sorted(f"/texts/{name}" for name in ENCODED), words)
         found = documents(self.admin, "texts")
-        self.assertEqual({source["name"] for source in found.values() if source["content_status"] == "binary"},
+        unread = ("binary", "unparsable")  # The second is that of the damaged PDF, if pdftotext is installed.
+        self.assertEqual({source["name"] for source in found.values() if source["content_status"] in unread},
                          set(BINARY))
         (hit,) = json.loads(self.run_ok("search", "résumé", "--json"))["hits"]
         self.assertEqual(hit["_source"]["path_encoded"], "/texts/r%E9sum%E9_2026.txt")

@@ -5,7 +5,7 @@
 #include "runtime/hex.h"
 #include "search/phases/coordinator.h"
 #include "services/cluster/router.h"
-#include "services/search/indexer/file_formats.h"
+#include "services/search/indexer/pending_documents.h"
 #include "services/search/indexer/source_document.h"
 #include "services/shards/worker_pool.h"
 
@@ -24,19 +24,6 @@ Json tree_query(const std::string& key) {
 
 Json unreadable_query() {
     return wrapped("term", wrapped(kContentStatusField, kUnreadableStatus));
-}
-
-// Documents that were indexed without an extractor are binary.
-Json pending_query() {
-    Json extensions;
-    for (const std::string_view extension : kDocumentExtensions) extensions.push(std::string(extension));
-    Json earlier;
-    earlier.push(wrapped("term", wrapped(kContentStatusField, kBinaryStatus)));
-    earlier.push(wrapped("terms", wrapped("extension", std::move(extensions))));
-    Json choices;
-    choices.push(wrapped("term", wrapped(kContentStatusField, kPendingStatus)));
-    choices.push(wrapped("bool", wrapped("filter", std::move(earlier))));
-    return wrapped("bool", wrapped("should", std::move(choices)));
 }
 
 Json page_request(Json query, const std::string& after) {
@@ -147,7 +134,7 @@ Task<std::vector<IndexedEntry>> AttachedIndex::find_unreadable(const std::string
 }
 
 Task<std::vector<IndexedEntry>> AttachedIndex::find_pending(const std::string& after) {
-    return find(pending_query(), after);
+    return find(pending_query(extractors), after);
 }
 
 Task<std::optional<StoredDocument>> AttachedIndex::get(std::string id) {
@@ -159,9 +146,9 @@ Task<std::optional<StoredDocument>> AttachedIndex::get(std::string id) {
 }
 
 Task<bool> AttachedIndex::has_pending() {
-    if (!has_extractor_) co_return false;
+    if (extractors.empty()) co_return false;
     Json body = Json::parse(R"({"size": 0, "track_total_hits": 1})");
-    body.add("query", pending_query());
+    body.add("query", pending_query(extractors));
     const Json found = co_await search(std::move(body));
     co_return found.get("hits").get("total").get("value").as_int64("total") > 0;
 }
@@ -223,7 +210,7 @@ Task<> AttachedIndex::write_some(std::vector<DocumentChange>* changes, uint64_t 
     const auto render = [&] {
         const AttachedSource source = source_of(*index).value();
         for (DocumentChange& change : std::exchange(*changes, {})) {
-            WriteItem item = write_item_of(source, change, {text_bytes_max, has_extractor_});
+            WriteItem item = write_item_of(source, change, {text_bytes_max, extractors});
             Batch& batch = batches[index->shard_of(item.id)];
             batch.items.push_back(std::move(item));
             batch.changes.push_back(std::move(change));

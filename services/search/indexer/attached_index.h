@@ -24,7 +24,7 @@ struct IndexedEntry {
 struct DocumentChange {
     std::optional<SourceItem> item;        // Empty: delete it.
     std::optional<IndexedEntry> indexed;   // Empty: create it.
-    std::optional<Extraction> extraction;  // Of the item, if it is an office document.
+    std::optional<Extraction> extraction;  // Of the item, if it is a document.
 };
 
 class AttachedIndex {
@@ -32,8 +32,8 @@ class AttachedIndex {
     static constexpr size_t kPageEntries = 512;
 
     // `guard` runs before each attempt to write, and may throw.
-    AttachedIndex(Shared& shared, IndexPointer index, std::function<Task<>(bool is_retry)> guard, bool has_extractor)
-        : shared_(shared), index_(std::move(index)), guard_(std::move(guard)), has_extractor_(has_extractor) {}
+    AttachedIndex(Shared& shared, IndexPointer index, std::function<Task<>(bool is_retry)> guard, Extractors readers)
+        : extractors(readers), shared_(shared), index_(std::move(index)), guard_(std::move(guard)) {}
 
     const IndexPointer& definition() const { return index_; }
     void set_definition(IndexPointer index) { index_ = std::move(index); }
@@ -57,6 +57,7 @@ class AttachedIndex {
     Task<std::optional<Error>> replace(std::string id, int64_t seq_no, std::string source);
     Task<> refresh();
 
+    const Extractors extractors;
     // If it is set, write() calls it with the rendered changes, whose bodies it may extend.
     std::function<Task<>(std::vector<WriteItem*>)> before_write;
     Mutex
@@ -69,7 +70,6 @@ class AttachedIndex {
     Shared& shared_;
     IndexPointer index_;
     const std::function<Task<>(bool is_retry)> guard_;
-    const bool has_extractor_;
 };
 
 }  // namespace sandstore::search

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "runtime/text.h"
+#include "runtime/text/utf8.h"
 #include "search/analysis/components.h"
 #include "search/analysis/unicode.h"
 #include "search/analysis/unicode_data.h"
@@ -88,6 +89,11 @@ char32_t html5_character(std::string_view name) {
     return small == kByName.end() ? 0 : simple_upper_case(small->second);
 }
 
+bool is_empty_element(std::string_view tag) {
+    const size_t end = tag.find_first_of("<>");
+    return end != tag.npos && tag.substr(0, end + 1).ends_with("/>");
+}
+
 // Renames inline elements to `a`, marks ruby annotations, and writes references as numbers.
 std::string as_html4(std::string_view html) {
     std::string out;
@@ -109,7 +115,9 @@ std::string as_html4(std::string_view html) {
             replacement = str_cat("&#", static_cast<uint32_t>(character));
         } else {
             const std::string name = lowered_html_name(rest.substr(0, length));
-            if (kHtml5InlineTags.find(" " + name + " ") == std::string_view::npos) continue;
+            // In XHTML, <script/> is empty. The filter would drop all that follows it.
+            const bool is_empty_code = (name == "script" || name == "style") && is_empty_element(html.substr(start));
+            if (!is_empty_code && kHtml5InlineTags.find(" " + name + " ") == std::string_view::npos) continue;
             if (name == "ins" && html.substr(0, at).ends_with("</del>")) continue;  // A word and its replacement.
             // The end tag of an annotation is optional.
             if (name.starts_with('r'))
@@ -140,18 +148,6 @@ std::string with_annotations_last(std::string_view text) {
     return base + annotations;
 }
 
-}  // namespace
-
-bool is_office_document(std::string_view extension, std::string_view content_type, std::string_view bytes) {
-    if (bytes.empty()) return false;
-    if (bytes.starts_with("%PDF-") || bytes.starts_with("{\\rtf")) return true;
-    for (const char* type :
-         {"application/vnd.openxmlformats-", "application/vnd.oasis.opendocument.", "application/msword"}) {
-        if (content_type.starts_with(type)) return true;
-    }
-    return std::ranges::count(kDocumentExtensions, extension) != 0;
-}
-
 bool is_html(std::string_view extension, std::string_view content_type, std::string_view text) {
     constexpr std::string_view kDoctype = "<!doctype html";
     if (extension == "html" || extension == "htm" || extension == "xhtml" || content_type.starts_with("text/html"))
@@ -159,6 +155,72 @@ bool is_html(std::string_view extension, std::string_view content_type, std::str
     std::string start(text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()), kDoctype.size()));
     for (char& letter : start) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
     return extension.empty() && (start == kDoctype || start.starts_with("<html"));
+}
+
+// Replaces each escape, which starts with `mark`, by the character that `read` returns for it along with its length.
+std::string with_escapes_resolved(std::string_view text, char mark,
+                                  std::pair<char32_t, size_t> (*read)(std::string_view)) {
+    std::string out;
+    for (size_t at = text.find(mark); at != text.npos; at = text.find(mark)) {
+        const auto [character, length] = read(text.substr(at, kHtmlNameBytesMax));
+        out += text.substr(0, length == 0 ? at + 1 : at);
+        if (length != 0) append_utf8(std::max(character, U' '), &out);
+        text.remove_prefix(at + std::max<size_t>(length, 1));
+    }
+    return out.append(text);
+}
+
+std::pair<char32_t, size_t> xml_reference_at(std::string_view text) {
+    constexpr std::pair<std::string_view, char32_t> kNamed[] = {
+        {"&amp;", '&'}, {"&lt;", '<'}, {"&gt;", '>'}, {"&quot;", '"'}, {"&apos;", '\''}};
+    for (const auto& [name, character] : kNamed) {
+        if (text.starts_with(name)) return {character, name.size()};
+    }
+    const size_t end = text.find(';');
+    if (!text.starts_with("&#") || end == text.npos) return {};
+    const bool is_hex = text[2] == 'x';
+    uint32_t number = 0;
+    const auto read = std::from_chars(text.data() + 2 + is_hex, text.data() + end, number, is_hex ? 16 : 10);
+    return {number, read.ptr == text.data() + end && number != 0 ? end + 1 : 0};
+}
+
+std::pair<char32_t, size_t> java_escape_at(std::string_view text) {
+    if (text.starts_with("\\\\")) return {'\\', 2};
+    if (text.starts_with("\\n") || text.starts_with("\\t")) return {' ', 2};
+    uint32_t number = 0;
+    const bool is_valid = text.size() >= 6 && text[1] == 'u' &&
+                          std::from_chars(text.data() + 2, text.data() + 6, number, 16).ptr == text.data() + 6;
+    return {number, is_valid ? 6 : 0};
+}
+
+std::string without_inline_data(std::string_view text) {
+    constexpr std::string_view kMark = ";base64,";
+    std::string out;
+    for (size_t at = text.find(kMark); at != text.npos; at = text.find(kMark)) {
+        out += text.substr(0, at += kMark.size());
+        while (at < text.size() && (std::isalnum(static_cast<unsigned char>(text[at])) != 0 || text[at] == '+' ||
+                                    text[at] == '/' || text[at] == '='))
+            ++at;
+        text.remove_prefix(at);
+    }
+    return out.append(text);
+}
+
+}  // namespace
+
+std::string extension_of(std::string_view name) {
+    const size_t dot = name.rfind('.');
+    std::string extension(dot == name.npos || dot == 0 ? "" : name.substr(dot + 1));
+    for (char& letter : extension) letter = letter >= 'A' && letter <= 'Z' ? letter - 'A' + 'a' : letter;
+    return extension;
+}
+
+std::string without_markup(std::string_view extension, std::string_view content_type, std::string text) {
+    if (is_html(extension, content_type, text)) return tidy_text(html_to_text(text));
+    if (extension == "xml" || extension == "svg" || text.starts_with("<?xml"))
+        text = tidy_text(with_escapes_resolved(text, '&', xml_reference_at));
+    if (extension == "properties") text = tidy_text(with_escapes_resolved(text, '\\', java_escape_at));
+    return without_inline_data(text);
 }
 
 std::string html_to_text(std::string_view html) {

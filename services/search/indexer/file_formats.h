@@ -1,4 +1,4 @@
-// Recognizes the formats whose bytes are not the text that a person sees. Extensions are in lower case.
+// The markup and escapes in text files. Extensions are in lower case.
 #pragma once
 
 #include <string>
@@ -6,13 +6,11 @@
 
 namespace sandstore::search {
 
-inline constexpr std::string_view kDocumentExtensions[] = {"doc",  "docm", "docx", "epub", "msg",  "odg",
-                                                           "odp",  "ods",  "odt",  "pdf",  "ppt",  "pptm",
-                                                           "pptx", "rtf",  "xls",  "xlsb", "xlsm", "xlsx"};
+std::string extension_of(std::string_view name);  // Empty if it has none.
 
-// Whether a DocumentExtractor should read the file. `content_type` is that of an object, or empty.
-bool is_office_document(std::string_view extension, std::string_view content_type, std::string_view bytes);
-bool is_html(std::string_view extension, std::string_view content_type, std::string_view text);
+// Returns what a person sees of a text file: a browser's view of HTML, XML and Java properties with their escapes
+// resolved, and any text without the Base64 of its `data:` URLs. `content_type` is that of an object, or empty.
+std::string without_markup(std::string_view extension, std::string_view content_type, std::string text);
 
 // Removes tags, comments, scripts and styles, and decodes character references.
 std::string html_to_text(std::string_view html);

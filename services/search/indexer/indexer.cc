@@ -17,9 +17,9 @@ constexpr uint64_t kTakeoverDelayPerJobUs = 20'000;  // So nodes with fewer jobs
 
 }  // namespace
 
-Indexer::Indexer(Shared& shared, DocumentExtractor* extractor)
+Indexer::Indexer(Shared& shared, Extractors extractors)
     : shared_(shared),
-      extractor_(extractor),
+      extractors_(extractors),
       permissions_(std::make_unique<SourcePermissions>(shared.objects, shared.keeper)) {
     shared.sources = permissions_.get();
     supervisor_.emplace(keep_supervising());
@@ -92,7 +92,7 @@ Task<> Indexer::supervise() {
         co_await router.world().sleep(kTakeoverDelayPerJobUs * jobs_.size());
         SourceRecord record = co_await read_source_record(router, uuid);
         if (record.version == version)
-            jobs_.emplace(uuid, std::make_unique<SourceJob>(shared_, attached.second, std::move(record), extractor_));
+            jobs_.emplace(uuid, std::make_unique<SourceJob>(shared_, attached.second, std::move(record), extractors_));
     }
 }
 

@@ -12,10 +12,10 @@
 #include "search/index/metadata.h"
 #include "services/cluster/lease_watch.h"
 #include "services/search/core/call.h"
+#include "services/search/indexer/document_extractor.h"
 
 namespace sandstore::search {
 
-class DocumentExtractor;
 class SourceJob;
 class SourcePermissions;
 struct SourceRecord;
@@ -27,8 +27,8 @@ Json describe_source(const IndexDefinition& index, const SourceRecord& record, i
 
 class Indexer {
  public:
-    // Sets `shared.sources`. Both must outlive this. Without an extractor, office documents are binary.
-    explicit Indexer(Shared& shared, DocumentExtractor* extractor = nullptr);
+    // Sets `shared.sources`. `shared` and the extractors must outlive this.
+    explicit Indexer(Shared& shared, Extractors extractors = {});
     ~Indexer();
 
  private:
@@ -37,7 +37,7 @@ class Indexer {
     bool learn_indices(const MetadataPointer& metadata);  // Returns whether an index was attached or detached.
 
     Shared& shared_;
-    DocumentExtractor* const extractor_;
+    const Extractors extractors_;
     const std::unique_ptr<SourcePermissions> permissions_;
     MetadataPointer metadata_;
     std::map<std::string, IndexPointer> attached_;  // By UUID, as are the next two.

@@ -10,6 +10,7 @@
 #include "services/search/core/url.h"
 #include "services/search/indexer/file_analysis.h"
 #include "services/search/indexer/file_formats.h"
+#include "services/search/indexer/pending_documents.h"
 #include "services/search/indexer/plain_text.h"
 #include "services/search/semantic/passage_document.h"
 
@@ -73,11 +74,8 @@ void add_path_fields(const std::string& path, Json* document) {
     const size_t end = text.find_last_not_of('/') + 1;  // The key of a folder ends with a slash.
     const std::string name = text.substr(0, end).substr(end == 0 ? 0 : text.rfind('/', end - 1) + 1);
     document->add("name", extract_text(name, false).value_or(name));
-    const size_t dot = name.rfind('.');
-    if (dot == name.npos || dot == 0 || dot + 1 == name.size()) return;
-    std::string extension = name.substr(dot + 1);
-    for (char& letter : extension) letter = letter >= 'A' && letter <= 'Z' ? letter - 'A' + 'a' : letter;
-    document->add("extension", std::move(extension));
+    if (std::string extension = extension_of(name); !extension.empty())
+        document->add("extension", std::move(extension));
 }
 
 const char* add_text(std::string text, bool is_cut, uint64_t bytes_max, Json* document) {
@@ -93,11 +91,12 @@ const char* add_extraction(const Extraction& extraction, uint64_t bytes_max, Jso
     if (extraction.outcome == Extraction::Outcome::kTooLarge) return "too_large";
     if (extraction.outcome == Extraction::Outcome::kWithheld) return "withheld";
     if (extraction.outcome == Extraction::Outcome::kUnparsable) return "unparsable";
-    const size_t start = extraction.text.find_first_not_of(" \t\r\n");
-    if (start == std::string::npos) return "no_text";
-    const std::string_view text = std::string_view(extraction.text).substr(start);
-    return add_text(tidy_text(text.substr(0, bytes_max)), extraction.is_cut || text.size() > bytes_max, bytes_max,
-                    document);
+    if (!extraction.has_text()) return extraction.is_partial ? "unparsable" : "no_text";
+    const std::string_view text =
+        std::string_view(extraction.text).substr(extraction.text.find_first_not_of(" \t\r\n"));
+    const char* status = add_text(tidy_text(text.substr(0, bytes_max)), extraction.is_cut || text.size() > bytes_max,
+                                  bytes_max, document);
+    return extraction.is_partial ? "partial" : status;
 }
 
 const char* add_content(const SourceItem& item, const ContentOptions& options, Json* document) {
@@ -107,12 +106,14 @@ const char* add_content(const SourceItem& item, const ContentOptions& options, J
     if (options.extraction != nullptr) return add_extraction(*options.extraction, options.text_bytes_max, document);
     const std::string bytes = item.content.to_string();
     const std::string extension = document->get("extension").text();
-    if (options.has_extractor && is_office_document(extension, item.content_type, bytes)) return kPendingStatus;
+    const DocumentType& type = document_type_of(extension, item.content_type, bytes);
+    if (options.extractors.reads(type.format)) return kPendingStatus;
     const bool is_cut = item.entry.attributes.size() > item.bytes_max;
     std::optional<DecodedText> read = read_file_text(bytes, item.content_type, is_cut);
     if (!read) return kBinaryStatus;
-    if (is_html(extension, item.content_type, read->text)) read->text = tidy_text(html_to_text(read->text));
+    read->text = without_markup(extension, item.content_type, std::move(read->text));
     const char* status = add_text(std::move(read->text), is_cut, options.text_bytes_max, document);
+    if (type.format != DocumentFormat::kNone && type.is_text) return "partial";
     return read->is_exact ? status : "undecodable";
 }
 
@@ -144,13 +145,12 @@ std::string source_document_id(const AttachedSource& source, const std::string& 
     return "~" + to_hex(Signer("path").sign(path));
 }
 
-bool needs_extraction(const AttachedSource& source, const SourceItem& item) {
-    constexpr size_t kSignatureBytes = 16;
-    if (item.state != SourceItem::State::kRead) return false;
+const DocumentType& document_type_of(const AttachedSource& source, const SourceItem& item) {
     Json fields;
     add_path_fields(path_of_key(source, item.entry.key), &fields);
-    return is_office_document(fields.get("extension").text(), item.content_type,
-                              item.content.slice(0, kSignatureBytes).to_string());
+    const size_t head_bytes = item.state == SourceItem::State::kRead ? kDocumentHeadBytes : 0;
+    return document_type_of(fields.get("extension").text(), item.content_type,
+                            item.content.slice(0, head_bytes).to_string());
 }
 
 std::string render_source_document(const AttachedSource& source, const SourceItem& item,
@@ -162,9 +162,10 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
     add_path_fields(path_of_key(source, item.entry.key), &document);
     document.add("size", attributes.size());
     document.add("modified", document_date(attributes.modify_time_us()));
-    Json sync = Json::object({{"key", to_hex(item.entry.key)}, {"stamp", item.entry.stamp}});
+    Json sync = Json::object({{"key", to_hex(item.entry.key)}, {"stamp", Json::array({item.entry.stamp})}});
     if (options.extraction != nullptr && !options.extraction->fingerprint.empty())
-        sync["stamp"] = Json::array({item.entry.stamp, options.extraction->fingerprint});
+        sync["stamp"].push(options.extraction->fingerprint);
+    for (std::string& mark : reader_marks(options.extractors)) sync["stamp"].push(std::move(mark));
     if (source.is_bucket()) {
         if (!item.owner.empty()) document.add("owner", item.owner);
         if (!item.etag.empty()) document.add("etag", item.etag);

@@ -29,11 +29,12 @@ std::string path_of_key(const AttachedSource& source, std::string key);  // The 
 // The same, or if that cannot be an id, "~" and a hash of it.
 std::string source_document_id(const AttachedSource& source, const std::string& key);
 
-bool needs_extraction(const AttachedSource& source, const SourceItem& item);  // It is an office document.
+// The format is kNone unless the item has been read and is a document.
+const DocumentType& document_type_of(const AttachedSource& source, const SourceItem& item);
 
 struct ContentOptions {
     uint64_t text_bytes_max = kIndexedBytesMax;  // 0: the content is left out, with the status "rejected".
-    bool has_extractor = false;                  // An office document is then "pending",
+    Extractors extractors = {};                  // A document that one of them reads is "pending",
     const Extraction* extraction = nullptr;      // until this takes the place of its bytes.
 };
 // Returns the document as JSON.

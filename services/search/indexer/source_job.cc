@@ -44,14 +44,13 @@ void cut_after(const std::string& last, std::vector<Entry>* entries) {
 
 }  // namespace
 
-SourceJob::SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, DocumentExtractor* extractor)
+SourceJob::SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, Extractors extractors)
     : shared_(shared),
-      extractor_(extractor),
       source_(source_of(*index).value()),
       reader_(make_source_reader(shared, source_, index->uuid)),
       classes_(shared.keeper == nullptr || source_.is_bucket() ? nullptr
                                                                : shared.sources->classes_of(source_.directory)),
-      index_(shared, std::move(index), std::bind_front(&SourceJob::demand_lease, this), extractor != nullptr),
+      index_(shared, std::move(index), std::bind_front(&SourceJob::demand_lease, this), extractors),
       lease_(shared.router, index_.definition()->uuid, std::move(previous)),
       compared_ms_(lease_.record.synced_ms),
       listed_ms_(compared_ms_),
@@ -64,7 +63,7 @@ SourceJob::SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, 
     }
     runner_.emplace(keep_running());
     retrier_.emplace(keep_retrying_unreadable());
-    if (extractor_ != nullptr) extraction_.emplace(keep_extracting());
+    if (!extractors.empty()) extraction_.emplace(keep_extracting());
 }
 
 bool SourceJob::is_paused() const {

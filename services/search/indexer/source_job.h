@@ -20,8 +20,8 @@ namespace sandstore::search {
 
 class SourceJob {
  public:
-    // Starts to run. `previous` is the record of an expired lease, or the default one. `extractor` may be null.
-    SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, DocumentExtractor* extractor);
+    // Starts to run. `previous` is the record of an expired lease, or the default one.
+    SourceJob(Shared& shared, IndexPointer index, SourceRecord previous, Extractors extractors);
 
     bool has_ended() const { return lease_.is_lost(); }
     std::string failure() const;  // Why the last round failed. Empty: it did not.
@@ -53,8 +53,9 @@ class SourceJob {
     Task<> keep_retrying_unreadable();
     Task<> retry_unreadable(std::string* after);
     Task<> keep_extracting();
-    Task<> queue_pending();
-    Task<> extract(std::string key);
+    Task<bool> queue_pending();
+    Task<> extract(DocumentExtractor* extractor, std::string key);
+    Task<bool> read_document(DocumentExtractor* extractor, DocumentChange* change);
 
     const std::string& next_scan() const;
     void add_scan(const std::string& below, int64_t since_ms);
@@ -66,10 +67,9 @@ class SourceJob {
     Task<> record_requirements();
     Task<> demand_lease(bool is_retry);
     bool is_paused() const;
-    bool reuses_documents() const { return embedding_ || extractor_ != nullptr; }  // For their text or vectors.
+    bool reuses_documents() const { return embedding_ || !index_.extractors.empty(); }  // For their text or vectors.
 
     Shared& shared_;
-    DocumentExtractor* const extractor_;
     const AttachedSource source_;
     const std::unique_ptr<SourceReader> reader_;
     const std::shared_ptr<FileClasses> classes_;  // Null for a bucket, and without authentication.
@@ -87,7 +87,8 @@ class SourceJob {
     Requirements stored_;  // Known to be in the stored record.
     Requirements needed_;  // Those that the source has had since the round began.
     bool is_prepared_ = false;
-    uint64_t writes_ = 0;  // Counts batches of changes.
+    uint64_t writes_ = 0;         // Counts batches of changes.
+    uint64_t listed_writes_ = 0;  // The same, without those that add an extracted text.
     uint64_t counted_writes_ = 0;
     uint64_t counted_us_ = 0;
     uint64_t scan_work_us_ = 0;  // Of the full scan in progress.
@@ -100,7 +101,9 @@ class SourceJob {
     std::map<std::string, Pending> pending_;  // By key,
     int64_t queued_ms_ = 0;                   // with all from before this time.
     ConditionVariable round_ended_;
-    ItemQueue extractions_{shared_.router, {}, std::bind_front(&SourceJob::extract, this)};
+    // A document passes from the first queue to the second, so that a failing server delays no other.
+    ItemQueue extractions_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.local)};
+    ItemQueue sent_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.outside)};
 
     std::optional<EmbeddingJob> embedding_;  // Of a semantic index.
 

@@ -79,13 +79,14 @@ Task<> SourceJob::write_with_known_text(Changes changes) {
         Changes batch;
         for (uint64_t bytes = 0; next < changes.size() && bytes < kContentBytesPerWrite; ++next) {
             DocumentChange& change = batch.emplace_back(std::move(changes[next]));
-            if (extractor_ == nullptr || !change.item || !needs_extraction(source_, *change.item)) continue;
+            if (!change.item || !index_.extractors.reads(document_type_of(source_, *change.item).format)) continue;
             std::string fingerprint = co_await fingerprint_of(shared_, *change.item);
             change.extraction = co_await find_extraction(index_, std::move(fingerprint));
             if (change.extraction) bytes += change.extraction->text.size();
         }
         ++writes_;
         co_await index_.write(std::move(batch));
+        ++listed_writes_;
         ++writes_;
     }
 }

@@ -3,6 +3,7 @@
 #include "net/tls/signer.h"
 #include "runtime/hex.h"
 #include "services/search/catalog/catalog.h"
+#include "services/search/indexer/pending_documents.h"
 #include "services/search/indexer/source_document.h"
 #include "services/shards/worker_pool.h"
 
@@ -10,7 +11,8 @@ namespace sandstore::search {
 
 Task<std::optional<Extraction>> find_extraction(AttachedIndex& index, std::string fingerprint) {
     Json body = Json::parse(R"({"size": 1, "track_total_hits": false, "_source": ["content", "content_status"],
-                                "query": {"bool": {"must_not": {"term": {"content_status": "rejected"}}}}})");
+                                "query": {"bool": {"must_not": [{"term": {"content_status": "rejected"}}]}}})");
+    body["query"]["bool"]["must_not"].push(pending_query(index.extractors));
     body["query"]["bool"]["filter"]["term"].add(kSyncStampField, fingerprint);
     const Json response = co_await index.search(std::move(body));
     const std::vector<Json>& hits = response.get("hits").get("hits").items();
@@ -21,6 +23,7 @@ Task<std::optional<Extraction>> find_extraction(AttachedIndex& index, std::strin
     if (status == "too_large") extraction.outcome = Extraction::Outcome::kTooLarge;
     extraction.text = hits[0].get("_source").get("content").text();
     extraction.is_cut = status == "truncated";
+    extraction.is_partial = status == "partial";
     extraction.fingerprint = std::move(fingerprint);
     co_return extraction;
 }
@@ -46,7 +49,7 @@ Task<std::optional<Extraction>> find_extraction_nearby(Shared& shared, AttachedI
         if (entry.second->uuid == own->uuid || !entry.second->is_open() ||
             source_of(*entry.second).value_or(AttachedSource()).text() != source)
             continue;
-        AttachedIndex other(shared, entry.second, nullptr, true);
+        AttachedIndex other(shared, entry.second, nullptr, index.extractors);
         try {
             found = co_await find_extraction(other, fingerprint);
         } catch (const Error&) {

@@ -1,0 +1,149 @@
+#include "apps/search_readers/local_extractor.h"
+
+#include <unistd.h>
+
+#include <atomic>
+#include <chrono>
+#include <csignal>
+#include <cstdlib>
+#include <exception>
+#include <filesystem>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "apps/search_readers/child_reader.h"
+#include "apps/search_readers/reader_process.h"
+#include "runtime/async/scope_exit.h"
+#include "runtime/hex.h"
+#include "runtime/text.h"
+#include "search/base/values.h"
+#include "services/search/readers/readers.h"
+#include "services/shards/worker_pool.h"
+
+namespace sandstore {
+namespace {
+
+using search::DocumentFormat;
+using search::Extraction;
+
+constexpr std::chrono::seconds kDocumentTimeout(120);  // For all of its processes together.
+constexpr size_t kReaderOutputBytesMax = search::Reading::kTextBytesMax + search::Reading::kPdfBytesMax + (1 << 20);
+
+// Empty if it is not installed.
+std::string find_pdftotext() {
+    const char* path = std::getenv("PATH");
+    for (const std::string& folder : search::split_list(path != nullptr ? path : "/usr/local/bin:/usr/bin", ':')) {
+        std::error_code error;
+        const std::filesystem::path program = std::filesystem::canonical(folder + "/pdftotext", error);
+        if (!error && folder.starts_with('/') && access(program.c_str(), X_OK) == 0) return program;
+    }
+    return "";
+}
+
+// The extraction of one document. It trusts nothing that a process writes.
+class LocalExtraction {
+ public:
+    explicit LocalExtraction(std::string pdftotext) : pdftotext_(std::move(pdftotext)) {}
+
+    void run(const search::DocumentBytes& document) {
+        deadline_ = std::chrono::steady_clock::now() + kDocumentTimeout;
+        try {
+            if (document.format == DocumentFormat::kPdf && document.bytes.slice(0, 5).to_string() == "%PDF-") {
+                add_pdf(document.bytes);
+            } else {
+                add_document(document);
+            }
+        } catch (const std::exception&) {
+            error = std::current_exception();
+        }
+        if (!result.has_text() && result.is_cut) result.outcome = Extraction::Outcome::kTooLarge;
+    }
+
+    std::atomic<bool> is_abandoned = false;
+    Extraction result;
+    std::exception_ptr error;
+
+ private:
+    bool must_stop() const { return is_abandoned || std::chrono::steady_clock::now() > deadline_; }
+
+    ReaderOutput run_reader(const std::string& reader, const Payload& bytes, size_t bytes_max) {
+        ReaderOutput output = run_child_reader(reader, bytes, bytes_max, [this] { return must_stop(); });
+        if (output.end == ReaderOutput::End::kOverLimit) result.is_cut = true;
+        if (output.end == ReaderOutput::End::kFailed) result.is_partial = true;
+        return output;
+    }
+
+    void add_pdf(const Payload& pdf) {
+        if (pdftotext_.empty()) {
+            result.is_partial = true;
+        } else if (result.text.size() >= search::Reading::kTextBytesMax || must_stop()) {
+            result.is_cut = true;
+        } else {
+            const size_t bytes_max = search::Reading::kTextBytesMax - result.text.size();
+            str_append(&result.text, "\n", run_reader(pdftotext_, pdf, bytes_max).bytes);
+        }
+    }
+
+    void add_document(const search::DocumentBytes& document) {
+        const ReaderOutput output = run_reader(str_cat(document.format), document.bytes, kReaderOutputBytesMax);
+        if (output.end != ReaderOutput::End::kDone || output.bytes.empty()) return;
+        result.is_cut = (output.bytes[0] & kReaderHasCut) != 0;
+        result.is_partial = (output.bytes[0] & kReaderHasSkipped) != 0;
+        std::string_view rest = std::string_view(output.bytes).substr(1);
+        for (bool is_text = true; rest.size() >= sizeof(uint64_t); is_text = false) {
+            const std::string_view part =
+                rest.substr(sizeof(uint64_t), from_big_endian(rest.substr(0, sizeof(uint64_t))));
+            rest.remove_prefix(sizeof(uint64_t) + part.size());
+            if (is_text) {
+                result.text = part;
+            } else {
+                add_pdf(Payload::copy_of(part));
+            }
+        }
+    }
+
+    const std::string pdftotext_;
+    std::chrono::steady_clock::time_point deadline_;
+};
+
+class LocalExtractor final : public search::DocumentExtractor {
+ public:
+    explicit LocalExtractor(event_base* loop) : pool_(loop, 1) {
+        std::signal(SIGCHLD, SIG_DFL);  // If the node's parent has ignored it, no exit status would be kept.
+    }
+
+    bool reads(DocumentFormat format) const override {
+        return search::has_reader(format) && (format != DocumentFormat::kPdf || !pdftotext_.empty());
+    }
+    std::vector<std::string> reader_names() const override {
+        std::vector<std::string> names = {"readers-1"};
+        if (!pdftotext_.empty()) names.emplace_back("pdftotext");
+        return names;
+    }
+
+    Task<Extraction> extract(search::DocumentBytes document) override {
+        const auto work = std::make_shared<LocalExtraction>(pdftotext_);
+        const ScopeExit abandon([work] { work->is_abandoned = true; });
+        const Awaited<bool> ended;
+        pool_.post(
+            search::WorkerPool::Lane::kRequests, [work, document] { work->run(document); },
+            [done = ended.callback()] { done(true); });
+        co_await ended;
+        if (work->error) std::rethrow_exception(work->error);
+        co_return std::move(work->result);
+    }
+
+ private:
+    const std::string pdftotext_ = find_pdftotext();
+    search::WorkerPool pool_;
+};
+
+}  // namespace
+
+std::unique_ptr<search::DocumentExtractor> make_local_extractor(event_base* loop) {
+    return std::make_unique<LocalExtractor>(loop);
+}
+
+}  // namespace sandstore

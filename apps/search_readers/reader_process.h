@@ -1,0 +1,21 @@
+// The child process that reads one document, which is the file on its standard input.
+//
+//     sandstore-reader MEMORY_BYTES FORMAT      the built-in reader for the DocumentFormat with that number
+//     sandstore-reader MEMORY_BYTES /PROGRAM    pdftotext, which replaces the process
+//
+// A built-in reader writes a byte of ReaderFlag, the text, and then each PDF that it has met. The text and each PDF
+// follow their length, in 8 bytes with the highest first.
+#pragma once
+
+#include <cstdint>
+
+namespace sandstore {
+
+enum ReaderFlag : uint8_t { kReaderHasCut = 1, kReaderHasSkipped = 2 };
+
+inline constexpr int kReaderOutOfMemory = 100;  // Exit statuses.
+inline constexpr int kReaderCannotStart = 127;  // The output says why, unless the dynamic linker has failed.
+
+[[noreturn]] void run_reader_process(int argc, char** argv);
+
+}  // namespace sandstore

@@ -1,0 +1,88 @@
+#include "services/search/indexer/document_formats.h"
+
+#include <algorithm>
+#include <cctype>
+#include <string>
+
+#include "search/base/values.h"
+
+namespace sandstore::search {
+namespace {
+
+template <const std::string_view& Prefix>
+bool has_prefix(std::string_view head, std::string_view /*extension*/) {
+    return head.starts_with(Prefix);
+}
+
+constexpr std::string_view kPdfStart = "%PDF-", kRtfStart = "{\\rtf", kCardStart = "BEGIN:V", kPostScriptStart = "%!PS";
+
+// It looks at the first member's name. Other programs use the same container, under extensions of their own.
+bool has_package_signature(std::string_view head, std::string_view extension) {
+    constexpr size_t kNameOffset = 30;
+    if (!head.starts_with("PK\3\4") || head.size() < kNameOffset) return false;
+    if (extension == "doc" || extension == "xls" || extension == "ppt") return true;
+    const auto is_first = [name = head.substr(kNameOffset)](const char* start) { return name.starts_with(start); };
+    return is_first("mimetypeapplication/vnd.oasis.opendocument.") || is_first("mimetypeapplication/epub") ||
+           (extension.empty() && (is_first("[Content_Types]") || is_first("_rels/") || is_first("docProps/")));
+}
+
+// The files of a Maildir and of many mail programs have no extension. A note that starts with "From:" is not mail.
+bool has_mail_signature(std::string_view head, std::string_view /*extension*/) {
+    if (head.starts_with("From ")) head.remove_prefix(head.find('\n') + 1);
+    bool has_sender = false;
+    bool has_mail_field = false;
+    for (size_t end = head.find('\n'); end != head.npos; head.remove_prefix(end + 1), end = head.find('\n')) {
+        if (head[0] == '\r' || head[0] == '\n') break;
+        if (head[0] != ' ' && head[0] != '\t' && !is_mail_header(head)) return false;
+        for (const char* field : {"From:", "Received:"}) has_sender = has_sender || head.starts_with(field);
+        for (const char* field : {"MIME-Version:", "Mime-Version:", "Message-I", "Content-Type:", "Return-Path:"})
+            has_mail_field = has_mail_field || head.starts_with(field);
+    }
+    return has_sender && has_mail_field;
+}
+
+constexpr DocumentType kNoDocument = {DocumentFormat::kNone, true, "", "", nullptr};
+constexpr DocumentType kDocumentTypes[] = {
+    {DocumentFormat::kPdf, false, "pdf", "application/pdf", has_prefix<kPdfStart>},
+    {DocumentFormat::kPackage, false,
+     "docx docm dotx dotm xlsx xlsm xltx xltm pptx pptm ppsx ppsm potx odt ott ods ots odp otp odg epub",
+     "application/vnd.openxmlformats- application/vnd.oasis.opendocument. application/epub", has_package_signature},
+    {DocumentFormat::kFlatOpenDocument, true, "fodt fods fodp fodg", "", nullptr},
+    {DocumentFormat::kRtf, true, "rtf", "", has_prefix<kRtfStart>},
+    {DocumentFormat::kMail, true, "eml emlx mbox mht mhtml", "message/rfc822 application/mbox", has_mail_signature},
+    {DocumentFormat::kCard, true, "vcf ics", "text/vcard text/calendar", has_prefix<kCardStart>},
+    {DocumentFormat::kNotebook, true, "ipynb", "", nullptr},
+    {DocumentFormat::kBinaryOffice, false, "doc xls xlsb ppt msg", "application/msword", nullptr},
+    {DocumentFormat::kPostScript, true, "eps", "", has_prefix<kPostScriptStart>},
+};
+
+}  // namespace
+
+std::span<const DocumentType> document_types() {
+    return kDocumentTypes;
+}
+
+const DocumentType& document_type_of(std::string_view extension, std::string_view content_type,
+                                     std::string_view bytes) {
+    if (bytes.empty()) return kNoDocument;
+    for (const DocumentType& type : kDocumentTypes) {
+        if (type.has_signature != nullptr && type.has_signature(bytes.substr(0, kDocumentHeadBytes), extension))
+            return type;
+    }
+    for (const DocumentType& type : kDocumentTypes) {
+        if (std::ranges::count(split_list(type.extensions, ' '), extension) != 0) return type;
+    }
+    for (const DocumentType& type : kDocumentTypes) {
+        for (const std::string& prefix : split_list(type.content_types, ' ')) {
+            if (content_type.starts_with(prefix)) return type;
+        }
+    }
+    return kNoDocument;
+}
+
+bool is_mail_header(std::string_view line) {
+    const auto end = std::ranges::find_if(line, [](char byte) { return byte <= ' ' || byte > '~' || byte == ':'; });
+    return end != line.end() && *end == ':' && std::isalpha(static_cast<unsigned char>(line[0])) != 0;
+}
+
+}  // namespace sandstore::search

@@ -1,0 +1,21 @@
+// Selects the files of an attached index that await text extraction.
+//
+// These are the files with the status "pending", and those that were indexed without a reader that the node has now,
+// as by an earlier release. To tell them, each file has a mark for each reader of the node that indexed it. The marks
+// are further values of `sync.stamp`, which every index maps, and sort after the stamp.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "search/base/json.h"
+#include "services/search/indexer/document_extractor.h"
+
+namespace sandstore::search {
+
+std::vector<std::string> reader_marks(const Extractors& extractors);
+
+// `extractors` is not empty. A file that is written with their marks matches only if it is "pending".
+Json pending_query(const Extractors& extractors);
+
+}  // namespace sandstore::search

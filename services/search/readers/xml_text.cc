@@ -1,0 +1,95 @@
+#include "services/search/readers/xml_text.h"
+
+#include <expat.h>
+
+#include <memory>
+#include <new>
+
+namespace sandstore::search {
+namespace {
+
+std::string_view local_name(std::string_view name) {
+    return name.substr(name.find(':') + 1);
+}
+
+bool is_listed(std::string_view list, std::string_view name) {
+    for (size_t at = list.find(name, 1); !name.empty() && at != list.npos; at = list.find(name, at + 1)) {
+        if (list[at - 1] == ' ' && list[at + name.size()] == ' ') return true;
+    }
+    return false;
+}
+
+struct XmlParse {
+    XML_Parser parser;
+    const XmlEvents& events;
+    size_t depth = 0;
+};
+
+}  // namespace
+
+std::string_view XmlElement::attribute(std::string_view wanted) const {
+    for (const char** pair = attributes; *pair != nullptr; pair += 2) {
+        if (local_name(pair[0]) == wanted) return pair[1];
+    }
+    return "";
+}
+
+ByteSource member_of(ZipArchive* zip, std::string_view name) {
+    return [zip, name](const ByteSink& sink) { zip->stream(name, sink); };
+}
+
+void parse_xml(const ByteSource& source, const XmlEvents& events, Reading* reading) {
+    const std::unique_ptr<XML_ParserStruct, void (*)(XML_Parser)> parser(XML_ParserCreate(nullptr), XML_ParserFree);
+    if (!parser) throw std::bad_alloc();
+    XmlParse parse = {parser.get(), events};
+    XML_SetUserData(parser.get(), &parse);
+    XML_SetStartElementHandler(parser.get(), [](void* data, const char* name, const char** attributes) {
+        XmlParse& self = *static_cast<XmlParse*>(data);
+        if (++self.depth > Reading::kMarkupDepthMax) XML_StopParser(self.parser, XML_FALSE);
+        if (self.events.start) self.events.start({local_name(name), attributes});
+    });
+    XML_SetEndElementHandler(parser.get(), [](void* data, const char* name) {
+        XmlParse& self = *static_cast<XmlParse*>(data);
+        --self.depth;
+        if (self.events.end) self.events.end(local_name(name));
+    });
+    XML_SetCharacterDataHandler(parser.get(), [](void* data, const char* text, int length) {
+        const XmlParse& self = *static_cast<XmlParse*>(data);
+        if (self.events.text) self.events.text({text, static_cast<size_t>(length)});
+    });
+    XML_SetEntityDeclHandler(
+        parser.get(), [](void* data, auto...) { XML_StopParser(static_cast<XmlParse*>(data)->parser, XML_FALSE); });
+    bool is_valid = true;
+    source([&](std::string_view piece) {
+        is_valid = XML_Parse(parser.get(), piece.data(), static_cast<int>(piece.size()), 0) == XML_STATUS_OK;
+        return is_valid;
+    });
+    if (XML_GetErrorCode(parser.get()) == XML_ERROR_NO_MEMORY) throw std::bad_alloc();
+    if (!reading->is_cut && (!is_valid || XML_Parse(parser.get(), "", 0, 1) != XML_STATUS_OK))
+        reading->has_skipped = true;
+}
+
+void read_xml_text(const ByteSource& source, const XmlDialect& dialect, Reading* reading,
+                   const std::function<void(const XmlElement&)>& on_start) {
+    int shown = 0;  // Both count open elements.
+    int hidden = 0;
+    const auto cross = [&](std::string_view name, int step) {
+        if (is_listed(dialect.hidden, name)) hidden += step;
+        if (hidden > 0) return;
+        if (is_listed(dialect.shown, name)) shown += step;
+        if (is_listed(dialect.lines, name)) reading->separate();
+        if (is_listed(dialect.spaces, name)) reading->separate(' ');
+    };
+    const XmlEvents events = {
+        .start =
+            [&](const XmlElement& element) {
+                cross(element.name, 1);
+                if (hidden == 0 && on_start) on_start(element);
+            },
+        .end = [&](std::string_view name) { cross(name, -1); },
+        .text = [&](std::string_view text) { reading->add(shown > 0 && hidden == 0 ? text : ""); }};
+    parse_xml(source, events, reading);
+    reading->separate();
+}
+
+}  // namespace sandstore::search
