@@ -4,6 +4,7 @@
 
 #include "search/phases/collapse.h"
 #include "search/phases/hybrid.h"
+#include "search/query/fixed_statistics.h"
 
 namespace sandstore::search {
 namespace {
@@ -186,6 +187,10 @@ std::vector<size_t> Coordinator::start() {
         shard.error.emplace(503, "no_shard_available_action_exception",
                             str_cat("[", address.index, "][", address.shard, "] failed when the ",
                                     search_ ? "point in time" : "scroll", " was opened"));
+    }
+    if (options_.uses_fixed_statistics) {
+        ByteWriter out(&statistics_);
+        fixed_statistics().encode(&out);
     }
     phase_ = search_ && options_.uses_global_statistics && shards_.size() > 1 ? Phase::kStatistics : Phase::kQuery;
     return shards_where([](const Shard& shard) { return !shard.error; });

@@ -37,6 +37,7 @@ struct SearchOptions {
     int64_t now_ms = 0;
     int64_t scroll_ms = 0;  // How long the scroll stays open after this page. 0: there is none, or it ends.
     bool uses_global_statistics = false;
+    bool uses_fixed_statistics = false;  // See search/query/fixed_statistics.h.
     bool allows_partial_results = true;
     bool has_plain_total = false;  // rest_total_hits_as_int
     bool has_typed_keys = false;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "search/query/extension.h"
+#include "search/query/fixed_statistics.h"
 #include "search/query/neighbors.h"
 
 namespace sandstore::search {
@@ -77,7 +78,9 @@ Statistics::Counts Planner::counts(const std::string& key, Statistics::Counts ow
     if (reader_.has_levels()) add_counts_of_other_levels(reader_, key, &own);
     if (collected_ != nullptr) collected_->counts[key] = own;
     if (given_ == nullptr) return own;
-    const auto found = given_->counts.find(key);
+    auto found = given_->counts.find(key);
+    if (found == given_->counts.end())
+        found = given_->counts.find(std::string(key.find('\0') == key.npos ? kAnyFieldKey : kAnyTermKey));
     return found == given_->counts.end() ? own : found->second;
 }
 

@@ -242,6 +242,18 @@ class Sources(AccessTest):
             self.run_ok("fs", *change.replace("@", "/office/").split())
         self.assertEqual(self.found(users["una"], "office", "egret"), ["/office/own"])
 
+    def test_unreadable_files_do_not_affect_the_order_of_hits(self):
+        user = self.client(self.user_with("vera", [allow("search:Read")], "--uid=2000", "--exports=/:ro"))
+        orders = []
+        for index, secret in ("north", b"merger"), ("south", b"layoff"):
+            self.upload(f"/{index}", {"a": b"merger merger merger layoff", "b": b"merger layoff layoff x",
+                                       **{f"closed/{number}": secret for number in range(20)}})
+            self.run_ok("fs", "chmod", "700", f"/{index}/closed")
+            self.run_ok("index", "attach", f"/{index}", "--wait")
+            self.found(user, index, "merger layoff")
+            orders.append([hit["_id"][-1] for hit in self.response["hits"]["hits"]])
+        self.assertEqual(orders, [["a", "b"], ["a", "b"]])
+
     def test_each_user_finds_the_objects_that_they_may_read_now(self):
         self.s3.put("depot")
         for key in "a/1", "a/2", "b/1":

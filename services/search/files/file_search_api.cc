@@ -70,6 +70,9 @@ Task<> FileSearch::open_views() {
         }
     }
     views_.remove_if(std::mem_fn(&IndexView::is_hidden));
+    // BM25's order would reveal which words the unreadable files have. All views must score alike to be merged.
+    const bool is_restricted = std::ranges::any_of(views_, &IndexView::is_restricted);
+    for (IndexView& view : views_) view.has_fixed_scores = is_restricted;
 }
 
 // A source's counts and errors are left out, because they are about all of its files.
@@ -133,7 +136,7 @@ Task<> FileSearch::add_hits(Ranking ranking) {
         }
     };
     co_await for_each_view(&views_, fetch);
-    // BM25 would reveal how many unreadable files have a word.
+    // A view can become restricted during the search, and BM25 would reveal how many unreadable files have a word.
     const bool hides_scores = std::ranges::any_of(views_, &IndexView::is_restricted);
     const auto score_at = [&](size_t rank) {
         return static_cast<float>(hides_scores ? 1 / static_cast<double>(rank + 1) : ranking.files[rank].score);

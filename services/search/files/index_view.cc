@@ -132,6 +132,7 @@ Task<Json> IndexView::search(Json body) {
     }
     SearchOptions options = search_options(call_, SearchParameters({}));
     options.allows_partial_results = request_.allows_partial_results;
+    options.uses_fixed_statistics = has_fixed_scores;
     std::optional<Coordinator> coordinator;
     const std::function<void()> plan = [&] {
         coordinator.emplace(CheckedSearch(std::move(body), options), std::move(targets), options);

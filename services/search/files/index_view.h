@@ -55,7 +55,8 @@ class IndexView {
 
     const IndexPointer index;
     const AttachedSource source;
-    Json vector;  // Of the query. Null: the index is searched only by words.
+    Json vector;                    // Of the query. Null: the index is searched only by words.
+    bool has_fixed_scores = false;  // No other file affects a file's score.
 
  private:
     using QueryMaker = std::function<Json(Json filter, size_t size)>;
