@@ -452,7 +452,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
     if (!take_pending(message, &pending)) return;
     const pb::ProposeReply& outcome = message->propose_reply();
     if (outcome.status().code() != pb::STATUS_OK) {
-        if (outcome.status().code() == pb::STATUS_RESOURCE_EXHAUSTED) note_stalled_commit(context);
+        if (outcome.status().code() == pb::STATUS_RESOURCE_EXHAUSTED) note_stalled_commit(true, context);
         return refuse(pending.origin, status_for_client(outcome.status()), context);
     }
     Message reply;
@@ -527,16 +527,18 @@ void FileService::on_request_failed(const Message& message, Context& context) {
     if (pending.confirms) return on_confirmation(message, std::move(pending), context);
     if (pending.query.read_journal().has_wait())  // Its timeout is no failure.
         return answer(pending.origin, pb::STATUS_OK, message_of(pb::QueryResult()), context);
-    // On slow disks, a client's short timeout says nothing about the log.
-    const bool had_time = context.now_us() - pending.origin.since_us >= advice_.write_allowance_us();
-    if (pending.origin.kind == Kind::kMutation && had_time) note_stalled_commit(context);
+    if (pending.origin.kind == Kind::kMutation) {
+        note_stalled_commit(context.now_us() - pending.origin.since_us >= advice_.write_allowance_us(), context);
+    }
     refuse(pending.origin, status_for_client(message->request_failed().status()), context);
 }
 
-void FileService::note_stalled_commit(Context& context) {
+// On slow disks, a write whose timeout was too short for them is no sign of a stuck log. It still counts towards the
+// streak, because a disk that hangs is taken for a slow one at first.
+void FileService::note_stalled_commit(bool had_time, Context& context) {
     auto report =
         commits_.note_failure(pb::ReportedProblem::LOG_STUCK, str_cat(context.self().instance), "", context.now_us());
-    if (report) context.send(pb::ACTOR_STATUS, message_of(std::move(*report)));
+    if (report && had_time) context.send(pb::ACTOR_STATUS, message_of(std::move(*report)));
 }
 
 // --- Refusals --------------------------------------------------------------------------------------------------------

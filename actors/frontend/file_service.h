@@ -159,7 +159,7 @@ class FileService final : public Actor {
     void resume_waiting(Context& context);
     void refuse_waiting(const pb::Status& status, Context& context);
     void on_peer_view(const pb::PeerView& view);
-    void note_stalled_commit(Context& context);
+    void note_stalled_commit(bool had_time, Context& context);
     static Origin origin_of(const Message& request, const Context& context);
 
     bool started_ = false;

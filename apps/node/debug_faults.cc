@@ -11,7 +11,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr int64_t kDelayMaxMs = 60'000;                           // A worker cannot be woken from it.
+constexpr int64_t kDelayMaxMs = 60'000;
 constexpr int64_t kOffsetMaxMs = int64_t{10} * 365 * 86'400'000;  // Ten years.
 
 struct Wanted {

@@ -614,8 +614,11 @@ void DiskFiles::close_idle_files() {
 // --- Faults on request
 
 void DiskFiles::suffer_delay() const {
-    if (faults_ == nullptr || faults_->disk_delay_us == 0) return;
-    std::this_thread::sleep_for(std::chrono::microseconds(faults_->disk_delay_us));
+    if (faults_ == nullptr) return;
+    // The worker sleeps in steps, so that it resumes soon after the fault is lifted.
+    constexpr uint64_t kStepUs = 100'000;
+    for (uint64_t slept_us = 0, delay_us = 0; (delay_us = faults_->disk_delay_us) > slept_us; slept_us += kStepUs)
+        std::this_thread::sleep_for(std::chrono::microseconds(std::min(kStepUs, delay_us - slept_us)));
 }
 
 bool DiskFiles::full() const {

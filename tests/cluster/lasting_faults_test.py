@@ -77,7 +77,8 @@ class LastingFaults(ClusterTest):
         cluster = self.start(size=1)
         node, = cluster.nodes
         self.assertEqual(cluster.sandstore("kv", "put", "key", "value").returncode, 0)
-        inject(node, disk_delay_ms=12_000)
+        inject(node, disk_delay_ms=60_000)
+        self.addCleanup(inject, node, disk_delay_ms=0)
         writer = self.begin_sandstore(cluster, "kv", "put", "--timeout=3m", "key", "late")
         await_problem(node, "log_stuck")
         code, text = node.get("/health")
