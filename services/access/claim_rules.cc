@@ -21,6 +21,11 @@ const Json::Value* find_claim(const Json::Value& claims, const std::string& path
     return nullptr;
 }
 
+// Some providers send the Boolean as a string.
+bool has_verified_email(const Json::Value& claims) {
+    return claims["email_verified"] == true || claims["email_verified"] == "true";
+}
+
 }  // namespace
 
 std::optional<ClaimRule> ClaimRule::parse(std::string_view text) {
@@ -46,7 +51,7 @@ std::vector<ClaimRule> ClaimRule::all_of(const Json::Value& provider) {
 std::vector<std::string> ClaimRule::select(const Json::Value& claims) const {
     const Json::Value* found = find_claim(claims, claim);
     // Many providers let their users enter any address.
-    if (found == nullptr || (claim == "email" && claims["email_verified"] != true)) return {};
+    if (found == nullptr || (claim == "email" && !has_verified_email(claims))) return {};
     std::vector<std::string> names;
     const auto consider = [&](std::string_view text) {
         const std::string_view prefix(value.data(), value.size() - 1);

@@ -123,6 +123,7 @@ class OrdinaryProviders(ProviderTest):
         ada, verified = {"email": "ada@a.test"}, {"email_verified": True}
         self.assertEqual([status(ada | verified), status(ada | verified, **ada), status(ada, **verified),
                           status({"email": "eve@a.test", **verified}, **ada)], [303, 303, 403, 403])
+        self.assertEqual([status(ada | {"email_verified": text}) for text in ("true", "false")], [303, 403])
 
     def test_lists_of_audiences_and_several_tabs(self):
         self.begin_with_provider()
