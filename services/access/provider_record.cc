@@ -51,7 +51,7 @@ std::string problem_with_provider(const Json::Value& provider) {
         return str_cat("redirect_url: expected the web console's URL followed by ", kLoginCallbackPath);
     for (const std::string& url : {discovery_url_of(provider), provider["jwks_url"].asString()}) {
         if (url.empty() || may_fetch(provider, url)) continue;
-        if (!is_web_url(url)) return "issuer: expected an https:// URL, unless jwks or jwks_url is set";
+        if (!is_web_url(url)) return "issuer: expected an https:// URL without spaces, unless jwks or jwks_url is set";
         return str_cat("anyone on the network could forge the keys from ", url, ": use https://, or set allow_http");
     }
     return "";
