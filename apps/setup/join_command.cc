@@ -2,18 +2,22 @@
 #include <gflags/gflags.h>
 #include <poll.h>
 
+#include <algorithm>
 #include <cstdio>
 
-#include <algorithm>
+#include "apps/common/files.h"
 #include "apps/common/settings_file.h"
+#include "apps/operator/cluster_operator.h"
 #include "apps/setup/cluster_calls.h"
 #include "apps/setup/join_token.h"
 #include "apps/setup/node_installer.h"
+#include "apps/setup/own_cluster.h"
 #include "apps/setup/setup_commands.h"
 #include "net/listener.h"
 #include "runtime/text.h"
 #include "runtime/text/base64.h"
 #include "services/crypto/node_certificate.h"
+#include "services/status/status_json.h"
 
 DEFINE_string(token_file, "", "file with the token, which keeps it out of the process list; -: standard input");
 DEFINE_bool(refresh_keys, false,
@@ -131,6 +135,23 @@ void set_up_further_node(const JoinToken& token, NodeInstaller* installer) {
     installer->install(secrets_in(grant));
 }
 
+// A token does not undo a removal, so a second `join` must not promise a vote. A node that has not recorded its
+// members may be a new one with a removed name. The cluster enforces the removal even if it does not respond here.
+void refuse_if_removed(const NodeSettings& settings) {
+    constexpr uint64_t kRemovalCheckUs = 5'000'000;
+    if (!exists(settings.get("members_file"))) return;
+    use_keys_of_node(settings);
+    ClusterOperator cluster(servers_of_own_cluster(settings), kRemovalCheckUs, [](const std::string&) {});
+    if (!cluster.look_with_leader().empty()) return;
+    const std::string id = settings.get("node_id");
+    const pb::RaftConfiguration& members = best_informed(cluster.status())->raft().configuration();
+    const bool has_removed_name = std::ranges::count(members.removed(), id, &pb::RaftStorage::id) > 0;
+    if (!has_removed_name || standing_of(members, id) != Standing::kNone) return;
+    throw std::runtime_error(str_cat(id, " was removed from the cluster, and nothing was changed. To add it again, ",
+                                     "start it and run `sandstore cluster add ", id, " ", settings.get("advertise"),
+                                     "` on a member; to retire it, run `sandstore leave`"));
+}
+
 void join_cluster(const std::vector<std::string>& arguments) {
     const JoinToken token = token_of_command(arguments);
     NodeInstaller installer;
@@ -147,6 +168,8 @@ void join_cluster(const std::vector<std::string>& arguments) {
                     ", or has missed a key rotation, which --refresh-keys makes up for. Nothing was changed. To give "
                     "that cluster up, stop the node and move away the contents of ",
                     installer.path_of(""), " and ", settings.get("data_dir")));
+    } else {
+        refuse_if_removed(settings);
     }
     installer.start();
     std::printf(

@@ -12,12 +12,13 @@
 #include <filesystem>
 #include <thread>
 
-#include "actors/cluster/member_record.h"
 #include "apps/common/files.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/settings_file.h"
 #include "apps/operator/cluster_operator.h"
+#include "apps/operator/node_calls.h"
 #include "apps/setup/node_installer.h"
+#include "apps/setup/own_cluster.h"
 #include "apps/setup/service_limits.h"
 #include "apps/setup/setup_commands.h"
 #include "apps/terminal/units.h"
@@ -42,19 +43,6 @@ const FlagRule kLeaveTimeoutRule("leave_timeout", duration_between(100'000, 7 * 
 
 void report_leaving(const std::string& text) {
     std::fprintf(stderr, "sandstore leave: %s\n", text.c_str());
-}
-
-// The other members come first, because this node no longer hears from a leader once it is removed.
-std::vector<std::string> servers_for_leaving(const NodeSettings& settings) {
-    std::vector<std::string> servers;
-    std::string ignored;
-    const std::string recorded = read_settings_text(settings.get("members_file"), &ignored).value_or("");
-    const std::string members = recorded.empty() ? settings.get("peers") : std::string(trim_blanks(recorded));
-    for (const pb::Member& member : parse_peers(members, &ignored).value_or(std::vector<pb::Member>())) {
-        if (member.id() != settings.get("node_id")) servers.push_back(member.address());
-    }
-    servers.push_back(settings.get("advertise"));
-    return servers;
 }
 
 // False also if a newer host has this one's name. That host must not be removed in its place.
@@ -87,17 +75,12 @@ void await_repairs_elsewhere(ClusterOperator* cluster, uint64_t timeout_us) {
     }
 }
 
-void use_keys_of_node(const NodeSettings& settings) {
-    gflags::SetCommandLineOption("tls_ca", settings.get("tls_ca").c_str());
-    use_cluster_key(settings.get("cluster_key_file"));
-}
-
 // Stopping a member without removing it can cost the others their majority, and without keys it cannot restart.
 // --force exists for a host that gets no response, so only a response refuses it.
 void refuse_if_serving_with_others(const NodeSettings& settings) {
     if (!exists(settings.get("tls_ca")) || !exists(settings.get("cluster_key_file"))) return;
     use_keys_of_node(settings);
-    ClusterOperator cluster(servers_for_leaving(settings),
+    ClusterOperator cluster(servers_of_own_cluster(settings),
                             std::min(parse_duration_us(FLAGS_leave_timeout).value(), kLeaveContactUs), report_leaving);
     if (!cluster.look_with_leader().empty()) return;
     const std::string id = settings.get("node_id");
@@ -112,13 +95,16 @@ void refuse_if_serving_with_others(const NodeSettings& settings) {
 
 void hand_over_data(const NodeSettings& settings) {
     use_keys_of_node(settings);
-    const std::vector<std::string> servers = servers_for_leaving(settings);
+    const std::vector<std::string> servers = servers_of_own_cluster(settings);
     const uint64_t timeout_us = parse_duration_us(FLAGS_leave_timeout).value();
     ClusterOperator contact(servers, std::min(timeout_us, kLeaveContactUs), report_leaving);
-    if (const std::string problem = contact.look_with_leader(); !problem.empty())
-        throw std::runtime_error(
-            str_cat(problem, ". Nothing was changed. Start the nodes that are down. ",
-                    "Use --force only if this node was removed and the cluster's keys were replaced"));
+    if (const std::string problem = contact.look_with_leader(); !problem.empty()) {
+        const char* remedy = is_denied(problem)
+                                 ? "If this member has missed a key rotation, first run `sandstore join --refresh-keys`"
+                                 : "Start the nodes that are down";
+        throw std::runtime_error(str_cat(problem, ". Nothing was changed. ", remedy, ". Use --force only if this ",
+                                         "node was removed and the cluster's keys were replaced"));
+    }
     ClusterOperator cluster(servers, timeout_us, report_leaving);
     if (!is_this_host_a_member(contact.status(), settings)) return await_repairs_elsewhere(&cluster, timeout_us);
     cluster.set_departure_options({.shrink = FLAGS_leave_shrink});

@@ -32,6 +32,7 @@ class Leaving(SetupTest):
         wait_until("the members are recorded", (second.etc / "node/members").exists)
         second.kill()
         self.assertIn("still holds", first.ask("cluster", "remove", "second").stderr)
+        self.assert_fails(second.ask("join", first.token()), f"cluster add second {second.address()}")
         first.ok("cluster", "snapshot")
         first.kill()
         first.serve()
@@ -41,6 +42,7 @@ class Leaving(SetupTest):
         self.assert_stays_out(second, first)
         first.ok("cluster", "add", "second", second.address())
         self.assertEqual(members_of(first), {"first", "second"})
+        self.assertIn("already set up", second.ok("join", first.token()))
 
     def test_a_removed_host_neither_displaces_nor_removes_its_successor(self):
         first = self.founder()
