@@ -68,8 +68,13 @@ class KeyRotator {
 
         request = Json::objectValue;
         request["key_id"] = KeyRing::single(next.cluster_key).id();
-        on_all("switch", request);
+        const std::vector<Json::Value> states = on_all("switch", request);
         report_rotation(str_cat("They use the new keys. The old ones stay valid for ", FLAGS_rotation_overlap, "."));
+        const auto has_webhook = [](const Json::Value& state) { return state["audit_webhook_uses_ca"].asBool(); };
+        if (!next.ca.key.empty() && std::ranges::any_of(states, has_webhook))
+            report_rotation(
+                "If the old CA issued the certificate of --audit-webhook, issue a new one now with `sandstore cert\n"
+                "node`. Otherwise the webhook receives no audit records after that time.");
         std::this_thread::sleep_for(std::chrono::microseconds(parse_duration_us(FLAGS_rotation_overlap).value()));
         find_members();
         // One node at a time, so that only one connection in the cluster is down.
@@ -107,6 +112,17 @@ class KeyRotator {
         return cluster.status();
     }
 
+    // A member that is connected but missed the status request may be busy, or may hang.
+    bool responds(const pb::NodeStatus& member) const {
+        if (member.up() || !member.slow()) return member.up();
+        try {
+            access_call({member.address()}, options_.timeout_us, "GET", "whoami", Json::Value());
+            return true;
+        } catch (const std::runtime_error&) {
+            return false;
+        }
+    }
+
     // A member that was skipped once stays skipped, because it has missed a step.
     void find_members() {
         const pb::ClusterStatus status = look();
@@ -119,13 +135,13 @@ class KeyRotator {
         addresses_.clear();
         for (const std::string& id : members_) {
             const auto line = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
-            const bool is_up = line != status.nodes().end() && (line->up() || line->slow());
+            const bool is_up = !skipped_.contains(id) && line != status.nodes().end() && responds(*line);
             if (!is_up && !FLAGS_skip_down)
                 throw std::runtime_error(str_cat(id,
                                                  " is down. Start it; if it is lost, run `sandstore cluster remove ",
                                                  id, "`; or use --skip-down"));
             if (!is_up) skipped_.insert(id);
-            if (!skipped_.contains(id)) addresses_[id] = line->address();
+            if (is_up) addresses_[id] = line->address();
         }
     }
 

@@ -187,6 +187,7 @@ class RotationService {
         json["file"] = outcome.mark;
         if (const std::string path = flag_value("tls_ca_key_file"); !path.empty())
             json["ca_key_file"] = std::filesystem::absolute(path).string();
+        json["audit_webhook_uses_ca"] = flag_value("audit_webhook").starts_with("https://");
         json["closing"] = last_to_close_ != 0;
         pb::AccessReply reply;
         reply.set_code(200);

@@ -2,6 +2,7 @@
 import http.client
 import json
 import shutil
+import signal
 import ssl
 import subprocess
 import sys
@@ -173,16 +174,18 @@ class KeyRotation(SetupTest):
             client.get("")
         self.assertEqual(console(first, "GET", "/status", Cookie=cookie).status, 200)
         newer = temporary_client(first, key, old / "ca.crt")
+        third.child.send_signal(signal.SIGSTOP)
+        self.assertRegex(second.ok(*ROTATE, "--skip-down"), "(?s)Resuming.*third was skipped")
         third.kill()
         self.assert_fails(second.ask(*ROTATE), "third is down")
-        self.assertIn("Resuming", second.ok(*ROTATE, "--skip-down"))
         newer.get("")
         for client in temporary:
             self.assertEqual(client.ask("GET", "").outcome(), "403 InvalidToken")
         self.assertEqual(console(first, "GET", "/status", Cookie=cookie).status, 401)
 
         self.assertIn("third was skipped", first.ok(*ROTATE, "--skip-down"))
-        self.assert_fails(third.ask("join", first.token()), "--refresh-keys")
+        for words in ["join", first.token()], ["leave"]:
+            self.assert_fails(third.ask(*words), "--refresh-keys")
         third.ok("join", "--refresh-keys", first.token())
         third.serve().ok("health", "--fault-tolerant", f"--wait={4 * PATIENCE_S}", **key)
         self.assert_refused(third, old)
@@ -210,11 +213,11 @@ class KeyRotation(SetupTest):
         self.assertIn("No stored secret", first.ok(*ROTATE[:2], "--list-exposed"))
 
     def test_a_host_that_is_removed_during_a_rotation_keeps_no_valid_key(self):
-        first = self.founder()
+        first = self.founder(settings=f"SANDSTORE_AUDIT_WEBHOOK=https://127.0.0.1:{free_port()}/\n")
         second = self.joined("second", first.token())
         self.interrupt_after_switch(first)
         first.ok("cluster", "remove", "second")
-        self.assertIn("Starting another", first.ok(*ROTATE))
+        self.assertRegex(first.ok(*ROTATE), "(?s)--audit-webhook.*Starting another")
         self.assert_refused(first, self.copy_keys(second))
         self.assert_fails(second.ask("join", "--refresh-keys", first.token()), "is not a member")
         self.assertIn("Erased", second.ok("leave", "--force", "--timeout=1s"))
