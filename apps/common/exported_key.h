@@ -3,11 +3,15 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "apps/common/client_flags.h"
+#include "apps/common/key_flags.h"
+#include "runtime/flag_environment.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
 
@@ -15,24 +19,38 @@ namespace sandstore {
 
 inline constexpr const char* kExportedKeyVariable = "STORE_AWS_ORIGIN";
 
-// Returns the value of that variable. `members` are the addresses of the cluster's nodes.
-inline std::string origin_of_exported_key(std::string_view key_id, std::string_view url,
-                                          const std::vector<std::string>& members) {
-    std::string origin = str_cat(key_id, ",", url);
+// Returns the value of that variable: the key's ID, the cluster's addresses and S3 URLs, and the caller's certificate.
+inline std::string origin_of_exported_key(std::string_view key_id, const std::vector<std::string>& addresses) {
+    std::string origin(key_id);
+    for (const std::string& address : addresses) str_append(&origin, ",", address);
     for (const std::string& server : servers_from_flags()) {
-        if (std::ranges::count(members, server) == 0) str_append(&origin, ",", server);
+        if (std::ranges::count(addresses, server) == 0) str_append(&origin, ",", server);
     }
-    for (const std::string& member : members) str_append(&origin, ",", member);
+    if (const std::string path = flag_value("tls_cert"); !path.empty()) str_append(&origin, ",", path);
     return origin;
 }
 
-// Whether `sandstore env` has exported this key and endpoint for the cluster of --servers.
+inline bool is_in_exported_origin(std::string_view item) {
+    return (process_environment()[kExportedKeyVariable] + ",").find(str_cat(",", item, ",")) != std::string::npos;
+}
+
+// Whether `sandstore env` has exported this key for the cluster of --servers, and `url` is an endpoint of that cluster.
 inline bool is_exported_key(std::string_view key_id, std::string_view url) {
-    const std::string origin = process_environment()[kExportedKeyVariable] + ",";
-    const auto is_listed = [&origin](const std::string& server) {
-        return origin.find(str_cat(",", server, ",")) != std::string::npos;
-    };
-    return origin.starts_with(str_cat(key_id, ",", url, ",")) && std::ranges::any_of(servers_from_flags(), is_listed);
+    if (url.ends_with('/')) url.remove_suffix(1);
+    return process_environment()[kExportedKeyVariable].starts_with(str_cat(key_id, ",")) &&
+           is_in_exported_origin(url) && std::ranges::any_of(servers_from_flags(), is_in_exported_origin);
+}
+
+// If `key_id` is such a key, returns that of the present caller, who may have changed since. Throws
+// std::invalid_argument if the caller has changed to a client certificate, which cannot sign S3 requests.
+inline std::optional<AccessKey> key_in_place_of_exported(std::string_view key_id, std::string_view url) {
+    if (!is_exported_key(key_id, url)) return std::nullopt;
+    std::optional<AccessKey> key = access_key_from_flags();
+    const std::string certificate = flag_value("tls_cert");
+    if (!key && !key_id.empty() && !certificate.empty() && !is_in_exported_origin(certificate))
+        throw std::invalid_argument(str_cat("`sandstore env` has set AWS_ACCESS_KEY_ID for another caller than ",
+                                            certificate, ", and S3 requires a key: set SANDSTORE_ACCESS_KEY"));
+    return key;
 }
 
 }  // namespace sandstore

@@ -41,7 +41,7 @@ class ClientVariables {
         if (url.empty()) return "";
         const AccessKey key = key_ ? *key_ : root_key_in(environment_with_saved_root_key()).value_or(AccessKey());
         std::string region;
-        std::vector<std::string> addresses;
+        std::vector<std::string> addresses = urls("s3_url");
         for (const Json::Value& member : members_) {
             if (!member["s3_url"].asString().empty()) region = member["s3_region"].asString();
             addresses.push_back(member["address"].asString());
@@ -54,7 +54,7 @@ class ClientVariables {
                       {"AWS_SECRET_ACCESS_KEY", key.secret},
                       {"AWS_SESSION_TOKEN", ""},
                       {"AWS_CA_BUNDLE", ca_},
-                      {kExportedKeyVariable, origin_of_exported_key(key.id, url, addresses)}});
+                      {kExportedKeyVariable, origin_of_exported_key(key.id, addresses)}});
     }
 
     std::string etcdctl() const {
