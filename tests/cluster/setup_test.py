@@ -116,7 +116,10 @@ class AsRoot(unittest.TestCase):
             sandstore init; sandstore cluster rotate-keys --overlap=0s
             test "$(runuser -u sandstore -- cat ca.crt)" != "$(cat ca.old)"
             setpriv --reuid=12345 --regid=12345 --clear-groups sh -ec 'test -r ca.crt; test ! -r ca.key'
-            sandstore leave --force; } >&2; ls -R""")))
+            mkdir -p /run/systemd/system  # From here on, a script plays systemd.
+            printf '#!/bin/sh\\necho "$*" >> /run/asked; echo loaded' > ../../bin/systemctl
+            chmod +x ../../bin/systemctl
+            sandstore leave --force; grep 'disable --now sandstore' /run/asked; } >&2; ls -R""")))
 
     def test_a_group_may_hold_the_key_and_a_log_directory_is_created(self):
         output_of(self.on_machine("""

@@ -69,6 +69,7 @@ class Chart(Rendering):
         three, five, one = (self.render(f"replicas={count}") for count in (3, 5, 1))
         self.assertEqual(three["StatefulSet/sandstore"].replace("replicas: 3", "replicas: 5"),
                          five["StatefulSet/sandstore"])
+        self.assertIn("--rejoin-removed=true", five["StatefulSet/sandstore"])
         self.assertIn("value: sandstore-0=sandstore-0.sandstore-headless.ns.svc.cluster.local:8080\n",
                       one["StatefulSet/sandstore"])
         for hook in ("pre-upgrade", "pre-rollback"):
