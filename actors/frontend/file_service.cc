@@ -92,6 +92,7 @@ void FileService::receive(Message message, Context& context) {
         case pb::Envelope::kGroupLimits:
             return admission_.set_limits(message->group_limits());
         case pb::Envelope::kTimerFired:
+            if (message->timer_fired().timer_id() == stall_check_) return check_stalled_commits(context);
             return on_timer_fired(context);
         case pb::Envelope::kPeerView:
             return on_peer_view(message->peer_view());
@@ -452,7 +453,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
     if (!take_pending(message, &pending)) return;
     const pb::ProposeReply& outcome = message->propose_reply();
     if (outcome.status().code() != pb::STATUS_OK) {
-        if (outcome.status().code() == pb::STATUS_RESOURCE_EXHAUSTED) note_stalled_commit(true, context);
+        if (outcome.status().code() == pb::STATUS_RESOURCE_EXHAUSTED) note_stalled_commit(0, context);
         return refuse(pending.origin, status_for_client(outcome.status()), context);
     }
     Message reply;
@@ -527,18 +528,28 @@ void FileService::on_request_failed(const Message& message, Context& context) {
     if (pending.confirms) return on_confirmation(message, std::move(pending), context);
     if (pending.query.read_journal().has_wait())  // Its timeout is no failure.
         return answer(pending.origin, pb::STATUS_OK, message_of(pb::QueryResult()), context);
-    if (pending.origin.kind == Kind::kMutation) {
-        note_stalled_commit(context.now_us() - pending.origin.since_us >= advice_.write_allowance_us(), context);
-    }
+    if (pending.origin.kind == Kind::kMutation) note_stalled_commit(pending.origin.since_us, context);
     refuse(pending.origin, status_for_client(message->request_failed().status()), context);
 }
 
 // On slow disks, a write whose timeout was too short for them is no sign of a stuck log. It still counts towards the
 // streak, because a disk that hangs is taken for a slow one at first.
-void FileService::note_stalled_commit(bool had_time, Context& context) {
+void FileService::note_stalled_commit(uint64_t since_us, Context& context) {
+    constexpr uint64_t kStallCheckUs = 1'000'000;
+    const bool had_time = context.now_us() - since_us >= advice_.write_allowance_us();
     auto report =
         commits_.note_failure(pb::ReportedProblem::LOG_STUCK, str_cat(context.self().instance), "", context.now_us());
     if (report && had_time) context.send(pb::ACTOR_STATUS, message_of(std::move(*report)));
+    if (stall_check_ == 0) stall_check_ = context.arm_timer(kStallCheckUs, 0);
+}
+
+// A write that keeps waiting continues the streak, so the report does not depend on how often clients time out.
+void FileService::check_stalled_commits(Context& context) {
+    stall_check_ = 0;
+    if (commits_.is_empty()) return;
+    const auto is_write = [](const auto& entry) { return entry.second.origin.kind == Kind::kMutation; };
+    const auto oldest = std::ranges::find_if(pending_, is_write);
+    if (oldest != pending_.end()) note_stalled_commit(oldest->second.origin.since_us, context);
 }
 
 // --- Refusals --------------------------------------------------------------------------------------------------------

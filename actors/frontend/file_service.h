@@ -159,14 +159,17 @@ class FileService final : public Actor {
     void resume_waiting(Context& context);
     void refuse_waiting(const pb::Status& status, Context& context);
     void on_peer_view(const pb::PeerView& view);
-    void note_stalled_commit(bool had_time, Context& context);
+    // `since_us`: when the write arrived, or 0 if Raft refused it.
+    void note_stalled_commit(uint64_t since_us, Context& context);
+    void check_stalled_commits(Context& context);
     static Origin origin_of(const Message& request, const Context& context);
 
     bool started_ = false;
     pb::StartFiles settings_;
     ChunkNodes nodes_;
-    pb::NodeAdvice advice_;  // For clients.
-    FailureStreak commits_;  // Of this term.
+    pb::NodeAdvice advice_;    // For clients.
+    FailureStreak commits_;    // Of this term.
+    TimerId stall_check_ = 0;  // Armed while that streak grows.
     pb::RaftConfiguration configuration_;
     Placement placement_{nodes_};
     bool own_copies_ = false;  // Some file or directory has a number of copies of its own.

@@ -45,5 +45,25 @@ TEST_F(FileServiceStallTest, a_hung_disk_counts_from_when_it_seemed_slow) {
     EXPECT_EQ(kit_.take(pb::Envelope::kReportedProblem)->reported_problem().kind(), pb::ReportedProblem::LOG_STUCK);
 }
 
+TEST_F(FileServiceStallTest, a_patient_client_does_not_delay_the_report) {
+    lead(1);
+    time_out_write(2'000'000);
+    ask(mkdir("/d"), 60'000'000);
+    for (int second = 0; second < 9; ++second) kit_.advance(1'000'000);
+    EXPECT_FALSE(kit_.has(pb::Envelope::kReportedProblem));
+    kit_.advance(1'000'000);
+    EXPECT_TRUE(kit_.has(pb::Envelope::kReportedProblem));
+}
+
+TEST_F(FileServiceStallTest, a_commit_after_a_timeout_ends_the_streak) {
+    lead(1);
+    time_out_write(2'000'000);
+    ask(mkdir("/d"));
+    kit_.answer(kit_.take(pb::Envelope::kPropose), proposal_answer(pb::STATUS_OK));
+    ask(mkdir("/e"), 60'000'000);
+    for (int second = 0; second < 20; ++second) kit_.advance(1'000'000);
+    EXPECT_FALSE(kit_.has(pb::Envelope::kReportedProblem));
+}
+
 }  // namespace
 }  // namespace sandstore
