@@ -360,6 +360,7 @@ class RaftCore {
     uint64_t slow_sync_us(uint64_t now_us) const;
     bool can_lead(const std::string& node, const Progress& progress) const;
     std::string best_successor() const;
+    bool is_dispensable() const;
     void begin_transfer(const std::string& target);
     void go_on_with_transfer();
     void send_timeout_now(const std::string& target);
@@ -417,6 +418,7 @@ class RaftCore {
     std::string transfer_target_;                           // Empty: none under way.
     uint64_t transfer_deadline_us_ = 0;
     uint64_t transfer_tried_us_ = 0;
+    uint64_t needed_at_us_ = 0;  // When this leader was last not reluctant, or not dispensable.
     bool timeout_now_sent_ =
         false;  // In this term: whoever got it may be elected at any moment, whatever it heard from us.
 

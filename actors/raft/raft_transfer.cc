@@ -16,6 +16,8 @@ namespace {
 constexpr uint64_t kHandOverEvery = 10;
 // And not before it has led for so many.
 constexpr uint64_t kSettledAfter = 2;
+// A reluctant leader whose transfers keep failing steps down after so many.
+constexpr uint64_t kResignAfter = 4;
 constexpr uint64_t kSlowSyncFactor = 4;
 }  // namespace
 
@@ -32,6 +34,7 @@ void RaftCore::on_disk_space(RaftInput input, bool full, bool exhausted) {
 void RaftCore::on_reluctance(RaftInput input, bool is_reluctant) {
     start_event(input);
     if (is_reluctant != is_reluctant_ && asleep_) wake_leader();
+    if (!is_reluctant_) needed_at_us_ = input.now_us;
     is_reluctant_ = is_reluctant;
     if (is_reluctant && is_leader() && !peers_.empty()) stir();
     finish_event();
@@ -200,8 +203,26 @@ void RaftCore::resign(std::string why) {
     become_follower(term_, "");
 }
 
+// Whether the other voters could elect a leader at once and commit without this node. Their logs may be behind.
+bool RaftCore::is_dispensable() const {
+    const auto is_fit = [this](const std::string& voter) {
+        if (is_self(voter) || !counts(voter) || unreachable_.contains(voter)) return false;
+        const Progress& peer = peers_.at(voter);
+        return input_.now_us - peer.last_contact_us() < kResignAfter * options_.election_timeout_max_us &&
+               peer.state() != Progress::State::kSnapshot && peer.owed_index() == 0 && peer.health.repair_index == 0 &&
+               !peer.health.disk_slow && !peer.health.disk_full && peer.health.sync_us == 0 &&
+               peer.health.election_priority != 0;
+    };
+    return configuration().is_quorum(is_fit);
+}
+
 // With each heartbeat: should somebody else lead?
 void RaftCore::look_after_leadership() {
+    // A transfer waits until the target has the whole log. Behind a congested link that never happens in time, while
+    // enough heartbeats arrive to prevent an election.
+    if (!is_reluctant_ || !is_dispensable()) needed_at_us_ = input_.now_us;
+    if (input_.now_us - std::max(needed_at_us_, leader_since_us_) > kResignAfter * options_.election_timeout_max_us)
+        return resign("this node is impaired, and no transfer of leadership has finished");
     if (!transfer_target_.empty()) {
         if (input_.now_us >= transfer_deadline_us_) end_transfer();
         return;

@@ -37,6 +37,33 @@ TEST_F(Transfer, without_a_target_the_best_one_is_chosen) {
     EXPECT_TRUE(leads(second, 50'000));
 }
 
+// Heartbeats pass, but no entries: no transfer can finish, and no follower starts an election.
+class Congested : public Transfer {
+ protected:
+    void congest() {
+        cluster.filter = [this](const std::string& from, const std::string&, const Message& message) {
+            return from != leader || !message->has_append_entries();
+        };
+        EXPECT_TRUE(cluster.propose(leader, "x"));
+        core(leader).on_reluctance({cluster.now_us(), 0}, true);
+    }
+};
+
+TEST_F(Congested, a_reluctant_leader_steps_down_when_no_transfer_finishes) {
+    congest();
+    EXPECT_TRUE(
+        cluster.run_until([&] { return cluster.leader() == first || cluster.leader() == second; }, 10 * kSecond));
+}
+
+TEST_F(Congested, a_reluctant_leader_stays_while_the_majority_needs_it) {
+    const uint64_t term = core(leader).term();
+    core(first).on_reluctance({cluster.now_us(), 0}, true);
+    congest();
+    cluster.run_for(10 * kSecond);
+    EXPECT_EQ(cluster.leader(), leader);
+    EXPECT_EQ(core(leader).term(), term);
+}
+
 TEST_F(Transfer, proposals_wait_and_a_lagging_target_catches_up_first) {  // Scenario 23.
     cluster.filter = [&](const std::string&, const std::string& to, const Message& message) {
         return !(to == first && message->has_append_entries());
