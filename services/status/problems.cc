@@ -165,7 +165,8 @@ class NodeProblems {
                 break;
             case pb::ReportedProblem::DRIVE_OFFLINE:
                 add("drive_offline", str_cat("the drive ", report.subject(), " is offline: ", report.detail()),
-                    "Mount or replace it; the server needs no restart. See docs/operations/drives.md.")
+                    "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
+                    "may be waiting for the others. See docs/operations/drives.md.")
                     .is_critical = true;
                 break;
             case pb::ReportedProblem::REDUNDANCY_UNMET:

@@ -2,12 +2,15 @@
 
 Needs root: unshare --mount python3 tests/s3/drive_faults_test.py
 """
+import re
+import shutil
+
 from drives_kit import RECOVERY_S, DrivesTest
 from s3_kit import S3
 
 # isort: split
 import harness
-from harness import run, wait_until
+from harness import SANDSTORE, run, wait_until
 
 
 class DriveFaults(DrivesTest):
@@ -65,6 +68,33 @@ class DriveFaults(DrivesTest):
         self.assertEqual(self.stop(), 0)
         self.start()  # The nodes get other ports.
         self.await_healthy()
+        self.check_service()
+
+    def test_two_lost_drives_are_recovered_as_the_manual_says(self):
+        self.start(SANDSTORE_S3_CACHE="0")
+        self.await_healthy()
+        self.check_service()
+        self.assertEqual(self.stop(), 0)
+        lost, survivors = self.drives[:2], self.drives[2:]
+        for drive in lost:
+            shutil.rmtree(drive)
+            drive.mkdir()
+
+        def recover(drive, *flags):
+            return run([SANDSTORE, "cluster", "recover", f"--data-dir={drive}/.sandstore/node", *flags], text=True)
+
+        def last_entry(drive):
+            return [int(n) for n in reversed(re.search(r"entry (\d+) of term (\d+)", recover(drive).stdout).groups())]
+        other, newest = sorted(survivors, key=last_entry)
+        founding = re.search(r"--founding=\S+", recover(newest, "--force").stdout)[0]
+        self.assertEqual(recover(other, "--force", founding).returncode, 0)
+        self.start(SANDSTORE_S3_CACHE="0")
+        wait_until("both survivors vote", lambda: "promoted to voter" in self.log(), RECOVERY_S)
+        self.sandstore("cluster", "recover-tables", "--force")
+        for drive in lost:
+            (drive / "new-disk").touch()
+        self.await_healthy()
+        self.sandstore("fsck")
         self.check_service()
 
     def test_hung(self):
