@@ -53,6 +53,10 @@ void rename_policy_resources(const std::string& from, const std::string& to, Jso
     if (value->isString()) {
         const std::string text = value->asString();
         if (text == from || text.starts_with(from + "/")) *value = to + text.substr(from.size());
+        // MinIO's dialect allows "pho*" for the bucket "photos", and such a Deny must hold under the new name too.
+        const size_t star = text.find('*');
+        if (text.starts_with("arn:aws:s3:::") && star != std::string::npos && from.starts_with(text.substr(0, star)))
+            *value = "arn:aws:s3:::" + text.substr(star);
     }
     if (!value->isArray() && !value->isObject()) return;
     for (Json::Value& child : *value) rename_policy_resources(from, to, &child);

@@ -4,9 +4,11 @@
 
 #include "services/access/records.h"
 #include "services/console/handlers.h"
+#include "services/policy/version_actions.h"
 #include "services/policy/vocabulary.h"
 #include "services/s3/authorization.h"
 #include "services/s3/condition_keys.h"
+#include "services/s3/dialect.h"
 
 namespace sandstore::console {
 namespace {
@@ -214,7 +216,8 @@ void decide_trial(Call& call, Trial* trial) {
     if (trial->action.starts_with("s3:")) {
         if (trial->bucket_draft) {
             if (!trial->bucket) trial->bucket.emplace();
-            trial->bucket->policy = trial->bucket_draft;
+            trial->bucket->policy =
+                s3::follows_minio(*trial->bucket) ? with_version_actions(*trial->bucket_draft) : *trial->bucket_draft;
             (*trial->bucket->settings.mutable_policy_user_epochs())[trial->user] = account.epoch;
             call.result["bucket_policy"] = "draft";
         }

@@ -8,6 +8,7 @@
 #include "runtime/text.h"
 #include "services/objects/bucket_cache.h"
 #include "services/objects/dialect_mark.h"
+#include "services/policy/version_actions.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -26,6 +27,8 @@ BucketPointer parse_bucket(const pb::TableRow& row, std::string* error) {
     if (const std::string_view policy = bucket->document("policy"); !policy.empty()) {
         bucket->policy = parse_policy(policy, PolicyKind::kResource, error);
         if (!bucket->policy) return nullptr;
+        if (bucket->settings.dialect() == pb::DIALECT_MINIO)
+            bucket->policy = with_version_actions(std::move(*bucket->policy));
     }
     return bucket;
 }

@@ -16,6 +16,12 @@ void apply_dialect(Call& call) {
     Request& request = call.request;
     request.key = key_in(*call.bucket, std::move(request.key));
     request.key_with_spaces = key_in(*call.bucket, std::move(request.key_with_spaces));
+    // A DELETE stays strict: its caller meant one version, and would delete the current one.
+    if (follows_minio(*call.bucket) && (request.method == "GET" || request.method == "HEAD")) {
+        std::erase_if(request.query, [](const auto& parameter) {
+            return parameter.second.empty() && is_among("versionId encoding-type", parameter.first);
+        });
+    }
     // Storing the archive instead would tell the client that the objects in it exist.
     if (request.header("x-amz-meta-snowball-auto-extract") == "true" && call.gateway().acts_as_minio(call.bucket.get()))
         fail(kNotImplemented, "Extracting an uploaded archive is not supported. Upload each object.");

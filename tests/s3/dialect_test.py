@@ -141,6 +141,29 @@ class WithUsers(S3Test):
         self.assertEqual(self.root.keys("drop"), ["form"])
         self.expect(DENIED, self.anyone.ask("GET", "drop/form"))
 
+    def test_a_bucket_policy_covers_versions_as_in_minio(self):
+        self.root.put("site")
+        self.root.versioning("site")
+        versions = {key: {"versionId": self.root.put(f"site/{key}").headers["x-amz-version-id"]}
+                    for key in ("public/a", "shared/a", "shared/hidden")}
+        self.root.ok("PUT", "site", "policy", for_anyone(
+            statement("Allow", "s3:GetObject s3:DeleteObject", "*/public/*"),
+            statement("Allow", "s3:ListBucket", "site"), statement("Allow", "s3:*", "site/shared/*"),
+            statement("Deny", "s3:GetObject s3:DeleteObject", "sit*/shared/hidden")))
+        self.anyone.get("site", "versions")
+        self.anyone.get("site/public/a", {"versionId": ""})
+        self.expect("400 InvalidArgument", self.root.ask("DELETE", "site/public/a", {"versionId": ""}))
+        keys = [f"--{name}-key-file={self.folder}/key" for name in ("cluster", "encryption")]
+        command(self.nodes, "backup", "create", self.folder / "site-backup", *keys)
+        command(self.nodes, "backup", "restore", self.folder / "site-backup", "--bucket=site", "--as=renamed", *keys)
+        for bucket in ("site", "renamed"):
+            for method, wanted in (("GET", [200, 200, 403]), ("DELETE", [403, 204, 403])):
+                self.assertEqual([self.anyone.ask(method, f"{bucket}/{key}", version).status
+                                  for key, version in versions.items()], wanted, (bucket, method))
+        for bucket, resource in (("old", "ol*"), ("site", "other*"), ("site", "si")):
+            self.expect("400 MalformedPolicy", self.root.ask(
+                "PUT", bucket, "policy", for_anyone(statement("Deny", "s3:GetObject", resource))))
+
     def test_each_bucket_answers_in_its_own_dialect(self):
         newer = {"Status": "Disabled", "NoncurrentVersionExpiration": {"NewerNoncurrentVersions": 3}}
         every = {"Status": "Disabled", "Expiration": {"Days": 1, "ExpiredObjectAllVersions": "true"}}

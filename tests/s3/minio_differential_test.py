@@ -3,7 +3,7 @@
 It compares the status, the error code and the content of each response, and afterwards which objects exist and which of
 them anyone may read. A difference must match a row of the table in docs/reference/minio-dialect.md, and each row must
 occur. SANDSTORE_TEST_MINIO is the directory of `minio` and `mc`, and SANDSTORE_TEST_SEED chooses the combinations.
-Not compared: response headers, error messages, and what happens after days.
+Not compared: response headers except a page's sandbox, error messages, and what happens after days.
 """
 import hashlib
 import itertools
@@ -79,6 +79,42 @@ def object_requests(bucket, folder):
     return requests | {f"get object {name}": ("GET", old, name) for name in ("acl", "tagging", "retention")}
 
 
+def lenient_requests(bucket, folder):
+    """Root's requests, with options that one server checks and the other ignores. The object `a` is a page."""
+    old, new = f"{bucket}/{folder}/a", f"{bucket}/{folder}/new"
+    return {
+        "get page": ("GET", old), "get with empty version": ("GET", old, {"versionId": ""}),
+        "list with empty encoding": ("GET", bucket, {"prefix": folder, "encoding-type": ""}),
+        "owner": ("GET", old, None, "", {"x-amz-expected-bucket-owner": "123456789012"}),
+        "condition on a new key": ("PUT", new, None, "new", {"if-match": '"0"'}),
+        "condition on a delete": ("DELETE", old, None, "", {"if-match": '"0"'}),
+        "condition with an etag": ("PUT", new, None, "new", {"if-none-match": '"0"'}),
+        "version of minio": ("GET", old, {"versionId": "c7c92ea0-9bd7-49c0-9958-495a018be752"}),
+        "version that is empty": ("DELETE", old, {"versionId": ""}),
+        "setting with exclusions": ("PUT", "versioned", "versioning", xml(VersioningConfiguration={
+            "Status": "Enabled", "ExcludedPrefixes": {"Prefix": "tmp/"}})),
+        "setting with an empty tag": ("PUT", bucket, "lifecycle",
+                                      lifecycle(Filter={"Prefix": "x", "Tag": ""}, Expiration={"Days": 1})),
+    }
+
+
+def version_requests(bucket, folder, version):
+    path, query = f"{bucket}/{folder}/a", {"versionId": version}
+    return {"get version": ("GET", path, query), "delete version": ("DELETE", path, query),
+            "get version tags": ("GET", path, {"tagging": "", **query}),
+            "list versions": ("GET", bucket, {"prefix": folder + "/", "versions": ""})}
+
+
+def bucket_policies(bucket, folder):
+    """By name: the statements of a policy for everyone."""
+    keys = f"{bucket}/{folder}/*"
+    return {"allow": [statement("Allow", "s3:GetObject s3:GetObjectTagging s3:DeleteObject", keys),
+                      statement("Allow", "s3:ListBucket", bucket)],
+            "deny": [statement("Allow", "s3:*", keys),
+                     statement("Deny", "s3:GetObject s3:GetObjectTagging s3:DeleteObject", keys)],
+            "wildcard": [statement("Allow", "s3:GetObject", f"{bucket[:3]}*")]}
+
+
 def bucket_requests(bucket):
     """The bucket exists, and has one object."""
     settings = ("accelerate acl cors encryption lifecycle location logging notification object-lock policy "
@@ -112,7 +148,15 @@ DIFFERENCES = {
     "Creating one's own bucket again": r"create again by tester .*: 409 BucketAlreadyOwnedByYou \| 200",
     "`ListBuckets` by a user who may list none": r"list buckets by (reader|writer) .*: 403 AccessDenied \| 200",
     "A missing bucket, without permission": r"list missing bucket .*: 403 AccessDenied \| 404 NoSuchBucket",
-    "A lifecycle rule with `DelMarkerExpiration`": r"expire deleted keys .*: 200 \| 400 MalformedXML",
+    "`DelMarkerExpiration` or an empty `Tag` in a lifecycle rule; prefixes excluded from versioning":
+        r"(expire deleted keys|setting) .*: 200 \| 400 MalformedXML",
+    "Deleting a version, if the bucket's policy allows only `s3:DeleteObject`":
+        r"delete version under allow: 204 \| 403 AccessDenied",
+    "A stored HTML page": r"get (page|with empty version): 200 content \| 200 content sandboxed",
+    "`x-amz-expected-bucket-owner`": r"owner: 200 content \| 403 AccessDenied",
+    "`If-Match` on a DELETE or a new key; `If-None-Match: ETAG` on a PUT":
+        r"condition .*: 20. \| (404|412|501) .*",
+    "One of MinIO's version IDs; an empty one in a DELETE": r"version .*: (204|404 \w+) \| 400 InvalidArgument.*",
     "Setting an unknown ACL": r"put object acl nonsense .*: 501 NotImplemented \| 400 InvalidArgument",
     "Reading a retention that is not set": r"get object retention .*: 400 (\w+) \| 404 \1",
     "A forced delete, with object lock": r"force delete .* in locked/?: 400 XMinioAdmin(\w+) \| 400 \1",
@@ -125,7 +169,9 @@ def result(port, user, method, path, query=None, body="", headers=None):
     digest = b64(hashlib.md5(body.encode()).digest()) if body else None
     answer = S3(port, user, region="auto").ask(method, path, query, body, content_md5=digest, **headers or {})
     if answer.status >= 300 or not answer.body.startswith(b"<"):
-        return f"{answer.outcome()} {answer.body.decode() if answer.status < 300 else ''}".strip()
+        is_page = answer.headers["content-type"] == "text/html"
+        sandbox = " sandboxed" if is_page and "sandbox" in answer.headers.get("content-security-policy", "") else ""
+        return f"{answer.outcome()} {answer.body.decode() if answer.status < 300 else ''}{sandbox}".strip()
     paths = "*/Key */Code CommonPrefixes/Prefix */UserTags */*/X-Amz-Meta-Color */*/Value */*/Permission */*/Name Payer"
     return " ".join([answer.outcome(), *(text for each in paths.split() for text in sorted(answer.all(each)) if text)])
 
@@ -192,6 +238,26 @@ class MinioDifferentialTest(S3Test):
                 root.put(f"{bucket}/a")
             for name, request in bucket_requests(bucket).items():
                 yield from self.compare(f"{name} by {user} in bucket", user, request, bucket, "")
+        yield from self.differences_of_policies(numbers)
+        for name in lenient_requests("", ""):
+            folder = f"case-{next(numbers)}"
+            for root in map(S3, self.ports):
+                root.put(f"plain/{folder}/a", "content", content_type="text/html")
+            yield from self.compare(name, KEY, lenient_requests("plain", folder)[name], "plain", folder)
+
+    def differences_of_policies(self, numbers):
+        """Each server gets requests for a version ID of its own."""
+        for kind, name in itertools.product(bucket_policies("", ""), version_requests("", "", "")):
+            folder, results = f"case-{next(numbers)}", []
+            statements = ({**each, "Principal": "*"} for each in bucket_policies("versioned", folder)[kind])
+            document = json.dumps(policy(*statements))
+            for port in self.ports:
+                S3(port).ok("PUT", "versioned", "policy", document)
+                version = S3(port).put(f"versioned/{folder}/a", "old").headers["x-amz-version-id"]
+                S3(port).put(f"versioned/{folder}/a", "new")
+                results.append(result(port, None, *version_requests("versioned", folder, version)[name]))
+            if results[0] != results[1]:
+                yield f"{name} under {kind}: {' | '.join(results)}"
 
     def test_each_difference_is_in_the_manual(self):
         for user, statements in USERS.items():

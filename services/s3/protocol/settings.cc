@@ -156,16 +156,24 @@ bool can_be_action(const std::string& action) {
                                begins);
 }
 
+// MinIO also accepts the start of the name and a wildcard. The policy still applies only to its own bucket.
+bool is_resource_of(const pb::Bucket& bucket, const std::string& resource) {
+    const std::string own = str_cat("arn:aws:s3:::", bucket.name(), "/");
+    if ((resource + "/").starts_with(own)) return true;
+    const size_t star = resource.find('*');
+    return bucket.dialect() == pb::DIALECT_MINIO && resource.starts_with("arn:aws:s3:::") &&
+           star != std::string::npos && own.starts_with(resource.substr(0, star));
+}
+
 void read_policy(const Element& document, pb::Bucket* bucket) {
     if (!document) return;
     std::string error;
     const std::optional<Policy> policy = parse_policy(document.text, PolicyKind::kResource, &error);
     const std::optional<Json::Value> json = policy ? parse_json(document.text, &error) : std::nullopt;
     if (!json) fail(kMalformedPolicy, error);
-    const std::string own = str_cat("arn:aws:s3:::", bucket->name(), "/");
     for (const Json::Value& statement : each_of((*json)["Statement"])) {
         for (const Json::Value& resource : each_of(statement["Resource"])) {
-            if (!(resource.asString() + "/").starts_with(own))
+            if (!is_resource_of(*bucket, resource.asString()))
                 fail(kMalformedPolicy, "Policy has invalid resource: it must refer to this bucket");
         }
         for (const Json::Value& action : each_of(statement["Action"])) {
