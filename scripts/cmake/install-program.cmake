@@ -12,6 +12,9 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR}
 set(monitoring ${PROJECT_SOURCE_DIR}/scripts/deploy/monitoring)
 install(FILES ${monitoring}/alert_rules.yml ${monitoring}/recording_rules.yml
         DESTINATION ${CMAKE_INSTALL_DATADIR}/sandstore/monitoring COMPONENT runtime)
+# In a directory of its own, because Prometheus reads monitoring/*.yml as rules.
+install(FILES ${monitoring}/alertmanager.yml
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/sandstore/monitoring/alertmanager COMPONENT runtime)
 install(DIRECTORY ${monitoring}/grafana/dashboards
         DESTINATION ${CMAKE_INSTALL_DATADIR}/sandstore/monitoring COMPONENT runtime)
 install(FILES ${PROJECT_SOURCE_DIR}/scripts/packaging/sysusers.conf

@@ -1,9 +1,10 @@
-# Prometheus and Grafana beside the cluster, with our rules and dashboards:
+# Prometheus, Alertmanager and Grafana beside the cluster, with our rules and dashboards:
 #
 #   docker compose -f docker-compose.yaml -f scripts/deploy/monitoring.yaml up -d
 #   http://localhost:9090/alerts    http://localhost:3000/    (dashboards: no login, nothing can be changed)
+#   http://localhost:9093/          (to be notified, add a receiver to monitoring/alertmanager.yml)
 #
-# Read from the environment: PROMETHEUS_IMAGE, GRAFANA_IMAGE, PROMETHEUS_PORT, GRAFANA_PORT, PUBLISH_ADDRESS (127.0.0.1)
+# Read from the environment: PROMETHEUS_, ALERTMANAGER_ and GRAFANA_ with IMAGE and PORT, PUBLISH_ADDRESS (127.0.0.1)
 # and PROMETHEUS_RETENTION (15d). Paths are relative to the folder of the first file: both compose versions find them.
 
 services:
@@ -20,6 +21,24 @@ services:
       - prometheus:/prometheus
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${PROMETHEUS_PORT:-9090}:9090
+    read_only: true
+    cap_drop:
+      - ALL
+    security_opt:
+      - no-new-privileges:true
+    restart: unless-stopped
+
+  alertmanager:
+    image: ${ALERTMANAGER_IMAGE:-docker.io/prom/alertmanager:v0.27.0}
+    command:
+      - --config.file=/etc/alertmanager/alertmanager.yml
+      - --storage.path=/alertmanager
+      - --cluster.listen-address=
+    volumes:
+      - ./scripts/deploy/monitoring/alertmanager.yml:/etc/alertmanager/alertmanager.yml:ro
+      - alertmanager:/alertmanager
+    ports:
+      - ${PUBLISH_ADDRESS:-127.0.0.1}:${ALERTMANAGER_PORT:-9093}:9093
     read_only: true
     cap_drop:
       - ALL
@@ -57,4 +76,5 @@ services:
 
 volumes:
   prometheus:
+  alertmanager:
   grafana:

@@ -1,11 +1,15 @@
 """GET /metrics of real nodes: well-formed, as docs/reference/metrics.md says, and enough for every dashboard and alert.
 The last is asked of a real Prometheus, which reads our configuration and rules and scrapes the nodes."""
+import http.server
 import json
+import pathlib
 import re
 import shutil
 import subprocess
+import threading
 import unittest
 import urllib.parse
+import urllib.request
 
 import exposition
 import harness
@@ -41,14 +45,15 @@ MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
 
 
 class Prometheus(Process):
-    def __init__(self, program, cluster):
+    def __init__(self, program, cluster, alertmanagers=()):
         folder = f"{cluster.folder}/prometheus"
         shutil.copytree(files.MONITORING, folder)
         self.cluster, self.address = cluster, f"127.0.0.1:{free_port()}"
         with open(f"{folder}/prometheus.yml") as file:
             config = file.read()
         targets = json.dumps([f"127.0.0.1:{node.http_port}" for node in cluster.nodes])
-        config, replaced = re.subn(r"targets: \[.*\]", f"targets: {targets}", config)
+        config = config.replace('["alertmanager:9093"]', json.dumps(alertmanagers))
+        config, replaced = re.subn(r'targets: \["node-1.*\]', f"targets: {targets}", config)
         assert replaced == 1, config
         config = re.sub(r"(scrape|evaluation)_interval: \w+", r"\1_interval: 1s", config)
         with open(f"{folder}/prometheus.yml", "w") as file:
@@ -213,6 +218,76 @@ class Metrics(ClusterTest):
             self.assertTrue(series, f"{where}: nothing has {name}")
             for label in re.findall(r"(\w+)\s*[=!]", matchers):
                 self.assertTrue(all(label in labels for labels, _ in series), f"{where}: {name} has no {label}")
+
+
+class Alerts(ClusterTest):
+    # A busy or full test machine causes these.
+    OF_THE_MACHINE = re.compile(r"Slow|Rtt|LoopLag|Disk|Clock|Elections|LeaderChanges|"
+                                r"slow_disk|low_space|poor_link|node_unreliable|Problem warning")
+
+    @staticmethod
+    def name_of(alert):
+        return " ".join(filter(None, map(alert["labels"].get, ("alertname", "kind"))))
+
+    def start_webhook(self, received):
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                received.extend(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["alerts"])
+                self.send_response_only(200)
+                self.end_headers()
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        return f"http://127.0.0.1:{server.server_port}/"
+
+    def start_monitoring(self, cluster, webhook):
+        """With our files, in which only addresses and times are replaced. Returns the URL of Alertmanager's alerts."""
+        programs = files.tool("prometheus"), files.tool("prometheus-alertmanager")
+        if None in programs:
+            raise unittest.SkipTest("prometheus or prometheus-alertmanager is not installed")
+        address = f"127.0.0.1:{free_port()}"
+        prometheus = Prometheus(programs[0], cluster, [address])
+        rules, config = (pathlib.Path(cluster.folder, "prometheus", name)
+                         for name in ("alert_rules.yml", "alertmanager.yml"))
+        rules.write_text(re.sub(r"for: (\w+)", lambda time: "for: 3s" if time[1] in ("30s", "1m") else "for: 6s",
+                                rules.read_text()))
+        text = re.sub(r"# (webhook_configs.*)https://[\w./]+", rf"\g<1>{webhook}", config.read_text())
+        config.write_text(re.sub(r"(group_wait|group_interval): \w+", r"\1: 1s", text))
+        alertmanager = Process("alertmanager", [
+            programs[1], f"--config.file={config}", f"--storage.path={cluster.folder}/alertmanager",
+            f"--web.listen-address={address}", "--cluster.listen-address="], f"{cluster.folder}/alertmanager.log")
+        for process in alertmanager, prometheus:
+            self.addCleanup(process.start().kill)
+        return f"http://{address}/api/v2/alerts"
+
+    def test_a_stopped_node_reaches_the_webhook_once_and_alone(self):
+        cluster, received = self.cluster(**{"repair-delay": "1s"}).start(), []
+        leader = cluster.await_ready()
+        cluster.put("/file", bytes(100_000))
+        self.assertEqual(cluster.sandstore("kv", "put", "--table=paint", "colour", "green").returncode, 0)
+        cluster.await_balanced()
+        alerts = self.start_monitoring(cluster, self.start_webhook(received))
+        stopped = next(node for node in cluster.nodes if node is not leader)
+        stopped.terminate()
+        consequences = {"Sandstore" + name for name in (
+            "MembersMissing", "NoFailureTolerated", "UnderReplicatedChunks", "UnderReplicatedRanges",
+            "Problem node_down", "Problem under_replicated")}
+
+        def has_consequences():
+            if missing := consequences - set(map(self.name_of, json.loads(http_get(alerts)[1]))):
+                raise OSError(f"it lacks {missing}")
+            return True
+        wait_until("Alertmanager has all consequences", has_consequences, 3 * harness.PATIENCE_S)
+        # When the second of these has arrived, every earlier alert has had its turn.
+        for marker in "Marker1", "Marker2":
+            urllib.request.urlopen(urllib.request.Request(
+                alerts, json.dumps([{"labels": {"alertname": marker}}]).encode(),
+                {"Content-Type": "application/json"})).close()
+            wait_until("the webhook has the marker", lambda marker=marker: marker in map(self.name_of, received))
+        self.assertEqual([(self.name_of(alert), alert["labels"].get("instance")) for alert in received
+                          if not self.OF_THE_MACHINE.search(self.name_of(alert))],
+                         [("SandstoreNodeDown", f"127.0.0.1:{stopped.http_port}"),
+                          ("Marker1", None), ("Marker2", None)])
 
 
 if __name__ == "__main__":

@@ -3,8 +3,11 @@
 groups:
   - name: sandstore_alerts
     rules:
+      # It ends five minutes after the node is back, so it covers the catching up and a node that keeps failing.
       - alert: SandstoreNodeDown
-        expr: up{job="sandstore"} == 0
+        expr: >-
+          up{job="sandstore"} == 0 or min_over_time(up{job="sandstore"}[5m]) == 0
+          and on (job, instance) ALERTS{alertname="SandstoreNodeDown", alertstate="firing"}
         for: 1m
         labels:
           severity: warning
@@ -12,7 +15,7 @@ groups:
           summary: "{{ $labels.instance }} is down"
           description: >-
             Prometheus has not reached this node for a minute. The cluster stays available while a majority of
-            the voters is up.
+            the voters is up, but the next failure may stop it.
           runbook: docs/operations/troubleshooting.md#a-node-is-down
       - alert: SandstoreMetricsAbsent
         expr: absent(up{job="sandstore"})

@@ -10,12 +10,18 @@ tests:
     interval: 1m
     input_series:
       - series: 'up{job="sandstore", instance="node-1"}'
-        values: '1x10 0x20'
+        values: '1x10 0x20 1x20'
       - series: 'up{job="sandstore", instance="node-2"}'
-        values: '1x60'
+        values: '1x5 0 1x60'
       - series: 'up{job="sandstore", instance="node-3"}'
         values: '1x60'
     promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreNodeDown", alertstate="firing"}) or vector(0)
+        eval_time: 35m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreNodeDown", alertstate="firing"}) or vector(0)
+        eval_time: 38m
+        exp_samples: [{labels: '{}', value: 0}]
       - expr: count(ALERTS{alertname="SandstoreNodeDown", alertstate="firing"}) or vector(0)
         eval_time: 10m
         exp_samples: [{labels: '{}', value: 0}]

@@ -8,6 +8,11 @@ rule_files:
   - recording_rules.yml
   - alert_rules.yml
 
+alerting:
+  alertmanagers:
+    - static_configs:
+        - targets: ["alertmanager:9093"]
+
 scrape_configs:
   - job_name: sandstore
     static_configs:

@@ -1,0 +1,22 @@
+# Alertmanager's configuration. Nobody is notified until the receiver has a webhook, an e-mail address or the like.
+receivers:
+  - name: operator
+    # webhook_configs: [{url: "https://alerts.example.com/sandstore"}]
+
+route:
+  receiver: operator
+  group_by: [alertname]
+  group_wait: 30s
+  group_interval: 5m
+  repeat_interval: 12h
+
+# A node that is down is reported once, without the redundancy that is missing as a result. So send SandstoreNodeDown
+# to whoever gets the critical alerts. Alerts about unavailable data are never inhibited.
+inhibit_rules:
+  - source_matchers: [alertname = SandstoreNodeDown]
+    target_matchers:
+      - alertname =~ "Sandstore(MembersMissing|NoFailureTolerated|PeerLag|UnderReplicatedRanges|UnderReplicatedChunks)"
+  - source_matchers: [alertname = SandstoreNodeDown]
+    target_matchers: [alertname = SandstoreProblem, kind = node_down]
+  - source_matchers: [alertname = SandstoreNodeDown]
+    target_matchers: [alertname = SandstoreProblem, kind = under_replicated, level = warning, member = ""]
