@@ -144,6 +144,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"s3 cp", "cat.jpg s3://photos/cat.jpg"},
     {"s3 dialect", "minio"},
     {"s3 lifecycle", "s3://photos lifecycle.xml"},
+    {"s3 du", "s3://photos"},
     {"s3 ls", "s3://photos --recursive"},
     {"s3 mb", "s3://photos"},
     {"s3 mv", "s3://photos/a.jpg s3://photos/b.jpg"},

@@ -1,10 +1,16 @@
-// sandstore s3 quota: shows or sets a bucket's quota through the ?quota extension of the S3 API.
+// sandstore s3 quota and s3 du: the quota and the usage of buckets, through the ?quota extension of the S3 API.
 #include <gflags/gflags.h>
 
 #include <cstdio>
+#include <stdexcept>
+#include <string>
+#include <vector>
 
 #include "apps/s3/s3_commands.h"
+#include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
+#include "runtime/json/strict_json.h"
+#include "runtime/one_line.h"
 #include "services/s3/protocol/words.h"
 
 DEFINE_string(s3_quota_bytes, "", "maximum total size of the objects, such as 10GiB; none: no limit");
@@ -25,22 +31,77 @@ void add_quota_limit(std::string_view element, const std::string& text, bool is_
     xml->add(element, limit);
 }
 
-void print_bucket_quota(const Element& quota) {
-    const auto number = [&quota](std::string_view name) {
+struct BucketUsage {
+    uint64_t bytes = 0;
+    uint64_t bytes_max = 0;
+    uint64_t objects = 0;
+    uint64_t objects_max = 0;
+    uint64_t upload_bytes = 0;
+
+    std::string bytes_limit() const { return bytes_max == 0 ? "none" : format_bytes(bytes_max); }
+    std::string objects_limit() const { return objects_max == 0 ? "none" : str_cat(objects_max); }
+    std::string json_fields() const {
+        return str_cat(R"("bytes":)", bytes, R"(,"bytes_max":)", bytes_max, R"(,"objects":)", objects,
+                       R"(,"objects_max":)", objects_max, R"(,"upload_bytes":)", upload_bytes);
+    }
+};
+
+BucketUsage read_bucket_usage(Endpoint& endpoint, const std::string& bucket) {
+    const Element quota = endpoint.call(bucket, "", {"GET", {{"quota", ""}}}).xml("");
+    if (quota.name != "BucketQuota") throw std::runtime_error("this S3 service does not support bucket quotas");
+    const auto number = [&quota](std::string_view name) -> uint64_t {
         return number_argument(name, quota.needed(name).text, 0, INT64_MAX);
     };
-    const uint64_t bytes_max = number("MaxBytes");
-    const uint64_t objects_max = number("MaxObjects");
-    const std::string text =
-        FLAGS_s3_quota_json
-            ? str_cat(R"({"bytes":)", number("Bytes"), R"(,"bytes_max":)", bytes_max, R"(,"objects":)",
-                      number("Objects"), R"(,"objects_max":)", objects_max, R"(,"upload_bytes":)",
-                      number("UploadBytes"), "}")
-            : str_cat("Bytes: ", format_bytes(number("Bytes")),
-                      " (limit: ", bytes_max == 0 ? "none" : format_bytes(bytes_max), ")\nObjects: ", number("Objects"),
-                      " (limit: ", objects_max == 0 ? "none" : str_cat(objects_max),
-                      ")\nUploads in progress: ", format_bytes(number("UploadBytes")));
+    return {number("Bytes"), number("MaxBytes"), number("Objects"), number("MaxObjects"), number("UploadBytes")};
+}
+
+void print_bucket_quota(const BucketUsage& usage) {
+    const std::string text = FLAGS_s3_quota_json
+                                 ? str_cat("{", usage.json_fields(), "}")
+                                 : str_cat("Bytes: ", format_bytes(usage.bytes), " (limit: ", usage.bytes_limit(),
+                                           ")\nObjects: ", usage.objects, " (limit: ", usage.objects_limit(),
+                                           ")\nUploads in progress: ", format_bytes(usage.upload_bytes));
     std::puts(text.c_str());
+}
+
+std::vector<std::string> buckets_to_measure(Endpoint& endpoint, const Arguments& given) {
+    if (!given.empty() && given[0] != "s3://") return {bucket_place(given[0], endpoint).bucket};
+    std::vector<std::string> names;
+    const Element all = endpoint.call("", "", {}).xml("ListAllMyBucketsResult");
+    for (const Element* bucket : all["Buckets"].all("Bucket")) names.push_back((*bucket)["Name"].text);
+    return names;
+}
+
+void print_usage_of_buckets(Endpoint& endpoint, const Arguments& given) {
+    const std::vector<std::string> names = buckets_to_measure(endpoint, given);
+    std::vector<std::vector<std::string>> rows = {{"BUCKET", "SIZE", "OBJECTS", "UPLOADS", "MAX-SIZE", "MAX-OBJECTS"}};
+    BucketUsage total;
+    size_t skipped = 0;
+    for (const std::string& name : names) {
+        BucketUsage usage;
+        try {
+            usage = read_bucket_usage(endpoint, name);
+        } catch (const Refused& refused) {
+            std::fprintf(stderr, "sandstore s3 du: %s\n", one_line(str_cat(name, ": ", refused.what())).c_str());
+            ++skipped;
+            continue;
+        }
+        if (FLAGS_s3_quota_json) {
+            const std::string quoted(trimmed(json_line(name)));
+            std::puts(str_cat(R"({"bucket":)", quoted, ",", usage.json_fields(), "}").c_str());
+        }
+        rows.push_back({one_line(name), format_bytes(usage.bytes), str_cat(usage.objects),
+                        format_bytes(usage.upload_bytes), usage.bytes_limit(), usage.objects_limit()});
+        total.bytes += usage.bytes;
+        total.objects += usage.objects;
+        total.upload_bytes += usage.upload_bytes;
+    }
+    if (rows.size() > 2) {
+        rows.push_back(
+            {"(total)", format_bytes(total.bytes), str_cat(total.objects), format_bytes(total.upload_bytes), "", ""});
+    }
+    if (!FLAGS_s3_quota_json) print_table(rows, {rows[0].begin() + 1, rows[0].end()});
+    if (skipped > 0) throw std::runtime_error(str_cat(skipped, " of ", names.size(), " buckets are not counted"));
 }
 
 void show_or_set_quota(Endpoint& endpoint, const Arguments& given) {
@@ -54,12 +115,10 @@ void show_or_set_quota(Endpoint& endpoint, const Arguments& given) {
     XmlWriter xml("BucketQuota");
     add_quota_limit("MaxBytes", FLAGS_s3_unset ? "none" : bytes, true, &xml);
     add_quota_limit("MaxObjects", FLAGS_s3_unset ? "none" : FLAGS_s3_quota_objects, false, &xml);
-    const Fields query = {{"quota", ""}};
     // A service without the extension might take the PUT for a request to create the bucket.
-    const Element quota = place.call({"GET", query}).xml("");
-    if (quota.name != "BucketQuota") throw std::runtime_error("this S3 service does not support bucket quotas");
-    if (!sets && !FLAGS_s3_unset) return print_bucket_quota(quota);
-    place.call({"PUT", query, {}, xml.finish()});
+    const BucketUsage usage = read_bucket_usage(endpoint, place.bucket);
+    if (!sets && !FLAGS_s3_unset) return print_bucket_quota(usage);
+    place.call({"PUT", {{"quota", ""}}, {}, xml.finish()});
 }
 
 }  // namespace
@@ -75,6 +134,17 @@ int bucket_quota_command(int argc, char** argv) {
         .positionals_max = 2,
         .positionals_name = "s3://BUCKET"};
     return run_command(spec, argc, argv, show_or_set_quota);
+}
+
+int bucket_usage_command(int argc, char** argv) {
+    const CommandSpec spec{
+        .name = "s3 du",
+        .summary = "Show the size, object count and quota of all buckets or of one, including noncurrent versions.",
+        .usage = "sandstore s3 du [s3://BUCKET] [flags]",
+        .groups = {{"Options", {"json=s3_quota_json"}}},
+        .positionals_max = 1,
+        .positionals_name = "s3://BUCKET"};
+    return run_command(spec, argc, argv, print_usage_of_buckets);
 }
 
 }  // namespace sandstore::s3

@@ -28,6 +28,7 @@ int stat_command(int argc, char** argv);
 
 // bucket_quota_command.cc
 int bucket_quota_command(int argc, char** argv);
+int bucket_usage_command(int argc, char** argv);
 
 // bucket_storage_commands.cc
 int bucket_redundancy_command(int argc, char** argv);

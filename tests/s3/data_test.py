@@ -80,6 +80,22 @@ class Quotas(OnOneCluster):
         self.quota("--delete")
         self.other.put(f"{self.bucket}/copy", x_amz_copy_source=self.key)
 
+    def test_du_shows_all_buckets_and_names_those_that_it_cannot_read(self):
+        self.s3.put(self.key, bytes(3072))
+        self.s3.begin_upload(self.key, [bytes(1024)])
+        self.quota("--objects=7")
+        other = self.bucket + "-2"
+        self.s3.ok("PUT", other)
+        self.s3.put(f"{other}/key", b"x")
+        found = {one.pop("bucket"): one for one in map(json.loads, self.command("du", "--json").splitlines())}
+        self.assertEqual(found[self.bucket], json.loads(self.quota("--json")))
+        self.assertEqual(found[other]["bytes"], 1)
+        self.assertRegex(self.command("du"), rf"\n\(total\) +\S+ \S+ +{sum(one['objects'] for one in found.values())} ")
+        self.assertRegex(self.command("du", f"s3://{self.bucket}"),
+                         rf"\n{self.bucket} +3.0 KiB +1 +1.0 KiB +none +7\n$")
+        self.assertRaisesRegex(AssertionError, "(?s)missing: NoSuchBucket.*1 of 1 buckets are not counted",
+                               self.command, "du", "s3://missing")
+
     def test_versions_count_and_markers_do_not(self):
         self.s3.versioning(self.bucket)
         done = self.nodes.sandstore("quota", "set", "--inodes=2", directory_of(self.nodes, self.bucket))
