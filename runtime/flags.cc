@@ -6,11 +6,13 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <memory>
 #include <set>
 #include <stdexcept>
 
 #include "runtime/flag_environment.h"
 #include "runtime/flag_placeholder.h"
+#include "runtime/flag_preview.h"
 #include "runtime/one_line.h"
 #include "runtime/path_arguments.h"
 #include "runtime/service_links.h"
@@ -57,15 +59,9 @@ std::string hyphened(std::string_view name) {
     return result;
 }
 
-// Rules are registered by constants beside the flags; where a value came from is kept for reporting. Both belong to the
-// process' one command line.
+// Rules are registered by constants beside the flags.
 std::map<std::string, ValueRule, std::less<>>& rules() {
     static std::map<std::string, ValueRule, std::less<>> all;
-    return all;
-}
-
-std::map<std::string, std::string, std::less<>>& sources() {
-    static std::map<std::string, std::string, std::less<>> all;
     return all;
 }
 
@@ -97,16 +93,48 @@ FlagInfo flag_info(std::string_view name) {
 }
 
 // The flags of the command that was parsed last, by the names that the user knows.
+struct ParsedFlags {
+    std::map<std::string, FlagInfo, std::less<>> flags;
+    FlagValues sources;
+    FlagValues previewed;  // The values in a preview. Otherwise gflags has them.
+};
+
+thread_local ParsedFlags* flags_in_preview = nullptr;
+
+ParsedFlags& parsed_flags() {
+    static ParsedFlags of_process;
+    return flags_in_preview != nullptr ? *flags_in_preview : of_process;
+}
+
 std::map<std::string, FlagInfo, std::less<>>& current_flags() {
-    static std::map<std::string, FlagInfo, std::less<>> all;
-    return all;
+    return parsed_flags().flags;
+}
+
+FlagValues& sources() {
+    return parsed_flags().sources;
+}
+
+// False when the value does not fit the flag's type.
+bool store_value(const FlagInfo& flag, const std::string& value) {
+    const char* name = flag.defined.c_str();
+    if (flags_in_preview == nullptr) return !gflags::SetCommandLineOption(name, value.c_str()).empty();
+    // Only gflags converts numbers and booleans. Strings are never assigned, because the program holds views of them.
+    std::string converted = value;
+    if (flag.type != "string") {
+        const std::string in_effect = gflags::GetCommandLineFlagInfoOrDie(name).current_value;
+        if (gflags::SetCommandLineOption(name, value.c_str()).empty()) return false;
+        gflags::GetCommandLineOption(name, &converted);
+        gflags::SetCommandLineOption(name, in_effect.c_str());
+    }
+    flags_in_preview->previewed[flag.name] = converted;
+    return true;
 }
 
 // False when the value is bad.
 bool try_set(const FlagInfo& flag, const std::string& value) {
     const auto rule = rules().find(flag.defined);
     if (rule != rules().end() && !rule->second.accepts(value)) return false;
-    return !gflags::SetCommandLineOption(flag.defined.c_str(), value.c_str()).empty();
+    return store_value(flag, value);
 }
 
 // An env file with CRLF line ends leaves a CR on every value. Earlier releases kept it, so it stays on a path that they
@@ -162,7 +190,7 @@ class Parser {
         for (const FlagGroup& group : spec.groups) {
             for (const std::string_view name : group.names) {
                 FlagInfo info = flag_info(name);
-                gflags::SetCommandLineOption(info.defined.c_str(), info.default_value.c_str());
+                store_value(info, info.default_value);
                 sources()[info.name] = "default";
                 flags_.emplace(info.name, std::move(info));
             }
@@ -368,7 +396,7 @@ class Parser {
         if (sources()[flag.name] == "default") {
             sources()[flag.name] = source;
         } else {
-            gflags::SetCommandLineOption(flag.defined.c_str(), earlier.c_str());
+            store_value(flag, earlier);
         }
         return "";
     }
@@ -411,9 +439,7 @@ class Parser {
     void check_complete() {
         for (const std::string_view name : spec_.required) {
             const FlagInfo& flag = flags_.at(underscored(name));
-            std::string value;
-            gflags::GetCommandLineOption(flag.defined.c_str(), &value);
-            if (!value.empty()) continue;
+            if (!flag_value(flag.name).empty()) continue;
             const std::vector<std::string> names = environment_names(flag.name);
             return fail(str_cat("missing --", hyphened(name), ": give it on the command line, or as ",
                                 joined(names, " or "), " in the environment"));
@@ -591,8 +617,24 @@ bool command_takes_flag(std::string_view flag) {
 std::string flag_value(std::string_view flag) {
     std::string value;
     const auto found = current_flags().find(flag);
-    if (found != current_flags().end()) gflags::GetCommandLineOption(found->second.defined.c_str(), &value);
+    if (found == current_flags().end()) return value;
+    if (flags_in_preview != nullptr) return flags_in_preview->previewed[found->first];
+    gflags::GetCommandLineOption(found->second.defined.c_str(), &value);
     return value;
+}
+
+FlagValues flag_values() {
+    FlagValues values;
+    for (const auto& [name, flag] : current_flags()) values[name] = flag_value(name);
+    return values;
+}
+
+FlagValues preview_flags(const std::function<void()>& parse) {
+    ParsedFlags preview;
+    const auto end_preview = [](ParsedFlags*) { flags_in_preview = nullptr; };
+    const std::unique_ptr<ParsedFlags, decltype(end_preview)> in_preview(flags_in_preview = &preview, end_preview);
+    parse();
+    return flag_values();
 }
 
 std::string set_flag(std::string_view flag, const std::string& value, const std::string& source) {

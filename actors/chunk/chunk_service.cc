@@ -62,7 +62,10 @@ void ChunkService::dispatch(Message message, Context& context) {
 // --- Starting and ending
 
 void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& context) {
-    if (phase_ != Phase::kNew) return context.warn("the chunk service was started twice");
+    // A repeated start changes only the repair rate, and cancels the debt at the old rate.
+    repair_budget_ = RepairBudget();
+    repair_budget_.set_rate(start.repair_bytes_per_s());
+    if (phase_ != Phase::kNew) return;
     if (!is_node_id(start.node_id()) || start.chunk_bytes_max() == 0 || start.chunk_bytes_max() > kChunkBytesLimit) {
         return context.fail_stop(str_cat("chunk service: node id \"", start.node_id(), "\" or chunk size ",
                                          start.chunk_bytes_max(), " is out of range (1 to ", kChunkBytesLimit,
@@ -89,7 +92,6 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     options.on_news = [this](Context& now) { tell_stats(now); };
     disks_.begin(std::move(options));
     scrub_bytes_per_s_ = start.scrub_bytes_per_s();
-    repair_budget_.set_rate(start.repair_bytes_per_s());
     make_metrics(context);
     phase_ = Phase::kListing;
     list_directories(context);

@@ -98,7 +98,9 @@ void Bootstrap::receive(Message message, Context& context) {
 }
 
 void Bootstrap::on_start_message(Message message, Context& context) {
-    if (step_ != Step::kIdle) return context.unexpected(message);
+    // These three come again when the node reloads its settings.
+    const bool is_reloadable = message->has_start_chunks() || message->has_start_mover() || message->has_start_coder();
+    if (step_ != Step::kIdle && !is_reloadable) return context.unexpected(message);
     const int body = message->body_case();
     // Only the body is kept: it goes on as a message of ours.
     for (auto clear : {&pb::Envelope::clear_from_node, &pb::Envelope::clear_from_actor, &pb::Envelope::clear_to_node,
@@ -106,6 +108,7 @@ void Bootstrap::on_start_message(Message message, Context& context) {
         (message.envelope().*clear)();
     }
     held_.insert_or_assign(body, std::move(message));
+    if (step_ == Step::kStarted) pass_on(body, context);
 }
 
 void Bootstrap::on_start_node(Message message, Context& context) {

@@ -67,7 +67,8 @@ void Mover::receive(Message message, Context& context) {
 // --- What this node knows --------------------------------------------------------------------------------------------
 
 void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
-    SANDSTORE_CHECK(!started_, "the mover was started twice");
+    copies_.set_rate(start.repair_bytes_per_s());
+    if (started_) return;  // A repeated start changes only the rate.
     started_ = true;
     settings_ = start;
     MetricsRegistry& metrics = context.metrics();
@@ -92,7 +93,6 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
     metrics_.to_drain = &metrics.gauge("sandstore_drain_left_chunks",
                                        "On the leader: chunks that still have a replica on a draining node.");
     export_counts(report_, 0);
-    copies_.set_rate(settings_.repair_bytes_per_s());
     up_.insert(settings_.node_id());
     down_.note_working(settings_.node_id());
     nodes_.set_up(settings_.node_id(), true);

@@ -28,7 +28,10 @@ void Coder::receive(Message message, Context& context) {
     using Body = pb::Envelope;
     switch (message->body_case()) {
         case Body::kStartCoder:
-            SANDSTORE_CHECK(!started_, "the coder was started twice");
+            if (started_) {  // The node has reloaded its settings.
+                settings_.set_after_us(message->start_coder().after_us());
+                return settings_.set_bytes_per_s(message->start_coder().bytes_per_s());
+            }
             started_ = true;
             settings_ = message->start_coder();
             metrics_.ranges = &context.metrics().counter("sandstore_coder_ranges_total",

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <stdexcept>
 
 #include "actors/cluster/member_record.h"
@@ -242,21 +241,21 @@ std::string implicit_settings_path() {
     }
 }
 
-ParsedCommandLine parse_with_settings_file(int argc, char** argv, const CommandSpec& spec) {
-    parse_flags(std::vector<std::string>(argv + 1, argv + argc), process_environment(), spec);
-    if (FLAGS_settings_file.empty()) return parse_flags(argc, argv, spec);
-    Environment variables = read_saved_file(FLAGS_settings_file).variables;
+Environment variables_of_settings_file(std::span<const std::string> arguments, const Environment& environment,
+                                       const CommandSpec& spec) {
+    parse_flags(arguments, environment, spec);
+    if (flag_value("settings_file").empty()) return {};
+    Environment variables = read_saved_file(flag_value("settings_file")).variables;
     // The file's SANDSTORE_NODE_ID must not override a short variable such as NODE_ID.
     for (const FlagGroup& group : spec.groups) {
         for (const std::string_view flag : group.names) {
             if (flag_source(flag).starts_with("environment")) variables.erase(variable_of_flag(flag));
         }
     }
-    Environment own = process_environment();
-    for (const auto& [name, value] : variables) {
-        if (own[name].empty()) ::setenv(name.c_str(), value.c_str(), 1);
+    for (const auto& [name, value] : environment) {
+        if (!value.empty()) variables.erase(name);
     }
-    return parse_flags(argc, argv, spec);
+    return variables;
 }
 
 }  // namespace sandstore

@@ -5,6 +5,7 @@
 // also has --profile or --settings-file. A command with any credentials of its own gets no saved ones.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -28,7 +29,9 @@ Environment environment_with_saved_root_key();
 // Returns the file from which commands without flags take their addresses. Empty: they use the default ports.
 std::string implicit_settings_path();
 
-// Parses the flags of `sandstore node`, after it has added the variables of --settings-file to the environment.
-ParsedCommandLine parse_with_settings_file(int argc, char** argv, const CommandSpec& spec);
+// Returns the variables that the --settings-file of `sandstore node` adds to `environment`. Parses the flags to find
+// it. Throws std::runtime_error if the file cannot be read.
+Environment variables_of_settings_file(std::span<const std::string> arguments, const Environment& environment,
+                                       const CommandSpec& spec);
 
 }  // namespace sandstore

@@ -11,6 +11,7 @@
 
 #include "apps/gateways/drive_link.h"
 #include "apps/minio/drive_set.h"
+#include "apps/node/service_notifier.h"
 #include "net/listener.h"
 #include "net/passed_connections.h"
 #include "runtime/descriptors.h"
@@ -64,6 +65,7 @@ class DriveSupervisor {
             admit_drives();
             // Clients keep their connections, so the first node to be ready must not get them all.
             is_open_ = is_open_ || ready_nodes() == drives_.size() || now_us_ > kOpenPortsUs;
+            if (is_open_ && !has_notified_) has_notified_ = notifier_.send("READY=1");
             for (size_t port = 0; is_open_ && port < ports_.size(); ++port) pass_connections(port);
         }
         // A request needs several nodes, so none stops before all have finished theirs.
@@ -88,6 +90,7 @@ class DriveSupervisor {
         bool is_ready = false;
         bool has_hung_disk = false;
         bool is_drained = false;
+        bool awaits_reload = false;                        // SIGHUP came while its node was starting.
         std::string problem = "it has not responded yet";  // Why it is offline. It lasts until its node is ready.
     };
     struct Port {
@@ -152,6 +155,7 @@ class DriveSupervisor {
         for (signalfd_siginfo info{}; ::read(signals_.number(), &info, sizeof(info)) > 0;) {
             const auto number = static_cast<int>(info.ssi_signo);
             if (number == SIGHUP || number == SIGUSR1) signal_nodes(number);
+            for (Drive& drive : drives_) drive.awaits_reload |= number == SIGHUP && drive.step == Step::kStarting;
             if (number != SIGTERM && number != SIGINT) continue;
             ++stop_signals_;
             for (const Drive& drive : drives_) instruct(drive);
@@ -181,6 +185,7 @@ class DriveSupervisor {
             if (drive.step == Step::kInspecting) set_.note(i, DriveContents::from_json(*message));
             if (!message->isMember("ready")) continue;
             drive.step = Step::kRunning;
+            if (std::exchange(drive.awaits_reload, false)) ::kill(drive.process.pid, SIGHUP);
             drive.is_ready = (*message)["ready"].asBool();
             drive.has_hung_disk = (*message)["hung"].asBool();
             drive.is_drained = (*message)["drained"].asBool();
@@ -301,6 +306,7 @@ class DriveSupervisor {
 
     const SupervisorOptions& options_;
     const SystemClock clock_{};
+    const ServiceNotifier notifier_;
     Logger logger_;
     DriveSet set_;
     std::vector<Drive> drives_;
@@ -311,6 +317,7 @@ class DriveSupervisor {
     uint64_t now_us_ = 0;  // Since the start, without pauses.
     int stop_signals_ = 0;
     bool is_open_ = false;
+    bool has_notified_ = false;
     bool has_served_ = false;
 };
 

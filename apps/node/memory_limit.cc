@@ -143,6 +143,12 @@ MemoryLimitWatcher::MemoryLimitWatcher(event_base* base, PortHost& host, const N
     check();
 }
 
+void MemoryLimitWatcher::set_state_memory(std::optional<uint64_t> bytes) {
+    wanted_bytes_ = bytes;
+    checks_ = 0;  // The first check always sends the limits.
+    check();
+}
+
 AvailableMemory MemoryLimitWatcher::available_memory() {
     if (checks_ % kChecksPerCgroupRead == 0) machine_ = machine_memory(flag_bytes_);
     AvailableMemory available = machine_;

@@ -44,14 +44,17 @@ class MemoryLimitWatcher {
     // `limits` has all fields but those about memory.
     MemoryLimitWatcher(event_base* base, PortHost& host, const NodeOptions& options, pb::ResourceLimits limits);
 
+    // Applies another --state-memory at once. Absent: the default.
+    void set_state_memory(std::optional<uint64_t> bytes);
+
  private:
     void check();
     void report_account();
     AvailableMemory available_memory();
 
     PortHost& host_;
-    const std::optional<uint64_t> flag_bytes_;    // --memory-limit
-    const std::optional<uint64_t> wanted_bytes_;  // --state-memory
+    const std::optional<uint64_t> flag_bytes_;  // --memory-limit
+    std::optional<uint64_t> wanted_bytes_;      // --state-memory
     pb::ResourceLimits limits_;
     const uintptr_t heap_start_;
     AvailableMemory machine_;  // From machine_memory().

@@ -6,8 +6,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstring>
 #include <future>
+#include <memory>
 #include <stdexcept>
 #include <utility>
 
@@ -38,6 +40,8 @@
 #include "apps/node/graceful_stop.h"
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
+#include "apps/node/service_notifier.h"
+#include "apps/node/settings_reload.h"
 #include "apps/node/state_port.h"
 #include "apps/node/state_settings.h"
 #include "apps/node/work_metrics.h"
@@ -83,6 +87,8 @@ constexpr uint32_t kFileRequestsMax = 8'192;
 constexpr uint64_t kPartBytes = 1 << 20;
 constexpr uint64_t kChunkStatsIntervalMs = 2'000;
 constexpr timeval kLookInterval = {2, 0};
+
+std::atomic<bool> has_deferred_reload = false;
 
 struct EventFree {
     void operator()(event* event) const { event_free(event); }
@@ -130,6 +136,7 @@ struct Node::Parts {
     std::future<std::string> key_change;  // While one is under way.
     EventPtr on_look;                     // At the data directory, and at a change of the key.
     std::optional<Task<>> problem_gauges;
+    std::optional<Task<>> readiness;
     std::optional<Task<>> shutdown;
     bool stopping = false;
     uint64_t stopping_since_us = 0;
@@ -197,6 +204,40 @@ pb::NodeProfile profile_of_node(const NodeOptions& options) {
     return profile;
 }
 
+// The start messages with reloadable settings, which their actors accept repeatedly.
+void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
+    const auto send = [&](auto start) { dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start))); };
+    pb::StartChunks chunks;
+    chunks.set_chunk_bytes_max(kChunkBytesStored);
+    chunks.set_stats_interval_ms(kChunkStatsIntervalMs);
+    if (options.chunks_on_disk) chunks.set_disk_reserve_bytes(options.disk_reserve_bytes);
+    chunks.set_volume_bytes(options.volume_bytes);
+    chunks.set_vacuum_percent(options.vacuum_percent);
+    chunks.set_vacuum_bytes_per_s(options.vacuum_bytes_per_s);
+    chunks.mutable_disks()->Assign(options.chunk_directories.begin(), options.chunk_directories.end());
+    if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
+    chunks.set_repair_bytes_per_s(options.repair_bytes_per_s);
+    chunks.set_memory_bytes(node_memory().share(MemoryUse::kChunks));
+    chunks.set_chunk_count_max(options.chunk_index_bytes / sizeof(ChunkIndex::Entry));
+    send(chunks);
+    pb::StartMover mover;
+    mover.set_copies(options.copies);
+    mover.set_placement(options.placement);
+    mover.set_chunk_bytes_max(options.chunk_bytes_max);
+    mover.set_interval_ms(options.repair_interval_us / 1000);
+    mover.set_repair_delay_us(options.repair_delay_us);
+    mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
+    send(mover);
+    pb::StartCoder coder;
+    coder.set_copies(options.copies);
+    coder.set_interval_ms(options.repair_interval_us / 1000);
+    coder.set_after_us(options.code_after_us);
+    coder.set_chunk_bytes_max(options.chunk_bytes_max);
+    coder.set_bytes_per_s(options.repair_bytes_per_s);
+    coder.set_part_bytes_min(kCodedPartBytesMin);
+    send(coder);
+}
+
 // What Bootstrap holds back until it knows the cluster.
 void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, const std::string& instance_id) {
     const auto send = [&](auto start) { dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start))); };
@@ -228,43 +269,15 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     files.set_part_bytes(kPartBytes);
     files.set_requests_max(kFileRequestsMax);
     send(files);
-    pb::StartChunks chunks;
-    chunks.set_chunk_bytes_max(kChunkBytesStored);
-    chunks.set_stats_interval_ms(kChunkStatsIntervalMs);
-    if (options.chunks_on_disk) chunks.set_disk_reserve_bytes(options.disk_reserve_bytes);
-    chunks.set_volume_bytes(options.volume_bytes);
-    chunks.set_vacuum_percent(options.vacuum_percent);
-    chunks.set_vacuum_bytes_per_s(options.vacuum_bytes_per_s);
-    chunks.mutable_disks()->Assign(options.chunk_directories.begin(), options.chunk_directories.end());
-    if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
-    chunks.set_repair_bytes_per_s(options.repair_bytes_per_s);
-    chunks.set_memory_bytes(node_memory().share(MemoryUse::kChunks));
-    chunks.set_chunk_count_max(options.chunk_index_bytes / sizeof(ChunkIndex::Entry));
-    send(chunks);
+    send_reloadable(dispatcher, options);
     pb::StartRepairer repairer;
     repairer.set_interval_ms(options.repair_interval_us / 1000);
     repairer.set_orphan_grace_us(kOrphanGraceUs);
     repairer.set_chunk_commit_window_us(kChunkCommitWindowUs);
     send(repairer);
-    pb::StartMover mover;
-    mover.set_copies(options.copies);
-    mover.set_placement(options.placement);
-    mover.set_chunk_bytes_max(options.chunk_bytes_max);
-    mover.set_interval_ms(options.repair_interval_us / 1000);
-    mover.set_repair_delay_us(options.repair_delay_us);
-    mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
-    send(mover);
     pb::StartStripes stripes;
-    stripes.set_memory_bytes(chunks.memory_bytes());
+    stripes.set_memory_bytes(node_memory().share(MemoryUse::kChunks));
     send(stripes);
-    pb::StartCoder coder;
-    coder.set_copies(options.copies);
-    coder.set_interval_ms(options.repair_interval_us / 1000);
-    coder.set_after_us(options.code_after_us);
-    coder.set_chunk_bytes_max(options.chunk_bytes_max);
-    coder.set_bytes_per_s(options.repair_bytes_per_s);
-    coder.set_part_bytes_min(kCodedPartBytesMin);
-    send(coder);
     pb::StartStatus status;
     status.set_node_id(options.node_id);
     status.set_http_address(options.http_listen);
@@ -390,7 +403,12 @@ AskStatus ask_status(Dispatcher& dispatcher, uint32_t node_timeout_ms) {
 
 }  // namespace
 
-Node::Node(NodeOptions options, Logger& logger) : options_(std::move(options)), logger_(logger) {}
+void Node::defer_reloads() {
+    signal(SIGHUP, [](int) { has_deferred_reload = true; });
+}
+
+Node::Node(NodeOptions options, Logger& logger, SettingsReload& settings, const ServiceNotifier& notifier)
+    : options_(std::move(options)), logger_(logger), settings_(settings), notifier_(notifier) {}
 
 // The disks' threads finish all their queued requests, which takes seconds on a stalled disk. Nothing in those queues
 // has been acknowledged, so the process may exit without them, as after a crash.
@@ -494,7 +512,7 @@ std::string Node::listen() {
 
 std::string Node::run() {
     const auto on_signal = [](evutil_socket_t, short, void* node) { static_cast<Node*>(node)->stop(); };
-    const auto on_hang_up = [](evutil_socket_t, short, void* node) { static_cast<Node*>(node)->reopen_log(); };
+    const auto on_hang_up = [](evutil_socket_t, short, void* node) { static_cast<Node*>(node)->reload(); };
     event_base* base = parts_->runtime.base();
     signal(SIGPIPE, SIG_IGN);
     parts_->on_terminate.reset(evsignal_new(base, SIGTERM, on_signal, this));
@@ -512,6 +530,8 @@ std::string Node::run() {
     };
     parts_->on_look.reset(event_new(base, -1, EV_PERSIST, on_look, this));
     evtimer_add(parts_->on_look.get(), &kLookInterval);
+    if (has_deferred_reload) reload();
+    parts_->readiness.emplace(notifier_.report_readiness(parts_->runtime));
     parts_->runtime.run();
     const Dispatcher& dispatcher = parts_->runtime.dispatcher();
     if (!dispatcher.stop_reason()) return parts_->problem;
@@ -586,8 +606,35 @@ void Node::look_at_disk_key() {
                   {{"error", problem}});
 }
 
-void Node::reopen_log() {
-    logger_.reopen_file(parts_->runtime.dispatcher().wall_us());
+void Node::reload() {
+    Dispatcher& dispatcher = parts_->runtime.dispatcher();
+    const auto log = [&](LogLevel level, std::string_view text, std::initializer_list<LogField> fields) {
+        logger_.write(level, dispatcher.wall_us(), "main", text, fields);
+    };
+    logger_.reopen_file(dispatcher.wall_us());
+    const SettingsReload::Outcome outcome = settings_.reload();
+    if (!outcome.error.empty()) return log(LogLevel::kError, "Settings not reloaded", {{"error", outcome.error}});
+    // The outcome is logged at the more verbose of the old and the new level.
+    const LogOptions logging = settings_.log_options();
+    const bool is_quieter = logger_.enabled(logging.level);
+    const bool changes_log = outcome.changed.find("log-") != std::string::npos;
+    if (changes_log && !is_quieter) replace_logger(logging);
+    if (!outcome.changed.empty()) {
+        settings_.fill_reloadable(&options_);
+        send_reloadable(dispatcher, options_);
+        parts_->memory_limit->set_state_memory(options_.state_memory_bytes);
+    }
+    for (const std::string& warning : outcome.warnings) log(LogLevel::kWarning, warning, {});
+    if (!outcome.needs_restart.empty())
+        log(LogLevel::kWarning, "Settings need a restart", {{"settings", outcome.needs_restart}});
+    log(LogLevel::kInfo, "Settings reloaded", {{"changed", outcome.changed.empty() ? "none" : outcome.changed}});
+    if (changes_log && is_quieter) replace_logger(logging);
+}
+
+// In place, because all parts of the node refer to this logger.
+void Node::replace_logger(const LogOptions& options) {
+    std::destroy_at(&logger_);
+    std::construct_at(&logger_, options);
 }
 
 void Node::drain() {

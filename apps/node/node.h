@@ -12,9 +12,15 @@
 
 namespace sandstore {
 
+class ServiceNotifier;
+class SettingsReload;
+
 class Node {
  public:
-    Node(NodeOptions options, Logger& logger);
+    // Until run(), a SIGHUP is then remembered instead of ending the process.
+    static void defer_reloads();
+
+    Node(NodeOptions options, Logger& logger, SettingsReload& settings, const ServiceNotifier& notifier);
     ~Node();  // After stop(), exits the process with status 0 if the disks would delay it beyond a second.
     Node(const Node&) = delete;
     Node& operator=(const Node&) = delete;
@@ -34,12 +40,15 @@ class Node {
     void hand_over(uint32_t group);
     void end_hand_over_step();
     void drain();
-    void reopen_log();
+    void reload();
+    void replace_logger(const LogOptions& options);
     void change_disk_key();
     void look_at_disk_key();
     void look_at_directory();
     NodeOptions options_;
     Logger& logger_;
+    SettingsReload& settings_;
+    const ServiceNotifier& notifier_;
     MetricsRegistry metrics_;
     std::unique_ptr<Parts> parts_;
 };

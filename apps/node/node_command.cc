@@ -29,6 +29,8 @@
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/node/role_flags.h"
+#include "apps/node/service_notifier.h"
+#include "apps/node/settings_reload.h"
 #include "apps/terminal/units.h"
 #include "client/client.h"
 #include "net/channel.h"
@@ -252,13 +254,10 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.state_cache_bytes = parse_size(FLAGS_state_cache);
     options.pages_state = FLAGS_state_cache != "all";
     options.reads_damaged_state = FLAGS_read_damaged_state;
-    if (FLAGS_state_memory != "auto") options.state_memory_bytes = parse_size(FLAGS_state_memory);
     options.io_threads = io_threads_from(FLAGS_io_threads).value();
     options.spin_us = parse_duration_us(FLAGS_spin).value();
-    options.code_after_us = parse_duration_us(FLAGS_code_after).value();
     options.repair_interval_us = parse_duration_us(FLAGS_repair_interval).value();
     options.repair_delay_us = parse_duration_us(FLAGS_repair_delay).value();
-    options.repair_bytes_per_s = parse_size(FLAGS_repair_rate).value();
     return options;
 }
 
@@ -284,7 +283,9 @@ int fail(Logger& logger, const std::string& reason) {
     return 1;
 }
 
-int run_with_parsed_flags() {
+int run_with_parsed_flags(SettingsReload settings) {
+    ServiceNotifier notifier;
+    notifier.limit_start();
     std::vector<pb::Member> peers;
     if (!FLAGS_peers.empty()) {
         std::string error;
@@ -297,6 +298,7 @@ int run_with_parsed_flags() {
         peers = std::move(*members);
     }
     NodeOptions options = node_options(std::move(peers));
+    settings.fill_reloadable(&options);
     options.insecure = FLAGS_insecure;
     options.open_to_all =
         options.identities != IdentityUse::kRequired && !FLAGS_insecure &&
@@ -313,14 +315,7 @@ int run_with_parsed_flags() {
         return 1;
     }
 
-    LogOptions log_options;
-    parse_log_level(FLAGS_log_level, &log_options.level);
-    log_options.json = FLAGS_log_format == "json";
-    log_options.directory = FLAGS_log_dir;
-    log_options.file_bytes_max = parse_size(FLAGS_log_file_size).value();
-    log_options.files_max = FLAGS_log_files;
-    log_options.node_id = FLAGS_node_id;
-    Logger logger(log_options);
+    Logger logger(settings.log_options());
     logger.write(LogLevel::kInfo, SystemClock().wall_us(), "main", "Starting",
                  {{"version", version_text()},
                   {"profile", build_profile()},
@@ -341,7 +336,7 @@ int run_with_parsed_flags() {
     }
     if (FLAGS_http_listen.ends_with(kDefaultHttpAlias)) announce_http_address(kDefaultHttpAlias, FLAGS_http_listen);
     open_memory_account(&options);
-    Node node(std::move(options), logger);
+    Node node(std::move(options), logger, settings, notifier);
     if (const std::string problem = node.start(); !problem.empty()) return fail(logger, problem);
     if (const std::string reason = node.run(); !reason.empty()) return fail(logger, reason);
     logger.write(LogLevel::kInfo, SystemClock().wall_us(), "main", "Stopped", {});
@@ -351,16 +346,32 @@ int run_with_parsed_flags() {
 }  // namespace
 
 int node_command(int argc, char** argv) {
-    const ParsedCommandLine parsed = parse_with_settings_file(argc, argv, spec());
+    Node::defer_reloads();
+    const std::vector<std::string> arguments(argv + 1, argv + argc);
+    const Environment inherited = process_environment();
+    for (const auto& [name, value] : variables_of_settings_file(arguments, inherited, spec()))
+        ::setenv(name.c_str(), value.c_str(), 1);
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
     if (parsed.exit_code) return finish(parsed);
     apply_variable_aliases(spec());
-    return run_with_parsed_flags();
+    const auto parse_again = [&arguments](Environment environment) {
+        for (const auto& [name, value] : variables_of_settings_file(arguments, environment, spec()))
+            environment[name] = value;
+        ParsedCommandLine again = parse_flags(arguments, environment, spec());
+        if (!again.exit_code) apply_variable_aliases(environment);
+        return again;
+    };
+    return run_with_parsed_flags({inherited, parse_again});
 }
 
 int run_node(const Environment& environment) {
-    const ParsedCommandLine parsed = parse_flags(std::span<const std::string>(), environment, spec());
+    Node::defer_reloads();
+    const auto parse = [](const Environment& variables) {
+        return parse_flags(std::span<const std::string>(), variables, spec());
+    };
+    const ParsedCommandLine parsed = parse(environment);
     for (const std::string& warning : parsed.warnings) std::fprintf(stderr, "%s\n", warning.c_str());
-    return parsed.exit_code ? finish(parsed) : run_with_parsed_flags();
+    return parsed.exit_code ? finish(parsed) : run_with_parsed_flags({environment, parse});
 }
 
 }  // namespace sandstore

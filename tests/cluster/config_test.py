@@ -1,13 +1,19 @@
-"""A node's configuration file, and a cluster that is configured by files and generic variables alone."""
+"""A node's configuration file, its reload, readiness for systemd, and a cluster that is configured by files and generic
+variables alone."""
 import codecs
+import os
 import pathlib
+import re
+import shlex
+import signal
+import socket
 import tempfile
 
 import harness
 from harness import SANDSTORE, ClusterTest, Process, clean_environment, run, wait_until
 
 
-class ConfigFile(ClusterTest):
+class FilesTest(ClusterTest):
     def setUp(self):
         super().setUp()
         self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-test-"))
@@ -17,6 +23,8 @@ class ConfigFile(ClusterTest):
         path.write_bytes(content.encode() if isinstance(content, str) else content)
         return str(path)
 
+
+class ConfigFile(FilesTest):
     def refused(self, why, *arguments, **variables):
         done = run([SANDSTORE, *arguments], env=clean_environment(**variables), text=True)
         self.assertEqual(done.returncode, 2, done.stderr)
@@ -98,6 +106,128 @@ class ConfigFile(ClusterTest):
         master.kill()
         done = run([SANDSTORE, "cluster", "recover"], env=master.env, text=True)
         self.assertIn(master.node_id, done.stdout + done.stderr)
+
+
+class Reload(FilesTest):
+    def reload(self, node, expected):
+        """Returns what the node logs after SIGHUP, once that matches."""
+        before = len(node.log())
+        node.child.send_signal(signal.SIGHUP)
+        wait_until(expected, lambda: re.search(expected, node.log()[before:]))
+        return node.log()[before:]
+
+    def await_memory_limit(self, node, mebibytes):
+        wait_until(f"the limit is {mebibytes} MiB", lambda: [mebibytes] == [
+            one["state_memory_limit_bytes"] >> 20 for one in node.status()["nodes"] if one["id"] == node.node_id])
+
+    def listen_as_systemd(self, address):
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(address.replace("@", "\0"))
+        manager.settimeout(2 * harness.PATIENCE_S)
+        return iter(lambda: manager.recv(4096).decode(), None)
+
+    def test_good_files_apply_and_bad_ones_change_nothing(self):
+        settings = self.write("SANDSTORE_CODE_AFTER=2h\n", "node.env")
+        cluster = self.cluster(size=1, config=self.write("log-level: error\n"), **{"settings-file": settings})
+        node = cluster.nodes[0]
+        node.flags["repair-rate"] = "1MiB"
+        cluster.start().await_ready()
+        self.assertNotIn("Z info ", node.log())
+        self.write("log-level: debug\nstate-memory: 9MiB\nrepair-rate: 2MiB\ncopies: 2\nzone: secret\n")
+        self.write("SANDSTORE_CODE_AFTER=3h\n", "node.env")
+        log = self.reload(node, 'Settings reloaded changed="code-after=3h,log-level=debug,state-memory=9MiB"\n')
+        self.assertIn("Settings need a restart settings=copies,zone\n", log)
+        self.await_memory_limit(node, 9)
+        for bad, why in ("copies: many", ":3: bad value"), ("log-levle: info", ":3: unknown key"), ("[", ":"):
+            self.write(f"log-level: error\nstate-memory: 5MiB\n{bad}\n")
+            self.reload(node, f"Settings not reloaded error=.*node.yaml{why}")
+        os.remove(settings)
+        self.reload(node, "Settings not reloaded error=.*cannot read .*node.env")
+        os.mkfifo(settings)
+        self.reload(node, "Settings not reloaded error=.*node.env is not a regular file")
+        os.remove(settings)
+        self.await_memory_limit(node, 9)
+        # What the files no longer set returns to its default.
+        self.write("", "node.env")
+        self.write("state-memory: 9MiB\nlog-format: json\n")
+        log = self.reload(node, 'changed="code-after=1h,log-format=json,log-level=info"\n')
+        self.assertNotIn("need a restart", log)
+        cluster.put("/file", b"served")
+        self.assertEqual(node.terminate()[0], 0)
+        self.assertIn('"message":"Stopped"', node.log().splitlines()[-1])
+
+    def test_a_sighup_during_the_start_is_not_lost(self):
+        config = self.write("")
+        os.remove(config)
+        os.mkfifo(config)
+        node = self.cluster(size=1, config=config).nodes[0].start()
+        with open(config, "w"):  # Returns when the node is reading it.
+            node.child.send_signal(signal.SIGHUP)
+            os.replace(self.write("", "regular"), config)
+        wait_until("the node reloads", lambda: "Settings reloaded changed=none" in node.log())
+
+    def test_a_higher_repair_rate_speeds_up_a_repair(self):
+        cluster = self.cluster(config=self.write("repair-rate: 64KiB\n"), **{"chunk-size": "64KiB"})
+        cluster.start().await_ready()
+        late = next(node for node in cluster.nodes if node is not cluster.await_leader())
+        late.terminate()
+        size = 32 << 20  # Eight minutes at the first rate.
+        cluster.put("/file", os.urandom(size))
+        late.start()
+
+        def stored_bytes():
+            return float(re.search(rb"^sandstore_store_bytes (.*)|\Z", late.get("/metrics")[1], re.M)[1] or 0)
+        self.assertLess(wait_until("the repair begins", stored_bytes), size / 2)
+        self.write("repair-rate: 0\n")
+        for node in cluster.nodes:
+            self.reload(node, 'changed="repair-rate=0"')
+        wait_until("the repair ends", lambda: stored_bytes() >= size)
+
+    def test_the_unit_becomes_ready_and_reloads_its_variables(self):
+        """Does what systemd does with the unit's lines."""
+        unit = pathlib.Path(harness.SOURCE_DIR, "scripts/packaging/sandstore.service").read_text()
+        unit = unit.replace("%t", self.folder).replace("$$", "$")
+        cluster = self.cluster(size=2)
+        node, other = cluster.nodes
+        os.mkdir(f"{self.folder}/sandstore")
+        states = self.listen_as_systemd(f"{self.folder}/notify")
+        node.env.update(NOTIFY_SOCKET=f"{self.folder}/notify", RUNTIME_DIRECTORY=f"{self.folder}/sandstore")
+        node.start()
+
+        def reload(**variables):
+            for line in re.findall("^ExecReload=(.*)", unit, re.M):
+                done = run(shlex.split(line), env={**node.env, "MAINPID": str(node.child.pid), **variables}, text=True)
+            return done.returncode, done.stdout
+        self.assertEqual([next(states)[:17] for _ in range(2)], ["STATUS=Not ready:"] * 2)
+        # Without a quorum, the chunk service has not started yet.
+        self.assertEqual(reload(SANDSTORE_STATE_MEMORY="7MiB", SANDSTORE_REPAIR_RATE="1GiB", OTHER="a=\nb"), (0, ""))
+        other.start()
+        self.assertIn("READY=1\nSTATUS=Ready", states)
+        cluster.put("/file", bytes(100_000))
+        status, error = reload(SANDSTORE_STATE_MEMORY="6MiB", LOG_LEVEL="loud")
+        self.assertEqual(status, 1)
+        self.assertIn('bad value "loud" in the environment variable LOG_LEVEL', error)
+        self.await_memory_limit(node, 7)
+
+    @harness.long_running
+    def test_the_start_of_the_unit_ends_without_a_quorum(self):
+        node = self.cluster().nodes[0]
+        node.env["NOTIFY_SOCKET"] = f"{self.folder}/notify"
+        states = self.listen_as_systemd(node.env["NOTIFY_SOCKET"])
+        node.start()
+        self.assertIn("READY=1", states)
+        self.assertFalse(node.ready())
+
+    def test_a_server_with_drives_becomes_ready_and_reloads_all_nodes(self):
+        states = self.listen_as_systemd("@" + self.folder)
+        server = Process("server", [SANDSTORE, "server", f"{self.folder}/data{{1...3}}", f"--certs-dir={self.folder}",
+                                    f"--address=127.0.0.1:{harness.free_port()}"], f"{self.folder}/log",
+                         clean_environment(SANDSTORE_CONFIG=self.write(""), NOTIFY_SOCKET="@" + self.folder)).start()
+        self.addCleanup(server.terminate, harness.PATIENCE_S)
+        self.assertEqual(next(states), "READY=1")
+        wait_until("all nodes have read the file", lambda: server.log().count(" main Starting ") == 3)
+        self.write("log-level: error\n")
+        self.reload(server, '(?s)(changed="log-level=error".*){3}')
 
 
 if __name__ == "__main__":
