@@ -26,7 +26,7 @@ set(notices libboost-dev libc6-dev libevent-dev libfmt-dev libgflags-dev libisal
 set(notices_curl libcurl4-openssl-dev)
 set(notices_fuse libfuse3-dev)
 set(notices_openssl libcjose-dev libjansson-dev libnghttp2-dev libpugixml-dev libssl-dev)
-set(notices_search libre2-dev libstemmer-dev libutf8proc-dev libzstd-dev rapidjson-dev
+set(notices_search libre2-dev libstemmer-dev libutf8proc-dev libzstd-dev rapidjson-dev libexpat1-dev libminizip-dev
     liblucene8-java libnet-domain-tld-perl tzdata unicode-data)
 foreach(part curl fuse openssl search)
     if(SELECTED_PARTS MATCHES "${part}")
@@ -68,7 +68,7 @@ set(CPACK_DEBIAN_RUNTIME_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_RUNTIME_DESCRIPTION "The node, the command line, the mount helper and a systemd service.")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_DEPENDS "init-system-helpers, passwd")  # For the maintainer scripts.
-set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "ca-certificates, fuse3")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "ca-certificates, fuse3, poppler-utils")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_RUNTIME_PACKAGE_CONTROL_EXTRA PREPEND ${PROJECT_SOURCE_DIR}/scripts/packaging/debian/)
 
