@@ -290,12 +290,11 @@ Endpoint::Options endpoint_from_flags(bool has_cluster_path) {
     const bool prefers_flag = flag_source("access_key") == "command line" && (!has_cluster_path || options.url.empty());
     // A saved key is for the cluster's own service, where local_service() applies it.
     const bool uses_own_key = !is_saved_flag("access_key") && (options.who.access_key.empty() || prefers_flag);
-    // The caller may have changed since `sandstore env`.
-    const bool has_newer_key = !FLAGS_access_key.empty() && is_exported_key(options.who.access_key, options.url);
-    if (!FLAGS_no_sign_request && (uses_own_key || has_newer_key)) {
-        const AccessKey key =
-            access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
-        options = {options.url, {key.id, key.secret, region}, "", options.ca_file};
+    if (!FLAGS_no_sign_request) {
+        std::optional<AccessKey> key = key_in_place_of_exported(options.who.access_key, options.url);
+        if (!key && uses_own_key)
+            key = access_key_of(FLAGS_access_key, FLAGS_secret_key, FLAGS_secret_key_file, "--").value_or(AccessKey());
+        if (key) options = {options.url, {key->id, key->secret, region}, "", options.ca_file};
     }
     // A default profile must not divert a command from the cluster, nor change the region of a command that has keys.
     if ((has_aws_profile && !means_saved) || (!options.url.empty() && options.who.access_key.empty()))

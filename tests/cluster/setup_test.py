@@ -306,7 +306,16 @@ class FindingTheCluster(SetupTest):
             output_of(self.ask(*words.split(), program=program))
         self.assertIn(str(first.data), self.ask("doctor", program=program).stdout)
         self.assertEqual(self.name(program=program), "root")
-        self.assertEqual(self.name(program=program, **first.user("ada")), "ada")
+        ada = first.user("ada")
+        self.assertEqual(self.name(program=program, **ada), "ada")
+        as_ada = " ".join(f"{name}={value}" for name, value in ada.items())
+        output_of(self.ask("cert", "client", f"--dir={first.etc}", "--name=ada"))
+        certificate = f"--tls-cert={first.etc}/ada.crt --tls-key={first.etc}/ada.key"
+        for at_env, at_ls, flags, outcome in [
+                ("", as_ada, '--endpoint-url="$AWS_ENDPOINT_URL/"', "User ada is not authorized"),
+                ("", "", certificate, "for another caller"), (as_ada, "", "", "bucket\n")]:
+            script = f'eval "$({at_env} "$0" env)"; {at_ls} "$0" s3 ls {flags} 2>&1'
+            self.assertIn(outcome, self.ask("-c", script, program, program="sh").stdout)
         plain = self.cluster(size=1).start()
         plain.await_ready()
         self.assertIn("node-1", output_of(self.ask("status", program=program, SANDSTORE_SERVERS=plain.servers())))
