@@ -22,6 +22,8 @@ constexpr uint64_t kActorSliceUs = 1'000;  // A shorter one would break up the b
 constexpr size_t kStaleDuesKept = 4096;
 // One cell with this instance stands for all ended actors of a kind, so that dropped groups leave none behind.
 constexpr uint32_t kEndedInstance = UINT32_MAX;
+// Group IDs are never reused, so cell_table_ ends here. Higher instances are looked up in cells_.
+constexpr uint32_t kTabledInstancesMax = 16'384;
 // Shorter slow turns are only counted: they are normal at start-up and on a busy machine, and cause no election.
 constexpr uint64_t kSlowTurnWarningUs = 100'000;
 
@@ -83,6 +85,7 @@ struct Dispatcher::Cell {
     uint32_t failures = 0;
     bool overflow_logged = false;
     bool has_ended = false;
+    uint32_t ended_instance_max = 0;    // Among the actors that the cell of kEndedInstance stands for.
     ActorRecorder* recorder = nullptr;  // When this actor is recorded in full.
 
     Cell(ActorSpec the_spec, uint64_t root_seed)
@@ -216,9 +219,11 @@ void Dispatcher::add_actor(ActorSpec spec) {
     auto cell = std::make_unique<Cell>(std::move(spec), options_.root_seed ^ salt);
     cell->incarnation += static_cast<uint32_t>(salt);
     const auto kind = static_cast<size_t>(address.actor);
-    if (cell_table_.size() <= kind) cell_table_.resize(kind + 1);
-    if (cell_table_[kind].size() <= address.instance) cell_table_[kind].resize(address.instance + 1);
-    cell_table_[kind][address.instance] = cell.get();
+    if (address.instance < kTabledInstancesMax) {
+        if (cell_table_.size() <= kind) cell_table_.resize(kind + 1);
+        if (cell_table_[kind].size() <= address.instance) cell_table_[kind].resize(address.instance + 1);
+        cell_table_[kind][address.instance] = cell.get();
+    }
     if (recorder_ != nullptr) cell->recorder = recorder_->recorder_of(address);
     SANDSTORE_CHECK(cells_.emplace(address, std::move(cell)).second, "actor added twice: ", to_string(address));
 }
@@ -231,7 +236,8 @@ void Dispatcher::end_actor(LocalAddress address) {
     cell->spec.address.instance = kEndedInstance;
     std::unique_ptr<Cell>& shared = cells_[cell->spec.address];
     if (shared == nullptr) shared = std::move(cells_.at(address));
-    cell_table_[address.actor][address.instance] = shared.get();
+    shared->ended_instance_max = std::max(shared->ended_instance_max, address.instance);
+    if (address.instance < kTabledInstancesMax) cell_table_[address.actor][address.instance] = shared.get();
     cells_.erase(address);
 }
 
@@ -245,6 +251,12 @@ Actor* Dispatcher::actor(LocalAddress address) {
 }
 
 Dispatcher::Cell* Dispatcher::find(LocalAddress address) {
+    if (address.instance >= kTabledInstancesMax) {
+        if (const auto found = cells_.find(address); found != cells_.end()) return found->second.get();
+        const auto ended = cells_.find({address.actor, kEndedInstance});
+        if (ended == cells_.end() || address.instance > ended->second->ended_instance_max) return nullptr;
+        return ended->second.get();
+    }
     const auto kind = static_cast<size_t>(address.actor);
     if (kind >= cell_table_.size() || address.instance >= cell_table_[kind].size()) return nullptr;
     return cell_table_[kind][address.instance];
@@ -303,14 +315,12 @@ void Dispatcher::route(Message message) {
 
 // News of a peer concerns every instance of an actor: a node may hold several Raft groups.
 void Dispatcher::tell_other_instances(const Message& news) {
-    const auto kind = static_cast<size_t>(news->to_actor());
-    if (kind >= cell_table_.size()) return;
-    for (uint32_t instance = 1; instance < cell_table_[kind].size(); ++instance) {
-        Cell* cell = cell_table_[kind][instance];
-        if (cell == nullptr || cell->has_ended) continue;
+    const pb::ActorKind kind = news->to_actor();
+    for (auto at = cells_.upper_bound({kind, 0}); at != cells_.end() && at->first.actor == kind; ++at) {
+        if (at->second->has_ended) continue;
         Message copy = news.clone();
-        copy->set_to_instance(instance);
-        enqueue(*cell, std::move(copy));
+        copy->set_to_instance(at->first.instance);
+        enqueue(*at->second, std::move(copy));
     }
 }
 

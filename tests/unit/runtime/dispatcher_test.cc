@@ -1,6 +1,7 @@
 #include "runtime/dispatcher.h"
 
 #include <gtest/gtest.h>
+#include <malloc.h>
 
 #include "messages/envelope.pb.h"
 #include "runtime/check.h"
@@ -102,6 +103,30 @@ TEST_F(DispatcherTest, an_actor_that_is_added_again_gets_nothing_of_its_predeces
     EXPECT_EQ(events, 2);
     EXPECT_EQ(draws.size(), 4U);
     EXPECT_EQ(std::ranges::count(askers, askers.back().request_id, &ReplyTo::request_id), 1);
+}
+
+TEST_F(DispatcherTest, memory_does_not_grow_with_the_groups_that_ever_existed) {
+    const auto heap_bytes = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+    const size_t before = heap_bytes();
+    std::vector<uint32_t> notified;
+    const Scripted::Handler note = [&](Message, Context& context) { notified.push_back(context.self().instance); };
+    const auto add_group = [&](uint32_t group) {
+        dispatcher.add_actor({{pb::ACTOR_RAFT, group}, [&] { return std::make_unique<Scripted>(note); }});
+    };
+    for (const uint32_t group : {7, 1'000'000, 1'000'001, 1'000'002, 1'000'003}) add_group(group);
+    for (const uint32_t group : {1'000'002, 1'000'000}) dispatcher.end_actor({pb::ACTOR_RAFT, group});
+    add_group(1'000'000);
+    EXPECT_LT(heap_bytes(), before + 1'000'000);
+
+    dispatcher.send(pb::ACTOR_RAFT, message_of(pb::PeerUp()));
+    run();
+    EXPECT_EQ(notified, (std::vector<uint32_t>{7, 1'000'000, 1'000'001, 1'000'003}));
+    const Address ended(LocalAddress{pb::ACTOR_RAFT, 1'000'002});
+    std::string refusal;
+    dispatcher.ask(ended, message_of(pb::Drain()), 1000,
+                   [&](Message reply) { refusal = reply->request_failed().status().message(); });
+    run();
+    EXPECT_EQ(refusal, "this node no longer has " + to_string(ended));
 }
 
 TEST_F(DispatcherTest, a_request_ends_with_its_reply_and_a_second_reply_is_dropped) {
