@@ -250,6 +250,15 @@ def add_index(n, name):
     n.search.ok("PUT", f"/{name}", {"settings": {"number_of_replicas": 0}, "aliases": {f"to-{name}": {}}})
 
 
+def add_documents(n, numbers):
+    n.search.load("main", {i: {"n": i} for i in numbers})
+
+
+def delete_documents(n, numbers):
+    done = n.search.ok("POST", "/main/_delete_by_query?refresh=true", {"query": {"exists": {"field": "n"}}})
+    assert done["deleted"] == len(numbers), done
+
+
 INDEX = steps(lambda n: n.search.await_ready(), lambda n: add_index(n, "main"),
               search("PUT", "/main/_doc/z?refresh=true", {"text": "needle"}))
 DOCUMENTS = {
@@ -326,10 +335,14 @@ POLICY = search("PUT", "/_plugins/_ism/policies/expire", {"policy": {"default_st
 SOURCES = {"status": search("GET", "/_sources/attached")}
 OVERWRITE = {"PutObject": s3("PUT", "data/z", None, b"x")}
 
+UNCACHED = {**FLAGS, "state-cache": 0}  # Otherwise these small states are never read from pages.
 AUDITED_CHUNKS = {"idle": ["rows", ALLOCATED]}  # Each audit round checks 1,000 chunks.
 SURROUNDINGS = {
     "objects": Surroundings(200, bucket(), batches("put"), OBJECTS),
     "deleted_versioned_objects": Surroundings(200, bucket(True), steps(batches("put"), batches("delete")), OBJECTS),
+    "uncached_objects": Surroundings(200, bucket(True),
+                                     steps(batches("put"), batches("delete"), batches("put", "m/{}")),
+                                     {**LISTINGS, "GetObject": OBJECTS["GetObject"]}, {"idle": ["pages"]}, UNCACHED),
     "lone_delete_markers": Surroundings(200, bucket(True), batches("delete", "m/{}"), LISTINGS),
     "versions_of_one_key": Surroundings(100, bucket(True), each_s3(lambda client, i: client.put("data/z")), OBJECTS),
     "expired_locked_versions": Surroundings(30, bucket(True, 1, x_amz_bucket_object_lock_enabled="true"),
@@ -355,14 +368,16 @@ SURROUNDINGS = {
     "snapshots": Surroundings(20, DIRECTORY,
                               each(lambda n, name: n.web("POST", f"/api/files/snapshots?path=/d&name={name}")), FILES),
     "rows": Surroundings(50, TABLE, each(lambda n, name: n.web("PUT", f"/api/tables/t/row?key={name}", b"x")), ROWS),
+    "deleted_rows": Surroundings(30, TABLE, each(lambda n, name: [n.web(method, f"/api/tables/t/row?key={name}")
+                                                                  for method in ("PUT", "DELETE")]), ROWS),
     "tables": Surroundings(10, TABLE, each(lambda n, name: n.web("PUT", f"/api/tables/t{name}")), ROWS),
     "etcd_keys": Surroundings(200, PUT_KEY, add_keys, KEYS),
     "deleted_etcd_keys": Surroundings(200, PUT_KEY, steps(
         add_keys, lambda n, _: n.etcd.ok("kv/deleterange", {"key": b64("k"), "range_end": b64("l")})), KEYS),
     "etcd_revisions": Surroundings(50, PUT_KEY, each(lambda n, name: n.etcd.put("z", name)), KEYS),
     "etcd_leases": Surroundings(50, PUT_KEY, each(add_lease), KEYS),
-    "documents": Surroundings(200, INDEX, lambda n, numbers: n.search.load("main", {i: {"n": i} for i in numbers}),
-                              DOCUMENTS),
+    "documents": Surroundings(200, INDEX, add_documents, DOCUMENTS),
+    "deleted_documents": Surroundings(30, INDEX, steps(add_documents, delete_documents), DOCUMENTS),
     "indices": Surroundings(5, INDEX, each(add_index), DOCUMENTS),
     "users": Surroundings(100, bucket(), add_users, ACCESS),
     "indexed_objects": Surroundings(50, steps(bucket(), attach(bucket="data")), steps(batches("put"), await_indexed),
@@ -413,6 +428,8 @@ class CostTest(harness.ClusterTest):
         small = {name: least_work(node, request) for name, request in surroundings.requests.items()}
         overhead = min(overhead, allocated_by_measuring(node), *(work[ALLOCATED] for work in small.values()))
         self.assertTrue(any(work["rows"] for work in small.values()), "the node counts its reads")
+        if surroundings.flags is UNCACHED:
+            self.assertTrue(any(work["pages"] for work in small.values()), "the node counts the pages that it reads")
         grow(range(surroundings.count, 10 * surroundings.count))
         for name, request in surroundings.requests.items():
             small[name][ALLOCATED] -= overhead
