@@ -1,9 +1,10 @@
 """A node levels off: under constant live data and fast churn, nothing that it holds grows in the second half.
 
-SANDSTORE_TEST_SOAK_MINUTES sets the length, and SANDSTORE_TEST_SOAK_ROUND_S the pace.
+The length is a number of rounds (SANDSTORE_TEST_SOAK_ROUNDS), so that a slow machine hides no leak.
 The nodes inherit MALLOC_CONF, so
 `prof:true,lg_prof_interval:30,prof_prefix:/tmp/heap` makes them write heap profiles for `jeprof --base`.
 """
+import concurrent.futures
 import os
 import re
 import statistics
@@ -13,17 +14,17 @@ import harness
 from etcd_kit import b64
 from interfaces_kit import Clients, metrics_of, start_with_all_interfaces
 
-MINUTES = float(os.environ.get("SANDSTORE_TEST_SOAK_MINUTES", "60"))
-ROUND_S = float(os.environ.get("SANDSTORE_TEST_SOAK_ROUND_S", "0.5"))
+ROUNDS = int(os.environ.get("SANDSTORE_TEST_SOAK_ROUNDS", "3600"))
 SAMPLES = 120
 KEYS = 50
 MIB = 1 << 20
-# Every cache and retention period is small enough to fill in the first half.
+# Every cache and retention period is small enough to fill in the first half. The watch histories of tables do not fill.
 FLAGS = {"state-cache": "2MiB", "s3-cache": "1MiB", "search-cache": "1MiB", "snapshot-log-size": "16MiB",
          "volume-size": "16MiB", "s3-reclaim-delay": "1s", "etcd-api-retention": "30s",
          "inline-size": "32KiB", "repair-interval": "10s"}
-# From the third quarter to the fourth, each of about 1,800 rounds. The disk changes by whole log segments, and thread
-# pools and the series of rare events appear on demand.
+# From the third quarter to the fourth. A leak of 2.3 KiB of memory or 12 KiB of disk per round fails, and so does a
+# file, descriptor or series per bucket, index or table. The disk changes by whole log segments, and thread pools and the
+# series of rare events appear on demand.
 GROWTH_MAX = {"memory": 2 * MIB, "disk": 20 * MIB, "files": 64, "descriptors": 16, "threads": 4, "series": 16}
 # Under load these rise and fall with each checkpoint, so they are compared at rest, in the middle and at the end.
 AT_REST = ("disk", "files")
@@ -89,28 +90,34 @@ def create_and_delete(clients, number):
         clients.api("DELETE", f"files?path=/{name}")
 
 
+def repeat(step, nodes, numbers):
+    for number in numbers:
+        with Clients(nodes[number % len(nodes)]) as clients:
+            step(clients, number)
+
+
+STEPS = (overwrite, abandon, create_and_delete)
+
+
 class Soak(harness.ClusterTest):
     def test_nodes_level_off(self):
         cluster = start_with_all_interfaces(self.cluster(**FLAGS))
         with Clients(cluster.nodes[0]) as clients:
             clients.s3.put("live")
             clients.api("PUT", "tables/live")
-        samples, rested, number, began = [], [], 0, time.monotonic()
+        samples, rested = [], []
         while len(samples) < SAMPLES:
-            due = time.monotonic() + ROUND_S
-            with Clients(cluster.nodes[number % len(cluster.nodes)]) as clients:
-                for step in (overwrite, abandon, create_and_delete):
-                    step(clients, number)
-            number += 1
-            time.sleep(max(0, due - time.monotonic()))
-            if time.monotonic() - began >= (len(samples) + 1) * MINUTES * 60 / SAMPLES:
-                samples.append([measure(node) for node in cluster.nodes])
-                print(f"round {number}:", *(f"{name} {[each[name] for each in samples[-1]]}" for name in GROWTH_MAX),
-                      flush=True)
-                if len(samples) in (SAMPLES // 2, SAMPLES):
-                    time.sleep(REST_S)
-                    rested.append([measure(node) for node in cluster.nodes])
-                    print("at rest:", rested[-1], flush=True)
+            numbers = range(len(samples) * ROUNDS // SAMPLES, (len(samples) + 1) * ROUNDS // SAMPLES)
+            with concurrent.futures.ThreadPoolExecutor(len(STEPS)) as pool:
+                for run in [pool.submit(repeat, step, cluster.nodes, numbers) for step in STEPS]:
+                    run.result()
+            samples.append([measure(node) for node in cluster.nodes])
+            print(f"round {numbers.stop}:", *(f"{name} {[each[name] for each in samples[-1]]}" for name in GROWTH_MAX),
+                  flush=True)
+            if len(samples) in (SAMPLES // 2, SAMPLES):
+                time.sleep(REST_S)
+                rested.append([measure(node) for node in cluster.nodes])
+                print("at rest:", rested[-1], flush=True)
         for place, node in enumerate(cluster.nodes):
             for name, growth_max in GROWTH_MAX.items():
                 values = [sample[place][name] for sample in (rested if name in AT_REST else samples[SAMPLES // 2:])]
