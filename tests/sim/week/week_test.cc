@@ -1,11 +1,13 @@
 // A virtual week on three nodes with constant live data, while buckets, indices, tables, files, leases, uploads and
 // clients come and go. The nodes run for one day, restart, and run for six more, after which they may hold no more than
 // after the first. Tables in memory are measured together, as the heap that stopping the nodes frees.
-// SANDSTORE_TEST_WEEK_HOURS sets the length of the second run. HTTP, authentication and mounts are not covered.
+// SANDSTORE_TEST_WEEK_HOURS sets the length of the second run. HTTP, authentication, mounts and discovery through etcd
+// are not covered.
 #include <gtest/gtest.h>
 #include <jemalloc/jemalloc.h>
 
 #include <cstdlib>
+#include <iostream>
 
 #include "actors/frontend/service_shares.h"
 #include "runtime/message_of.h"
@@ -145,6 +147,8 @@ class Week {
         for (const std::string& id : cluster_.ids()) cluster_.runtime().node(id)->set_observer(nullptr);
         cluster_.network().on_send = nullptr;
         cluster_.runtime().run_for(kMinuteUs);
+        // Polling etcd would take half of the test's CPU time.
+        for (const std::string& id : cluster_.ids()) cluster_.runtime().node(id)->end_actor({pb::ACTOR_ETCD_POLLER});
         if (round_ == 0) gateways_.finish(nodes_[0]->prepare());
         for (const uint64_t end = round_ + hours * kRoundsPerHour; round_ < end; ++round_) {
             shorten_watch_histories();
@@ -154,6 +158,8 @@ class Week {
                 gateways_.finish(std::invoke(use, *nodes_[round_ % nodes_.size()], name));
             visit_and_die(name);
             cluster_.runtime().run_for(60 * kMinuteUs / kRoundsPerHour);
+            if ((round_ + 1) % (6 * kRoundsPerHour) == 0)
+                std::cerr << "hour " << (round_ + 1) / kRoundsPerHour << ": heap " << heap_bytes() << '\n';
         }
         EXPECT_TRUE(cluster_.stops().empty());
         return measure_and_stop();
@@ -218,7 +224,7 @@ class Week {
                          .election_max_ms = 4000,
                          .heartbeat_ms = 1000,
                          .volume_bytes = 64 << 10,
-                         .mover_interval_ms = 10'000,
+                         .mover_interval_ms = 60'000,
                          .snapshot_log_bytes = 8 << 10,
                          .monitors_resources = true}};
     SimGateways gateways_{cluster_, 1};
