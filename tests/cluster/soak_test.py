@@ -23,8 +23,8 @@ FLAGS = {"state-cache": "2MiB", "s3-cache": "1MiB", "search-cache": "1MiB", "sna
          "volume-size": "16MiB", "s3-reclaim-delay": "1s", "etcd-api-retention": "30s",
          "inline-size": "32KiB", "repair-interval": "10s"}
 # From the third quarter to the fourth. A leak of 2.3 KiB of memory or 12 KiB of disk per round fails, and so does a
-# file, descriptor or series per bucket, index or table. The disk changes by whole log segments, and thread pools and the
-# series of rare events appear on demand.
+# file, descriptor or series per bucket, index or table. The disk changes by whole log segments, and thread pools and
+# the series of rare events appear on demand.
 GROWTH_MAX = {"memory": 2 * MIB, "disk": 20 * MIB, "files": 64, "descriptors": 16, "threads": 4, "series": 16}
 # Under load these rise and fall with each checkpoint, so they are compared at rest, in the middle and at the end.
 AT_REST = ("disk", "files")
