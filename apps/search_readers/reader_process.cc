@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <utility>
 
 #include "apps/search_readers/confinement.h"
 #include "runtime/hex.h"

@@ -2,6 +2,7 @@
 #include <filesystem>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "runtime/text/percent.h"
 #include "search/base/values.h"

@@ -3,6 +3,8 @@
 #include <cctype>
 #include <charconv>
 #include <map>
+#include <utility>
+#include <vector>
 
 #include "runtime/hex.h"
 #include "runtime/text.h"

@@ -1,9 +1,12 @@
 #include "services/search/readers/workbook.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <optional>
 #include <set>
+#include <utility>
+#include <vector>
 
 #include "runtime/text.h"
 #include "search/base/values.h"
