@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -43,6 +44,14 @@ std::string find_pdftotext() {
     return "";
 }
 
+// Whether most pages have no text. pdftotext ends each with a form feed.
+bool is_mostly_scanned(std::string_view text) {
+    int excess = 0;
+    for (size_t end = text.find('\f'); end != text.npos; text.remove_prefix(end + 1), end = text.find('\f'))
+        excess += text.find_first_not_of(" \r\n") == end ? 1 : -1;
+    return excess > 0;
+}
+
 // The extraction of one document. It trusts nothing that a process writes.
 class LocalExtraction {
  public:
@@ -52,7 +61,7 @@ class LocalExtraction {
         deadline_ = std::chrono::steady_clock::now() + kDocumentTimeout;
         try {
             if (document.format == DocumentFormat::kPdf && document.bytes.slice(0, 5).to_string() == "%PDF-") {
-                add_pdf(document.bytes);
+                add_pdf(document.bytes, false);
             } else {
                 add_document(document);
             }
@@ -76,14 +85,18 @@ class LocalExtraction {
         return output;
     }
 
-    void add_pdf(const Payload& pdf) {
+    void add_pdf(const Payload& pdf, bool is_attached) {
         if (pdftotext_.empty()) {
             result.is_partial = true;
         } else if (result.text.size() >= search::Reading::kTextBytesMax || must_stop()) {
             result.is_cut = true;
         } else {
             const size_t bytes_max = search::Reading::kTextBytesMax - result.text.size();
-            str_append(&result.text, "\n", run_reader(pdftotext_, pdf, bytes_max).bytes);
+            std::string text = run_reader(pdftotext_, pdf, bytes_max).bytes;
+            const bool has_text = text.find_first_not_of(" \r\n\f") != text.npos;
+            if ((has_text || is_attached) && is_mostly_scanned(text)) result.is_partial = true;
+            std::ranges::replace(text, '\f', '\n');
+            str_append(&result.text, "\n", text);
         }
     }
 
@@ -100,7 +113,7 @@ class LocalExtraction {
             if (is_text) {
                 result.text = part;
             } else {
-                add_pdf(Payload::copy_of(part));
+                add_pdf(Payload::copy_of(part), true);
             }
         }
     }

@@ -32,7 +32,7 @@ std::string_view start_reader(int argc, char** argv) {
     limit_resources(std::stoull(argv[1]));
     if (argv[2][0] == '/') {
         confine_to_program(argv[2]);
-        execl(argv[2], "pdftotext", "-q", "-enc", "UTF-8", "-nopgbrk", "-", "-", nullptr);
+        execl(argv[2], "pdftotext", "-q", "-enc", "UTF-8", "-", "-", nullptr);
         throw std::system_error(errno, std::generic_category(), argv[2]);
     }
     const auto size = static_cast<size_t>(lseek(STDIN_FILENO, 0, SEEK_END));

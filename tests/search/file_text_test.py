@@ -120,6 +120,17 @@ ENCODED = {
               b"\nFrom b Mon Jan  1 00:00:00 2024\n" + mail("b", "dunlin", cte="base64").as_bytes(), ["plover dunlin"]),
     "split.eml": (b"Subject: =?utf-8?q?Gr=C3?=\n =?utf-8?q?=BCnkohl?=\nContent-Type: text/plain; format=flowed; "
                   b"delsp=yes\n\nsand \npiper", ["grünkohl sandpiper"]),
+    "raw.eml": ("\nSubject: Цапля\nContent-Type: text/plain; charset=koi8-r\n\n".encode("koi8-r"), ["цапля"]),
+    "export.xls": (b"<table><td>G&ouml;teborg", ["göteborg"]),
+    "notes.fodt": (b"<p m='application/vnd.oasis.opendocument.text'>turn<annotation><dc:date>unseen</dc:date>"
+                   b"<p>ruff</p></annotation>stone <table-cell value='25000'>25,000</table-cell></p>",
+                   ["turnstone ruff 25000"]),
+    "formats.xlsx": (archive({
+        "xl/workbook.xml": "<a/>",
+        "xl/styles.xml": """<a><numFmt numFmtId='200' formatCode='"REF-"0000'/><cellXfs><xf numFmtId='200'/>
+                            <xf numFmtId='4'/><xf numFmtId='10'/></cellXfs></a>""",
+        "xl/worksheets/a.xml": "<a><c><v>98</v></c><c s='1'><v>1002.675</v></c><c s='2'><v>0.175</v></c></a>",
+        "xl/embeddings/a.docx": word("<w:t>whimbrel</w:t>")}), ['"REF-0098 1,002.68 17.50"', "1002.675 whimbrel"]),
     "note.eml": (b"just a wagtail", ["wagtail"]),
     "phone.vcf": (b"BEGIN:VCARD\r\nN;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:=C3=85s=\r\ntr=C3=B6m;Eva\r\n"
                   b"PHOTO;ENCODING=BASE64:\r\n " + PIXELS.encode() + b"\r\n\r\nEND:VCARD\r\n", ["åström eva"]),
@@ -130,7 +141,7 @@ ENCODED = {
     "feed.xml": (b"<t>Malm&#246; &#x3A9;mega</t>", ["malmö ωmega"]),
     "app.properties": (rb"city=Besan\u00e7on", ["besançon"]),
     "ansi.rtf": (rb"{\rtf1\ansicpg1252{\fonttbl{\f1\fcharset204 unseen;}}{\*\generator unseen}{\deleted unseen}"
-                 rb"{\f1\'f1\'ee\'e2\'e0} d\'e9{\b j}\u224?\par vu}", ['"сова déjà vu"']),
+                 rb"{\f1\'f1\'ee\'e2\'e0} d\'e9{\*\footnote knot}{\b j}\u224?\par vu}", ['"сова déjà vu" knot']),
     "boxes.docx": (word("<w:p><w:t>avo</w:t><w:del><w:t>unseen</w:t></w:del><w:t>cet</w:t><Fallback><w:t> unseen</w:t>"
                         "</Fallback><w:instrText> unseen</w:instrText></w:p>"), ["avocet"]),
     "kobo.epub": (archive({
@@ -264,10 +275,13 @@ class FileText(ClusterTest):
                                            "a.eml": "partial"})
         self.nodes.nodes[0].env["PATH"] = path
         self.restart()
+        empty = SAMPLES["letter.pdf"].replace(b"/Contents", b"/Comments")
+        self.nodes.put("/d/empty.pdf", empty)
+        self.nodes.put("/d/b.eml", mail("a", "b", [("a", "application/pdf", empty)]).as_bytes())
         self.do("index", "status", "--wait")
         self.assertEqual(self.hits("Donaudampfschiff Новгород"), ["a.eml", "letter.pdf", "scan"])
         self.assertEqual(self.statuses(), {"letter.pdf": "text", "scan": "text", "bad.pdf": "unparsable",
-                                           "a.eml": "text"})
+                                           "a.eml": "text", "empty.pdf": "no_text", "b.eml": "partial"})
 
     def test_a_bad_document_is_reported_and_costs_only_itself(self):
         nested = mail("a", "b")
@@ -290,6 +304,10 @@ class FileText(ClusterTest):
             "memory.ipynb": (b'{"cells": [' + b"[0]," * 1_000_000 + b"0]}", "too_large"),
             "deep.eml": (nested.as_bytes(), "partial"),
             "old.eml": (mail("legible", "b", [("a.doc", "application/msword", bytes(9))]).as_bytes(), "partial"),
+            "pgp.eml": (mail("legible", "-----BEGIN PGP MESSAGE-----\nhQEM").as_bytes(), "partial"),
+            "secret.eml": (mail("legible", "b", [(".env", "text/plain", b"a")]).as_bytes(), "partial"),
+            "formula.xlsx": (archive({"xl/workbook.xml": "<sheet name='legible'/>",
+                                      "xl/worksheets/a.xml": "<c><f>1+1</f><v/></c>"}), "partial"),
             "deep.rtf": (rb"{\rtf1 legible" + b"{" * 100_000, "partial"),
             "old.doc": (bytes(9), "binary"),
             "good.docx": (word("<w:t>legible</w:t>"), "text")}
@@ -297,17 +315,20 @@ class FileText(ClusterTest):
         self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()})
         self.assertEqual(self.hits("legible"), sorted(name for name, (_, status) in files.items()
                                                       if status in ("partial", "truncated", "text")))
-        self.assertIn("5 files were not fully read: with an attachment", self.notices)
+        self.assertIn("8 files were not fully read: with an attachment", self.notices)
 
     def test_a_reader_has_nothing_of_the_node_and_ends_with_it(self):
-        self.use_programs(pdftotext='read -r line; case $line in *wait) echo early; exec /bin/sleep 600;; esac\n'
+        self.use_programs(pdftotext='read -r line; case $line in *wait) echo early; exec /bin/sleep 600;;\n'
+                                    '*scan) printf "cover\\f\\f\\f"; exit;; esac\n'
                                     'read -r file; read -r text <"$file" && echo "$text"; echo x >"$file"; echo tried')
         self.attach({})
         node = self.nodes.nodes[0]
         private = pathlib.Path(node.data_dir).with_name("private")
         private.write_text("hunter2\n")
         self.nodes.put("/d/files.pdf", f"%PDF-\n{private}\n".encode())
+        self.nodes.put("/d/scan.pdf", b"%PDF- scan\n")
         self.do("index", "status", "--wait")
+        self.assertEqual(self.statuses()["scan.pdf"], "partial")
         self.assertEqual((self.hits("tried"), private.read_text()), (["files.pdf"], "hunter2\n"))
         if ctypes.CDLL(None).syscall(444, None, 0, 1) > 0:  # The kernel has Landlock.
             self.assertEqual(self.hits("hunter2"), [])

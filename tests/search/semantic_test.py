@@ -165,7 +165,7 @@ class Semantic(AccessTest):
 
     def test_secrets_stay_in_the_cluster(self):
         secrets = {name: f"token number{number}" for number, name in enumerate(
-            (".env", "app/.env.local", "app/.git/config", ".ssh/config", "tls/Server.PEM", "id_ed25519"))}
+            (".env", "app/.env-local", "app/.git/config", ".ssh/config", "tls/Server.PEM~", "id_ed25519"))}
         self.put("/project", {**secrets, "environment.txt": "The car."})
         self.command("index", "attach", "/project", "--semantic")
         self.assertIn("are not sent to the embeddings server", self.notices)

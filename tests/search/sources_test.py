@@ -156,8 +156,8 @@ class Sources(AccessTest):
 
     def test_excluded_files_have_no_documents(self):
         kept = ["a.txt", "app/drafts/b", "log", "node_modules.txt"]
-        names = [*kept, "a.log", "app/b.log", "app/node_modules/x/y", "drafts/c", "app/out/d"]
-        exclude = "--exclude=*.log, node_modules/,/drafts,app/o*"
+        names = [*kept, "a.log", "app/b.log", "app/node_modules/x/y", "drafts/c", "app/out/d", "tmp/e"]
+        exclude = "--exclude=*.log, node_modules/,/drafts,app/o*,**/tmp/**"
         self.upload("/chosen", dict.fromkeys(names, b"x"))
         self.s3.put("chosen")
         for name in names:

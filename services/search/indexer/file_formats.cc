@@ -154,6 +154,8 @@ bool is_html(std::string_view extension, std::string_view content_type, std::str
         return true;
     std::string start(text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()), kDoctype.size()));
     for (char& letter : start) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    // Web applications export HTML under the extensions of Word and Excel.
+    if (extension == "doc" || extension == "xls") return start.starts_with('<');
     return extension.empty() && (start == kDoctype || start.starts_with("<html"));
 }
 

@@ -11,7 +11,7 @@ constexpr std::string_view kImprovableFilesQuery = R"({"should": [
   {"bool": {"filter": {"term": {"content_status": "binary"}}, "minimum_should_match": 1,
             "should": [{"bool": {"must_not": {"exists": {"field": "extension"}}}}]}},
   {"bool": {"filter": {"terms": {"content_status": ["text", "truncated", "undecodable"]}}, "minimum_should_match": 1,
-            "should": [{"terms": {"extension": ["xml", "xhtml", "svg", "properties"]}},
+            "should": [{"terms": {"extension": ["xml", "xhtml", "svg", "properties", "doc", "xls"]}},
                        {"match": {"content": "mime base64 rtf1 begin:vcard begin:vcalendar"}}]}},
   {"terms": {"content_status": ["partial", "unparsable", "no_text", "withheld"]}}
 ], "minimum_should_match": 1})";

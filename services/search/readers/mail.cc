@@ -11,6 +11,7 @@
 #include "services/search/indexer/file_formats.h"
 #include "services/search/readers/mime_text.h"
 #include "services/search/readers/readers.h"
+#include "services/search/sources/file_selection.h"
 
 namespace sandstore::search {
 namespace {
@@ -66,6 +67,17 @@ std::string without_soft_breaks(std::string_view text) {
     return joined;
 }
 
+// Older programs put encrypted text and uuencoded files into the body.
+std::string_view before_inline_data(std::string_view body, Reading* reading) {
+    for (std::string_view rest = body; !rest.empty();) {
+        const std::string_view line = take_line(&rest);
+        if (line != "-----BEGIN PGP MESSAGE-----" && !(line.starts_with("begin 6") && rest.starts_with('M'))) continue;
+        reading->has_skipped = true;
+        return {body.data(), line.data()};
+    }
+    return body;
+}
+
 // Like the pictures in a document, these are not missed.
 bool shows_no_text(std::string_view type, std::string_view name) {
     const std::string_view family = type.substr(0, type.find('/'));
@@ -116,21 +128,24 @@ void read_mime_part(MimePart part, std::string_view default_type, Reading* readi
     if (encoding.starts_with("base64")) decoded = decode_mime_base64(part.body);
     if (encoding.starts_with("quoted-printable")) decoded = decode_quoted_printable(part.body);
     const bool is_lost = decoded && decoded->empty() && part.body.find_first_not_of(" \t\r\n=") != part.body.npos;
-    if (is_lost || encoding.find("uue") != encoding.npos) {
+    if (is_lost || encoding.find("uue") != encoding.npos || may_hold_secrets(name)) {
         reading->has_skipped = true;
         return;
     }
     if (header_parameter(content_type, "delsp", reading) == "yes")
         decoded = without_soft_breaks(decoded ? *decoded : part.body);
     const std::string_view bytes = decoded ? *decoded : part.body;
-    if (name.empty() && type == "text/plain") return reading->add_file("txt", content_type, bytes);
+    if (name.empty() && type == "text/plain")
+        return reading->add_file("txt", content_type, before_inline_data(bytes, reading));
     read_attachment(name, content_type, bytes, reading);
 }
 
 void read_message(std::string_view bytes, Reading* reading) {
     MimePart message(bytes);
+    const std::string charset = header_parameter(message.headers["content-type"], "charset", reading);
     for (const char* field : {"Subject", "From", "To", "Cc", "Bcc", "Date"}) {
-        const std::string& value = message.headers[ascii_lowered(field)];
+        std::string& value = message.headers[ascii_lowered(field)];
+        if (!is_utf8(value)) value = decode_labelled(charset, value, reading);
         if (!value.empty()) reading->add(str_cat(field, ": ", decode_header(value, reading), "\n"));
     }
     read_mime_part(std::move(message), "text/plain", reading);
@@ -153,6 +168,7 @@ void read_mailbox(std::string_view rest, Reading* reading) {
 
 bool read_mail(std::string_view bytes, Reading* reading) {
     if (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
+    bytes.remove_prefix(std::min(bytes.find_first_not_of("\r\n"), bytes.size()));
     std::string_view rest = bytes;
     const std::string_view first = take_line(&rest);
     if (first.starts_with("From ") && is_mail_header(rest)) {

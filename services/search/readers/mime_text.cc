@@ -96,7 +96,7 @@ std::string decode_labelled(std::string_view charset, std::string_view bytes, Re
     std::optional<DecodedText> decoded = decode_charset(name, bytes, false);
     if (!decoded)
         decoded = {to_utf8(bytes), name == "cp1252" || is_utf8(bytes) || (name.empty() && looks_western(bytes))};
-    if (!decoded->is_exact) reading->has_skipped = true;
+    if (!decoded->is_exact || name == "utf7") reading->has_skipped = true;
     return std::move(decoded->text);
 }
 

@@ -27,12 +27,13 @@ constexpr XmlDialect kOfficeDialect = {.shown = " t text v ",
 
 // Only in a text document do the page styles hold the author's words, and not placeholders.
 constexpr XmlDialect kOpenTextDialect = {.shown = " p h ",
-                                         .hidden = " tracked-changes binary-data ruby-text creator page-number ",
-                                         .lines = " p h line-break annotation ",
-                                         .spaces = " s tab note-citation frame title desc "};
+                                         .hidden = " tracked-changes binary-data ruby-text dc:date page-number ",
+                                         .lines = " p h line-break ",
+                                         .spaces = " s tab creator creator-initials frame title desc ",
+                                         .asides = " annotation note "};
 constexpr XmlDialect kOpenOtherDialect = {kOpenTextDialect.shown,
-                                          " tracked-changes binary-data ruby-text creator page-number master-styles ",
-                                          kOpenTextDialect.lines, kOpenTextDialect.spaces};
+                                          " tracked-changes binary-data ruby-text dc:date page-number master-styles ",
+                                          kOpenTextDialect.lines, kOpenTextDialect.spaces, kOpenTextDialect.asides};
 
 void read_office_package(ZipArchive* zip, Reading* reading) {
     if (zip->has("xl/workbook.xml")) read_workbook(zip, reading);
@@ -44,20 +45,31 @@ void read_office_package(ZipArchive* zip, Reading* reading) {
             read_xml_text(member_of(zip, part), kOfficeDialect, reading, add_hyphen);
     }
     // Converters embed their input, such as HTML, and leave the conversion to Word.
-    for (const std::string& part : zip->find("word/a*chunk*")) {
-        const std::string bytes = zip->read(part, kWholeMemberBytesMax);
-        read_attachment(part, "", bytes, reading);
+    for (const char* pattern : {"word/a*chunk*", "*/embeddings/*.*"}) {
+        for (const std::string& part : zip->find(pattern))
+            read_attachment(part, "", zip->read(part, kWholeMemberBytesMax), reading);
     }
 }
 
 // `head` holds the document's media type.
 void read_open_document(const ByteSource& source, std::string_view head, Reading* reading) {
     const bool is_spreadsheet = head.find("opendocument.spreadsheet") != head.npos;
-    const auto add_sheet_name = [=](const XmlElement& element) {
+    std::string stored;  // The last cell's value, which is also added unless the cell shows just that.
+    size_t cell_start = 0;
+    const auto end_cell = [&] {
+        if (!stored.empty() && reading->text.find(stored, cell_start) == stored.npos) reading->add_aside(stored);
+    };
+    const auto note_cell = [&](const XmlElement& element) {
         if (is_spreadsheet && element.name == "table") reading->add(element.attribute("name"));
+        if (element.name != "table-cell") return;
+        end_cell();
+        stored = element.attribute("date-value").substr(0, element.attribute("date-value").find('T'));
+        if (stored.empty()) stored = element.attribute("value");
+        cell_start = reading->text.size();
     };
     const bool is_text = head.find("opendocument.text") != head.npos;
-    read_xml_text(source, is_text ? kOpenTextDialect : kOpenOtherDialect, reading, add_sheet_name);
+    read_xml_text(source, is_text ? kOpenTextDialect : kOpenOtherDialect, reading, note_cell);
+    end_cell();
 }
 
 void read_epub(ZipArchive* zip, Reading* reading) {

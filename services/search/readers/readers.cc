@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "search/base/error.h"
 #include "search/base/json.h"
@@ -24,16 +25,18 @@ bool read_notebook(std::string_view bytes, Reading* reading) {
     } catch (const Error&) {
         reading->has_skipped = true;
     }
-    const auto add = [reading](const Json& lines) {
+    const auto add = [reading](const Json& lines, std::string_view extension = "txt") {
         std::string text = lines.text();
         for (const Json& line : lines.items()) text += line.text();
-        reading->add_file("", "", text);
+        reading->add_file(extension, "", text);
     };
     for (const Json& cell : notebook.get("cells").items()) {
         add(cell.get("source"));
         for (const Json& output : cell.get("outputs").items()) {
             for (const char* field : {"text", "ename", "evalue"}) add(output.get(field));
             for (const char* type : {"text/plain", "text/markdown"}) add(output.get("data").get(type));
+            add(output.get("data").get("text/html"), "html");
+            for (const Json& line : output.get("traceback").items()) add(line);
         }
     }
     return notebook.get("cells").is_array();
@@ -74,6 +77,7 @@ void read_document(DocumentFormat format, std::string_view bytes, Reading* readi
         reading->add_file("", "", bytes);
     }
     reading->separate();
+    reading->add(std::exchange(reading->asides, {}));
 }
 
 void read_attachment(std::string_view name, std::string_view content_type, std::string_view bytes, Reading* reading) {

@@ -31,6 +31,16 @@ void Reading::add_file(std::string_view extension, std::string_view content_type
     if (is_long) is_cut = true;
 }
 
+void Reading::add_aside(std::string_view aside) {
+    if (asides.size() <= kTextBytesMax) asides.append(aside) += '\n';
+}
+
+void Reading::set_aside(size_t start) {
+    if (start >= text.size()) return;
+    add_aside(std::string_view(text).substr(start));
+    text.resize(start);
+}
+
 void Reading::add_pdf(std::string_view bytes) {
     if (pdfs.size() == kPdfsMax || bytes.size() > kPdfBytesMax - pdf_bytes) {
         has_skipped = true;

@@ -22,8 +22,12 @@ struct Reading {
     // Adds what a person sees of a text file, as a paragraph. Binary bytes are skipped.
     void add_file(std::string_view extension, std::string_view content_type, std::string_view bytes);
     void add_pdf(std::string_view bytes);
+    // An aside, such as a footnote, follows its document's text, so that it splits no word or phrase.
+    void add_aside(std::string_view aside);
+    void set_aside(size_t start);  // Turns the text from this offset on into one.
 
-    std::string text;               // Mostly UTF-8.
+    std::string text;  // Mostly UTF-8.
+    std::string asides;
     std::vector<std::string> pdfs;  // The caller reads these.
     bool is_cut = false;            // A limit of size was reached, and the readers stop.
     bool has_skipped = false;       // A part is damaged, encrypted or nested too deeply, or has no reader.

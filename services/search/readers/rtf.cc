@@ -3,6 +3,7 @@
 #include <cctype>
 #include <charconv>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -23,7 +24,7 @@ constexpr std::pair<std::string_view, std::string_view> kRtfCharacters[] = {
     {"\r", "\n"},     {"tab", " "},       {"cell", " "},     {"nestcell", " "}, {"~", " "},      {"emspace", " "},
     {"enspace", " "}, {"_", "-"},         {"emdash", "—"},   {"endash", "–"},   {"bullet", "•"}, {"lquote", "‘"},
     {"rquote", "’"},  {"ldblquote", "“"}, {"rdblquote", "”"}};
-constexpr std::string_view kRtfSeparateGroups =
+constexpr std::string_view kRtfAsideGroups =
     " footnote annotation shptxt header headerl headerr headerf footer footerl footerr footerf ";
 // The values of \fcharset, with their code pages.
 constexpr std::pair<int, int> kRtfCodePages[] = {{0, 1252},   {128, 932},  {129, 949},  {134, 936},  {136, 950},
@@ -53,7 +54,7 @@ class RtfReader {
     struct Group {
         bool is_hidden = false;
         bool is_deleted = false;
-        bool is_separate = false;
+        std::optional<size_t> aside_start;  // Of a footnote or the like.
         int font = 0;
         int fallback_length = 1;  // The characters after \u that stand in for it.
     };
@@ -69,10 +70,10 @@ class RtfReader {
         fallback_left_ = 0;
         if (opens) {
             outer_.push_back(group_);
-            group_.is_separate = false;
+            group_.aside_start.reset();
             return;
         }
-        if (group_.is_separate) add_text("\n");
+        if (group_.aside_start) reading_.set_aside(*group_.aside_start);
         group_ = outer_.back();
         outer_.pop_back();
     }
@@ -101,10 +102,7 @@ class RtfReader {
         if (std::exchange(is_optional_, word == "*") && kRtfShownOptionalGroups.find(listed) == word.npos)
             group_.is_hidden = true;
         if (kRtfHiddenGroups.find(listed) != word.npos) group_.is_hidden = true;
-        if (kRtfSeparateGroups.find(listed) != word.npos) {
-            group_.is_separate = true;
-            add_text("\n");
-        }
+        if (kRtfAsideGroups.find(listed) != word.npos) group_.aside_start = reading_.text.size();
         if (word == "deleted" || word == "plain") group_.is_deleted = word == "deleted" && number != 0;
         if (word == "deff") default_font_ = number;
         if (word == "f" || word == "deff" || word == "plain") group_.font = word == "plain" ? default_font_ : number;

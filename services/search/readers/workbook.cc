@@ -1,31 +1,24 @@
 #include "services/search/readers/workbook.h"
 
-#include <algorithm>
-#include <chrono>
-#include <cmath>
+#include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
-#include "runtime/text.h"
 #include "search/base/values.h"
+#include "services/search/readers/number_format.h"
 #include "services/search/readers/xml_text.h"
 
 namespace sandstore::search {
 namespace {
 
-// Quoted text, escaped characters and brackets, as in [Red], show no part of a date.
-bool is_date_format(std::string_view code) {
-    for (size_t at = 0; at < code.size(); ++at) {
-        if (std::string_view("dDhHsSyY").find(code[at]) != code.npos) return true;
-        if (code[at] == '"' || code[at] == '[') {
-            at = std::min(code.find(code[at] == '"' ? '"' : ']', at + 1), code.size());
-        } else if (code[at] == '\\' || code[at] == '_') {
-            ++at;
-        }
-    }
-    return false;
+// The formats that a workbook need not define. Those of dates and times differ only in their appearance.
+std::map<int64_t, std::string> built_in_formats() {
+    std::map<int64_t, std::string> formats = {{1, "0"},         {2, "0.00"},     {3, "#,##0"},  {4, "#,##0.00"},
+                                              {9, "0%"},        {10, "0.00%"},   {37, "#,##0"}, {38, "#,##0"},
+                                              {39, "#,##0.00"}, {40, "#,##0.00"}};
+    for (const int id : {14, 15, 16, 17, 18, 19, 20, 21, 22, 27, 30, 31, 36, 45, 46, 47, 57, 58}) formats[id] = "d";
+    return formats;
 }
 
 class WorkbookReader {
@@ -38,6 +31,7 @@ class WorkbookReader {
         parse("xl/sharedstrings.xml", {});
         for (const std::string& sheet : zip_.find("xl/worksheets/*.xml")) {
             parse(sheet, [this](const XmlElement& element) {
+                if (element.name == "f") lacks_result_ = type_ != "str";
                 if (element.name != "c") return;
                 type_ = element.attribute("t");
                 style_ = parse_int64(element.attribute("s")).value_or(0);
@@ -61,6 +55,7 @@ class WorkbookReader {
             is_value = false;
             if (name == "rPh") is_phonetic = false;
             if (name == "si") strings_.push_back(std::exchange(value, {}));
+            if (name == "c" && std::exchange(lacks_result_, false) && value.empty()) reading_.has_skipped = true;
             if (name == "c" && !value.empty()) add_cell(std::exchange(value, {}));
             if (name == "row") reading_.separate();
         };
@@ -80,9 +75,9 @@ class WorkbookReader {
 
     void note_style(const XmlElement& element) {
         const int64_t id = parse_int64(element.attribute("numFmtId")).value_or(0);
-        if (element.name == "numFmt" && is_date_format(element.attribute("formatCode"))) date_formats_.insert(id);
-        if (element.name == "cellXfs") date_styles_.clear();  // Named styles precede it.
-        if (element.name == "xf") date_styles_.push_back(date_formats_.contains(id));
+        if (element.name == "numFmt") formats_[id] = element.attribute("formatCode");
+        if (element.name == "cellXfs") style_formats_.clear();  // Named styles precede it.
+        if (element.name == "xf") style_formats_.push_back(id);
     }
 
     void add_cell(const std::string& value) {
@@ -94,7 +89,7 @@ class WorkbookReader {
         } else if (type_ == "b") {
             reading_.add(value == "1" ? "TRUE" : "FALSE");
         } else if (number && (type_.empty() || type_ == "n")) {
-            reading_.add(shown_number(*number));
+            add_number(*number);
         } else {
             add_string(value);
         }
@@ -107,36 +102,31 @@ class WorkbookReader {
         for (size_t at = text.find("_x00"); at != text.npos; at = text.find("_x00")) {
             const bool is_escape = text.substr(at).find('_', 1) == kEscapeBytes - 1;
             reading_.add(text.substr(0, is_escape ? at : at + 1));
-            if (is_escape) reading_.separate(' ');
+            if (is_escape) reading_.add(text.substr(at).starts_with("_x005F_") ? "_" : " ");
             text.remove_prefix(at + (is_escape ? kEscapeBytes : 1));
         }
         reading_.add(text);
     }
 
-    std::string shown_number(double number) const {
-        using namespace std::chrono;
-        constexpr double kDaysMax = 2'958'465;  // The end of the year 9999.
-        constexpr int kMinutesPerDay = 24 * 60;
-        if (style_ >= date_styles_.size() || !date_styles_[style_] || number < 0 || number > kDaysMax)
-            return str_format("%.15g", number);
-        const int64_t total = std::llround(number * kMinutesPerDay * 60) / 60;
-        const int minute = static_cast<int>(total % kMinutesPerDay);
-        const std::string time = str_format("%02d:%02d", minute / 60, minute % 60);
-        const year_month_day date(sys_days(counts_from_1904_ ? 1904y / 1 / 1 : 1899y / 12 / 30) +
-                                  days(total / kMinutesPerDay));
-        if (number < 1) return time;
-        return str_format("%04d-%02u-%02u %s", static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                          static_cast<unsigned>(date.day()), minute == 0 ? "" : time.c_str());
+    // The stored value is found too, unless it is that of a date.
+    void add_number(double number) {
+        const std::string_view code =
+            style_ < style_formats_.size() ? formats_[style_formats_[style_]] : std::string_view();
+        const std::string shown = formatted_number(number, code, counts_from_1904_);
+        reading_.add(shown);
+        if (code.find('0') == code.npos) return;
+        if (const std::string plain = formatted_number(number, "", false); plain != shown) reading_.add_aside(plain);
     }
 
     ZipArchive& zip_;
     Reading& reading_;
     std::vector<std::string> strings_;
-    std::set<int64_t> date_formats_ = {14, 15, 16, 17, 18, 19, 20, 21, 22, 27, 30, 31, 36, 45, 46, 47, 57, 58};
-    std::vector<bool> date_styles_;
+    std::map<int64_t, std::string> formats_ = built_in_formats();
+    std::vector<int64_t> style_formats_;
     bool counts_from_1904_ = false;
     std::string type_;  // Of the current cell.
     size_t style_ = 0;
+    bool lacks_result_ = false;  // It has a formula, which libraries leave for Excel to calculate.
 };
 
 }  // namespace

@@ -5,7 +5,7 @@
 
 namespace sandstore::search {
 
-// Adds the sheets' names, and a line for each row. Dates are in ISO 8601, and other numbers have no format.
+// Adds the sheets' names, and a line for each row.
 void read_workbook(ZipArchive* zip, Reading* reading);
 
 }  // namespace sandstore::search

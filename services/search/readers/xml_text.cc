@@ -4,12 +4,13 @@
 
 #include <memory>
 #include <new>
+#include <vector>
 
 namespace sandstore::search {
 namespace {
 
 std::string_view local_name(std::string_view name) {
-    return name.substr(name.find(':') + 1);
+    return name == "dc:date" ? name : name.substr(name.find(':') + 1);  // OpenDocument also has text:date.
 }
 
 bool is_listed(std::string_view list, std::string_view name) {
@@ -73,9 +74,16 @@ void read_xml_text(const ByteSource& source, const XmlDialect& dialect, Reading*
                    const std::function<void(const XmlElement&)>& on_start) {
     int shown = 0;  // Both count open elements.
     int hidden = 0;
+    std::vector<size_t> aside_starts;
     const auto cross = [&](std::string_view name, int step) {
         if (is_listed(dialect.hidden, name)) hidden += step;
         if (hidden > 0) return;
+        if (is_listed(dialect.asides, name) && step > 0) {
+            aside_starts.push_back(reading->text.size());
+        } else if (is_listed(dialect.asides, name)) {
+            reading->set_aside(aside_starts.back());
+            aside_starts.pop_back();
+        }
         if (is_listed(dialect.shown, name)) shown += step;
         if (is_listed(dialect.lines, name)) reading->separate();
         if (is_listed(dialect.spaces, name)) reading->separate(' ');

@@ -34,6 +34,7 @@ struct XmlDialect {
     std::string_view hidden;  // unless they are inside one of these.
     std::string_view lines;   // These start and end a line,
     std::string_view spaces;  // and these a word.
+    std::string_view asides = {};
 };
 
 // `on_start` sees the elements that are not hidden.

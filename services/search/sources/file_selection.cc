@@ -23,14 +23,17 @@ bool matches_exclusion(std::string glob, const std::string& path, const std::vec
     };
     if (glob.find('/') == glob.npos) return std::ranges::any_of(names, matches);
     glob.erase(0, glob.starts_with("./") ? 2 : glob.find_first_not_of('/'));
-    return matches(path);
+    return matches(path) || (glob.starts_with("**/") && matches("/" + path));
 }
 
 }  // namespace
 
 bool may_hold_secrets(std::string_view path) {
     const std::vector<std::string> secrets = split_list(kSecretNames, ' ');
-    return std::ranges::any_of(split_list(lower_case(path), '/'), [&secrets](const std::string& name) {
+    return std::ranges::any_of(split_list(lower_case(path), '/'), [&secrets](std::string_view name) {
+        for (const std::string_view suffix : {"~", ".bak", ".old", ".orig"}) {
+            if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
+        }
         return std::ranges::any_of(secrets, [&name](std::string_view secret) { return matches_pattern(secret, name); });
     });
 }

@@ -1,0 +1,13 @@
+// Excel's number formats (ECMA-376, part 1, section 18.8.31), as an English locale shows them.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace sandstore::search {
+
+// Applies the first section of `code`: its decimals, leading zeros, grouping, percent sign and literal text. A date is
+// in ISO 8601 whatever the code, and a fraction or an exponent is shown as a plain number.
+std::string formatted_number(double number, std::string_view code, bool counts_days_from_1904);
+
+}  // namespace sandstore::search
