@@ -28,6 +28,7 @@ DEFINE_string(search_type, "", "search only files with these extensions, comma s
 DEFINE_string(search_since, "", "search only files modified at or after this time (UTC): 2026-03-01 or now-7d");
 DEFINE_string(search_before, "", "search only files modified before this time");
 DEFINE_bool(search_words, false, "rank only by words, also in semantic indices");
+DEFINE_bool(search_unread, false, "list the files that were not fully read, in place of a search");
 DEFINE_bool(search_paths_only, false, "print only the path of each hit");
 
 namespace sandstore {
@@ -66,13 +67,14 @@ void print_search_notice(const std::string& text) {
     std::fprintf(stderr, "sandstore search: %s\n", one_line(text).c_str());
 }
 
+std::string_view reason_for(std::string_view status, std::span<const StatusReason> reasons) {
+    const auto found = std::ranges::find(reasons, status, &StatusReason::first);
+    return found == reasons.end() ? status : found->second;
+}
+
 // Says how many files may be missing from the hits, and why.
 void report_unsearched_files(const search::Json& response) {
     const char* bound = response.get("counts_relation") == "gte" ? "at least " : "";
-    const auto reason_for = [](std::string_view status, std::span<const StatusReason> reasons) {
-        const auto found = std::ranges::find(reasons, status, &StatusReason::first);
-        return found == reasons.end() ? status : found->second;
-    };
     for (const auto& [status, count] : response.get("unembedded").members()) {
         print_search_notice(str_cat(bound, count.text(), count == 1 ? " file is" : " files are",
                                     " not fully searchable by meaning: ", reason_for(status, kUnembeddedReasons)));
@@ -81,6 +83,8 @@ void report_unsearched_files(const search::Json& response) {
         print_search_notice(str_cat(bound, count.text(), count == 1 ? " file was" : " files were",
                                     " not fully read: ", reason_for(status, kUnreadReasons)));
     }
+    if (!response.get("unread").members().empty() && !FLAGS_search_unread)
+        print_search_notice("`sandstore search --unread` lists the files that were not fully read");
     if (response.get("incomplete") == true)
         print_search_notice(
             "too many permissions had to be checked, so hits may be missing; narrow the search with --path");
@@ -99,7 +103,7 @@ search::Json filters_from_flags() {
 // The response has only `sources` if the node is of an earlier release.
 search::Json search_attached_files(SearchEndpoint& endpoint, const std::string& words) {
     search::Json body = filters_from_flags();
-    body.add("query", words);
+    body.add(FLAGS_search_unread ? "unread" : "query", FLAGS_search_unread ? search::Json(true) : search::Json(words));
     body.add("size", FLAGS_search_limit);
     body.add("words_only", FLAGS_search_words);
     body.add("snippets", !FLAGS_search_paths_only);
@@ -116,8 +120,9 @@ search::Json search_attached_files(SearchEndpoint& endpoint, const std::string& 
 // Returns the `hits` of an ordinary search, which any index and any release can answer.
 search::Json search_documents(SearchEndpoint& endpoint, const std::string& words,
                               const std::vector<std::string>& attached) {
-    if (!filters_from_flags().is_null())
-        throw std::runtime_error("--path, --type, --since and --before need attached indices on upgraded nodes");
+    if (!filters_from_flags().is_null() || FLAGS_search_unread)
+        throw std::runtime_error(
+            "--unread, --path, --type, --since and --before need attached indices on upgraded nodes");
     search::Json body = search::Json::parse(R"({"track_total_hits": true,
         "_source": ["type", "bucket", "path", "path_encoded", "size", "modified"],
         "query": {"simple_query_string": {"default_operator": "and", "lenient": true}},
@@ -180,6 +185,8 @@ void print_hit(const search::Json& hit, bool is_attached) {
         const search::Json& source = hit.get("_source");
         str_append(&text, "  (", format_bytes(source.get("size").as_int64("size")), ", ",
                    source.get("modified").text().substr(0, 10), hit.get("match") == "similar" ? ", similar)" : ")");
+        if (const search::Json* status = FLAGS_search_unread ? source.find("content_status") : nullptr)
+            str_append(&text, "\n    ", one_line(reason_for(status->text(), kUnreadReasons)));
     }
     if (const search::Json* passage = FLAGS_search_paths_only ? nullptr : hit.find("passage"))
         str_append(&text, "\n    passage: ", snippet_line(passage->get("text").text(), has_colors));
@@ -227,10 +234,10 @@ int search_command(int argc, char** argv) {
         .usage = "sandstore search WORDS... [flags]",
         .groups = {{"Search",
                     {"index=search_index", "limit=search_limit", "paths_only=search_paths_only", "words=search_words",
-                     "json"}},
+                     "unread=search_unread", "json"}},
                    {"Filters", {"path=search_path", "type=search_type", "since=search_since", "before=search_before"}},
                    search_endpoint_flags()},
-        .positionals_min = 1,
+        .positionals_min = 0,
         .positionals_max = SIZE_MAX,
         .positionals_name = "WORDS",
         .letters = {{'l', "paths_only"}, {'n', "limit"}},
@@ -239,14 +246,16 @@ int search_command(int argc, char** argv) {
             "In a semantic index, a query without these operators also finds similar files, after the exact matches.\n"
             "`sandstore index attach` makes a directory or bucket searchable.\n"
             "Exit status: 0 there are hits, 1 there are none or the search failed, 2 usage error.",
-        .command_line_only = {"index", "limit", "paths_only", "words", "path", "type", "since", "before"},
+        .command_line_only = {"index", "limit", "paths_only", "words", "unread", "path", "type", "since", "before"},
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     std::string words;
     for (const std::string& word : parsed.positionals) str_append(&words, words.empty() ? "" : " ", word);
     words = search::extract_text(words, false).value_or("");  // In the form in which files are indexed.
-    if (words.find_first_not_of(" \t\r\n") == words.npos) return usage_error(spec, "WORDS is empty");
+    if (FLAGS_search_unread && !parsed.positionals.empty()) return usage_error(spec, "--unread takes no WORDS");
+    if (!FLAGS_search_unread && words.find_first_not_of(" \t\r\n") == words.npos)
+        return usage_error(spec, parsed.positionals.empty() ? "WORDS is missing" : "WORDS is empty");
     SearchEndpoint endpoint;
     std::string outdated;
     const search::Json response = search_attached_files(endpoint, words);

@@ -18,7 +18,6 @@ import unittest.mock
 import zipfile
 
 import make_documents
-
 from search_kit import Search, serve_search, wait_until
 
 # isort: split
@@ -250,7 +249,8 @@ class FileText(ClusterTest):
     def test_documents_of_libreoffice_and_python(self):
         files = {name: content for name, content in SAMPLES.items() if not name.endswith(".pdf")}
         self.attach({**files, "download": files["letter.odt"]})
-        self.assertEqual(set(self.statuses().values()), {"text"})
+        # That file has a formula without a result.
+        self.assertRegex(self.do("search", "--unread"), r"^/d/xlsxwriter.xlsx  \(.*\)\n    with an attachment .*\n$")
         for words, names in make_documents.SHOWN.items():
             found = [*names.split(), *["download"] * ("letter.odt" in names)]
             self.assertEqual(self.hits(words), sorted(name for name in found if not name.endswith(".pdf")), words)

@@ -163,7 +163,7 @@ class Sources(AccessTest):
         for name in names:
             self.s3.put(f"chosen/in/{name}", "x")
         for source, index, start in ("/chosen", "chosen", "/chosen/"), ("s3://chosen/in/", "chosen-in", "in/"):
-            self.assertIn('excludes ["*.log",', self.run_ok("index", "attach", source, exclude, "--wait"))
+            self.assertIn('excludes ["**/tmp/**","*.log",', self.run_ok("index", "attach", source, exclude, "--wait"))
             self.assertEqual(sorted(documents(self.admin, index)), [start + name for name in kept])
             self.assertIn("already attached", self.run_ok("index", "attach", source, exclude))
             self.refused("other values of", self.root, "index", "attach", source, "--exclude=a")
@@ -225,6 +225,8 @@ class Sources(AccessTest):
             self.assertEqual(self.found(users[name], "office", "egret"), [f"/office/{n}" for n in expected.split()])
             self.assertEqual((self.response["unread"], self.response["hits"]["max_score"]), ({"binary": 1}, 1))
             self.assertNotIn("documents", self.response["sources"][0])
+            unread = users[name].ok("POST", "/office/_file_search", {"unread": True})["hits"]["hits"]
+            self.assertEqual([hit["_id"] for hit in unread], ["/office/sub/image"])
             users[name].refused(403, DENIED, "GET", "/office/_search")
         member = self.client(self.user_with("max", [allow("search:Read")], "--uid=2002", "--gid=78", "--exports=/:ro"))
         for start, value, relation in (0, 100, "gte"), (150, 152, "eq"):

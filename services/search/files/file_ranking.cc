@@ -96,9 +96,9 @@ Task<> for_each_view(std::list<IndexView>* views, const std::function<Task<>(Ind
     return when_all(std::move(steps));
 }
 
-Task<Ranking> rank_by_words(Call& call, std::list<IndexView>* views, std::string text, size_t count) {
+Task<Ranking> rank_by_query(Call& call, std::list<IndexView>* views, Json query, size_t count) {
     Ranking ranking;
-    ranking.snippet_queries.push_back(all_words_query(text));
+    ranking.snippet_queries.push_back(std::move(query));
     Findings findings;
     const std::function<Task<>(IndexView&)> find = [&](IndexView& view) -> Task<> {
         // One more shows whether another page follows.

@@ -22,8 +22,8 @@ struct Ranking {
     bool is_total_exact = true;
 };
 
-// Both rank at least the best `count` files. This one finds those that match the text.
-Task<Ranking> rank_by_words(Call& call, std::list<IndexView>* views, std::string text, size_t count);
+// Both rank at least the best `count` files. This one finds those that match the query.
+Task<Ranking> rank_by_query(Call& call, std::list<IndexView>* views, Json query, size_t count);
 // The files with all words come first, then those with all identifiers, and then those that are only similar.
 Task<Ranking> rank_by_meaning(Call& call, std::list<IndexView>* views, std::string text, size_t count);
 

@@ -65,6 +65,9 @@ FileRequest FileRequest::parse(const Json& body) {
             request.size = count_up_to(kFileHitsPerPageMax, value, key);
         } else if (key == "words_only") {
             request.words_only = value.as_bool(key);
+        } else if (key == "unread") {
+            request.lists_unread = value.as_bool(key);
+            if (request.lists_unread && body.find("query") != nullptr) illegal_argument("[unread] takes no [query]");
         } else if (key == "snippets") {
             request.has_snippets = value.as_bool(key);
         } else if (key == "allow_partial_results") {

@@ -20,6 +20,7 @@ struct FileRequest {
     size_t from = 0;
     size_t size = 10;
     bool words_only = false;
+    bool lists_unread = false;  // In place of a query: the hits are the files that were not fully read.
     bool has_snippets = true;
     bool allows_partial_results = false;
     std::vector<std::string> marks;  // Before and after a match in a plain snippet. Empty: snippets are HTML.

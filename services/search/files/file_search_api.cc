@@ -14,6 +14,8 @@
 namespace sandstore::search {
 namespace {
 
+constexpr std::string_view kUnreadFilesQuery = R"({"bool": {"must_not": {"term": {"content_status": "text"}}}})";
+
 class FileSearch {
  public:
     FileSearch(Call& call, FileRequest request) : call_(call), request_(std::move(request)) {}
@@ -36,11 +38,17 @@ class FileSearch {
 Task<Json> FileSearch::run() {
     co_await open_views();
     co_await list_sources();
-    if (request_.query.empty()) co_return std::move(response_);
+    if (request_.query.empty() && !request_.lists_unread) co_return std::move(response_);
     const bool is_semantic = co_await embed_query();
     response_.add("ranking", is_semantic ? "meaning" : "words");
-    const auto rank = is_semantic ? rank_by_meaning : rank_by_words;
-    Ranking ranking = co_await rank(call_, &views_, request_.query, request_.from + request_.size);
+    const size_t count = request_.from + request_.size;
+    Ranking ranking;
+    if (is_semantic) {
+        ranking = co_await rank_by_meaning(call_, &views_, request_.query, count);
+    } else {
+        Json query = request_.lists_unread ? Json::parse(kUnreadFilesQuery) : all_words_query(request_.query);
+        ranking = co_await rank_by_query(call_, &views_, std::move(query), count);
+    }
     co_await add_hits(std::move(ranking));
     response_.add("incomplete", std::ranges::any_of(views_, &IndexView::is_incomplete));
     co_await add_counts();
@@ -90,7 +98,7 @@ Task<> FileSearch::list_sources() {
 
 // Gives the query's vector to each view whose index has the server's model, and returns whether there is one.
 Task<bool> FileSearch::embed_query() {
-    if (request_.words_only || has_search_operators(request_.query)) co_return false;
+    if (request_.words_only || request_.lists_unread || has_search_operators(request_.query)) co_return false;
     std::vector<std::pair<IndexView*, EmbeddingModel>> semantic;
     for (IndexView& view : views_) {
         if (std::optional<EmbeddingModel> model = embedding_model_of(*view.index))

@@ -225,6 +225,7 @@ Task<> IndexView::count_statuses(FileCounts* counts) {
 Task<std::vector<FoundFile>> IndexView::fetch(std::vector<std::string> keys, Json highlighted) {
     Json body = columns_request(field_query("bool", "filter", keys_query(keys)), keys.size());
     body["_source"] = Json::array({"type", "bucket", "path", "path_encoded", "size", "modified"});
+    if (request_.lists_unread) body["_source"].push(kContentStatusField);
     if (request_.has_snippets && !vector.is_null()) {
         Json& nearest = body["query"]["bool"].add("should", nearest_query(keys_query(keys), keys.size()));
         nearest["nested"]["inner_hits"] =
