@@ -18,6 +18,7 @@ namespace {
 constexpr size_t kStoredNumberBytes = sizeof(uint64_t);
 constexpr uint64_t kTreeRecordsMax = 256;     // For the files of one directory, in all its subscriptions together.
 constexpr size_t kUnclosedStepsMax = 16'384;  // Files and directories that one read examines.
+constexpr int kUnclosedListedMax = 1024;
 constexpr std::string_view kReplicationReaders = "replication/";
 
 std::string unclosed_key(uint64_t inode) {
@@ -286,6 +287,11 @@ void FileJournal::read(const Namespace& files, const pb::ReadJournal& query, pb:
         const uint64_t since_us = std::max(latest_us, kUnclosedMaxUs + 1) - kUnclosedMaxUs;
         if (page->open_files() == 0 || since_us < page->open_since_us()) page->set_open_since_us(since_us);
         page->set_open_files(page->open_files() + 1);
+        if (query.limit() != 0 || steps > kUnclosedStepsMax || page->records_size() == kUnclosedListedMax) continue;
+        pb::JournalRecord& listed = *page->add_records();
+        listed.set_size(files.inodes_.at(file).size);
+        listed.set_time_us(since_us);
+        listed.mutable_tree()->set_inode(file);
     }
 }
 

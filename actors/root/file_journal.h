@@ -18,7 +18,9 @@ class FileJournal {
 
     // ENXIO for a subscription of a directory that is gone or cannot be served.
     Outcome change(const pb::ChangeJournal& request, pb::JournalPage* page);
-    // Unclosed files that are too many to examine count as one, with their earliest possible time.
+    // Unclosed files that are too many to examine count as one, with their earliest possible time. A query for
+    // open files with the limit 0 also gets up to 1,024 of them as records: the size, the first unrecorded write's
+    // time, and the inode in `tree`.
     static void read(const Namespace& files, const pb::ReadJournal& query, pb::JournalPage* page);
     // EBUSY if the mutation would remove a guarded directory (actors/directory_bucket/source_guard.h).
     Outcome check_guards(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);

@@ -261,6 +261,13 @@ class TwoSites(S3Test):
             self.assertIn("1 open files", self.a.attempt("replicate", "status", "--wait=4s").stdout)
             self.assertIn("log", self.b.keys("photos"))
         self.assertEqual(self.replicas(), {"log.1": b"12"})
+        with open(top / "copy", "wb", buffering=0) as file:
+            file.write(b"12")
+            os.fsync(file.fileno())
+            self.first.put("/d/log.1", b"3")
+            wait_until("the overwrite arrives", lambda: self.b.s3.get("photos/log.1").body == b"3")
+            self.assertIn(b"12", self.b.contents("photos").values())
+        self.assertEqual(self.replicas(), {"log.1": b"3", "copy": b"12"})
 
     def test_a_rotated_log_and_swapped_files_get_spares_with_their_modes(self):
         fs, there = self.first.fs, self.second.fs

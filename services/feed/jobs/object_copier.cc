@@ -67,7 +67,7 @@ void ObjectCopier::demand_older(const SourceObject& object, const Replica& repli
 Task<bool> ObjectCopier::preserve(const Replica& replica, const SourceObject& successor, Attempt attempt) {
     if (replica.data.size == 0 || planted("replicas-change-in-any-order") || planted("no-spares")) co_return true;
     bool is_needed = attempt.has_lost_keys;
-    if (!is_needed) is_needed = co_await unsent_.may_include(replica);
+    if (!is_needed) is_needed = co_await unsent_.may_include(replica, successor.version.file().inode());
     if (!is_needed) is_needed = co_await comparer_.has_moved_and_changed(replica, successor);
     if (!is_needed || replica.data.size > attempt.bytes_max) co_return !is_needed;
     Replica spare = replica;

@@ -12,6 +12,7 @@ constexpr size_t kWrittenSinceGapMax = 8192;
 // The producers may be waiting for the very slots that wait for them. So a wait is short, and rare once it has failed.
 constexpr uint64_t kIntakeWaitUs = 2'000'000, kImpatientUs = 10'000'000;
 constexpr uint64_t kIntakeFirstPauseUs = 5'000, kIntakeLongestPauseUs = 100'000;
+constexpr uint64_t kCloseWaitUs = 1'000'000, kClosePauseUs = 50'000;
 
 }  // namespace
 
@@ -78,6 +79,34 @@ Task<> UnsentData::await_journal() {
     } while (!row.empty());
 }
 
+// Only its size is known of an open file. Most are closed in a moment and can then be read, which saves a spare.
+Task<> UnsentData::note_open_files(uint64_t sought_bytes) {
+    cluster::Router& router = running_.site.router;
+    const Feed feed = replication_feed(running_.site, running_.rule);
+    Message query = journal_query(feed, 0, 0);
+    query->mutable_query()->mutable_read_journal()->set_with_open_files(true);
+    pb::JournalPage page = co_await ask_journal(router, feed, "", query.clone());
+    const uint64_t began_us = page.clock_us();
+    const auto was_open = [began_us](const pb::JournalRecord& file) { return file.time_us() <= began_us; };
+    const auto may_close_soon = [&](const pb::JournalRecord& file) {
+        return was_open(file) && file.size() == sought_bytes && file.time_us() + kCloseWaitUs > page.clock_us();
+    };
+    for (const Deadline deadline(router, kCloseWaitUs);
+         !deadline.has_passed() && std::ranges::any_of(page.records(), may_close_soon);) {
+        co_await router.sleep(kClosePauseUs);
+        page = co_await ask_journal(router, feed, "", query.clone());
+    }
+    if (page.open_files() != static_cast<uint64_t>(page.records_size()))
+        throw std::runtime_error("not all open files are known");
+    for (const pb::JournalRecord& file : page.records()) {
+        if (!was_open(file)) continue;
+        sightings_.emplace(SightingKey{file.size(), ""},
+                           Sighting{"", DataTraits{.size = file.size()}, ++clock_, file.tree().inode()});
+    }
+    const std::function<bool()> is_taken = [&] { return intake_.has_taken(page); };
+    co_await await_intake(is_taken);
+}
+
 Task<> UnsentData::read_key(std::string key, uint64_t sought_bytes) {
     if (!unread_.contains(key)) co_return;
     const uint64_t began_at = clock_;
@@ -111,9 +140,10 @@ Task<> UnsentData::survey(uint64_t sought_bytes) {
     const bool reads_much = running_.rule.is_directory() && sought_bytes > kReplicaPartBytes / 8;
     const size_t at_once = reads_much ? kLargeSurveyReadsAtOnce : kSurveyReadsAtOnce;
     uint64_t round_began_at = began_at;
-    co_await await_journal();
+    if (!running_.rule.is_directory()) co_await await_journal();
     for (MoveChains::Rounds rounds(chains_); rounds.begin_next();) {
         if (rounds.is_overdue()) co_return;
+        if (running_.rule.is_directory()) co_await note_open_files(sought_bytes);
         const std::vector<std::string> keys(unread_.begin(), unread_.end());
         for (auto next = keys.begin(); next != keys.end();) {
             std::vector<Task<>> reads;
@@ -127,19 +157,20 @@ Task<> UnsentData::survey(uint64_t sought_bytes) {
     if (gaps == gaps_) surveyed_at_ = began_at;
 }
 
-bool UnsentData::was_seen(const Replica& replica, uint64_t since, bool counts_own_key) const {
+bool UnsentData::was_seen(const Replica& replica, uint64_t since, std::optional<uint64_t> own_inode) const {
     const DataTraits& data = replica.data;
     const auto is_between = [&](const SightingKey& first, const SightingKey& last) {
         return std::any_of(sightings_.lower_bound(first), sightings_.upper_bound(last), [&](const auto& one) {
             const Sighting& seen = one.second;
-            return seen.ended_at >= since && seen.data.may_equal(data) && (counts_own_key || seen.key != replica.key);
+            const bool is_own = seen.open_inode == 0 ? seen.key == replica.key : seen.open_inode == own_inode;
+            return seen.ended_at >= since && seen.data.may_equal(data) && !(own_inode && is_own);
         });
     };
     const std::string md5 = (data.md5.empty() ? data.md5_start : data.md5).substr(0, kStampMd5Digits);
     return is_between({data.size, md5}, {data.size, md5 + "g"}) || is_between({data.size, ""}, {data.size, ""});
 }
 
-Task<bool> UnsentData::may_include(const Replica& replica) {
+Task<bool> UnsentData::may_include(const Replica& replica, uint64_t successor_inode) {
     const uint64_t asked_at = ++clock_;
     // Unless it has a gap, the journal has every move of data that this generation has sent.
     const bool is_own = replica.stamp.generation == running_.rule.generation;
@@ -149,9 +180,9 @@ Task<bool> UnsentData::may_include(const Replica& replica) {
     };
     // At the time of an earlier survey, the data may still have been under its own key.
     if (queued_.contains(replica.key) && is_covered(queued_.at(replica.key).since) &&
-        !was_seen(replica, surveyed_at_, true))
+        !was_seen(replica, surveyed_at_, std::nullopt))
         co_return false;
-    if (was_seen(replica, kNotEnded, false)) co_return true;
+    if (was_seen(replica, kNotEnded, successor_inode)) co_return true;
     try {
         const std::function<bool()> is_scanned = [&] { return !needs_scan() || intake_.has_scanned(is_own); };
         co_await await_intake(is_scanned);
@@ -160,7 +191,7 @@ Task<bool> UnsentData::may_include(const Replica& replica) {
     } catch (const std::runtime_error&) {
         // A spare is always safe.
     }
-    co_return !is_covered(asked_at) || was_seen(replica, surveyed_at_, false);
+    co_return !is_covered(asked_at) || was_seen(replica, surveyed_at_, successor_inode);
 }
 
 }  // namespace sandstore::feed

@@ -1,8 +1,9 @@
 // Finds out whether the source has a replica's data under another key that has not arrived yet, as after a rename.
 //
-// Every such key is in the journal or in the queue. A survey waits until the journal has reached the queue, and reads
-// the queued keys at the source. Data that moves on before its key is read escapes, but then that key changes again,
-// and the survey takes another round. One survey serves all keys queued before it, and asks the target nothing.
+// Every such key is in the journal or in the queue, or is a file that a mount has not closed yet. A survey notes the
+// sizes of these files, waits until the journal has reached the queue, and reads the queued keys at the source. Data
+// that moves on before its key is read escapes, but then that key changes again, and the survey takes another round.
+// One survey serves all keys queued before it, and asks the target nothing.
 #pragma once
 
 #include "services/feed/jobs/move_chains.h"
@@ -32,8 +33,9 @@ class UnsentData {
     uint64_t gaps() const { return gaps_; }
     void note_written(const std::string& key, uint64_t gaps_before_read);
 
-    // For a replica whose key has other data at the source. Also true if that cannot be found out soon.
-    Task<bool> may_include(const Replica& replica);
+    // For a replica whose key has other data at the source, in the file `successor_inode` or 0. Also true if that
+    // cannot be found out soon.
+    Task<bool> may_include(const Replica& replica, uint64_t successor_inode);
 
  private:
     static constexpr uint64_t kNotEnded = UINT64_MAX;
@@ -43,6 +45,7 @@ class UnsentData {
         std::string key;
         DataTraits data;
         uint64_t ended_at = kNotEnded;  // When the key changed again or arrived.
+        uint64_t open_inode = 0;        // Of an unclosed file, whose key is not known.
     };
     // The size, and the start of the MD5 if that is known. Many objects may have the same size.
     using SightingKey = std::pair<uint64_t, std::string>;
@@ -53,9 +56,11 @@ class UnsentData {
     };
 
     void end_sighting(Queued* queued);
-    bool was_seen(const Replica& replica, uint64_t since, bool counts_own_key) const;
+    // With `own_inode`, neither that file nor the replica's own key counts.
+    bool was_seen(const Replica& replica, uint64_t since, std::optional<uint64_t> own_inode) const;
     Task<> await_intake(std::function<bool()> is_complete);
     Task<> await_journal();
+    Task<> note_open_files(uint64_t sought_bytes);  // For a directory. It includes await_journal().
     Task<> read_key(std::string key, uint64_t sought_bytes);
     Task<> survey(uint64_t sought_bytes);  // The size of the replica that has caused it.
 

@@ -159,11 +159,11 @@ class ReplicatedDirectoryTest : public testing::Test {
         EXPECT_EQ(level_needed(next_), feature::kSourceGuard);
         succeed();
     }
-    pb::JournalPage page(const char* name = kRule) {
+    pb::JournalPage page(const char* name = kRule, uint32_t limit = 100) {
         pb::Query query;
         query.mutable_read_journal()->set_name(name);
         query.mutable_read_journal()->set_after(positions_[name]);
-        query.mutable_read_journal()->set_limit(100);
+        query.mutable_read_journal()->set_limit(limit);
         query.mutable_read_journal()->set_with_open_files(true);
         return ask(query).journal();
     }
@@ -280,6 +280,11 @@ TEST_F(ReplicatedDirectoryTest, open_files_count_only_below_the_directory) {
     EXPECT_EQ(page().open_files(), 2u);
     EXPECT_EQ(page().open_since_us(), first_us);
     EXPECT_EQ(page().clock_us(), now_us_);
+    const pb::JournalPage listed = page(kRule, 0);
+    ASSERT_EQ(listed.records_size(), 2);
+    EXPECT_EQ(listed.records(0).size(), 1u);
+    EXPECT_EQ(listed.records(0).time_us(), first_us);
+    EXPECT_EQ(listed.records(0).tree().inode(), stat("/up/lake/a/first").inode());
     next_.mutable_keep_files()->add_finished(stat("/up/lake/a/first").inode());
     succeed();
     EXPECT_EQ(page().open_since_us(), first_us + 1);
@@ -301,6 +306,7 @@ TEST_F(ReplicatedDirectoryTest, files_that_are_too_many_to_examine_count_as_open
     for (int i = 0; i < 200; ++i) create(str_cat(deep, "/", i));
     EXPECT_EQ(page().open_files(), 1u);
     EXPECT_LE(page().open_since_us(), before_us);
+    EXPECT_EQ(page(kRule, 0).records_size(), 0);
 }
 
 TEST_F(ReplicatedDirectoryTest, listing_names_each_skipped_entry_once_at_any_page_size) {
