@@ -119,8 +119,12 @@ KeyQueue::Need KeyQueue::need_for(const DataTraits& data, uint64_t before, bool 
             const bool is_slow = is_failing || !small_.contains(key);
             // A large file that changes while it is sent stays unread for long, and must not hold up all others.
             if (!counts_failing && (size == kUnread ? is_slow : is_failing)) continue;
-            if (size == kUnread || data.may_equal(wanted_.at(key).data.value()))
-                return is_slow ? Need::kLasting : Need::kSoonOver;
+            DataTraits unsent = wanted_.at(key).data.value();
+            // A copy has a time of its own, and no wait for earlier changes covers one that fails. But at a full
+            // target, files of one size must not keep each other from freeing space.
+            if (is_failing && !running_.target.is_full() && !planted("copies-have-another-time"))
+                unsent.file_time_us.reset();
+            if (size == kUnread || data.may_equal(unsent)) return is_slow ? Need::kLasting : Need::kSoonOver;
         }
     }
     return Need::kNo;

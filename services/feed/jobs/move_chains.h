@@ -1,10 +1,11 @@
-// Notices data that moves from key to key again and again, by renames or by copies and deletes.
+// Notices data that moves from key to key again and again, by renames.
 //
 // Data that has moved on before its key is read is found only through a later record, so a wait for earlier changes
 // takes another round for each move. On a source that never rests, the wait ends after a few rounds unless some data
-// has kept moving during them.
+// has kept moving during them. A rule's records have only a kind, a key and a time, so a copy looks like any write.
 #pragma once
 
+#include <optional>
 #include <span>
 #include <unordered_map>
 
@@ -35,16 +36,13 @@ class MoveChains {
     void note(std::span<const pb::JournalRecord> records);
 
  private:
-    struct Moved {
-        uint64_t size = 0;
-        uint64_t renames = 0;    // That have brought the data here.
-        size_t copied_etag = 0;  // A hash. 0: no copy has written the key.
+    struct Removal {
+        uint64_t time_us = 0;
+        uint64_t renames = 0;  // That had brought the file to the removed key.
     };
 
-    void note_change(std::span<const pb::JournalRecord> records);
-
-    std::unordered_map<size_t, Moved> moved_;       // By the hash of each key that a rename or a copy has written.
-    std::unordered_map<size_t, uint64_t> deleted_;  // The deleted copies, by Moved::copied_etag.
+    std::unordered_map<size_t, uint64_t> renames_;  // By the hash of each key that a rename has written.
+    std::optional<Removal> removal_;                // The last record, which may be the first half of a rename.
     uint64_t restless_ = 0;  // Counts the moves that extend a long chain, or whose chain is unknown.
 };
 

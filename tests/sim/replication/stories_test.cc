@@ -111,14 +111,31 @@ TEST(SimReplication, a_copy_outlasts_the_overwrite_of_its_original) {
     });
 }
 
+TEST(SimReplication, a_copy_that_the_target_refuses_keeps_the_replica_of_its_original) {
+    expect_story("copies-have-another-time", [](TwoSites& sites) {
+        sites.link.refused_prefix = "bad";
+        sites.copy("d/1", "bad");
+        sites.remove("a", "d/1");
+        sites.pass(20);
+        sites.command("confirm");
+        sites.pass(10);
+        expect_keys(sites, "d/1 d/2 e/3");
+    });
+}
+
 TEST(SimReplication, a_file_that_keeps_moving_outlasts_the_reuse_of_its_name) {
-    expect_story(nullptr, [](TwoSites& sites) {
+    const Story story = [](TwoSites& sites) {
+        constexpr int kRenames = 400;
         sites.link.slow_prefix = "slow";
         sites.rename("d/1", "slow0");
         sites.put("a", "d/1");
-        for (int at = 0; at < 50; ++at) sites.rename(str_cat("slow", at), str_cat("slow", at + 1));
-        expect_synced(sites, "d/1 d/2 e/3 slow50");
-    });
+        for (int at = 0; at < kRenames; ++at) sites.rename(str_cat("slow", at), str_cat("slow", at + 1));
+        expect_synced(sites, str_cat("d/1 d/2 e/3 slow", kRenames));
+    };
+    EXPECT_EQ(tell(story, {.of_directory = true}), "");
+    planted_fault = "rename-chains-unnoticed";
+    EXPECT_NE(tell(story, {.of_directory = true}), "");
+    planted_fault.clear();
 }
 
 TEST(SimReplication, a_spare_that_cannot_be_deleted_is_extra_and_is_not_copied_back) {
