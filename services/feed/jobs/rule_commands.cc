@@ -122,8 +122,10 @@ class RuleCommand {
                 break;
             } catch (const std::runtime_error& error) {
                 const auto* refusal = dynamic_cast<const RemoteRefusal*>(&error);
+                const bool is_untrusted = std::string_view(error.what()).find("SSL certificate") != std::string::npos;
                 require(may_change_region && refusal != nullptr && !refusal->region.empty(),
-                        str_cat("cannot list ", rule_.target, ": ", error.what()));
+                        str_cat("cannot list ", rule_.target, ": ", error.what(),
+                                is_untrusted ? ". If a private CA has issued it, name that with --target-ca" : ""));
                 if (refusal != nullptr) rule_.region = s3::url_encode(refusal->region);
             }
         }
