@@ -186,6 +186,7 @@ void TwoSites::rename(const std::string& from, const std::string& to) {
         placed_[{next, object.content}].push_back(++contents_);
         if (options_.of_directory) {
             sites_["a"][next] = object;
+            if (!from.ends_with('/')) sites_["a"][next].renamed_us = store_->router().wall_us();
             sites_["a"].erase(key);
         } else {
             Object copied = object;
@@ -377,7 +378,7 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
         ServiceResponse response{.code = 200, .headers = objects[key].headers};
         response.headers["etag"] = quoted_etag(objects[key]);
         response.headers["content-length"] = str_cat(objects[key].content.size());
-        response.headers[s3::kChangeTimeHeader] = str_cat(objects[key].written_us);
+        response.headers[s3::kChangeTimeHeader] = str_cat(std::max(objects[key].written_us, objects[key].renamed_us));
         response.headers["last-modified"] = http_date(objects[key].written_us);
         co_return response;
     }

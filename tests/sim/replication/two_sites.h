@@ -32,7 +32,8 @@ class TwoSites {
         std::string content;
         Fields headers;
         uint64_t written_us = 0;
-        std::string row = {};  // In a backup.
+        uint64_t renamed_us = 0;  // Of a file. That raises its change time.
+        std::string row = {};     // In a backup.
         pb::ChangeOrigin::Cause cause = pb::ChangeOrigin::REQUEST;
     };
     using Objects = std::map<std::string, Object>;
