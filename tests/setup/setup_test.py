@@ -101,8 +101,8 @@ class Setup(unittest.TestCase):
         self.system(DEBIAN_12, installed={"haproxy": "1"})
         (self.root / "run/systemd/system").mkdir(parents=True)
         self.setup("--long")
-        self.assertEqual(self.calls[2:], [f"disable {name}.service"
-                                          for name in ("etcd", "prometheus", "docker-registry")])
+        self.assertEqual(self.calls[2:], [f"disable {name}.service" for name in
+                                          ("etcd", "prometheus", "prometheus-alertmanager", "docker-registry")])
 
     def test_default_clang_replaces_clang_16(self):
         self.system(DEBIAN_13, {"clang-16": None, "lld-16": None, "clang": "1:19.0-63", "lld": "1:19.0-63"})
