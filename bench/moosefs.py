@@ -33,7 +33,7 @@ class MooseFs:
         self.folder = folder
         self.mnt = folder / "mnt"
         self._processes: list[subprocess.Popen[bytes]] = []
-        self._enter: list[str] = []
+        self.enter: list[str] = []  # Runs a command in the namespace.
         self._mount: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
@@ -69,6 +69,10 @@ class MooseFs:
             self._mount.wait()
             self._mount = None
 
+    def remount(self) -> None:
+        self.unmount()
+        self.mount()
+
     def close(self) -> None:
         self.unmount()
         for process in reversed(self._processes):
@@ -82,11 +86,11 @@ class MooseFs:
         with holder.stdout:
             if holder.stdout.readline() != b"ready\n":
                 raise RuntimeError("cannot create a network namespace for MooseFS")
-        self._enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+        self.enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
 
     def _spawn(self, name: str, *command: str) -> subprocess.Popen[bytes]:
         with (self.folder / f"{name}.log").open("ab") as log:
-            process: subprocess.Popen[bytes] = harness.spawn([*self._enter, *command], stdout=log, stderr=log)
+            process: subprocess.Popen[bytes] = harness.spawn([*self.enter, *command], stdout=log, stderr=log)
         self._processes.append(process)
         return process
 
@@ -96,10 +100,10 @@ class MooseFs:
         self._spawn(data.name, program, "-f", "-c", str(data / "server.cfg"))
 
     def _run(self, *command: str) -> str:
-        return subprocess.run([*self._enter, *command], check=True, capture_output=True, text=True).stdout
+        return subprocess.run([*self.enter, *command], check=True, capture_output=True, text=True).stdout
 
     def _is_mounted(self) -> bool:
-        command = [*self._enter, "mfsgetgoal", str(self.mnt)]
+        command = [*self.enter, "mfsgetgoal", str(self.mnt)]
         return subprocess.run(command, check=False, capture_output=True).returncode == 0
 
     def _stores_all_copies(self) -> bool:

@@ -184,18 +184,13 @@ def compare_tools(ours: Mount, theirs: Mount | None, metrics_urls: list[str], sc
 def compare(ours: Mount, metrics_urls: list[str], scratch: Path, plan: Plan) -> None:
     """Prints two tables. Where MooseFS cannot run, its columns stay empty."""
     peer = moosefs.MooseFs(scratch / "moosefs")
-
-    def remount_peer() -> None:
-        peer.unmount()
-        peer.mount()
-
     theirs = None
     try:
         if reason := moosefs.why_unavailable():
             print(f"\nMooseFS is left out: {reason}")
         else:
             peer.start()
-            theirs = Mount(peer.mnt, remount_peer)
+            theirs = Mount(peer.mnt, peer.remount)
         if plan.rounds > 0 and "fsync" in plan.works:
             compare_writes(ours.path, None if theirs is None else theirs.path, plan.rounds, plan.fsync_seconds)
         compare_tools(ours, theirs, metrics_urls, scratch, plan)
