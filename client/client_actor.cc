@@ -26,6 +26,8 @@ void ClientActor::receive(Message message, Context& context) {
         case pb::Envelope::kDrain:
             return on_drain(message, context);
         case pb::Envelope::kMutation:
+            if (const pb::Mutation& next = message->mutation(); next.has_open_session() && message->request_id() == 0)
+                return mutations_.adopt_session(Session(next.session_id(), next.ticket(), next.sequence()));
             return on_request(
                 std::move(message),
                 [](uint64_t id, ReplyTo asker, uint64_t until_us, Message& request) {

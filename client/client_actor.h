@@ -2,7 +2,8 @@
 //
 // In:   StartClient; requests with a deadline: Mutation and Query (session, sequence and oldest_needed are filled in
 //       here), ClientWrite (bytes in the payload), ClientRead, ClientReadChunk, AllocateChunks, ClusterStatusRequest;
-//       Drain (ends the session).
+//       Drain (ends the session); a Mutation with open_session that is no request (continues the session that it
+//       names, from its sequence on).
 // Out:  the answer to each, exactly once and before its deadline: MutationResult, QueryResult, ClientWriteReply,
 //       ClientReadReply and ClientReadChunkReply (bytes in the payload), ClusterStatus, StatusReply. Their status tells
 //       how it ended: the state machine's own code, or DEADLINE_EXCEEDED and UNAVAILABLE when there was no answer; for
@@ -43,6 +44,7 @@ class ClientActor final : public Actor {
     void receive(Message message, Context& context) override;
 
     const LeaderFinder& finder() const { return calls_.finder(); }
+    const Session& session() const { return mutations_.session(); }
     size_t operations() const { return operations_.size(); }
     uint64_t advised_allowance_us() const { return calls_.advised_allowance_us(); }  // See NodeAdvice.
     bool has_afterwork() const { return afterwork_ > 0; }

@@ -25,10 +25,12 @@ class Session {
  public:
     static constexpr uint64_t kWindow = 1000;
 
-    explicit Session(uint64_t id = 0, std::string ticket = {}) : id_(id), ticket_(std::move(ticket)) {}
+    explicit Session(uint64_t id = 0, std::string ticket = {}, uint64_t next_sequence = 1)
+        : id_(id), ticket_(std::move(ticket)), next_sequence_(next_sequence) {}
     uint64_t id() const { return id_; }
     const std::string& ticket() const { return ticket_; }  // Empty: the cluster wants none.
     bool is_open() const { return id_ != 0; }
+    uint64_t next_sequence() const { return next_sequence_; }
     uint64_t take_sequence();
     void finished(uint64_t sequence) { needed_.erase(sequence); }
     uint64_t oldest_needed() const { return needed_.empty() ? next_sequence_ : *needed_.begin(); }
@@ -39,7 +41,7 @@ class Session {
  private:
     uint64_t id_;
     std::string ticket_;
-    uint64_t next_sequence_ = 1;
+    uint64_t next_sequence_;
     std::set<uint64_t> needed_;
 };
 
@@ -58,6 +60,8 @@ class Mutations {
     // The mutation that ends the session, for the last call; none when there is nothing to end.
     std::optional<pb::Mutation> close_session();
     const Session& session() const { return session_; }
+    // Continues a session that another client no longer uses. Only before the first mutation.
+    void adopt_session(Session session) { session_ = std::move(session); }
     // Of the content of CommitExtents. One that turns out to bring too much, when the session is opened, ends with
     // ESTALE without having been sent.
     InlineLimit& inline_limit() { return inline_limit_; }

@@ -47,4 +47,20 @@ const std::string* DirectoryCookies::find(uint64_t directory, uint64_t cookie) c
     return found == known.names.end() ? nullptr : &found->second;
 }
 
+void DirectoryCookies::save(SavedState* state) const {
+    for (const auto& [directory, known] : directories_) {
+        SavedState::Cookies& saved = *state->add_cookies();
+        saved.set_directory(directory);
+        saved.mutable_names()->insert(known.names.begin(), known.names.end());
+    }
+}
+
+void DirectoryCookies::restore(const SavedState& state) {
+    for (const SavedState::Cookies& saved : state.cookies()) {
+        open(saved.directory());
+        directories_.at(saved.directory()).names.insert(saved.names().begin(), saved.names().end());
+        close(saved.directory());
+    }
+}
+
 }  // namespace sandstore

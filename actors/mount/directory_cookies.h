@@ -6,7 +6,8 @@
 #include <list>
 #include <map>
 #include <string>
-#include <unordered_map>
+
+#include "actors/mount/saved_state.h"
 
 namespace sandstore {
 
@@ -21,9 +22,12 @@ class DirectoryCookies {
     uint64_t add(uint64_t directory, const std::string& name);           // Returns 1 to kCookieMax.
     const std::string* find(uint64_t directory, uint64_t cookie) const;  // Null: add() has not returned it lately.
 
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);  // After open() of the directories that are open.
+
  private:
     struct Directory {
-        std::unordered_map<uint64_t, std::string> names;  // Never iterated.
+        std::map<uint64_t, std::string> names;
         uint64_t opens = 0;
         std::list<uint64_t>::iterator closed;
     };

@@ -66,4 +66,15 @@ std::vector<pb::Lock> HeldLocks::undo(const pb::Lock& lock) const {
     return requests;
 }
 
+std::vector<pb::Lock> HeldLocks::all() const {
+    std::vector<pb::Lock> locks;
+    for (const Range& held : ranges_) {
+        pb::Lock& lock = locks.emplace_back();
+        lock.set_type(held.type);
+        lock.set_begin(held.begin);
+        lock.set_end(held.end);
+    }
+    return locks;
+}
+
 }  // namespace sandstore

@@ -14,6 +14,7 @@ class HeldLocks {
     void set(const pb::Lock& lock);
     // Returns the requests that undo `lock` if it has been applied on top of what is held.
     std::vector<pb::Lock> undo(const pb::Lock& lock) const;
+    std::vector<pb::Lock> all() const;  // Setting these restores it.
     bool empty() const { return ranges_.empty(); }
     pb::LockType type_at(uint64_t offset) const;
     bool is_exclusion_ended_by(const pb::Lock& lock) const;  // Whether it releases or downgrades a write lock.

@@ -337,6 +337,10 @@ void KernelCache::acknowledge_batch(uint64_t now_us, uint64_t oldest_call_us) {
     is_batch_out_ = false;
     completed_ = sent_;
     std::erase_if(marks_, [oldest_call_us](const auto& mark) { return mark.second.until_us <= oldest_call_us; });
+    if (!holds_marks_) start_mark_timers(now_us);
+}
+
+void KernelCache::start_mark_timers(uint64_t now_us) {
     for (auto& [inode, mark] : marks_) {
         if (mark.invalidation <= completed_) mark.until_us = std::min(mark.until_us, now_us + kPathWalkUs);
     }
@@ -350,6 +354,52 @@ bool KernelCache::is_being_invalidated(uint64_t inode) const {
 bool KernelCache::has_stale_attributes(uint64_t inode) const {
     const auto found = nodes_.find(inode);
     return found == nodes_.end() || found->second.is_stale || is_being_invalidated(inode);
+}
+
+// --- Handover --------------------------------------------------------------------------------------------------------
+
+void KernelCache::save(SavedState* state) const {
+    *state->mutable_traits() = traits_;
+    state->set_invalidations(completed_);
+    state->set_restricted_since_us(restricted_since_us_);
+    for (const auto& [inode, node] : nodes_) {
+        SavedState::Node& saved = *state->add_nodes();
+        saved.set_inode(inode);
+        saved.set_lookups(node.lookups);
+        for (const Entries::iterator& entry : node.entries) save_value(entry->first, saved.add_entries());
+        save_value(node.last_name, saved.mutable_last_name());
+        saved.set_size(node.size);
+        saved.set_type(node.type);
+        saved.set_mode(node.mode);
+        saved.set_uid(node.uid);
+        saved.set_gid(node.gid);
+        saved.set_is_open(node.is_open);
+        saved.set_is_stale(node.is_stale);
+        saved.set_is_plain(node.is_plain);
+    }
+    save_walks(state);
+}
+
+void KernelCache::restore(const SavedState& state) {
+    traits_ = state.traits();
+    queued_ = sent_ = completed_ = state.invalidations();
+    restricted_since_us_ = state.restricted_since_us();
+    nodes_.clear();
+    for (const SavedState::Node& saved : state.nodes()) {
+        Node& node = nodes_[saved.inode()];
+        node.lookups = saved.lookups();
+        for (const SavedState::Name& name : saved.entries()) link(restored(name), saved.inode());
+        node.last_name = restored(saved.last_name());
+        node.size = saved.size();
+        node.type = saved.type();
+        node.mode = saved.mode();
+        node.uid = saved.uid();
+        node.gid = saved.gid();
+        node.is_open = saved.is_open();
+        node.is_stale = saved.is_stale();
+        node.is_plain = saved.is_plain();
+    }
+    restore_walks(state);
 }
 
 }  // namespace sandstore

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "actors/mount/recent_changes.h"
+#include "actors/mount/saved_state.h"
 #include "messages/mount.pb.h"
 
 namespace sandstore {
@@ -108,6 +109,13 @@ class KernelCache {
     // Notes that a create found the name taken. Returns true if the system call is being repeated already.
     bool note_create_conflict(uint32_t thread, const EntryName& name);
 
+    // While the kernel's requests are held back, a walk can be of any age when it arrives, so no mark runs out.
+    void hold_marks(uint64_t now_us);
+    void release_marks(uint64_t now_us);
+
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);  // The marks are held afterwards.
+
  private:
     static constexpr uint64_t kAnyPath = 0;  // In marks_: a symbolic link has changed, or anything may have.
     static constexpr size_t kWalksMax = 4096;
@@ -173,6 +181,9 @@ class KernelCache {
     Walk& walk_of(uint32_t thread);
     Walk& begin_repeat(uint32_t thread, Cause cause, const std::string& name);
     Walk* repeated_walk_at(uint32_t thread, const EntryName& name);
+    void start_mark_timers(uint64_t now_us);
+    void save_walks(SavedState* state) const;
+    void restore_walks(const SavedState& state);
 
     pb::KernelTraits traits_;
     uint64_t restricted_since_us_ = UINT64_MAX;
@@ -185,6 +196,7 @@ class KernelCache {
     uint64_t completed_ = 0;
     uint64_t everything_ = 0;  // The latest invalidation of everything.
     bool is_batch_out_ = false;
+    bool holds_marks_ = false;
     std::map<uint64_t, Mark> marks_;
     std::map<uint32_t, Walk> walks_;
 };

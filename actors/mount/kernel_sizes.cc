@@ -461,4 +461,31 @@ void KernelSizes::fail_attempt(uint64_t inode, Resize& resize, Context& context)
     release_replies(inode, resize, UINT64_MAX, context);
 }
 
+// --- Handover
+
+void KernelSizes::save(SavedState* state) const {
+    for (const auto& [inode, bounds] : bounds_) {
+        SavedState::Bounds& saved = *state->add_bounds();
+        saved.set_inode(inode);
+        saved.set_low(bounds.low);
+        saved.set_high(bounds.high);
+        saved.set_latest(bounds.latest);
+        if (bounds.coming_write) saved.set_coming_write(*bounds.coming_write);
+        if (bounds.unseen) saved.set_unseen(*bounds.unseen);
+        saved.set_is_truncated(bounds.is_truncated);
+    }
+}
+
+void KernelSizes::restore(const SavedState& state) {
+    for (const SavedState::Bounds& saved : state.bounds()) {
+        Bounds& bounds = bounds_[saved.inode()];
+        bounds.low = saved.low();
+        bounds.high = saved.high();
+        bounds.latest = saved.latest();
+        if (saved.has_coming_write()) bounds.coming_write = saved.coming_write();
+        if (saved.has_unseen()) bounds.unseen = saved.unseen();
+        bounds.is_truncated = saved.is_truncated();
+    }
+}
+
 }  // namespace sandstore

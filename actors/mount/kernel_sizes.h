@@ -67,6 +67,10 @@ class KernelSizes : public MountPart {
     // `size_before`: lowest_size() when the open began.
     void prepare_open(const pb::Attributes& attributes, uint64_t size_before, Next next, Context& context);
 
+    bool is_idle() const { return resizes_.empty(); }
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     // The kernel applies a reply when the calling thread runs again, and ignores one that was overtaken.
     struct Bounds {

@@ -143,4 +143,65 @@ bool KernelCache::note_create_conflict(uint32_t thread, const EntryName& name) {
     return false;
 }
 
+// --- Handover
+
+void KernelCache::hold_marks(uint64_t now_us) {
+    holds_marks_ = true;
+    for (auto& [inode, mark] : marks_) {
+        if (now_us < mark.until_us) mark.until_us = UINT64_MAX;
+    }
+}
+
+void KernelCache::release_marks(uint64_t now_us) {
+    holds_marks_ = false;
+    start_mark_timers(now_us);
+}
+
+void KernelCache::save_walks(SavedState* state) const {
+    const auto save_mark = [](uint64_t inode, uint64_t invalidation, SavedState::Mark* saved) {
+        saved->set_inode(inode);
+        saved->set_invalidation(invalidation);
+    };
+    for (const auto& [inode, mark] : marks_) {
+        if (mark.until_us == UINT64_MAX) save_mark(inode, mark.invalidation, state->add_marks());
+    }
+    for (const auto& [thread, walk] : walks_) {
+        SavedState::Walk& saved = *state->add_walks();
+        saved.set_thread(thread);
+        save_mark(walk.cause.inode, walk.cause.invalidation, saved.mutable_cause());
+        saved.set_name(walk.name);
+        saved.set_inode(walk.inode);
+        saved.set_queued(walk.queued);
+        saved.set_completed(walk.completed);
+        saved.mutable_path()->Add(walk.path.begin(), walk.path.end());
+        save_value(walk.last, saved.mutable_last());
+        saved.set_failed_in(walk.failed_in);
+        saved.set_is_repeating(walk.is_repeating);
+        saved.set_has_failed(walk.has_failed);
+        saved.set_is_of_open(walk.is_of_open);
+        saved.set_is_confirmed(walk.is_confirmed);
+        saved.set_is_at_file(walk.is_at_file);
+    }
+}
+
+void KernelCache::restore_walks(const SavedState& state) {
+    holds_marks_ = true;
+    for (const SavedState::Mark& saved : state.marks()) marks_[saved.inode()] = {saved.invalidation(), UINT64_MAX};
+    for (const SavedState::Walk& saved : state.walks()) {
+        walks_[saved.thread()] = {.cause = {saved.cause().inode(), saved.cause().invalidation()},
+                                  .is_repeating = saved.is_repeating(),
+                                  .has_failed = saved.has_failed(),
+                                  .name = saved.name(),
+                                  .inode = saved.inode(),
+                                  .queued = saved.queued(),
+                                  .is_of_open = saved.is_of_open(),
+                                  .completed = saved.completed(),
+                                  .path = {saved.path().begin(), saved.path().end()},
+                                  .last = restored(saved.last()),
+                                  .failed_in = saved.failed_in(),
+                                  .is_confirmed = saved.is_confirmed(),
+                                  .is_at_file = saved.is_at_file()};
+    }
+}
+
 }  // namespace sandstore

@@ -5,11 +5,16 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace sandstore {
 
 class LastPage {
  public:
+    LastPage() = default;
+    LastPage(uint64_t offset, std::string bytes) : offset_(offset), bytes_(std::move(bytes)) {}
+
+    const std::string& bytes() const { return bytes_; }
     uint64_t end() const { return offset_ + bytes_.size(); }
     // The bytes from `offset` on, if all are known and the file ends at `size`.
     std::optional<std::string_view> get(uint64_t offset, uint64_t size) const {

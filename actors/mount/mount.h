@@ -6,6 +6,7 @@
 #include "actors/mount/mount_calls.h"
 #include "actors/mount/mount_delegations.h"
 #include "actors/mount/mount_files.h"
+#include "actors/mount/mount_handover.h"
 #include "actors/mount/mount_listing.h"
 #include "actors/mount/mount_locks.h"
 #include "actors/mount/mount_lookups.h"
@@ -35,6 +36,7 @@ struct Mount {
     MountWatch watch{*this};
     MountLocks locks{*this};
     KernelSizes sizes{*this};
+    MountHandover handover{*this};
 };
 
 }  // namespace sandstore

@@ -18,6 +18,8 @@ void MountActor::receive(Message message, Context& context) {
             return mount_->calls.on_kernel_call(std::move(message), context);
         case pb::Envelope::kTimerFired:
             return mount_->requests.on_timer(message->timer_fired().data(), context);
+        case pb::Envelope::kFlush:
+            return mount_->handover.pause(context);
         case pb::Envelope::kDrain:
             return on_drain(message, context);
         case pb::Envelope::kMutationResult:
@@ -33,10 +35,25 @@ void MountActor::receive(Message message, Context& context) {
     }
 }
 
+const MountHandover& MountActor::handover() const {
+    return mount_->handover;
+}
+
 void MountActor::on_start_mount(const Message& message, Context& context) {
+    if (mount_->handover.is_paused()) {
+        mount_->handover.resume(context);
+        return context.reply(reply_to(message), message_of(pb::StatusReply()));
+    }
     mount_->settings = message->start_mount();
     mount_->calls.add_metrics(context);
-    mount_->registration.start(reply_to(message), context);
+    if (message.payload.empty()) return mount_->registration.start(reply_to(message), context);
+    pb::StatusReply reply;
+    if (SavedState state; state.ParseFromString(message.payload.to_string())) {
+        mount_->handover.restore(state, context);
+    } else {
+        *reply.mutable_status() = make_status(pb::STATUS_INVALID_ARGUMENT, "the mount's state is unreadable");
+    }
+    context.reply(reply_to(message), message_of(std::move(reply)));
 }
 
 // Nobody calls any more: the file system is unmounted.

@@ -1,6 +1,9 @@
 // MountActor: a file system that a kernel has mounted, in front of the client library's actor.
 //
-// In    StartMount (a request)        from the program: answered when this client is registered with the cluster
+// In    StartMount (a request)        from the program: answered when this client is registered with the cluster.
+//                                     With a SavedState as its payload it restores that instead, and stays paused.
+//                                     It resumes a mount that is paused.
+//       Flush                         from the program: pauses for a handover (mount_handover.h)
 //       KernelCall (a request)        from the FUSE adapter
 //       Drain (a request)             from the program: stores what was written, and ends the registration. Fails if
 //                                     data was lost and no call has reported that.
@@ -20,7 +23,7 @@
 
 #include <memory>
 
-#include "actors/mount/mount_part.h"
+#include "actors/mount/mount_handover.h"
 #include "runtime/actor.h"
 
 namespace sandstore {
@@ -31,6 +34,7 @@ class MountActor final : public Actor {
     ~MountActor() override;
 
     void receive(Message message, Context& context) override;
+    const MountHandover& handover() const;
 
  private:
     void on_start_mount(const Message& message, Context& context);

@@ -394,4 +394,21 @@ bool MountAttributes::foretell(const Call& call, uint64_t inode, Context& contex
     return true;
 }
 
+// --- Handover
+
+void MountAttributes::save(SavedState* state) const {
+    for (const auto& [key, expected] : expected_moves_) {
+        SavedState::Move& saved = *state->add_expected_moves();
+        saved.set_inode(std::get<0>(key));
+        saved.set_uid(std::get<1>(key));
+        saved.set_thread(std::get<2>(key));
+        saved.set_expected(expected);
+    }
+}
+
+void MountAttributes::restore(const SavedState& state) {
+    for (const SavedState::Move& saved : state.expected_moves())
+        expected_moves_[{saved.inode(), saved.uid(), saved.thread()}] = saved.expected();
+}
+
 }  // namespace sandstore

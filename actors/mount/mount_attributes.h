@@ -29,6 +29,9 @@ class MountAttributes : public MountPart {
     void forget(uint64_t inode) { attributes_.erase(inode); }
     void forget_all() { attributes_.clear(); }
 
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     struct CachedAttributes {
         pb::Attributes attributes;

@@ -30,6 +30,7 @@ class MountCalls : public MountPart {
     bool has_ended(const Call& call) const { return !calls_.contains(call.number); }
     void end_stall(const Call& call) { stalled_.erase(call.number); }
     bool is_interrupted(const Call& call) const { return interrupted_.contains(call.number); }
+    size_t count() const { return calls_.size(); }
     uint64_t next_number() const { return next_call_; }
     // The call may give the kernel an inode.
     void note_finding(const Call& call) { finding_.insert(call.number); }

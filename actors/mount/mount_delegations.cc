@@ -158,4 +158,21 @@ pb::Status MountDelegations::take_directory_error(uint64_t directory) {
     return error ? error.mapped() : pb::Status();
 }
 
+void MountDelegations::save(SavedState* state) const {
+    state->set_holder(holder_);
+    state->mutable_followed_links()->Add(followed_links_.begin(), followed_links_.end());
+    for (const auto& [directory, status] : directory_errors_) {
+        SavedState::InodeError& saved = *state->add_directory_errors();
+        saved.set_inode(directory);
+        *saved.mutable_error()->mutable_status() = status;
+    }
+}
+
+void MountDelegations::restore(const SavedState& state) {
+    holder_ = state.holder();
+    followed_links_.insert(state.followed_links().begin(), state.followed_links().end());
+    for (const SavedState::InodeError& saved : state.directory_errors())
+        directory_errors_[saved.inode()] = saved.error().status();
+}
+
 }  // namespace sandstore

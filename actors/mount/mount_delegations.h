@@ -42,6 +42,10 @@ class MountDelegations : public MountPart {
     void forget_link(uint64_t inode) { followed_links_.erase(inode); }
     void forget_inode_numbers() { inode_numbers_.clear(); }
 
+    bool is_idle() const { return delegations_.empty(); }
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     Delegation* held_delegation(uint64_t directory, const Context& context);  // Null unless it may be relied on.
     bool wants_inode_numbers(const Context& context);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/mount/mount.h"
+#include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
 
@@ -272,6 +273,71 @@ void MountFiles::close(const Call& call, const pb::CloseFile& request, Context& 
     mount_.calls.answer(call, pb::Status(), context);
     mount_.locks.unlock_description(inode, request, context);
     drop_handle(request.handle(), context);
+}
+
+// --- Handover --------------------------------------------------------------------------------------------------------
+
+void MountFiles::save(SavedState* state) const {
+    state->set_next_handle(next_handle_);
+    for (const auto& [inode, file] : files_) {
+        SANDSTORE_CHECK(file.is_clean() && !file.deferred, inode);
+        SavedState::File& saved = *state->add_files();
+        saved.set_inode(inode);
+        saved.set_stored_size(file.stored_size);
+        save_value(file.error, saved.mutable_error());
+        save_value(file.last_page, saved.mutable_last_page());
+        save_value(file.offered_page, saved.mutable_offered_page());
+        saved.set_last_reader(file.last_reader);
+        saved.set_is_new(file.is_new);
+        saved.set_has_reader(file.has_reader);
+        saved.set_has_appender(file.has_appender);
+        saved.set_notes_read(file.notes_read);
+    }
+    for (const auto& [number, handle] : handles_) {
+        SavedState::Handle& saved = *state->add_handles();
+        saved.set_number(number);
+        saved.set_inode(handle.inode);
+        saved.set_reads(handle.reads);
+        saved.set_writes(handle.writes);
+        saved.set_errors_at_open(handle.errors_at_open);
+        saved.set_errors_synced(handle.errors_synced);
+        saved.set_errors_refused(handle.errors_refused);
+        saved.set_size_at_open(handle.size_at_open);
+        saved.set_first_user(static_cast<uint32_t>(handle.first_user));
+        const std::map<uint64_t, uint32_t>& openers = files_.at(handle.inode).openers;
+        if (const auto opener = openers.find(number); opener != openers.end()) saved.set_opener(opener->second);
+    }
+}
+
+void MountFiles::restore(const SavedState& state, const Context& context) {
+    next_handle_ = state.next_handle();
+    for (const SavedState::File& saved : state.files()) {
+        File& file = files_[saved.inode()];
+        file.stored_size = saved.stored_size();
+        file.error = restored(saved.error());
+        file.last_page = restored(saved.last_page());
+        file.offered_page = restored(saved.offered_page());
+        file.last_reader = saved.last_reader();
+        file.is_new = saved.is_new();
+        file.has_reader = saved.has_reader();
+        file.has_appender = saved.has_appender();
+        file.notes_read = saved.notes_read();
+        file.changed_us = context.now_us();
+    }
+    for (const SavedState::Handle& saved : state.handles()) {
+        handles_[saved.number()] = {.inode = saved.inode(),
+                                    .reads = saved.reads(),
+                                    .writes = saved.writes(),
+                                    .errors_at_open = saved.errors_at_open(),
+                                    .errors_synced = saved.errors_synced(),
+                                    .errors_refused = saved.errors_refused(),
+                                    .size_at_open = saved.size_at_open(),
+                                    .first_user = static_cast<Handle::FirstUser>(saved.first_user())};
+        File& file = files_.at(saved.inode());
+        if (file.handles++ == 0) file.first_handle = saved.number();
+        if (saved.writes()) ++file.writers;
+        file.openers[saved.number()] = saved.opener();
+    }
 }
 
 }  // namespace sandstore

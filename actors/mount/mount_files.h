@@ -26,6 +26,9 @@ class MountFiles : public MountPart {
     auto all() { return std::views::all(files_); }  // Pairs of an inode and its file.
     const std::map<uint64_t, Handle>& handles() const { return handles_; }
 
+    void save(SavedState* state) const;
+    void restore(const SavedState& state, const Context& context);
+
  private:
     void on_open_stat(const Call& call, uint64_t handle, const pb::OpenFile& request, const Message& reply,
                       Context& context);

@@ -160,4 +160,20 @@ void MountListing::seek_from(const Call& call, uint64_t inode, uint64_t offset, 
     mount_.requests.ask(message_of(std::move(query)), found, context);
 }
 
+// --- Handover --------------------------------------------------------------------------------------------------------
+
+void MountListing::save(SavedState* state) const {
+    for (const auto& [handle, listing] : listings_) {
+        SavedState::Listing& saved = *state->add_listings();
+        saved.set_handle(handle);
+        saved.set_directory(listing.inode);
+    }
+    cookies_.save(state);
+}
+
+void MountListing::restore(const SavedState& state) {
+    for (const SavedState::Listing& saved : state.listings()) open_listing(saved.handle(), saved.directory());
+    cookies_.restore(state);
+}
+
 }  // namespace sandstore

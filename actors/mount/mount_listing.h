@@ -21,6 +21,9 @@ class MountListing : public MountPart {
     bool close_listing(uint64_t handle);           // False: it is no directory's handle.
     uint64_t directory_of(uint64_t handle) const;  // 0: likewise.
 
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     struct Listing {
         uint64_t inode = 0;

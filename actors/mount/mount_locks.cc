@@ -36,6 +36,10 @@ void MountLocks::lock(const Call& call, const pb::KernelLock& request, Context& 
     step.call = call;
     step.lock = request.lock();
     step.wait = request.wait();
+    if (request.wait() && !restored_waits_.empty()) {
+        if (const auto wait = restored_waits_.extract(request.lock().SerializeAsString()))
+            return await_grant(std::move(step), wait.mapped(), context);
+    }
     if (request.lock().type() == pb::LOCK_TYPE_NONE) {
         step.kind = LockStep::Kind::kRelease;
         step.done = [this, call](Context& turn) { mount_.calls.answer(call, pb::Status(), turn); };
@@ -234,6 +238,11 @@ void MountLocks::on_lock_reply(LockStep step, uint64_t registration, const Messa
     }
     const uint64_t waiting = reply->mutation_result().waiting();
     if (waiting == 0) return on_lock_granted(step, registration, reply->mutation_result().index(), context);
+    await_grant(step, waiting, context);
+    end_lock_step(step, context);
+}
+
+void MountLocks::await_grant(LockStep step, uint64_t waiting, Context& context) {
     step.has_waited = true;
     step.has_renewed = false;
     mount_.calls.end_stall(step.call);
@@ -249,7 +258,6 @@ void MountLocks::on_lock_reply(LockStep step, uint64_t registration, const Messa
         };
         mount_.requests.ask(message_of(std::move(query)), listed, context, kNoTimeoutUs);
     }
-    end_lock_step(step, context);
 }
 
 // The program continues when the kernel has dropped all that earlier holders changed.
@@ -334,6 +342,50 @@ void MountLocks::lose_all_locks(Context& context) {
         mount_.writes.fail_writes(inode, lost_lock_status(), context);
         mount_.writes.continue_storing(inode, context);
     }
+}
+
+// --- Handover --------------------------------------------------------------------------------------------------------
+
+bool MountLocks::is_idle() const {
+    const auto is_active = [](const auto& file) { return file.second.is_busy || !file.second.steps.empty(); };
+    return std::ranges::none_of(locks_, is_active);
+}
+
+void MountLocks::save(SavedState* state) const {
+    for (const auto& [inode, locks] : locks_) {
+        SavedState::FileLocks& file = *state->add_locks();
+        file.set_inode(inode);
+        save_value(locks.name, file.mutable_name());
+        for (const auto& [key, owner] : locks.owners) {
+            SavedState::LockOwner& saved = *file.add_owners();
+            saved.set_owner(key.first);
+            saved.set_whole_file(key.second);
+            for (pb::Lock& lock : owner.held.all()) *saved.add_held() = std::move(lock);
+            saved.set_handle(owner.handle);
+            saved.set_is_lost(owner.is_lost);
+        }
+    }
+    for (const auto& [number, step] : waits_) {
+        SavedState::Wait& saved = *state->add_waits();
+        saved.set_number(number);
+        *saved.mutable_lock() = step.lock;
+    }
+}
+
+void MountLocks::restore(const SavedState& state) {
+    for (const SavedState::FileLocks& file : state.locks()) {
+        FileLocks& locks = locks_[file.inode()];
+        locks.name = restored(file.name());
+        locked_names_.emplace(locks.name, file.inode());
+        for (const SavedState::LockOwner& saved : file.owners()) {
+            LockOwner& owner = locks.owners[{saved.owner(), saved.whole_file()}];
+            for (const pb::Lock& lock : saved.held()) owner.held.set(lock);
+            owner.handle = saved.handle();
+            owner.is_lost = saved.is_lost();
+        }
+    }
+    for (const SavedState::Wait& saved : state.waits())
+        restored_waits_.emplace(saved.lock().SerializeAsString(), saved.number());
 }
 
 }  // namespace sandstore

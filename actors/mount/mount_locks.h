@@ -31,6 +31,11 @@ class MountLocks : public MountPart {
     void lose_all_locks(Context& context);
     bool has_locks(uint64_t inode) const { return locks_.contains(inode); }
 
+    bool is_idle() const;  // Apart from the calls that wait for another owner.
+    size_t wait_count() const { return waits_.size(); }
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     struct LockOwner {
         HeldLocks held;
@@ -70,6 +75,7 @@ class MountLocks : public MountPart {
     void send_lock_step(LockStep step, Context& context);
     void request_lock(LockStep step, Context& context);
     void on_lock_reply(LockStep step, uint64_t registration, const Message& reply, Context& context);
+    void await_grant(LockStep step, uint64_t waiting, Context& context);
     void on_lock_granted(const LockStep& step, uint64_t registration, uint64_t index, Context& context);
     void end_lock_step(const LockStep& step, Context& context);
     void undo_lock(const pb::Lock& lock);
@@ -77,6 +83,7 @@ class MountLocks : public MountPart {
     std::map<uint64_t, FileLocks> locks_;
     std::set<std::pair<EntryName, uint64_t>> locked_names_;  // An index of locks_.
     std::map<uint64_t, LockStep> waits_;                     // By the cluster's number.
+    std::multimap<std::string, uint64_t> restored_waits_;    // The same numbers by pb::Lock, until the call arrives.
     uint64_t last_refused_ = 0;  // The inode that was last logged, because SQLite retries a hundred times.
 };
 

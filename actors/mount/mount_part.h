@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "actors/mount/open_file.h"
+#include "actors/mount/saved_state.h"
 #include "messages/envelope.pb.h"
 
 namespace sandstore {

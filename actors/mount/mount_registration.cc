@@ -206,4 +206,38 @@ void MountRegistration::lose_registration(Context& context) {
     keep_files(context);
 }
 
+// --- Handover
+
+void MountRegistration::save(SavedState* state) const {
+    for (const Removals& batch : removals_) {
+        SavedState::Removals& saved = *state->add_removals();
+        saved.set_index(batch.index);
+        saved.mutable_inodes()->Add(batch.inodes.begin(), batch.inodes.end());
+    }
+    state->set_acknowledged_index(acknowledged_index_);
+    state->set_renewed_clock_us(renewed_clock_us_);
+    state->mutable_kept()->Add(kept_.begin(), kept_.end());
+    state->mutable_to_keep()->Add(to_keep_.begin(), to_keep_.end());
+    state->mutable_to_release()->Add(to_release_.begin(), to_release_.end());
+    state->mutable_awaited()->Add(awaited_.begin(), awaited_.end());
+}
+
+void MountRegistration::restore(const SavedState& state) {
+    is_registered_ = true;
+    for (const SavedState::Removals& saved : state.removals())
+        removals_.push_back({saved.index(), 0, {saved.inodes().begin(), saved.inodes().end()}});
+    acknowledged_index_ = state.acknowledged_index();
+    renewed_clock_us_ = state.renewed_clock_us();
+    kept_.insert(state.kept().begin(), state.kept().end());
+    to_keep_.insert(state.to_keep().begin(), state.to_keep().end());
+    to_release_.insert(state.to_release().begin(), state.to_release().end());
+    awaited_.insert(state.awaited().begin(), state.awaited().end());
+}
+
+void MountRegistration::resume(Context& context) {
+    keep_files(context);
+    mount_.watch.watch(context);
+    renew(context);
+}
+
 }  // namespace sandstore

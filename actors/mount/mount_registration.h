@@ -38,6 +38,10 @@ class MountRegistration : public MountPart {
     bool is_leaving() const { return leaving_; }
     uint64_t epoch() const { return registration_; }
 
+    void resume(Context& context);  // Instead of start(), after restore().
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     struct Removals {
         uint64_t index = 0;    // All removals up to this entry are in this batch or in earlier ones.

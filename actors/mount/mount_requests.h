@@ -17,6 +17,7 @@ class MountRequests : public MountPart {
 
     void ask_kernel(pb::ForgetCached request, Then then, Context& context, uint64_t timeout_us);
     void on_timer(uint64_t number, Context& context);
+    size_t count() const { return pending_.size(); }  // In flight.
 
  private:
     std::map<RequestId, Then> pending_;

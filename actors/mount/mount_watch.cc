@@ -24,7 +24,9 @@ Message path_query(uint64_t directory) {
 
 void MountWatch::watch(Context& context) {
     if (mount_.registration.is_leaving()) return;
+    is_asking_ = true;
     const auto heard = [this](const Message& reply, Context& turn) {
+        is_asking_ = false;
         const pb::StatusCode code = status_of_answer(reply).code();
         const bool is_quiet = code == pb::STATUS_OK || code == pb::STATUS_DEADLINE_EXCEEDED;
         mount_.requests.after(
@@ -202,6 +204,22 @@ void MountWatch::set_traits(const pb::KernelTraits& traits, Context& context) {
         mount_.kernel.set_restricted_since(turn.now_us() + (some_stay ? mount_.settings.remember_ms() * 1000 : 0));
     };
     after_invalidated(expired, context);
+}
+
+// --- Handover --------------------------------------------------------------------------------------------------------
+
+bool MountWatch::is_idle() const {
+    return moved_.empty() && mount_.kernel.completed() == mount_.kernel.queued();
+}
+
+void MountWatch::save(SavedState* state) const {
+    state->set_seen_index(seen_index_);
+    state->set_feature_level(feature_level_);
+}
+
+void MountWatch::restore(const SavedState& state) {
+    seen_index_ = state.seen_index();
+    feature_level_ = state.feature_level();
 }
 
 }  // namespace sandstore

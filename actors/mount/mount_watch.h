@@ -34,6 +34,11 @@ class MountWatch : public MountPart {
     uint64_t seen_index() const { return seen_index_; }
     uint32_t feature_level() const { return feature_level_; }
 
+    bool is_asking() const { return is_asking_; }  // The query of watch() is in flight.
+    bool is_idle() const;                          // Apart from that.
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
+
  private:
     void resolve_doubts(Context& context);
     void resolve_doubt(const KernelCache::Doubt& doubt, const Next& next, Context& context);
@@ -46,6 +51,7 @@ class MountWatch : public MountPart {
     std::deque<std::pair<uint64_t, EntryName>> moved_;         // Directories and their former entries.
     uint64_t seen_index_ = 0;                                  // What others changed is known up to here.
     uint32_t feature_level_ = 0;
+    bool is_asking_ = false;
 };
 
 }  // namespace sandstore

@@ -267,4 +267,21 @@ WritebackError MountWrites::take_kept_error(uint64_t inode) {
     return kept ? std::move(kept.mapped()) : WritebackError();
 }
 
+void MountWrites::save(SavedState* state) const {
+    for (const auto& [inode, error] : errors_of_closed_) {
+        SavedState::InodeError& saved = *state->add_errors_of_closed();
+        saved.set_inode(inode);
+        save_value(error, saved.mutable_error());
+    }
+    state->set_has_forgotten_loss(has_forgotten_loss_);
+    state->set_has_failed_since_sync(has_failed_since_sync_);
+}
+
+void MountWrites::restore(const SavedState& state) {
+    for (const SavedState::InodeError& saved : state.errors_of_closed())
+        errors_of_closed_[saved.inode()] = restored(saved.error());
+    has_forgotten_loss_ = state.has_forgotten_loss();
+    has_failed_since_sync_ = state.has_failed_since_sync();
+}
+
 }  // namespace sandstore

@@ -38,6 +38,7 @@ class MountWrites : public MountPart {
     void after_all_stored(uint64_t directory, Next next, Context& context);  // For its files; with 0, for all.
     void note_dirty(uint64_t inode, Context& context);
     void store(uint64_t inode, Context& context);
+    void store_everything(Context& context);
     void continue_storing(uint64_t inode, Context& context);
 
     void drain(Next next, Context& context);  // As after_stored(), for all files.
@@ -47,6 +48,10 @@ class MountWrites : public MountPart {
     bool is_dirty(uint64_t inode) const { return written_to_.contains(inode); }
     uint64_t unstored_bytes() const { return written_bytes_; }
     uint64_t progress_us() const { return progress_us_; }
+
+    bool is_idle() const { return written_to_.empty() && store_count_ == 0; }
+    void save(SavedState* state) const;
+    void restore(const SavedState& state);
 
  private:
     struct HeldWrite {
@@ -59,7 +64,6 @@ class MountWrites : public MountPart {
     pb::Status refusal_of(const HeldWrite& write, Handle& handle, File& file);
     void await_rest_of_append(uint64_t inode, uint64_t call, Context& context);
     void admit_held_writes(Context& context);
-    void store_everything(Context& context);
     void form_store(uint64_t inode, File& file, Context& context);
     void send_store(uint64_t inode, uint64_t id, Context& context);
     void on_stored(uint64_t inode, uint64_t id, RecentChanges::Moment known, const Message& reply, Context& context);

@@ -8,7 +8,7 @@
 
 namespace sandstore {
 
-void add_bucket_view(EventRuntime& runtime, uint64_t timeout_us) {
+s3::BucketView& add_bucket_view(EventRuntime& runtime, uint64_t timeout_us) {
     const auto world = [&](const std::map<std::string, std::string>& nodes) {
         return s3::World{.dispatcher = runtime.dispatcher(),
                          .nodes = nodes,
@@ -18,7 +18,7 @@ void add_bucket_view(EventRuntime& runtime, uint64_t timeout_us) {
                          .timeout_us = timeout_us,
                          .is_outside = true};
     };
-    runtime.own_port(kViewAddress, std::make_unique<s3::BucketView>(world, geteuid()));
+    return runtime.own_port(kViewAddress, std::make_unique<s3::BucketView>(world, geteuid()));
 }
 
 }  // namespace sandstore

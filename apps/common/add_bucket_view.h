@@ -5,6 +5,10 @@
 
 namespace sandstore {
 
-void add_bucket_view(EventRuntime& runtime, uint64_t timeout_us);
+namespace s3 {
+class BucketView;
+}
+
+s3::BucketView& add_bucket_view(EventRuntime& runtime, uint64_t timeout_us);  // The runtime owns it.
 
 }  // namespace sandstore

@@ -121,7 +121,7 @@ const Module& tls_module() {
         .open_doors = open_services,
         .s3_flags = s3_flags(),
         .etcd_api_flags = etcd_api_flags(),
-        .add_bucket_view = add_bucket_view,
+        .add_bucket_view = [](EventRuntime& runtime, uint64_t timeout_us) { add_bucket_view(runtime, timeout_us); },
         .open_buckets = s3::open_buckets,
         .secure = secure,
         .commands = commands(),

@@ -8,10 +8,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <tuple>
 
 #include "actors/mount/delegation.h"
 #include "apps/common/client_flags.h"
@@ -32,6 +34,8 @@ DEFINE_bool(mount_sloppy, false, "ignore unknown mount options instead of failin
 DEFINE_string(subdir, "", "directory of the cluster to mount, such as /projects/a; empty: the root");
 DEFINE_bool(mount_guard, true,
             "after SIGTERM, keep the bare directory read-only until it is mounted again or `sandstore umount` is run");
+DEFINE_bool(mount_takeover, false,
+            "if the directory is mounted, replace that mount's process; open files and locks stay valid");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(
     cache_time, "60s",
@@ -59,8 +63,8 @@ CommandSpec mount_spec() {
     spec.summary = "Mount the cluster's file system with FUSE.";
     spec.usage = "sandstore mount [SERVER:PORT,...][:/SUBDIRECTORY] DIRECTORY [-o OPTIONS] [flags]";
     spec.groups = {{"Mount",
-                    {"options=mount_options", "sloppy=mount_sloppy", "foreground", "guard=mount_guard",
-                     "log_dir=mount_log_dir", "log_level", "log_format"}},
+                    {"options=mount_options", "sloppy=mount_sloppy", "foreground", "takeover=mount_takeover",
+                     "guard=mount_guard", "log_dir=mount_log_dir", "log_level", "log_format"}},
                    {"Caches", {"cache_time", "cache_write", "cache_read", "async_close"}},
                    {"Files", {"subdir", "trash"}},
                    {"Diagnostics", {"http_listen=mount_http_listen"}},
@@ -120,7 +124,9 @@ std::string run_in_background(const MountSettings& settings) {
     const auto tell = [channel](const std::string& words) {
         // Not earlier: while an automount is pending, only the automounter's process group can reach the directory.
         setsid();
-        if (::write(channel[1], words.data(), words.size()) < 0) std::_Exit(1);
+        // Programs may depend on the mount by now, so it continues if the first process was killed.
+        std::signal(SIGPIPE, SIG_IGN);
+        std::ignore = ::write(channel[1], words.data(), words.size());
         ::close(channel[1]);
         // Whoever reads the output of this command must see its end.
         if (std::freopen("/dev/null", "r+", stdin) == nullptr || std::freopen("/dev/null", "w", stdout) == nullptr ||
@@ -176,6 +182,7 @@ int mount_command(int argc, char** argv) {
     settings.log.to_stdout = FLAGS_foreground;
     settings.trash_us = trash_us_from_flags();
     settings.async_close = FLAGS_async_close;
+    settings.takes_over = FLAGS_mount_takeover;
     settings.guards = FLAGS_mount_guard;
     settings.http_listen = FLAGS_mount_http_listen;
     settings.record = record;

@@ -43,50 +43,47 @@ MountGuard::MountGuard(const std::string& directory) {
     struct statfs facts {};
     int flags = 0;
     if (fstatfs(found, &facts) == 0 && facts.f_type != FUSE_SUPER_MAGIC && ioctl(found, FS_IOC_GETFLAGS, &flags) == 0) {
-        descriptor_ = found;
+        directory_ = FileDescriptor(found);
     } else {
         close(found);
     }
 }
 
-MountGuard::~MountGuard() {
-    if (descriptor_ >= 0) close(descriptor_);
-}
-
 bool MountGuard::set_immutable(bool is_immutable) const {
     int flags = 0;
-    if (ioctl(descriptor_, FS_IOC_GETFLAGS, &flags) != 0) return false;
+    if (ioctl(descriptor(), FS_IOC_GETFLAGS, &flags) != 0) return false;
     if (((flags & FS_IMMUTABLE_FL) != 0) == is_immutable) return true;
     flags ^= FS_IMMUTABLE_FL;
-    return ioctl(descriptor_, FS_IOC_SETFLAGS, &flags) == 0;
+    return ioctl(descriptor(), FS_IOC_SETFLAGS, &flags) == 0;
 }
 
 bool MountGuard::place() const {
     struct stat status {};
-    if (descriptor_ < 0 || fstat(descriptor_, &status) != 0) return false;
+    if (descriptor() < 0 || fstat(descriptor(), &status) != 0) return false;
     const mode_t permissions = status.st_mode & kGuardedPermissions;
     // The kubelet could not delete a pod's volume with an immutable directory in it.
     const bool is_in_pod = secure_getenv("KUBERNETES_SERVICE_HOST") != nullptr;
     for (const char* name : kGuardAttributes) {
         // This fails for a directory that an administrator has made immutable.
-        if (fgetxattr(descriptor_, name, nullptr, 0) < 0 &&
-            fsetxattr(descriptor_, name, &permissions, sizeof(permissions), 0) != 0)
+        if (fgetxattr(descriptor(), name, nullptr, 0) < 0 &&
+            fsetxattr(descriptor(), name, &permissions, sizeof(permissions), 0) != 0)
             continue;
-        return (!is_in_pod && set_immutable(true)) || fchmod(descriptor_, status.st_mode & ~kGuardedPermissions) == 0;
+        return (!is_in_pod && set_immutable(true)) || fchmod(descriptor(), status.st_mode & ~kGuardedPermissions) == 0;
     }
     return false;
 }
 
 bool MountGuard::lift() const {
     struct stat status {};
-    if (descriptor_ < 0 || fstat(descriptor_, &status) != 0) return false;
+    if (descriptor() < 0 || fstat(descriptor(), &status) != 0) return false;
     for (const char* name : kGuardAttributes) {
         mode_t permissions = 0;
-        if (fgetxattr(descriptor_, name, &permissions, sizeof(permissions)) != sizeof(permissions)) continue;
+        if (fgetxattr(descriptor(), name, &permissions, sizeof(permissions)) != sizeof(permissions)) continue;
         // Anybody who may write to the directory can set the attribute, so it restores only what is entirely gone.
         if ((status.st_mode & kGuardedPermissions) != 0) permissions = 0;
-        return set_immutable(false) && fchmod(descriptor_, status.st_mode | (permissions & kGuardedPermissions)) == 0 &&
-               fremovexattr(descriptor_, name) == 0;
+        return set_immutable(false) &&
+               fchmod(descriptor(), status.st_mode | (permissions & kGuardedPermissions)) == 0 &&
+               fremovexattr(descriptor(), name) == 0;
     }
     return false;
 }

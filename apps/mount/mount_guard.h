@@ -6,6 +6,9 @@
 #pragma once
 
 #include <string>
+#include <utility>
+
+#include "runtime/disk/disk_files.h"
 
 namespace sandstore {
 
@@ -13,17 +16,17 @@ class MountGuard {
  public:
     // Opens the directory. Below a dead mount only root can, and with a live one the object does nothing.
     explicit MountGuard(const std::string& directory);
-    ~MountGuard();  // A guard stays in place.
-    MountGuard(const MountGuard&) = delete;
-    MountGuard& operator=(const MountGuard&) = delete;
+    explicit MountGuard(FileDescriptor directory) : directory_(std::move(directory)) {}  // Another's descriptor().
 
-    bool place() const;  // Returns whether the directory is guarded afterwards.
+    int descriptor() const { return directory_.number(); }  // -1: the object does nothing.
+
+    bool place() const;  // Returns whether the directory is guarded afterwards. A guard outlasts the object.
     bool lift() const;   // Returns whether it had a guard, and has none now.
 
  private:
     bool set_immutable(bool is_immutable) const;
 
-    int descriptor_ = -1;
+    FileDescriptor directory_;
 };
 
 }  // namespace sandstore

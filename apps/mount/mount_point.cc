@@ -33,7 +33,9 @@ bool is_sandstore_mount(const std::string& directory) {
     return is_ours;
 }
 
-// Lazily, because programs may still have files or their working directory in the dead mount.
+}  // namespace
+
+// Lazily, because programs may still have files or their working directory in the mount.
 std::string detach_mount(std::string directory) {
     if (::umount2(directory.c_str(), MNT_DETACH) == 0) return "";
     if (errno != EPERM) return std::strerror(errno);
@@ -50,8 +52,6 @@ std::string detach_mount(std::string directory) {
     }
     return status == 0 ? "" : "fusermount3 failed";
 }
-
-}  // namespace
 
 int resolve_mount_point(const std::string& path, std::string* resolved) {
     std::error_code error;

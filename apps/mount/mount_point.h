@@ -12,6 +12,9 @@ int resolve_mount_point(const std::string& path, std::string* resolved);
 bool is_disconnected(const std::string& directory);  // A dead mount is on it.
 bool has_live_mount(const std::string& directory);   // Of Sandstore. `directory` is a resolved path.
 
+// Detaches whatever is mounted on `directory`. Returns an empty string, or why it could not.
+std::string detach_mount(std::string directory);
+
 // Detaches dead Sandstore mounts from `directory`, a resolved path. Live mounts and other file systems stay. Returns an
 // empty string, or why one could not be detached.
 std::string detach_dead_mounts(const std::string& directory);

@@ -8,12 +8,15 @@
 #include <memory>
 #include <optional>
 #include <stdexcept>
+#include <string_view>
+#include <utility>
 
 #include "actors/fs/limits.h"
 #include "actors/mount/mount_actor.h"
 #include "actors/objects/view_places.h"
 #include "apps/common/add_bucket_view.h"
 #include "apps/common/remote_path.h"
+#include "apps/mount/handover.h"
 #include "apps/mount/mount_guard.h"
 #include "apps/mount/mount_point.h"
 #include "client/client_actor.h"
@@ -29,6 +32,7 @@
 #include "runtime/process_metrics.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
+#include "services/objects/bucket_view.h"
 #include "services/status/http_server.h"
 
 namespace sandstore {
@@ -37,27 +41,22 @@ namespace {
 
 constexpr uint64_t kDrainUs = 120'000'000;
 constexpr uint64_t kAskAgainUs = 200'000;
+constexpr uint64_t kPortReleaseUs = 5'000'000;  // For the previous process to close its HTTP port.
 
 class Mounted {
  public:
     explicit Mounted(const MountSettings& settings) : settings_(settings), logger_(settings.log) {}
 
     std::string run(const std::function<void()>& ready) {
-        if (has_live_mount(settings_.directory))
-            return str_cat(settings_.directory, " is already mounted; stop that mount's process, or unmount it first");
+        const bool is_live = has_live_mount(settings_.directory);
+        if (is_live && !settings_.takes_over)
+            return str_cat(settings_.directory, " is already mounted; unmount it first, or use --takeover");
         std::string error;
         if (settings_.record) recording_ = settings_.record(runtime_.dispatcher(), &error);
-        if (error.empty()) error = answer_http();
         if (!error.empty()) return error;
         add_actors();
-        if (std::string problem = find_cluster(); !problem.empty()) return problem;
-        const Result<uint64_t> root = find_root();
-        if (!root.ok()) {
-            // Otherwise the cluster would keep removed files for this client until its lease expires.
-            wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), settings_.timeout_us);
-            return str_cat("cannot mount ", settings_.subdirectory, " of the cluster: ", root.text());
-        }
-        if (std::string problem = attach(*root); !problem.empty()) return problem;
+        if (std::string problem = is_live ? take_over() : mount(); !problem.empty())
+            return is_live ? str_cat("cannot take over the mount on ", settings_.directory, ": ", problem) : problem;
         // A process that is killed leaves a mount that refuses all calls, so only auto_unmount needs a guard before.
         const bool guards_early =
             settings_.guards && std::ranges::count(settings_.options, "auto_unmount") > 0 && guard_->place();
@@ -65,7 +64,12 @@ class Mounted {
         const EventPointer on_interrupt = watch_signal(SIGINT);
         was_admitted_ = true;
         ready();
-        runtime_.run_until([this] { return unmounted_; }, UINT64_MAX);
+        while (runtime_.run_until([this] { return unmounted_ || handover_.has_caller(); }, UINT64_MAX) && !unmounted_) {
+            if (const auto successor = handover_.hand_over({settings_, *door_, *view_, guard_->descriptor()})) {
+                http_.reset();
+                return "";
+            }
+        }
         if (const auto reason = runtime_.dispatcher().stop_reason()) {
             guard_directory();
             return recording_ == nullptr ? *reason : str_cat(*reason, "; ", recording_->save(runtime_.dispatcher()));
@@ -81,6 +85,91 @@ class Mounted {
     }
 
  private:
+    std::string mount() {
+        if (std::string problem = answer_http(); !problem.empty()) return problem;
+        if (std::string problem = find_cluster(); !problem.empty()) return problem;
+        const Result<uint64_t> root = find_root();
+        if (root.ok()) return attach(*root);
+        // Otherwise the cluster would keep removed files for this client until its lease expires.
+        wait_for(pb::ACTOR_MOUNT, message_of(pb::Drain()), settings_.timeout_us);
+        return str_cat("cannot mount ", settings_.subdirectory, " of the cluster: ", root.text());
+    }
+
+    std::string take_over() {
+        const Result<uint64_t> root = find_root();
+        if (!root.ok()) return root.text();
+        Takeover takeover;
+        std::string problem =
+            request_takeover(settings_.directory, handover_request(settings_, *root, generation_), &takeover);
+        if (!problem.empty()) return problem;
+        const bool shares_port = takeover.offer.http_listen() == settings_.http_listen;
+        if (!shares_port) problem = answer_http();
+        if (problem.empty()) problem = adopt_session(takeover.offer.session());
+        if (problem.empty()) problem = restore(*root, takeover);
+        if (!problem.empty()) return problem;
+        if (!takeover.socket.send_commit()) return "its process has stopped waiting; try again, or raise --timeout";
+        runtime_.dispatcher().send(Address(pb::ACTOR_MOUNT), message_of(pb::StartMount()));
+        door_->resume();
+        if (!shares_port || settings_.http_listen.empty()) return "";
+        takeover.socket.wait(kPortReleaseUs);
+        if (problem = answer_http(); !problem.empty()) warn("Cannot serve metrics", problem);
+        return "";
+    }
+
+    // Asks the cluster whether this client may use the session, and whether that still has the mount's locks.
+    std::string adopt_session(const pb::handover::Session& session) {
+        pb::Mutation adopted;
+        adopted.mutable_open_session();
+        adopted.set_session_id(session.id());
+        adopted.set_ticket(session.ticket());
+        adopted.set_sequence(session.next_sequence());
+        runtime_.dispatcher().send(Address(pb::ACTOR_CLIENT), message_of(std::move(adopted)));
+        pb::Query query;
+        query.mutable_watch_changes();
+        query.set_session_id(session.id());
+        query.set_ticket(session.ticket());
+        const Message reply = call(Address(pb::ACTOR_CLIENT), message_of(std::move(query)), settings_.timeout_us);
+        const ClientStatus status(status_of_answer(reply));
+        if (status.code == pb::STATUS_SESSION_EXPIRED) return "it was mounted with the access key of another user";
+        if (!status.ok()) return status.text();
+        return reply->query_result().changes().unregistered() ? "it is not registered with this cluster" : "";
+    }
+
+    std::string restore(uint64_t root, Takeover& takeover) {
+        pb::handover::Offer& offer = takeover.offer;
+        const pb::Status restored =
+            wait_for(pb::ACTOR_MOUNT, message_of(start_request(), Payload(std::move(*offer.mutable_mount_state()))),
+                     settings_.timeout_us);
+        if (restored.code() != pb::STATUS_OK) return restored.message();
+        for (const pb::handover::ViewName& name : offer.view_names())
+            view_->add_name(name.inode(), {name.bucket(), name.key(), name.sequence()});
+        guard_ = std::make_unique<MountGuard>(std::move(takeover.bare_directory));
+        const auto detach = [this] {
+            if (const std::string why = detach_mount(settings_.directory); !why.empty()) warn("Cannot unmount", why);
+        };
+        return open_door(root, KernelDoor::Inherited{takeover.fuse.number(), offer.connection(), detach});
+    }
+
+    std::string open_door(uint64_t root, std::optional<KernelDoor::Inherited> inherited) {
+        KernelDoor::Options options{.directory = settings_.directory,
+                                    .root_inode = root,
+                                    .generation = generation_,
+                                    .options = settings_.options,
+                                    .write_back_us = kDrainUs,
+                                    .uid = settings_.uid,
+                                    .gid = settings_.gid,
+                                    .on_unmounted = [this] { unmounted_ = true; },
+                                    .handover_address = handover_.address()};
+        try {
+            door_ = &runtime_.own_port(LocalAddress{pb::PORT_KERNEL},
+                                       std::make_unique<KernelDoor>(runtime_.base(), runtime_.dispatcher(),
+                                                                    std::move(options), std::move(inherited)));
+        } catch (const std::runtime_error& error) {
+            return error.what();
+        }
+        return "";
+    }
+
     std::string attach(uint64_t root) {
         // As late as possible: programs that find the directory empty would write to the local disk.
         const MountGuard below_dead_mount(settings_.directory);
@@ -89,21 +178,9 @@ class Mounted {
         if (std::string problem = detach_dead_mounts(settings_.directory); !problem.empty()) return problem;
         guard_ = std::make_unique<MountGuard>(settings_.directory);
         const bool was_guarded = geteuid() != 0 && guard_->lift();  // fusermount3 needs write permission.
-        try {
-            KernelDoor::Options options{.directory = settings_.directory,
-                                        .root_inode = root,
-                                        .generation = generation_,
-                                        .options = settings_.options,
-                                        .write_back_us = kDrainUs,
-                                        .uid = settings_.uid,
-                                        .gid = settings_.gid,
-                                        .on_unmounted = [this] { unmounted_ = true; }};
-            door_ = &runtime_.own_port(
-                LocalAddress{pb::PORT_KERNEL},
-                std::make_unique<KernelDoor>(runtime_.base(), runtime_.dispatcher(), std::move(options)));
-        } catch (const std::runtime_error& error) {
+        if (std::string problem = open_door(root, std::nullopt); !problem.empty()) {
             if (settings_.guards && (was_dead || was_guarded)) guard_->place();
-            return error.what();
+            return problem;
         }
         below_dead_mount.lift();
         guard_->lift();
@@ -138,7 +215,7 @@ class Mounted {
         };
         runtime_.own_port(LocalAddress{pb::PORT_TRANSPORT},
                           std::make_unique<Transport>(runtime_.base(), dispatcher, std::move(transport)));
-        add_bucket_view(runtime_, settings_.timeout_us);
+        view_ = &add_bucket_view(runtime_, settings_.timeout_us);
         pb::StartClient start;
         start.set_hedges_reads(true);
         for (const std::string& server : settings_.servers) start.add_servers(server);
@@ -159,7 +236,7 @@ class Mounted {
         return mount;
     }
 
-    std::string find_cluster() {
+    pb::StartMount start_request() const {
         pb::StartMount start;
         *start.mutable_description() = description();
         start.set_timeout_us(settings_.timeout_us);
@@ -170,10 +247,14 @@ class Mounted {
         start.set_trash_us(settings_.trash_us);
         start.set_async_close(settings_.async_close);
         start.set_no_access_times(settings_.no_access_times);
+        return start;
+    }
+
+    std::string find_cluster() {
         const uint64_t until_us = runtime_.dispatcher().now_us() + settings_.timeout_us;
         pb::Status status;
         do {
-            status = wait_for(pb::ACTOR_MOUNT, message_of(start), settings_.timeout_us);
+            status = wait_for(pb::ACTOR_MOUNT, message_of(start_request()), settings_.timeout_us);
             if (status.code() != pb::STATUS_INVALID_ARGUMENT) break;
             // A cluster that has just begun raises its feature level as soon as all have answered.
             runtime_.run_until([] { return false; }, kAskAgainUs);
@@ -221,6 +302,10 @@ class Mounted {
         return message_of(std::move(failed));
     }
 
+    void warn(std::string_view text, const std::string& why) {
+        logger_.write(LogLevel::kWarning, runtime_.dispatcher().wall_us(), "mount", text, {{"why", why}});
+    }
+
     void guard_directory() {
         is_terminated_ = true;
         if (settings_.guards && guard_ && door_->is_visible()) guard_->place();
@@ -245,7 +330,9 @@ class Mounted {
     EventRuntime runtime_{{.node_id = "mount"}, logger_, metrics_};
     std::unique_ptr<HttpServer> http_;
     std::unique_ptr<MountGuard> guard_;
-    KernelDoor* door_ = nullptr;  // The runtime's.
+    HandoverServer handover_{runtime_};
+    KernelDoor* door_ = nullptr;  // This and the next are the runtime's.
+    s3::BucketView* view_ = nullptr;
     uint32_t generation_ = 0;
     bool is_terminated_ = false;
     bool was_admitted_ = false;

@@ -29,6 +29,7 @@ struct MountSettings {
     bool no_access_times = false;
     uint64_t trash_us = 0;  // How long what is removed is kept.
     bool async_close = false;
+    bool takes_over = false;  // From the process of a live mount on the directory (handover.h).
     bool guards = true;       // See MountGuard.
     std::string http_listen;  // For metrics; empty: nobody asks.
     // Begins to record what the actors do; null without that, and with a sentence when it cannot.
@@ -36,8 +37,8 @@ struct MountSettings {
     LogOptions log;
 };
 
-// Mounts, calls `ready`, and serves until the directory is unmounted or SIGTERM or SIGINT comes; all that was written
-// is stored before it returns. What went wrong, as a sentence; or nothing.
+// Mounts, calls `ready`, and serves until the directory is unmounted, SIGTERM or SIGINT comes, or another process takes
+// over; all that was written is stored before it returns. What went wrong, as a sentence; or nothing.
 std::string run_mount(const MountSettings& settings, const std::function<void()>& ready);
 
 }  // namespace sandstore

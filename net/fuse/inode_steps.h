@@ -36,6 +36,7 @@ class InodeSteps {
     // Makes later steps fail, and calls `done` when none is in progress.
     void stop(std::function<void()> done);
     bool has_thread(pid_t thread);
+    bool is_idle() const { return unfinished_ == 0; }
 
  private:
     static constexpr size_t kThreadsPerKindMax = 128;

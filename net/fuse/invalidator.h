@@ -31,6 +31,7 @@ class Invalidator {
     void run(pb::ForgetCached request, std::function<void()> done);
     // From now on requests complete without effect.
     void skip_all() { is_skipping_ = true; }
+    bool is_idle() const { return callbacks_.empty(); }
 
  private:
     static void on_completed(int descriptor, short events, void* self);

@@ -418,6 +418,8 @@ void removexattr(fuse_req_t request, fuse_ino_t inode, const char* name) {
 }
 
 void getxattr(fuse_req_t request, fuse_ino_t inode, const char* name, size_t size) {
+    if (inode == FUSE_ROOT_ID && std::strcmp(name, kHandoverAttribute) == 0)
+        return reply_value(request, door_of(request).handover_address(), size);
     pb::KernelCall call = call_of(request);
     fill_at(request, inode, nullptr, call.mutable_question()->mutable_get_extended_attribute()->mutable_at());
     call.mutable_question()->mutable_get_extended_attribute()->set_name(name);

@@ -1,12 +1,16 @@
 #include "net/fuse/kernel_door.h"
 
 #include <fcntl.h>
+#include <linux/fuse.h>
+#include <poll.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstring>
 #include <stdexcept>
 #include <utility>
 
@@ -39,7 +43,7 @@ struct KernelDoor::Buffer {
     ~Buffer() { std::free(bytes.mem); }
 };
 
-KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options)
+KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options, std::optional<Inherited> inherited)
     : dispatcher_(dispatcher), options_(std::move(options)), buffer_(std::make_unique<Buffer>()) {
     std::vector<std::string> words = {"sandstore", "-o", "default_permissions,fsname=sandstore,subtype=sandstore"};
     for (const std::string& option : options_.options) str_append(&words.back(), ",", option);
@@ -49,7 +53,9 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     session_ = fuse_session_new(&arguments, &kernel_operations(), sizeof(fuse_lowlevel_ops), this);
     fuse_opt_free_args(&arguments);
     if (session_ == nullptr) throw std::runtime_error("invalid FUSE mount options");
-    if (fuse_session_mount(session_, options_.directory.c_str()) != 0) {
+    const std::string target =
+        inherited ? str_cat("/dev/fd/", fcntl(inherited->descriptor, F_DUPFD_CLOEXEC, 0)) : options_.directory;
+    if (fuse_session_mount(session_, target.c_str()) != 0) {
         fuse_session_destroy(session_);
         throw std::runtime_error(
             str_cat("cannot mount on ", options_.directory,
@@ -59,9 +65,9 @@ KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options
     const int descriptor = fuse_session_fd(session_);
     fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK);
     readable_.reset(event_new(base, descriptor, EV_READ | EV_PERSIST, on_readable, this));
-    event_add(readable_.get(), nullptr);
     invalidator_ = std::make_unique<Invalidator>(base, session_, options_.directory, options_.root_inode);
     steps_ = std::make_unique<InodeSteps>(base, session_, options_.directory);
+    inherited ? inherit(std::move(*inherited)) : resume();
 }
 
 KernelDoor::~KernelDoor() {
@@ -86,8 +92,20 @@ void KernelDoor::read_calls() {
             event_del(readable_.get());
             return options_.on_unmounted();
         }
-        fuse_session_process_buf(session_, &buffer_->bytes);
+        process(static_cast<char*>(buffer_->bytes.mem), static_cast<size_t>(result));
     }
+}
+
+// Requests are always in memory: libfuse splices only for a file system that has write_buf.
+void KernelDoor::process(char* request, size_t bytes) {
+    request_ = {request, bytes};
+    fuse_in_header header{};
+    std::memcpy(&header, request, std::min(bytes, sizeof(header)));
+    if (header.opcode == FUSE_INIT) init_request_ = request_;
+    fuse_buf buffer{};
+    buffer.size = bytes;
+    buffer.mem = request;
+    fuse_session_process_buf(session_, &buffer);
 }
 
 uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
@@ -96,8 +114,12 @@ uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     call.set_is_own((call.has_question() || call.has_change()) &&
                     steps_->has_thread(static_cast<pid_t>(call.thread())));
     const uint64_t timeout_us = call.has_write_back() ? options_.write_back_us : kForEverUs;
+    ++unanswered_;
+    if (call.lock().wait()) lock_requests_.emplace(number, request_);
     dispatcher_.ask(Address(pb::ACTOR_MOUNT), message_of(std::move(call), std::move(bytes)), timeout_us,
-                    [this, answer = std::move(answer)](Message reply) {
+                    [this, number, answer = std::move(answer)](Message reply) {
+                        --unanswered_;
+                        lock_requests_.erase(number);
                         if (reply->has_kernel_reply()) show_owner(reply->mutable_kernel_reply());
                         // This does not block, unlike the invalidation of pages.
                         if (reply->kernel_reply().forget_attributes())
@@ -184,17 +206,21 @@ bool KernelDoor::is_visible() const {
 // libfuse unmounts by path, where another file system may be by now. Unless the connection has failed: then it only
 // releases it. So this replaces the connection with a pipe that has no reader.
 void KernelDoor::disconnect() {
+    pollfd connection{descriptor(), 0, 0};
+    const bool unmounts = std::exchange(is_owner_, false) && poll(&connection, 1, 0) == 0 && is_visible();
     std::array<int, 2> ends{};
-    if (fuse_session_fd(session_) >= 0 && !is_visible() && pipe2(ends.data(), O_CLOEXEC) == 0) {
+    if (descriptor() >= 0 && (!unmounts || detach_inherited_) && pipe2(ends.data(), O_CLOEXEC) == 0) {
         close(ends[0]);
-        dup3(ends[1], fuse_session_fd(session_), O_CLOEXEC);
+        dup3(ends[1], descriptor(), O_CLOEXEC);
         close(ends[1]);
     }
     fuse_session_unmount(session_);
+    if (unmounts && detach_inherited_) detach_inherited_();
 }
 
 void KernelDoor::unmount() {
     if (std::exchange(is_unmounting_, true)) return detach(false);
+    resume();
     pb::KernelCall call;
     call.mutable_write_back();
     ask(std::move(call), {}, [this](const Message& reply) { detach(reply->has_kernel_reply()); });
@@ -212,6 +238,49 @@ void KernelDoor::detach(bool has_all_pages) {
         options_.on_unmounted();
     };
     steps_->stop([this, unmount] { invalidator_->run({}, unmount); });
+}
+
+// --- Handover --------------------------------------------------------------------------------------------------------
+
+void KernelDoor::pause() {
+    event_del(readable_.get());
+}
+
+void KernelDoor::resume() {
+    is_owner_ = true;
+    for (std::string& request : std::exchange(inherited_requests_, {})) process(request.data(), request.size());
+    event_add(readable_.get(), nullptr);
+}
+
+bool KernelDoor::awaits_kernel() const {
+    return !invalidator_->is_idle() || !steps_->is_idle();
+}
+
+bool KernelDoor::is_idle() const {
+    return !awaits_kernel() && unanswered_ == lock_requests_.size();
+}
+
+int KernelDoor::descriptor() const {
+    return fuse_session_fd(session_);
+}
+
+pb::handover::Connection KernelDoor::save() const {
+    pb::handover::Connection state;
+    state.set_init_request(init_request_);
+    for (const auto& [number, request] : lock_requests_) state.add_lock_requests(request);
+    *state.mutable_traits() = traits_;
+    state.mutable_append_offsets()->insert(append_offsets_.begin(), append_offsets_.end());
+    return state;
+}
+
+// libfuse serves nothing before it has seen the kernel's first request. The kernel discards the second reply to that.
+void KernelDoor::inherit(Inherited inherited) {
+    pb::handover::Connection& state = inherited.state;
+    detach_inherited_ = std::move(inherited.detach);
+    traits_ = state.traits();
+    for (const auto& [inode, offset] : state.append_offsets()) append_offsets_[inode] = offset;
+    inherited_requests_.assign(state.lock_requests().begin(), state.lock_requests().end());
+    process(state.mutable_init_request()->data(), state.init_request().size());
 }
 
 }  // namespace sandstore

@@ -6,13 +6,16 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
+#include "messages/handover.pb.h"
 #include "messages/mount.pb.h"
 #include "net/event_handle.h"
 #include "net/fuse/inode_steps.h"
@@ -22,6 +25,9 @@
 struct fuse_session;
 
 namespace sandstore {
+
+// This extended attribute of the mounted directory is Options::handover_address.
+inline constexpr const char* kHandoverAttribute = "system.sandstore.handover";
 
 class KernelDoor final : public Port {
  public:
@@ -34,11 +40,19 @@ class KernelDoor final : public Port {
         std::optional<uint32_t> uid;       // Whose everything looks to be. Not given: as the cluster has it.
         std::optional<uint32_t> gid;
         std::function<void()> on_unmounted;
+        std::string handover_address;  // Where a new process can ask for the mount.
+    };
+    // A mount that another process has made.
+    struct Inherited {
+        int descriptor = -1;  // Of /dev/fuse. The door makes its own copy.
+        pb::handover::Connection state;
+        std::function<void()> detach;  // Takes the file system off its directory, which libfuse leaves to others.
     };
 
-    // Mounts. Throws std::runtime_error with a sentence when that cannot be.
-    KernelDoor(event_base* base, Dispatcher& dispatcher, Options options);
-    ~KernelDoor() override;  // Unmounts.
+    // Mounts. Throws std::runtime_error with a sentence when that cannot be. An inherited mount stays that of the
+    // other process until resume().
+    KernelDoor(event_base* base, Dispatcher& dispatcher, Options options, std::optional<Inherited> inherited = {});
+    ~KernelDoor() override;  // Unmounts, unless the mount is another process's.
     KernelDoor(const KernelDoor&) = delete;
     KernelDoor& operator=(const KernelDoor&) = delete;
 
@@ -49,6 +63,18 @@ class KernelDoor final : public Port {
     bool is_visible() const;  // It has neither been detached from its directory, nor covered by another mount.
     // Whether unmount() gave up before the kernel had written all dirty pages.
     bool has_dropped_pages() const { return has_dropped_pages_; }
+    bool is_unmounting() const { return is_unmounting_; }
+
+    // --- Handover
+    void pause();  // Calls stay in the kernel's queue, apart from those that read_calls() takes.
+    void resume();
+    void read_calls();
+    bool awaits_kernel() const;  // An invalidation or a step is in progress, and may be waiting for a queued call.
+    bool is_idle() const;        // It does not, and all calls but those that wait for a lock are answered.
+    int descriptor() const;
+    uint64_t root_inode() const { return options_.root_inode; }
+    pb::handover::Connection save() const;
+    void give_up() { is_owner_ = false; }  // Another process serves the mount. The loop must not run any more.
 
     // --- For the calls (kernel_calls.cc)
     using Answer = std::function<void(Message reply)>;
@@ -58,6 +84,7 @@ class KernelDoor final : public Port {
     unsigned max_read_bytes() const;         // The option max_read; 0 without it.
     uint64_t inode_of(uint64_t node) const;  // The kernel calls the mounted directory 1, whatever its inode.
     uint32_t generation() const { return options_.generation; }
+    const std::string& handover_address() const { return options_.handover_address; }
     // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot
     // deadlock.
     void begin(bool can_expire, bool may_inspect);
@@ -71,7 +98,8 @@ class KernelDoor final : public Port {
     void send_traits();
     void show_owner(pb::KernelReply* reply) const;
     static void on_readable(int, short, void* self);
-    void read_calls();
+    void process(char* request, size_t bytes);
+    void inherit(Inherited inherited);
     void disconnect();
     void detach(bool has_all_pages);
 
@@ -92,6 +120,14 @@ class KernelDoor final : public Port {
     bool is_unmounting_ = false;
     bool is_detaching_ = false;
     bool has_dropped_pages_ = false;
+
+    bool is_owner_ = false;
+    std::function<void()> detach_inherited_;
+    std::string init_request_;
+    std::string_view request_;                       // That is being processed.
+    std::map<uint64_t, std::string> lock_requests_;  // Unanswered ones that may wait, by the call's number.
+    std::vector<std::string> inherited_requests_;    // The other process's, until resume().
+    size_t unanswered_ = 0;
 };
 
 }  // namespace sandstore

@@ -31,13 +31,13 @@ block()
     list(TRANSFORM protos REPLACE "^.*/(.+)\\.proto$" "\\1" OUTPUT_VARIABLE hot)
     set(cold access backup cluster)
     set(large envelope fs)
-    list(REMOVE_ITEM hot ${cold} ${large} etcd_wire)  # Programs without the etcd gateway do not link the last.
+    list(REMOVE_ITEM hot ${cold} ${large} etcd_wire handover)  # Only the etcd gateway and the mount link these two.
     sandstore_message_unit(messages_hot_1 ${hot})
     sandstore_message_unit(messages_hot_2 ${large})
     sandstore_message_unit(messages_cold ${cold})
 endblock()
 set_source_files_properties(${generated}/messages_cold.cc ${generated}/messages/etcd_wire.pb.cc
-                            PROPERTIES COMPILE_OPTIONS "${SANDSTORE_COLD_OPTIONS}")
+                            ${generated}/messages/handover.pb.cc PROPERTIES COMPILE_OPTIONS "${SANDSTORE_COLD_OPTIONS}")
 set_target_properties(sandstore_messages PROPERTIES DISABLE_PRECOMPILE_HEADERS ON
                       SANDSTORE_HOT_TARGET sandstore_messages)
 

@@ -141,8 +141,18 @@ uint64_t BucketView::inode_of(const Name& name) {
     uint64_t inode = kViewInode + 1 + hash % (kViewInode / 2);
     while (name_of(inode) != nullptr && *name_of(inode) != name) ++inode;
     if (names_.size() >= kNamesMax) earlier_ = std::exchange(names_, {});
-    (name.sequence == 0 ? directories_ : names_).try_emplace(inode, name);
+    add_name(inode, name);
     return inode;
+}
+
+void BucketView::add_name(uint64_t inode, const Name& name) {
+    (name.sequence == 0 ? directories_ : names_).try_emplace(inode, name);
+}
+
+std::map<uint64_t, BucketView::Name> BucketView::names() const {
+    std::map<uint64_t, Name> all;
+    for (const auto* some : {&directories_, &names_, &earlier_}) all.insert(some->begin(), some->end());
+    return all;
 }
 
 pb::Attributes BucketView::attributes_of(const Found& found) {

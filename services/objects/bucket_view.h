@@ -12,19 +12,22 @@ namespace sandstore::s3 {
 class BucketView final : public Port {
  public:
     using MakeWorld = std::function<World(const std::map<std::string, std::string>& nodes)>;
-
-    // All in it belongs to `uid`, and nobody else may look.
-    BucketView(const MakeWorld& world, uint32_t uid) : uid_(uid), store_(world(nodes_), {.cache_bytes = 0}) {}
-
-    void handle(Message request) override { errands_.add(serve(std::move(request))); }
-
- private:
     struct Name {
         std::string bucket;     // Empty: /.buckets itself.
         std::string key;        // Of a directory: the prefix, with its slash.
         uint64_t sequence = 0;  // 0: a directory.
         bool operator==(const Name&) const = default;
     };
+
+    // All in it belongs to `uid`, and nobody else may look.
+    BucketView(const MakeWorld& world, uint32_t uid) : uid_(uid), store_(world(nodes_), {.cache_bytes = 0}) {}
+
+    void handle(Message request) override { errands_.add(serve(std::move(request))); }
+    // What the inodes mean, so that a mount's next process can add it.
+    std::map<uint64_t, Name> names() const;
+    void add_name(uint64_t inode, const Name& name);
+
+ private:
     struct Found {
         Name name;
         BucketPointer bucket;

@@ -93,6 +93,19 @@ class Mounting(unittest.TestCase):
         self.assertEqual(mounted.split()[:3], [self.servers, str(self.mnt), "fuse.sandstore"])
         self.assertLessEqual({"ro", "noatime", "noexec", "nosuid"}, set(mounted.split()[3].split(",")))
 
+    def test_only_the_same_user_of_the_cluster_takes_a_mount_over(self):
+        succeed(self.helper, self.servers, self.mnt, "-o", self.security)
+        root = clean_environment(SANDSTORE_SERVERS=self.servers, SANDSTORE_TLS_CA=f"{self.folder}/ca.crt", **self.key)
+        succeed(SANDSTORE, "user", "add", "other", "--role=admin", env=root)
+        (self.folder / "other.key").write_text(succeed(SANDSTORE, "key", "add", "other", env=root))
+        take_over = [SANDSTORE, "mount", self.servers, self.mnt, "--takeover", "-o", self.security]
+        with open(self.mnt / "held", "wb", 0) as file:
+            self.assertIn(b"another user", run([*take_over, "-o", f"credentials={self.folder}/other.key"]).stderr)
+            succeed(*take_over)
+            file.write(b"text")
+        os.unlink(self.mnt / "held")
+        self.assert_mounted_once()
+
     def test_a_subdirectory_is_named_in_the_source_or_as_an_option(self):
         succeed(self.helper, self.servers, self.mnt, "-o", self.security)
         (self.mnt / "a,b/c d").mkdir(parents=True)

@@ -2,6 +2,7 @@
 import os
 import pathlib
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import SOURCE_DIR, main
 from mount_test import MountTest, checked
@@ -59,8 +60,13 @@ class Conformance(MountTest):
     def test_fsx(self):
         self.settings.write_text(FSX)
         seed = os.environ.get("SANDSTORE_TEST_SEED", str(random.randrange(1 << 31)))
-        self.assertIn(b"A-OK", checked(f"{TOOLS}/fsx", "-f", self.settings, "-N", OPERATIONS, "-S", seed,
-                                       "-P", self.nodes.folder, f"{self.mounted}/file"))
+        file = pathlib.Path(self.mounted, "file")
+        file.touch()
+        with ThreadPoolExecutor() as pool:
+            report = pool.submit(checked, f"{TOOLS}/fsx", "-f", self.settings, "-N", OPERATIONS, "-S", seed,
+                                 "-P", self.nodes.folder, file)
+            self.hand_over_ten_times(self.nodes, self.mounted, lambda: file.stat().st_mtime_ns, "-o", "dev,suid")
+            self.assertIn(b"A-OK", report.result())
         self.nodes.await_equal_state()
 
 

@@ -1,19 +1,29 @@
-"""A mount in daily use: what it fetches, and what happens to its directory when it is restarted."""
+"""A mount in daily use: what it fetches, and what happens when it is restarted or a new process takes it over."""
+import contextlib
+import errno
+import fcntl
+import itertools
+import json
+import mmap
 import os
 import random
 import re
 import signal
+import socket
 import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 # isort: split
-from harness import PATIENCE_S, SANDSTORE, clean_environment, main, run, spawn, wait_until
-from mount_test import MIB, MountTest, checked
+from harness import PATIENCE_S, SANDSTORE, clean_environment, free_port, http_get, main, run, spawn, wait_until
+from mount_sharing_test import handle_of
+from mount_test import MIB, MountTest, checked, close_what_is_gone
 
 PAGE = 4096
 
 
-class DailyUse(MountTest):
+class OneNode(MountTest):
     def setUp(self):
         super().setUp()
         self.nodes = self.cluster(size=1).start()
@@ -36,6 +46,8 @@ class DailyUse(MountTest):
         process.send_signal(number)
         self.assertEqual(process.wait(PATIENCE_S), 0)
 
+
+class DailyUse(OneNode):
     def total(self, pattern):
         return sum(map(int, re.findall(pattern + rb"\S* (\d+)\n", self.nodes.nodes[0].get("/metrics")[1])))
 
@@ -107,6 +119,209 @@ class DailyUse(MountTest):
         (self.point / "kept").touch()
         self.stop(new)
         self.assertEqual(os.listdir(self.point), ["kept"])
+
+
+def field(number, value):
+    """In the protobuf encoding."""
+    def varint(rest):
+        return bytes([rest & 127 | 128]) + varint(rest >> 7) if rest > 127 else bytes([rest])
+    if isinstance(value, int):
+        return varint(number << 3) + varint(value)
+    return varint(number << 3 | 2) + varint(len(value)) + value
+
+
+class Handover(OneNode):
+    def take_over(self, old, *options):
+        """Returns the new process."""
+        new = self.start_mount("--takeover", *options)
+        wait_until("one of them has ended", lambda: old.poll() is not None or new.poll() is not None)
+        self.assertEqual((old.poll(), new.poll()), (0, None))
+        return new
+
+    def opened(self, path, flags=os.O_RDWR | os.O_CREAT):
+        descriptor = os.open(path, flags)
+        self.addCleanup(close_what_is_gone, descriptor)
+        return descriptor
+
+    def mounts(self):
+        return json.loads(self.nodes.sandstore("cluster", "mounts", "--json").stdout)
+
+    def test_programs_on_a_bind_mount_run_through_ten_handovers(self):
+        metrics = f"127.0.0.1:{free_port()}"
+        process = self.start_mount("--http-listen", metrics)
+        bound = Path(self.nodes.folder, "bound")
+        bound.mkdir()
+        checked("mount", "--bind", self.point, bound)
+        self.addCleanup(run, ["umount", "-l", "-c", bound])
+        rounds, stop, model, chance = [0] * 3, threading.Event(), bytearray(), random.Random(1)
+
+        def rewrite(file):
+            offset, data = chance.randrange(len(model) + 1), chance.randbytes(chance.randrange(20_000))
+            os.pwrite(file.fileno(), data, offset)
+            model[offset:offset + len(data)] = data
+            if chance.randrange(4) == 0:
+                del model[chance.randrange(len(model) + 1):]
+                file.truncate(len(model))
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            self.assertEqual(os.pread(file.fileno(), MIB, 0), model)
+
+        def append(file):
+            line = b"%767d\n" % rounds[1]  # Some end at the end of a page.
+            file.write(line)
+            self.assertEqual(os.pread(file.fileno(), PAGE, rounds[1] * len(line)), line)
+
+        def create(_):
+            (folder := bound / str(rounds[2])).mkdir()
+            (folder / "new").write_bytes(b"new")
+            self.assertEqual((folder / "new").rename(folder / "renamed").read_bytes(), b"new")
+
+        def repeat(number, step, mode):
+            with open(bound / step.__name__, mode, 0) as file:
+                while not stop.wait(0.001):
+                    step(file)
+                    rounds[number] += 1
+
+        with ThreadPoolExecutor() as pool:
+            programs = list(map(pool.submit, [repeat] * 3, range(3), (rewrite, append, create), ("w+b", "a+b", "wb")))
+            try:
+                for _ in range(10):
+                    wait_until("all make progress", lambda before=tuple(rounds): (
+                        all(map(int.__gt__, rounds, before)) or any(program.done() for program in programs)))
+                    process = self.take_over(process, "--http-listen", metrics)
+            finally:
+                stop.set()
+            for program in programs:
+                program.result()
+        self.assertEqual(self.nodes.cat("/append"), b"".join(b"%767d\n" % line for line in range(rounds[1])))
+        wait_until("it serves metrics", lambda: http_get(f"http://{metrics}/metrics")[0] == 200)
+        wait_until("it is the same mount", lambda: [mount["pid"] for mount in self.mounts()] == [process.pid])
+        self.stop(process)
+        self.assertRaises(PermissionError, (self.point / "stray").touch)
+        self.assertEqual(self.mounts(), [])
+
+    def test_open_files_locks_and_errors_stay(self):
+        process, there = self.start_mount(), Path(self.mount(self.nodes))
+        names = {f"{number:0200}" for number in range(400)}
+        for folder in "listed", "full":
+            (self.point / folder).mkdir()
+        for name in names:
+            os.mknod(self.point / "listed" / name)
+        listing = self.enterContext(os.scandir(self.point / "listed"))
+        listed = [next(listing).name]
+        os.setxattr(self.point / "full", "sandstore.quota.bytes", b"1")
+        refused, unlinked, locked = (self.opened(self.point / name) for name in ("full/file", "unlinked", "locked"))
+        os.unlink(self.point / "unlinked")
+        mapped = self.enterContext(mmap.mmap(self.opened(self.point / "file"), 4))
+        fcntl.flock(locked, fcntl.LOCK_EX)
+        fcntl.lockf(locked, fcntl.LOCK_EX, 10, 10)
+        waiters = []
+        for name, top in enumerate((self.point, there, self.point, self.point)):
+            waiters.append(spawn(["flock", top / "locked", "sh", "-c", f"printf {name} >>{self.nodes.folder}/order"]))
+            self.addCleanup(waiters[-1].kill)
+            wait_until("it waits", lambda: sum(len(mount["locks"]) for mount in self.mounts()) == 2 + len(waiters))
+        mapped[:] = b"TEXT"
+        for file in refused, unlinked, locked:
+            os.write(file, b"unsent")
+
+        process = self.take_over(self.take_over(process))
+
+        self.assertEqual(self.nodes.cat("/locked"), b"unsent")
+        mapped.flush()
+        self.assertEqual(self.nodes.cat("/file"), b"TEXT")
+        with self.assertRaises(OSError) as raised:
+            os.fsync(refused)
+        self.assertEqual(raised.exception.errno, errno.EDQUOT)
+        os.posix_fadvise(unlinked, 0, 0, os.POSIX_FADV_DONTNEED)
+        self.assertEqual(os.pread(unlinked, 10, 0), b"unsent")
+        self.assertCountEqual(listed + [entry.name for entry in listing], names)
+        other = self.opened(there / "locked")
+        self.assertRaises(BlockingIOError, fcntl.lockf, other, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 19)
+        fcntl.lockf(locked, fcntl.LOCK_UN, 5, 15)
+        fcntl.lockf(other, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 19)
+        waiters[-1].kill()
+        waiters[-1].wait(PATIENCE_S)
+        fcntl.flock(locked, fcntl.LOCK_UN)
+        self.assertEqual([waiter.wait(PATIENCE_S) for waiter in waiters[:-1]], [0] * 3)
+        self.assertEqual(Path(self.nodes.folder, "order").read_text(), "012")
+        (there / "file").write_bytes(b"news")
+        wait_until("cached pages are still invalidated", lambda: mapped[:] == b"news")
+
+    def ask_for_mount(self, version=1, timeout_us=60_000_000, user=0):
+        """Acts as a new process. Returns its socket."""
+        address = os.getxattr(self.point, "system.sandstore.handover")
+        peer = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET))
+        os.seteuid(user)
+        try:
+            peer.connect(b"\0" + address)
+        finally:
+            os.seteuid(0)
+        fixed = field(2, bytes(self.point)) + field(2, os.readlink(b"/proc/self/ns/pid"))
+        with open(os.memfd_create("request"), "w+b", 0) as file, contextlib.suppress(BrokenPipeError):
+            file.write(field(1, version) + fixed + field(3, 1) + field(4, self.generation) + field(5, timeout_us))
+            file.seek(0)
+            socket.send_fds(peer, [b"m"], [file.fileno()])
+        return peer
+
+    def next_message(self, peer):
+        """Returns it, and how many descriptors came with it."""
+        descriptors = []
+        with contextlib.suppress(ConnectionResetError):
+            descriptors = socket.recv_fds(peer, 1, 3)[1]
+        message = os.read(descriptors[0], MIB) if descriptors else b""
+        for descriptor in descriptors:
+            os.close(descriptor)
+        return message, len(descriptors[1:])
+
+    def test_the_old_process_continues_after_a_failure(self):
+        process = self.start_mount()
+        file, records = self.opened(self.point / "log"), itertools.count()
+        fcntl.flock(file, fcntl.LOCK_EX)
+        self.generation = handle_of(str(self.point / "log"))[4]
+
+        def continues():
+            os.write(file, record := b"%d," % next(records))
+            os.fsync(file)
+            self.assertTrue(self.nodes.cat("/log").endswith(record))
+            self.assertEqual([(mount["pid"], len(mount["locks"])) for mount in self.mounts()], [(process.pid, 1)])
+
+        other = self.cluster(size=1).start()
+        other.await_ready()
+        (self.point / "below").mkdir()
+        for words, complaint in (([other.servers()], b"another cluster"),
+                                 ([f"127.0.0.1:{free_port()}", "--timeout=200ms"], b"cannot take over"),
+                                 (["--subdir=/below"], b"another directory"),
+                                 (["-o", "ro"], b"cannot change"),
+                                 (["--cache-time=0"], b"cannot change"),
+                                 ([f"--http-listen={other.servers()}"], b"--http-listen")):
+            done = self.nodes.sandstore("mount", "--takeover", *words, self.point)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(complaint, done.stderr)
+            continues()
+        self.assertIn(b"cannot read version 1", self.next_message(self.ask_for_mount(version=2))[0])
+        self.assertEqual(self.next_message(self.ask_for_mount(user=65534)), (b"", 0))
+        self.ask_for_mount().close()
+        continues()
+        with self.ask_for_mount() as killed:
+            self.assertEqual(self.next_message(killed)[1], 2)
+        continues()
+        late = self.ask_for_mount(timeout_us=1_000_000)
+        self.next_message(late)
+        continues()
+        self.assertRaises(ConnectionError, late.send, b"c")
+
+        node = self.nodes.nodes[0].child
+        os.write(file, b"before,")
+        node.send_signal(signal.SIGSTOP)
+        try:
+            os.write(file, b"during,")
+            self.assertIn(b"not stored", self.next_message(self.ask_for_mount(timeout_us=200_000))[0])
+        finally:
+            node.send_signal(signal.SIGCONT)
+        continues()
+        self.assertIn(b"before,during,", self.nodes.cat("/log"))
+        process = self.take_over(process)
+        wait_until("it is described", lambda: self.mounts()[0]["pid"] == process.pid)
+        continues()
 
 
 if __name__ == "__main__":

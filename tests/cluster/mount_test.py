@@ -88,6 +88,13 @@ class MountTest(ClusterTest):
         self.addCleanup(unmount, directory)
         return directory
 
+    def hand_over_ten_times(self, cluster, directory, progress, *options):
+        for _ in range(10):
+            before = progress()
+            wait_until("the program makes progress", lambda before=before: progress() != before)
+            done = cluster.sandstore("mount", directory, "-o", "allow_other,takeover", *options)
+            self.assertEqual(done.returncode, 0, done.stderr.decode())
+
     def mounted_cluster(self, **flags):
         cluster = self.cluster(**flags).start()
         cluster.await_ready()
@@ -125,6 +132,7 @@ class Postgres(MountTest):
         count = "select count(*) from pgbench_history"
         ask = lambda what: self.as_postgres("psql", "-h", sockets, "-Atc", what, "postgres").decode().strip()
         wait_until("transactions are done", lambda: int(ask(count)) > 100)
+        self.hand_over_ten_times(cluster, mounted, lambda: ask(count))
         cluster.leader().kill()
         said = bench.communicate()[0].decode()
         self.assertEqual(bench.returncode, 0, said)
