@@ -22,6 +22,7 @@ class MountRun {
 
     // Each returns the first violation, or an empty string.
     std::string run(int scenarios, Scenario only = nullptr);
+    std::string run_with_handovers(int scenarios);
     std::string run_overload();  // More dirty files than the client library takes requests.
 
     // The scenarios. Each throws MountViolation.

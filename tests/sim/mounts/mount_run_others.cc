@@ -103,4 +103,11 @@ void MountRun::evicted_holder() {
     cluster_.runtime().run_for(2 * kSecond);
 }
 
+std::string MountRun::run_with_handovers(int scenarios) {
+    one_->enable_handovers();
+    two_->enable_handovers();
+    const std::string violation = run(scenarios);
+    return violation.empty() && (one_->handovers() == 0 || two_->handovers() == 0) ? "no handover" : violation;
+}
+
 }  // namespace sandstore

@@ -34,6 +34,13 @@ TEST(SimMounts, overlapping_readers_see_no_padding) {
     }
 }
 
+TEST(SimMounts, keep_their_guarantees_across_handovers) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 4; ++seed) {
+        EXPECT_EQ(MountRun(seed, seed % 5 == 0).run_with_handovers(kScenariosPerSeed), "") << "seed " << seed;
+    }
+}
+
 TEST(SimMounts, async_close_loses_no_update_under_a_lock_file) {
     EXPECT_EQ(MountRun(1, true).run(kScenariosPerSeed, &MountRun::paused_lock_holder), "");
 }

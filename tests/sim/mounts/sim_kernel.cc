@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "actors/mount/mount_actor.h"
+#include "client/client_actor.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -11,6 +13,7 @@ namespace {
 
 constexpr uint64_t kKernelRoot = 1;
 constexpr uint64_t kAnswerUs = 150'000'000;
+constexpr uint64_t kHandoverUs = 200'000;
 constexpr size_t kIovMax = 1024;
 
 pb::StatusCode code_of_kernel_reply(const Message& reply) {
@@ -28,14 +31,43 @@ void fill_at(const std::pair<uint64_t, std::string>& name, pb::At* at) {
 SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close)
     : cluster_(cluster), id_(std::move(id)), random_(seed, 79) {
     inodes_[kKernelRoot].references = 1;
-    pb::StartMount start;
-    start.set_timeout_us(kTimeoutUs);
-    start.set_remember_ms(60'000);
-    start.set_write_bytes_max(1 << 20);
-    start.set_ahead_bytes(1);  // So that small files earn it.
-    start.set_async_close(async_close);
-    start.mutable_description()->set_host(id_);
-    cluster_.add_mount(id_, start, this);
+    start_.set_timeout_us(kTimeoutUs);
+    start_.set_remember_ms(60'000);
+    start_.set_write_bytes_max(1 << 20);
+    start_.set_ahead_bytes(1);  // So that small files earn it.
+    start_.set_async_close(async_close);
+    start_.mutable_description()->set_host(id_);
+    cluster_.add_mount(id_, start_, this);
+}
+
+void SimKernel::try_handover() {
+    SimRuntime& runtime = cluster_.runtime();
+    if (!hands_over_ || random_.below(3) != 0 || runtime.is_paused(id_)) return;
+    Dispatcher& node = *runtime.node(id_);
+    const LocalAddress mount_address{pb::ACTOR_MOUNT};
+    const LocalAddress client_address{pb::ACTOR_CLIENT};
+    const MountHandover& mount = dynamic_cast<MountActor&>(*node.actor(mount_address)).handover();
+    const ClientActor& client = dynamic_cast<ClientActor&>(*node.actor(client_address));
+    node.send(pb::ACTOR_MOUNT, message_of(pb::Flush()));
+    const auto is_at_rest = [&] { return !node.has_work() && !client.has_afterwork() && !mount.obstacle(); };
+    if (runtime.run_until(is_at_rest, kHandoverUs) && mount.save().waits().empty()) {
+        const SavedState state = mount.save();
+        pb::Mutation session;
+        session.mutable_open_session();
+        session.set_session_id(client.session().id());
+        session.set_sequence(client.session().next_sequence());
+        pb::StartClient start;
+        for (const std::string& server : cluster_.ids()) start.add_servers(SimNetwork::address_of(server));
+        node.end_actor(mount_address);
+        node.end_actor(client_address);
+        node.add_actor({client_address, [] { return std::make_unique<ClientActor>(); }});
+        node.add_actor({mount_address, [] { return std::make_unique<MountActor>(); }});
+        node.send(pb::ACTOR_CLIENT, message_of(std::move(start)));
+        node.send(pb::ACTOR_CLIENT, message_of(std::move(session)));
+        node.send(pb::ACTOR_MOUNT, message_of(start_, Payload(state.SerializeAsString())));
+        ++handovers_;
+    }
+    node.send(pb::ACTOR_MOUNT, message_of(pb::StartMount()));
 }
 
 // --- Requests --------------------------------------------------------------------------------------------------------
@@ -64,6 +96,7 @@ pb::StatusCode SimKernel::await(const Pending& call) {
 }
 
 Message SimKernel::call(pb::KernelCall request, Payload bytes) {
+    try_handover();
     const Pending pending = begin(std::move(request), std::move(bytes));
     await(pending);
     return std::move(*pending->reply);
@@ -430,6 +463,7 @@ SimKernel::Pending SimKernel::begin_lock(const File& file, pb::LockType type, bo
 }
 
 pb::StatusCode SimKernel::lock(const File& file, pb::LockType type, bool is_flock, bool wait) {
+    try_handover();
     return await(begin_lock(file, type, is_flock, wait));
 }
 

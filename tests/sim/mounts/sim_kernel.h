@@ -84,6 +84,9 @@ class SimKernel final : public Port {
     pb::StatusCode await(const Pending& call);
     // What the mount's process does on SIGTERM, up to the unmount. Dirty pages that are left are lost.
     void prepare_unmount();
+    // From now on, the mount's actors are replaced before some calls, as by a new process, if they soon come to rest.
+    void enable_handovers() { hands_over_ = true; }
+    uint64_t handovers() const { return handovers_; }
 
     // Runs between the path walk of an open and its request to the mount, in each attempt.
     std::function<void()> before_open;
@@ -124,6 +127,7 @@ class SimKernel final : public Port {
     void run_reader(const File& file, bool stats);
     void check_pages(uint64_t inode);
 
+    void try_handover();
     Pending begin(pb::KernelCall call, Payload bytes = {}, Done done = nullptr);
     Message call(pb::KernelCall request, Payload bytes = {});
     uint64_t until(const pb::KernelReply& reply);
@@ -145,6 +149,9 @@ class SimKernel final : public Port {
     SimCluster& cluster_;
     const std::string id_;
     RandomStream random_;
+    pb::StartMount start_;
+    bool hands_over_ = false;
+    uint64_t handovers_ = 0;
     uint64_t next_call_ = 1;
     uint32_t thread_ = 0;
     uint32_t depth_ = 0;
