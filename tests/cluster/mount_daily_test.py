@@ -243,7 +243,7 @@ class Handover(OneNode):
         fcntl.flock(locked, fcntl.LOCK_UN)
         self.assertEqual([waiter.wait(PATIENCE_S) for waiter in waiters[:-1]], [0] * 3)
         self.assertEqual(Path(self.nodes.folder, "order").read_text(), "012")
-        (there / "file").write_bytes(b"news")
+        os.write(self.opened(there / "file"), b"news")
         wait_until("cached pages are still invalidated", lambda: mapped[:] == b"news")
 
     def ask_for_mount(self, version=1, timeout_us=60_000_000, user=0):
@@ -256,7 +256,7 @@ class Handover(OneNode):
         finally:
             os.seteuid(0)
         fixed = field(2, bytes(self.point)) + field(2, os.readlink(b"/proc/self/ns/pid"))
-        with open(os.memfd_create("request"), "w+b", 0) as file, contextlib.suppress(BrokenPipeError):
+        with open(os.memfd_create("request"), "w+b", 0) as file, contextlib.suppress(ConnectionError):
             file.write(field(1, version) + fixed + field(3, 1) + field(4, self.generation) + field(5, timeout_us))
             file.seek(0)
             socket.send_fds(peer, [b"m"], [file.fileno()])
@@ -313,6 +313,7 @@ class Handover(OneNode):
         os.write(file, b"before,")
         node.send_signal(signal.SIGSTOP)
         try:
+            os.waitid(os.P_PID, node.pid, os.WSTOPPED)  # Its threads stop one by one.
             os.write(file, b"during,")
             self.assertIn(b"not stored", self.next_message(self.ask_for_mount(timeout_us=200_000))[0])
         finally:
