@@ -3,9 +3,9 @@
 
 #include <cstdint>
 
-#include "file_service_fixture.h"
 #include "messages/envelope.pb.h"
 #include "runtime/message_of.h"
+#include "tests/unit/fs/file_service_fixture.h"
 
 namespace sandstore {
 namespace {
