@@ -21,6 +21,9 @@
 
 #include "runtime/disk/disk_files.h"
 
+// Null unless the program has a sanitizer.
+extern "C" [[gnu::weak]] void sanitizer_function() asm("__sanitizer_print_stack_trace");
+
 namespace sandstore {
 namespace {
 
@@ -74,6 +77,7 @@ void allow_only_calls(bool loads_program) {
                      BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, bits, 1, 0), kAllow, kDeny});
     };
     std::ranges::for_each(kComputingCalls, allow);
+    if (sanitizer_function != nullptr) allow(SYS_pipe2);  // UBSan probes each vtable by writing it to a pipe.
     if (loads_program) {
         std::ranges::for_each(kLoadingCalls, allow);
         allow_without(SYS_openat, offsetof(seccomp_data, args[2]), O_ACCMODE | O_CREAT | O_TRUNC);

@@ -14,6 +14,7 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 # isort: split
 from harness import PATIENCE_S, SANDSTORE, clean_environment, free_port, http_get, main, run, spawn, wait_until
@@ -199,6 +200,8 @@ class Handover(OneNode):
         self.assertRaises(PermissionError, (self.point / "stray").touch)
         self.assertEqual(self.mounts(), [])
 
+    # The old process exits without answering the lock waits that it has passed on, so libfuse never frees them.
+    @mock.patch.dict(os.environ, LSAN_OPTIONS="detect_leaks=0")
     def test_open_files_locks_and_errors_stay(self):
         process, there = self.start_mount(), Path(self.mount(self.nodes))
         names = {f"{number:0200}" for number in range(400)}

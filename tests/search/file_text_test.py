@@ -21,7 +21,7 @@ import make_documents
 from search_kit import Search, serve_search, wait_until
 
 # isort: split
-from harness import ClusterTest, main
+from harness import SANITIZED, ClusterTest, main
 
 
 def declared(charset, text, template='<meta charset="{}"><p>'):
@@ -311,7 +311,10 @@ class FileText(ClusterTest):
             "deep.rtf": (rb"{\rtf1 legible" + b"{" * 100_000, "partial"),
             "old.doc": (bytes(9), "binary"),
             "good.docx": (word("<w:t>legible</w:t>"), "text")}
-        self.attach({name: content for name, (content, _) in files.items()}, **{"memory-limit": "256M"})
+        if SANITIZED:  # A sanitizer alone takes more than 256 MiB, and aborts the reader at its memory limit.
+            del files["memory.ipynb"], files["bomb.epub"]
+        self.attach({name: content for name, (content, _) in files.items()},
+                    **{"memory-limit": "2G" if SANITIZED else "256M"})
         self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()})
         self.assertEqual(self.hits("legible"), sorted(name for name, (_, status) in files.items()
                                                       if status in ("partial", "truncated", "text")))
