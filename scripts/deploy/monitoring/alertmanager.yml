@@ -11,7 +11,7 @@ route:
   repeat_interval: 12h
 
 # A node that is down is reported once, without the redundancy that is missing as a result. So send SandstoreNodeDown
-# to whoever gets the critical alerts. Alerts about unavailable data are never inhibited.
+# to the receiver of critical alerts. Alerts about unavailable data are never inhibited.
 inhibit_rules:
   - source_matchers: [alertname = SandstoreNodeDown]
     target_matchers:
