@@ -30,6 +30,12 @@ void LogFile::close() {
     file_ = -1;
 }
 
+void LogFile::set_limits(uint64_t bytes_max, uint32_t files_max) {
+    SANDSTORE_CHECK(files_max >= 2, "rotation needs two files: ", files_max);
+    options_.bytes_max = bytes_max;
+    options_.files_max = files_max;
+}
+
 std::optional<LogFile::News> LogFile::take_news() {
     return std::exchange(news_, std::nullopt);
 }

@@ -40,6 +40,8 @@ class LogFile {
     void write(std::string_view line, uint64_t now_us);
     // Closes the file and opens what now has its name: for a program that renamed or removed it.
     void reopen(uint64_t now_us);
+    // Changes the limits of `Options` for later lines. Lines that wait in memory are kept.
+    void set_limits(uint64_t bytes_max, uint32_t files_max);
     // What has not been told yet: a problem began, or it is over.
     std::optional<News> take_news();
 
@@ -54,7 +56,7 @@ class LogFile {
     std::string numbered(uint32_t number) const;
     void close();
 
-    const Options options_;
+    Options options_;
     int file_ = -1;
     uint64_t size_ = 0;
     std::string waiting_;       // Goes on where the file ends.

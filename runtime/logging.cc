@@ -43,6 +43,12 @@ void Logger::set_node_id(std::string node_id) {
     node_id_ = std::move(node_id);
 }
 
+void Logger::reconfigure(const LogOptions& options) {
+    level_ = options.level;
+    json_ = options.json;
+    if (sinks_ != nullptr && sinks_->file) sinks_->file->set_limits(options.file_bytes_max, options.files_max);
+}
+
 static std::string_view level_name(LogLevel level) {
     constexpr std::array<std::string_view, 5> kNames = {"debug", "info", "warning", "error", "critical"};
     return kNames[static_cast<size_t>(level)];

@@ -44,6 +44,8 @@ class Logger {
 
     bool enabled(LogLevel level) const;
     void set_node_id(std::string node_id);
+    // Applies the level, the format and the file limits of `options`. The destinations and the node ID stay.
+    void reconfigure(const LogOptions& options);
     // `wall_us` is printed as the line's time, so that simulated logs carry virtual time.
     void write(LogLevel level, uint64_t wall_us, std::string_view actor, std::string_view text,
                std::initializer_list<LogField> fields);

@@ -617,8 +617,7 @@ void Node::reload() {
     // The outcome is logged at the more verbose of the old and the new level.
     const LogOptions logging = settings_.log_options();
     const bool is_quieter = logger_.enabled(logging.level);
-    const bool changes_log = outcome.changed.find("log-") != std::string::npos;
-    if (changes_log && !is_quieter) replace_logger(logging);
+    if (!is_quieter) logger_.reconfigure(logging);
     if (!outcome.changed.empty()) {
         settings_.fill_reloadable(&options_);
         send_reloadable(dispatcher, options_);
@@ -628,13 +627,7 @@ void Node::reload() {
     if (!outcome.needs_restart.empty())
         log(LogLevel::kWarning, "Settings need a restart", {{"settings", outcome.needs_restart}});
     log(LogLevel::kInfo, "Settings reloaded", {{"changed", outcome.changed.empty() ? "none" : outcome.changed}});
-    if (changes_log && is_quieter) replace_logger(logging);
-}
-
-// In place, because all parts of the node refer to this logger.
-void Node::replace_logger(const LogOptions& options) {
-    std::destroy_at(&logger_);
-    std::construct_at(&logger_, options);
+    if (is_quieter) logger_.reconfigure(logging);
 }
 
 void Node::drain() {

@@ -41,7 +41,6 @@ class Node {
     void end_hand_over_step();
     void drain();
     void reload();
-    void replace_logger(const LogOptions& options);
     void change_disk_key();
     void look_at_disk_key();
     void look_at_directory();
