@@ -11,7 +11,6 @@
 namespace sandstore {
 
 inline constexpr mode_t kOwnerOnlyFileMode = 0600;
-inline constexpr mode_t kOwnerOnlyDirectoryMode = 0700;
 
 // Removes the permissions of group and others from a regular file or directory. Leaves devices, pipes and shared
 // directories with the sticky bit, such as /tmp, as they are.

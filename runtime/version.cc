@@ -30,11 +30,4 @@ void warn_if_unoptimized() {
     std::fputs("sandstore: this program is unoptimized (BUILD=dev) and several times slower than a release\n", stderr);
 }
 
-std::string build_module(const std::string& option) {
-    for (const auto& [name, value] : build_modules()) {
-        if (name == option) return value;
-    }
-    return "";
-}
-
 }  // namespace sandstore

@@ -21,6 +21,5 @@ void warn_if_unoptimized();
 std::string build_profile();  // "static", or "static with CHUNK_STORE=memory".
 // {"COMMUNICATOR", "tcp"}, {"DISCOVERY", "etcd"}, ...: in the order of the table.
 std::vector<std::pair<std::string, std::string>> build_modules();
-std::string build_module(const std::string& option);  // build_module("DISCOVERY") is "etcd".
 
 }  // namespace sandstore

@@ -7,7 +7,6 @@
 
 namespace sandstore {
 
-inline constexpr uint64_t kDiskReserveBytesDefault = uint64_t{256} << 20;
 inline constexpr uint64_t kDiskReserveShareMax = 8;  // At most an eighth of the disk, so that small ones are of use.
 
 // Of a disk of `total` bytes, for chunks; segments of the log may use half of it.

@@ -10,13 +10,6 @@
 
 namespace sandstore {
 
-// The values of such a flag: "auto" or a size.
-inline ValueRule auto_or_size_from(uint64_t least_bytes) {
-    auto [description, accepts] = size_between(least_bytes, uint64_t{1} << 40);
-    return {"auto, or " + description,
-            [is_size = std::move(accepts)](std::string_view text) { return text == "auto" || is_size(text); }};
-}
-
 // Sets the share of `use` from `flag`, unless that is "auto". Returns the share in either case.
 // Each byte of the flag and of the result stands for `copies` bytes of memory.
 inline uint64_t share_from_flag(MemoryUse use, const char* flag, uint64_t copies = 1) {
