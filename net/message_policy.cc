@@ -72,6 +72,7 @@ Travels between_nodes(Body body) {
         case Body::kHandRows:
         case Body::kRowsMoved:
         case Body::kGroupsCensus:
+        case Body::kTableUsage:
         case Body::kShardCall:
         case Body::kShardTrim:
         case Body::kPeerProbe:
@@ -102,6 +103,7 @@ Travels between_nodes(Body body) {
 
         case Body::kPropose:  // What is proposed was looked at by the same program (actors/state/known.h).
         case Body::kJobHealth:
+        case Body::kBucketTraffic:
         case Body::kStartPeers:
         case Body::kPeerView:
         case Body::kReportedProblem:

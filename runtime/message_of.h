@@ -100,6 +100,8 @@ namespace sandstore {
     X(RowsMoved, rows_moved)                         \
     X(ReplicaState, replica_state)                   \
     X(GroupsCensus, groups_census)                   \
+    X(TableUsage, table_usage)                       \
+    X(BucketTraffic, bucket_traffic)                 \
     X(GroupsReport, groups_report)                   \
     X(ResourceLimits, resource_limits)               \
     X(GroupUsage, group_usage)                       \

@@ -106,6 +106,14 @@ Histogram& MetricsRegistry::histogram(std::string_view name, std::string_view he
     return family(name, help, "histogram").histograms[render_labels(labels)];
 }
 
+void MetricsRegistry::clear(std::string_view name) {
+    const auto found = families_.find(name);
+    if (found == families_.end()) return;
+    found->second->counters.clear();
+    found->second->gauges.clear();
+    found->second->histograms.clear();
+}
+
 static std::string escape_help(std::string_view help) {
     std::string text;
     for (char c : help) {

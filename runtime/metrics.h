@@ -57,7 +57,7 @@ class Histogram {
     uint64_t sum_us_ = 0;
 };
 
-// Owns all metrics of a node; what it returns stays valid as long as it lives. Asking twice for the same name and
+// Owns all metrics of a node; what it returns stays valid until clear(). Asking twice for the same name and
 // labels gives the same metric. Names follow Prometheus: sandstore_<part>_<what>_<unit>, counters end in _total,
 // histograms in _seconds. Every one of them is described in docs/reference/metrics.md.
 class MetricsRegistry {
@@ -71,6 +71,8 @@ class MetricsRegistry {
     Gauge& measured_counter(std::string_view name, std::string_view help, const MetricLabels& labels = {});
     // Makes a metric known whose labels come with the first event: it is rendered without any value until then.
     void declare(std::string_view name, std::string_view help, std::string_view type) { family(name, help, type); }
+    // Removes all series of a metric, and invalidates references to them. The metric stays declared.
+    void clear(std::string_view name);
     // Called before each render(): for what is only looked at when somebody asks.
     void before_render(std::function<void()> refresh) { refreshes_.push_back(std::move(refresh)); }
     std::string render() const;
