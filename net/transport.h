@@ -41,6 +41,16 @@
 
 namespace sandstore {
 
+// Sees what clients send and receive, for the request log. A connection's number is Inbound::number().
+class ClientObserver {
+ public:
+    virtual ~ClientObserver() = default;
+    virtual void on_refused(const Inbound& client, const pb::Status& why) = 0;   // Its handshake.
+    virtual void on_request(const Inbound& client, const Message& request) = 0;  // Before authorization.
+    virtual void on_reply(uint64_t connection, const Message& reply) = 0;        // Also if the client has left.
+    virtual void on_closed(uint64_t connection) = 0;
+};
+
 class Transport : public Port, private LinkOwner, private InboundOwner {
  public:
     Transport(event_base* base, PortHost& host, TransportOptions options = {});
@@ -57,6 +67,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void drain(uint64_t timeout_us, std::function<void()> done);
 
     void handle(Message message) override;
+    void set_observer(ClientObserver* observer) { observer_ = observer; }  // Not owned. Null: none.
 
     const std::map<std::string, std::string>& members() const { return members_; }  // Their addresses by id.
     const std::string& founding() const { return names_.founding; }  // The cluster incarnation. Empty: not known yet.
@@ -136,6 +147,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
 
     NetContext net_;
     TransportOptions options_;
+    ClientObserver* observer_ = nullptr;
     std::unique_ptr<MemoryBudget> memory_;
     std::unique_ptr<CertificateWatch> certificates_;
     LocalNames names_;

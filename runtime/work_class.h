@@ -15,6 +15,7 @@ struct WorkClass {
 
     LoopService service = LoopService::kBackground;
     bool is_bulk = false;  // A large transfer or listing, for which the service's small requests must not wait.
+    uint32_t request = 0;  // The traced request that this work is for (request_trace.h). 0: none.
 
     size_t index() const { return 2 * static_cast<size_t>(service) + (is_bulk ? 1 : 0); }
 };

@@ -13,6 +13,8 @@
 
 namespace sandstore {
 
+class RequestTrace;
+
 // The other side has gone, is too slow, or speaks no HTTP: there is nobody to answer.
 struct ConnectionLost : std::runtime_error {
     using std::runtime_error::runtime_error;
@@ -101,8 +103,11 @@ class HttpExchange {
     // connection is closed.
     virtual Task<> send_streamed(std::string_view text, bool is_last) = 0;
     bool is_answered() const { return is_answered_; }
+    // Of the request in progress (runtime/request_trace.h). Null without a request log, and for HTTP/2.
+    RequestTrace* trace() const { return trace_; }
 
  protected:
+    RequestTrace* trace_ = nullptr;
     Pacer pacer_;
     std::optional<ConsoleCaller> console_caller_;
     RequestQuota* quota_ = nullptr;

@@ -65,8 +65,9 @@ class RequestAccess {
     std::optional<Pass> pass;
     std::string operation;  // For refuse(), and for a `pass` whose event has none.
     pb::Status outcome;
-    uint64_t uncharged_bytes = 0;  // finish() charges them to the byte limits.
-    bool is_anonymous = false;     // Its failure is audited under the Gatekeeper's limit for strangers.
+    RequestTrace* trace = nullptr;  // Learns the caller and the refusals. It must outlive this.
+    uint64_t uncharged_bytes = 0;   // finish() charges them to the byte limits.
+    bool is_anonymous = false;      // Its failure is audited under the Gatekeeper's limit for strangers.
 
  private:
     bool has_provider_token(const ShownCredentials& shown) const;
