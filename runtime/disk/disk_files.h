@@ -55,6 +55,8 @@ class DiskFiles {
     // From now on Space fails with ENODEV when this name does not lead to the directory any more: it was removed, or
     // its disk unmounted.
     void stay_at(std::string path) { path_ = std::move(path); }
+    // Lets large `uncached` writes use direct I/O where the file system suits it. Call it before the first request.
+    void allow_direct_writes() { allows_direct_writes_ = true; }
 
     // `out` receives what Read operations read.
     pb::DiskReply execute(const pb::DiskRequest& request, const Payload& in, Payload* out);
@@ -107,6 +109,7 @@ class DiskFiles {
 
     FileDescriptor directory_;
     std::string path_;  // Empty: nobody wants to know.
+    bool allows_direct_writes_ = false;
     const FaultPoints* faults_;
     const std::shared_ptr<DiskCipher> cipher_;
     FileLocks locks_;  // Of encrypted files.
