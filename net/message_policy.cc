@@ -104,6 +104,7 @@ Travels between_nodes(Body body) {
         case Body::kPropose:  // What is proposed was looked at by the same program (actors/state/known.h).
         case Body::kJobHealth:
         case Body::kBucketTraffic:
+        case Body::kScrubRate:
         case Body::kStartPeers:
         case Body::kPeerView:
         case Body::kReportedProblem:

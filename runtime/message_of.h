@@ -100,6 +100,7 @@ namespace sandstore {
     X(RowsMoved, rows_moved)                         \
     X(ReplicaState, replica_state)                   \
     X(GroupsCensus, groups_census)                   \
+    X(ScrubRate, scrub_rate)                         \
     X(TableUsage, table_usage)                       \
     X(BucketTraffic, bucket_traffic)                 \
     X(GroupsReport, groups_report)                   \

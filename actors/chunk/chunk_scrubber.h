@@ -58,6 +58,7 @@ class ChunkScrubber {
 
     // When the index stands. 0 bytes a second: it never does anything.
     void start(uint64_t bytes_per_s, Owner owner, Context& context);
+    void set_rate(uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }  // Not 0 once it runs.
     void on_timer(Context& context);
     // Whether it is known where an earlier process was.
     bool is_known() const { return is_known_; }

@@ -96,6 +96,7 @@ class DiskSet {
 
     // Verifies all chunks in the background, those of each disk by themselves and at this rate. When they are open.
     void start_scrub(uint64_t bytes_per_s, ChunkScrubber::Owner owner, Context& context);
+    void set_rates(uint64_t vacuum_bytes_per_s, uint64_t scrub_bytes_per_s);  // Scrubbing neither starts nor stops.
     std::optional<pb::ScrubState> tell_scrub();  // Of all disks; a pass has ended when the last one's has.
 
     // Where a chunk is, and reading there.

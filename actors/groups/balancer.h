@@ -90,6 +90,7 @@ class Balancer final : public Actor {
     void on_recorded(const pb::Status& status, Context& context);
 
     // For merges: balancer_merge.cc.
+    void on_table_usage(const Message& message, Context& context);
     void on_group_figures(const pb::GroupFigures& figures, Context& context);
     void on_rows_moved(const pb::RowsMoved& moved, Context& context);
     uint64_t small_for_us() const;

@@ -30,6 +30,11 @@ class MergePlan {
     void note(const pb::GroupFigures& figures);
     void forget();
     void forget(uint32_t group) { figures_.erase(group); }
+    // What a bucket's range has reported last. Null: unknown.
+    const pb::ObjectUsage* usage_of(uint32_t group) const {
+        const auto found = figures_.find(group);
+        return found == figures_.end() || !found->second.has_usage() ? nullptr : &found->second.usage();
+    }
     // A generous estimate of the memory that a replica takes, with its watch history. 0: unknown.
     uint64_t replica_bytes(uint32_t group) const {
         constexpr uint64_t kRowOverheadBytes = 100;

@@ -144,6 +144,7 @@ class StatusService final : public Actor {
     pb::DiskAccount disk_account_;
     pb::CopiesReport copies_report_;  // Without rounds unless this node leads.
     pb::GroupsHere groups_here_;
+    pb::BucketTraffic bucket_traffic_;
     std::set<std::string> peers_up_;
     RaftGauges raft_gauges_;
     ChangeWatch watch_;
