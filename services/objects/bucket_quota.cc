@@ -18,13 +18,6 @@ constexpr size_t kUsageReadsInFlightMax = 32;
 constexpr int kHoldAttempts = 9;
 constexpr uint64_t kHoldFirstPauseUs = 8'000;
 
-pb::At quota_directory(const Bucket& bucket) {
-    pb::At at;
-    at.set_inode(bucket.settings.directory().inode());
-    if (at.inode() == 0) at.set_path(blob_directory(bucket.table()));
-    return at;
-}
-
 void merge_usage(const BucketQuotas::Usage& more, BucketQuotas::Usage* sum) {
     sum->used = add_usage(sum->used, more.used);
     sum->held = add_usage(sum->held, more.held);
@@ -32,6 +25,13 @@ void merge_usage(const BucketQuotas::Usage& more, BucketQuotas::Usage* sum) {
 }
 
 }  // namespace
+
+pb::At quota_directory(const Bucket& bucket) {
+    pb::At at;
+    at.set_inode(bucket.settings.directory().inode());
+    if (at.inode() == 0) at.set_path(blob_directory(bucket.table()));
+    return at;
+}
 
 // Releases a hold when its writer gives up or is cancelled.
 class BucketQuotas::Hold {

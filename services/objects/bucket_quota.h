@@ -69,6 +69,8 @@ class BucketQuotas {
     Errands errands_;
 };
 
+pb::At quota_directory(const Bucket& bucket);  // The directory whose quota is the bucket's.
+
 // Throws InsufficientStorage with the numbers, unless `growth` can be added to `used`.
 void demand_quota(const Bucket& bucket, const pb::ObjectUsage& used, const pb::ObjectUsage& growth,
                   const pb::ObjectUsage& limit);
