@@ -173,6 +173,8 @@ class StateMachine final : public Actor {
     void tell_groups(Context& context);
     void tell_leader_notes(Context& context);
     void tell_shape(Context& context);
+    void note_changes(uint64_t index);    // Of the step that was just applied.
+    void tell_changes(Context& context);  // Before any result or answer that depends on them.
 
     // --- Of a table's group (state_machine_load.cc)
     void watch_load(Context& context);
@@ -267,7 +269,8 @@ class StateMachine final : public Actor {
     bool goes_on_ = false;                // A Flush to ourselves is on its way.
     std::multimap<uint64_t, Held> held_;  // By minimum_index.
     ChangeLog changes_;
-    uint64_t feed_until_us_ = 0;  // Until then a change feed needs `changes_` (change_feed.h).
+    pb::AppliedChanges applied_changes_;  // Until tell_changes().
+    uint64_t feed_until_us_ = 0;          // Until then a change feed needs `changes_` (change_feed.h).
 };
 
 }  // namespace sandstore
