@@ -74,6 +74,7 @@ class VolumeStore {
 
     // Fills the index. Stops the node when that is impossible. `on_damage`: what vacuum found; the owner marks it.
     void open(const Options& options, Opened opened, OnDamage on_damage, Context& context);
+    void set_vacuum_rate(uint64_t bytes_per_s) { options_.vacuum_bytes_per_s = bytes_per_s; }  // From the next piece.
 
     void set_vacuum_rate(uint64_t bytes_per_s) { options_.vacuum_bytes_per_s = bytes_per_s; }  // From the next piece.
     void put(ChunkHead head, Payload data, Stored stored, Context& context);
