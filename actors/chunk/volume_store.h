@@ -76,7 +76,6 @@ class VolumeStore {
     void open(const Options& options, Opened opened, OnDamage on_damage, Context& context);
     void set_vacuum_rate(uint64_t bytes_per_s) { options_.vacuum_bytes_per_s = bytes_per_s; }  // From the next piece.
 
-    void set_vacuum_rate(uint64_t bytes_per_s) { options_.vacuum_bytes_per_s = bytes_per_s; }  // From the next piece.
     void put(ChunkHead head, Payload data, Stored stored, Context& context);
     // Out of the index at once; `removed` when that is durable, or cannot be made so now: then it is tried again with
     // the next ones.
