@@ -35,6 +35,8 @@ class VolumeStore {
     static constexpr uint32_t kWritesMax = 2;                // Groups in flight.
     static constexpr size_t kGroupChunksMax = 256;           // Chunks in one,
     static constexpr uint64_t kGroupBytesMax = 1024 * 1024;  // and their bytes; a larger chunk goes alone.
+    // Chunks of this size bypass the page cache, and after each group of them all smaller chunks that wait go first.
+    static constexpr uint64_t kBulkChunkBytes = 256 * 1024;
     // Small groups are written into room that was filled with zeros before: a sync that has no new blocks to tell of
     // takes a fraction of the time.
     static constexpr uint64_t kSmallGroupBytes = 256 * 1024;
@@ -158,6 +160,8 @@ class VolumeStore {
     static uint64_t settled_to(const Volume& volume);
 
     struct Put {
+        bool is_bulk() const { return head.length >= kBulkChunkBytes; }
+
         ChunkHead head;
         Payload data;
         Stored stored;
@@ -257,6 +261,7 @@ class VolumeStore {
     std::set<uint32_t> emptied_;  // Volumes that may have no chunks any more.
     uint64_t moved_bytes_ = 0;
     std::deque<Put> queue_;
+    bool wrote_bulk_last_ = false;
     uint32_t writes_in_flight_ = 0;
     bool writing_apart_ = false;  // A group in flight makes room, where nobody may write meanwhile.
 

@@ -11,6 +11,8 @@
 // Persists: each write of a group as one or several entries of the common log, all of them in one write of it. An entry
 // is a pb::GroupLogEntry with its length before it, and then the group's own records (docs/reference/formats.md).
 //
+// Heavy writers wait in a WriteGate (write_gate.h), which bounds what is ahead of another group's small write.
+//
 // The common log is begun with the first group, and read once at the start. Its beginning goes when no group needs it:
 // what the oldest part still holds of a group that wrote little since is written anew at the end, whenever the log has
 // grown to several times of what is needed.
@@ -27,6 +29,7 @@
 #include <utility>
 
 #include "actors/log/group_log_index.h"
+#include "actors/log/write_gate.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 
@@ -74,6 +77,8 @@ class GroupLogs final : public Actor {
         std::optional<Address> group;
         pb::LogPersisted persisted;
         std::optional<ReplyTo> closer;
+        uint32_t group_id = 0;  // Of a LogWrite,
+        uint64_t bytes = 0;     // and its length.
     };
     struct Read {
         ReplyTo asker;
@@ -81,6 +86,8 @@ class GroupLogs final : public Actor {
         pb::LogRead wanted;
     };
 
+    void on_group_message(const Message& message, Context& context);
+    void release_held(bool is_forced, Context& context);
     void on_open(uint32_t group, Context& context);
     void on_close(uint32_t group, const ReplyTo& asker, Context& context);
     void on_log_write(const Message& message, Context& context);
@@ -136,6 +143,7 @@ class GroupLogs final : public Actor {
     uint64_t first_entry_ = 0;
     uint64_t last_write_ = 0;
     std::deque<Waiter> waiters_;
+    WriteGate gate_;
 
     std::deque<Read> reads_waiting_;
     std::map<RequestId, Read> reads_;

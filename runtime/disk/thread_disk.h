@@ -1,7 +1,8 @@
 // The real disk port: worker threads carry out DiskRequests, so that the reactor never waits for a disk.
 //
 // In:  DiskRequest, a request. With one thread, requests take effect and are answered in the order sent
-//      (PORT_LOG_DISK); with more, in any order (PORT_CHUNK_DISK).
+//      (PORT_LOG_DISK); with more, in any order (PORT_CHUNK_DISK). Small requests then overtake bulk ones, and one
+//      worker is kept for them. In turn, a bulk request goes first whenever no other is running.
 // Out: DiskReply; or RequestFailed with RESOURCE_EXHAUSTED, before any effect, when too much is queued.
 //
 // Answers travel back to the reactor through one eventfd and are delivered from the event loop, never from handle().
@@ -36,6 +37,7 @@ class ThreadDisk final : public Port {
  public:
     static constexpr size_t kQueuedRequestsMax = 1024;
     static constexpr size_t kQueuedBytesMax = size_t{256} << 20;
+    static constexpr uint64_t kBulkRequestBytes = 256 << 10;  // Written and read together.
 
     using Serve = std::function<Message(const Message& request)>;
 
@@ -51,6 +53,7 @@ class ThreadDisk final : public Port {
     ThreadDisk& operator=(const ThreadDisk&) = delete;
 
     void handle(Message message) override;
+    void allow_direct_writes() { files_->allow_direct_writes(); }  // Before the first request.
 
  private:
     struct Answer {
@@ -61,6 +64,7 @@ class ThreadDisk final : public Port {
     void start_workers();
     Message execute(const Message& request);
     void work();
+    std::deque<Message>* next_queue();
     void wait_for_request(Spin* spin, std::unique_lock<std::mutex>* lock);
     void wake_workers();
     bool answer_from_memory(const Message& request);
@@ -86,7 +90,9 @@ class ThreadDisk final : public Port {
     std::mutex mutex_;  // Guards all below.
     std::condition_variable arrived_;
     std::deque<Message> queue_;
-    std::atomic<size_t> queued_ = 0;  // Its length, for those that look without the mutex.
+    std::deque<Message> bulk_queue_;
+    int bulk_running_ = 0;
+    std::atomic<size_t> queued_ = 0;  // The length of both, for those that look without the mutex.
     size_t queued_bytes_ = 0;
     int sleeping_ = 0;  // Workers that wait for a request.
     bool stopping_ = false;

@@ -158,6 +158,10 @@ ContentCheck::ContentCheck(const Fields& headers, pb::ChecksumKind kept) : kept_
 
 void ContentCheck::add(std::string_view bytes) {
     md5_hash_.add(bytes);
+    add_to_checksums(bytes);
+}
+
+void ContentCheck::add_to_checksums(std::string_view bytes) {
     kept_hash_.add(bytes);
     claimed_hash_.add(bytes);
 }

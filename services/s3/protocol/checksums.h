@@ -9,6 +9,7 @@
 
 #include "messages/objects.pb.h"
 #include "net/http_stream/request_parser.h"
+#include "services/s3/protocol/md5.h"
 
 struct evp_md_ctx_st;
 
@@ -57,6 +58,9 @@ class ContentCheck {
     bool claims_anything() const { return !md5_.empty() || claimed_kind_ != pb::CHECKSUM_NONE; }
     pb::ChecksumKind claimed_kind() const { return claimed_kind_; }
     void add(std::string_view bytes);
+    // The same in two halves, so that the MD5 can be computed along with those of other uploads.
+    void add_to_checksums(std::string_view bytes);
+    Md5::Offer offer_to_md5(std::string_view bytes) { return {&md5_hash_, bytes}; }
     void finish(const Fields& trailers);  // BadDigest.
 
     // --- Afterwards
@@ -71,7 +75,7 @@ class ContentCheck {
     std::string claimed_;  // Empty: it comes in a trailer.
     pb::ChecksumKind kept_kind_;
     std::string kept_;
-    Hash md5_hash_;
+    Md5 md5_hash_;
     Hash kept_hash_{pb::CHECKSUM_NONE};
     Hash claimed_hash_{pb::CHECKSUM_NONE};  // Where that is another.
 };
