@@ -1,7 +1,7 @@
 """The commands in the ```sh blocks of a Markdown file. A comment on the line before a block says what to do with it:
 
     <!-- not run: why -->      by nobody: it needs what a test machine does not have
-    <!-- only: host -->        by readme_test.py or tutorial_test.py alone
+    <!-- only: host -->        by readme_test.py alone
     <!-- only: Compose -->     by tests/containers alone
 
 In other blocks, tests/containers runs the commands of Docker, readme_test.py those of make, and both run the rest.

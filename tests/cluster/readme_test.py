@@ -1,7 +1,7 @@
 """README.md as a reader follows it: every command in it is run, in its order, in one shell, against the cluster that
 `make run` starts, and must print what its comment says. Under root, the reader is the user nobody. The commands for
-Compose are run by tests/containers. The commands of docs/design/testing.md are run too, and every command in docs/
-names programs, flags and targets that exist."""
+Compose are run by tests/containers. The commands of docs/design/testing.md and the tutorial's first three steps are run
+too, and every command in docs/ names programs, flags and targets that exist."""
 import glob
 import os
 import re
@@ -119,8 +119,8 @@ class Readme(Reader):
         """What the tour needs of a checkout that is built already. The real one may be closed to the reader."""
         clone = f"{self.folder}/clone"
         os.makedirs(f"{clone}/build/release")
-        shutil.copytree(f"{SOURCE_DIR}/docs", f"{clone}/docs")
-        shutil.copytree(f"{SOURCE_DIR}/scripts", f"{clone}/scripts")
+        for name in ("docs", "scripts", "tests/replay/traces"):
+            shutil.copytree(f"{SOURCE_DIR}/{name}", f"{clone}/{name}")
         for name in ("README.md", "Makefile"):
             shutil.copy(f"{SOURCE_DIR}/{name}", clone)
         for program in (SANDSTORE, SMOKE):
@@ -172,12 +172,26 @@ class Readme(Reader):
             self.assertIn(interface, "\n".join(command.text for command in checked))
         return checked
 
+    def kill_leader(self, printed):
+        self.type_in(re.search(r"^  (kill -9 \d+) ", printed, re.MULTILINE)[1])
+
     def test_tour_works_and_its_data_outlives_the_leader(self):
         printed = self.make_run()
         checked = self.take_tour()
-        self.type_in(re.search(r"^  (kill -9 \d+) ", printed, re.MULTILINE)[1])
+        self.kill_leader(printed)
         for command in checked:
             self.follow(command)
+
+    def test_tutorial_works_up_to_the_code_change(self):
+        [first], before, *after, _undo = self.blocks_for_host("docs/guides/tutorial.md")
+        self.assertEqual(first.text, "make run")
+        printed = self.make_run()
+        for command in before:
+            self.follow(command)
+        self.kill_leader(printed)
+        for command in sum(after, []):
+            self.follow(command)
+        self.assertIn("SAME", self.shell.output())
 
     @harness.long_running
     def test_tour_works_with_tls_and_authentication(self):

@@ -1,4 +1,4 @@
-# The commands for Compose in README.md and in the tutorial, one after the other, as a reader runs them.
+# The commands for Compose in README.md, one after the other, as a reader runs them.
 
 follow_page() { # follow_page PAGE COMMAND_THAT_IT_MUST_HAVE
     local page=$1 command prints adapted settings="shopt -s expand_aliases"
@@ -24,10 +24,4 @@ follow_page() { # follow_page PAGE COMMAND_THAT_IT_MUST_HAVE
 check_readme() {
     use_cluster readme "$new_tool" 3
     follow_page README.md "sandstore search"
-}
-
-# The debug image only adds a shell, which the tutorial does not use.
-check_tutorial() {
-    use_cluster tutorial "$new_tool" 3
-    SANDSTORE_DEBUG_IMAGE=$SANDSTORE_IMAGE follow_page docs/guides/tutorial.md "sandstore trace replay"
 }

@@ -1,4 +1,4 @@
-"""Step 4 of docs/guides/tutorial.md, in a copy of the checkout. tests/containers runs the other steps.
+"""Step 4 of docs/guides/tutorial.md, in a copy of the checkout. tests/cluster/readme_test.py runs the other steps.
 
 The copy gets the objects of the default build from ccache, so only the edited folder is compiled."""
 import os
@@ -42,7 +42,7 @@ class ChangeTheActor(unittest.TestCase):
         self.assertEqual(original.count(old), 1)
         source.write_text(original.replace(old, new))
 
-        test, undo = (command.text for block in blocks_of(PAGE) for command in block.commands_for("host"))
+        *_, test, undo = (command.text for block in blocks_of(PAGE) for command in block.commands_for("host"))
         output = self.type_in(test, fails=True)
         for line in re.findall(r"```text\n(.*?)```", page, re.DOTALL)[-1].splitlines():
             self.assertRegex(output, ".*".join(map(re.escape, line.split("..."))))
