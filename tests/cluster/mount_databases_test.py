@@ -47,7 +47,7 @@ for kind in sys.stdin:
     except OSError as error:
         print(error.errno, flush=True)
 """
-MDB_NOSUBDIR = 0x4000
+MDB_NOSUBDIR, MDB_RDONLY = 0x4000, 0x20000
 
 
 def send(process, line):
@@ -157,6 +157,16 @@ class Databases(TwoMounts):
             for user in users:
                 user.communicate()
             self.assertEqual(ask(self.start(LMDB, self.two / name), flags), "0")
+
+    @unittest.skipUnless(ctypes.util.find_library("lmdb"), "needs liblmdb0")
+    def test_readers_share_an_lmdb_database_in_a_snapshot_or_on_read_only_mounts(self):
+        (self.one / "data").mkdir()
+        self.assertEqual(ask(self.start(LMDB, self.one / "data"), 0), "0")
+        self.nodes.fs("snapshot", "/data", "now")
+        read_only = Path(self.mount(self.nodes, "read-only", "-o", "ro"))
+        snapshot = "data/.snapshots/now"
+        places = self.one / snapshot, self.two / snapshot, read_only / "data", self.two / "data"
+        self.assertEqual([int(ask(self.start(LMDB, place), MDB_RDONLY)) for place in places], [0, 0, 0, errno.EAGAIN])
 
     def test_joining_a_user_that_has_just_left_works_unless_another_mount_has_taken_over(self):
         alone = fcntl.LOCK_EX | fcntl.LOCK_NB
