@@ -33,7 +33,8 @@ class MooseFs:
         self.folder = folder
         self.mnt = folder / "mnt"
         self._processes: list[subprocess.Popen[bytes]] = []
-        self.enter: list[str] = []  # Runs a command in the namespace.
+        self.namespace_holder = 0  # A process in the servers' namespace.
+        self.enter: list[str] = []  # Runs a command in the namespace. With another's, the next mount runs there.
         self._mount: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
@@ -86,6 +87,7 @@ class MooseFs:
         with holder.stdout:
             if holder.stdout.readline() != b"ready\n":
                 raise RuntimeError("cannot create a network namespace for MooseFS")
+        self.namespace_holder = holder.pid
         self.enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
 
     def _spawn(self, name: str, *command: str) -> subprocess.Popen[bytes]:

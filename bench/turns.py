@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import TypeVar
 
 System = TypeVar("System")
+Rate = TypeVar("Rate")
 
 RECORD_VARIABLE = "BENCH_RECORD_FILE"
 WARM_UP_GAIN_MIN = 0.03
@@ -13,9 +14,9 @@ WARM_UP_FLAT_WINDOWS = 3
 WARM_UP_WINDOWS_MAX = 40
 
 
-def measure(systems: Sequence[System], rounds: int, rate: Callable[[System, int], float]) -> list[list[float]]:
+def measure(systems: Sequence[System], rounds: int, rate: Callable[[System, int], Rate]) -> list[list[Rate]]:
     """Returns rate(system, round) by system and round. The order rotates, so that a drift in load favours none."""
-    rates: list[list[float]] = [[] for _ in systems]
+    rates: list[list[Rate]] = [[] for _ in systems]
     for number in range(rounds):
         for turn in range(len(systems)):
             index = (number + turn) % len(systems)
