@@ -31,10 +31,12 @@ const SomeActor& actor_at(EventRuntime& runtime, pb::ActorKind kind) {
     return static_cast<const SomeActor&>(*runtime.dispatcher().actor(LocalAddress{kind}));
 }
 
-std::string fixed_settings_of(const pb::handover::Request& request) {
+std::string settings_only_in(const pb::handover::Request& request, const pb::handover::Request& other) {
     std::string text;
-    for (const std::string& setting : request.fixed()) str_append(&text, text.empty() ? "" : ",", setting);
-    return text;
+    for (const std::string& setting : request.fixed()) {
+        if (std::ranges::count(other.fixed(), setting) == 0) str_append(&text, text.empty() ? "" : ",", setting);
+    }
+    return text.empty() ? "nothing" : text;
 }
 
 }  // namespace
@@ -116,8 +118,10 @@ std::string HandoverServer::check(const pb::handover::Request& request, const Se
         return "cannot tell whether the cluster is the same: a node was of release 0.4, or the key had no export";
     if (request.generation() != own.generation()) return "it is of another cluster, or from before a forced recovery";
     if (request.root_inode() != own.root_inode()) return "it shows another directory of the cluster";
-    if (!std::ranges::equal(request.fixed(), own.fixed()))
-        return str_cat("these cannot change: it has ", fixed_settings_of(own), ", not ", fixed_settings_of(request));
+    if (!std::ranges::equal(request.fixed(), own.fixed())) {
+        return str_cat("the mount point, PID namespace and kernel options cannot change, but this command adds ",
+                       settings_only_in(request, own), " and omits ", settings_only_in(own, request));
+    }
     if (std::ranges::count(own.fixed(), "auto_unmount") > 0) return "auto_unmount ties it to its first process";
     if (getpid() == 1) return "its process is the first of a container, which would end with it";
     return "";

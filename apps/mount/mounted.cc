@@ -19,6 +19,7 @@
 #include "apps/mount/handover.h"
 #include "apps/mount/mount_guard.h"
 #include "apps/mount/mount_point.h"
+#include "apps/mount/own_files.h"
 #include "client/client_actor.h"
 #include "client/result.h"
 #include "net/event_handle.h"
@@ -51,8 +52,8 @@ class Mounted {
         const bool is_live = has_live_mount(settings_.directory);
         if (is_live && !settings_.takes_over)
             return str_cat(settings_.directory, " is already mounted; unmount it first, or use --takeover");
-        std::string error;
-        if (settings_.record) recording_ = settings_.record(runtime_.dispatcher(), &error);
+        std::string error = separate_own_files(settings_, is_live);
+        if (error.empty() && settings_.record) recording_ = settings_.record(runtime_.dispatcher(), &error);
         if (!error.empty()) return error;
         add_actors();
         if (std::string problem = is_live ? take_over() : mount(); !problem.empty())

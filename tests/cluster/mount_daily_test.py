@@ -8,6 +8,7 @@ import mmap
 import os
 import random
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -19,7 +20,7 @@ from unittest import mock
 # isort: split
 from harness import PATIENCE_S, SANDSTORE, clean_environment, free_port, http_get, main, run, spawn, wait_until
 from mount_sharing_test import handle_of
-from mount_test import MIB, MountTest, checked, close_what_is_gone
+from mount_test import MIB, MountTest, checked, close_what_is_gone, kill_mount
 
 PAGE = 4096
 
@@ -248,6 +249,27 @@ class Handover(OneNode):
         self.assertEqual(Path(self.nodes.folder, "order").read_text(), "012")
         os.write(self.opened(there / "file"), b"news")
         wait_until("cached pages are still invalidated", lambda: mapped[:] == b"news")
+
+    def test_a_mount_never_waits_for_its_own_files(self):
+        def refused(what, *words, program=SANDSTORE, output=subprocess.DEVNULL):
+            command = [program, "mount", "--takeover", self.nodes.servers(), self.point, *words]
+            with spawn(command, stdout=output, stderr=subprocess.PIPE) as attempt:
+                self.assertIn(what + b" is inside", attempt.communicate(timeout=PATIENCE_S)[1])
+
+        refused(b"--log-dir", "--log-dir", self.point)
+        old, log = self.start_mount(), self.opened(self.point / "log")
+        (link := Path(self.nodes.folder, "link")).symlink_to(self.point)
+        refused(b"--log-dir", "--log-dir", link / "logs")
+        refused(b"output", "--foreground", output=log)
+        refused(b"program", program=shutil.copy(SANDSTORE, self.point))
+        # As in a script that logs to the mount and holds a lock there.
+        fcntl.flock(lock := os.open(self.point / "file", os.O_RDONLY), fcntl.LOCK_EX)
+        self.addCleanup(kill_mount, self.point)
+        command = [SANDSTORE, "mount", self.point, "--servers", self.nodes.servers(), "--takeover"]
+        self.assertEqual(spawn(command, stdout=log, stderr=log, pass_fds=[lock]).wait(PATIENCE_S), 0)
+        os.close(lock)
+        self.assertEqual(old.wait(PATIENCE_S), 0)
+        checked("flock", self.point / "file", "true")
 
     def ask_for_mount(self, version=1, timeout_us=60_000_000, user=0):
         """Acts as a new process. Returns its socket."""
