@@ -1,5 +1,6 @@
 #include "apps/mount/mounted.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -26,6 +27,7 @@
 #include "net/fuse/kernel_door.h"
 #include "net/refusal_counter.h"
 #include "net/transport.h"
+#include "runtime/disk/disk_files.h"
 #include "runtime/event_runtime.h"
 #include "runtime/library_log.h"
 #include "runtime/message_of.h"
@@ -43,6 +45,7 @@ namespace {
 constexpr uint64_t kDrainUs = 120'000'000;
 constexpr uint64_t kAskAgainUs = 200'000;
 constexpr uint64_t kPortReleaseUs = 5'000'000;  // For the previous process to close its HTTP port.
+constexpr int kHighDescriptor = 255;
 
 class Mounted {
  public:
@@ -59,10 +62,15 @@ class Mounted {
         if (std::string problem = is_live ? take_over() : mount(); !problem.empty())
             return is_live ? str_cat("cannot take over the mount on ", settings_.directory, ": ", problem) : problem;
         // A process that is killed leaves a mount that refuses all calls, so only auto_unmount needs a guard before.
-        const bool guards_early =
-            settings_.guards && std::ranges::count(settings_.options, "auto_unmount") > 0 && guard_->place();
+        const bool auto_unmounts = std::ranges::count(settings_.options, "auto_unmount") > 0;
+        const bool guards_early = settings_.guards && auto_unmounts && guard_->place();
+        // fusermount3 unmounts only if the connection has ended by the time that it notices the end of its socket.
+        // Linux releases a dying process's descriptors from the highest down.
+        if (auto_unmounts)
+            last_descriptor_ = FileDescriptor(fcntl(door_->descriptor(), F_DUPFD_CLOEXEC, kHighDescriptor));
         const EventPointer on_terminate = watch_signal(SIGTERM);
         const EventPointer on_interrupt = watch_signal(SIGINT);
+        const EventPointer on_hang_up = watch_signal(SIGHUP);
         was_admitted_ = true;
         ready();
         while (runtime_.run_until([this] { return unmounted_ || handover_.has_caller(); }, UINT64_MAX) && !unmounted_) {
@@ -313,12 +321,16 @@ class Mounted {
     }
 
     // A supervisor restarts a mount with SIGTERM, whereas Ctrl-C ends it on purpose.
+    void on_signal(int number) {
+        if (number == SIGHUP) return logger_.reopen_file(runtime_.dispatcher().wall_us());
+        if (number == SIGTERM) guard_directory();
+        last_descriptor_ = FileDescriptor();
+        door_->unmount();
+    }
+
     EventPointer watch_signal(int number) {
-        const auto unmount = [](int received, short, void* to) {
-            if (received == SIGTERM) static_cast<Mounted*>(to)->guard_directory();
-            static_cast<Mounted*>(to)->door_->unmount();
-        };
-        EventPointer event(evsignal_new(runtime_.base(), number, unmount, this));
+        const auto receive = [](int received, short, void* to) { static_cast<Mounted*>(to)->on_signal(received); };
+        EventPointer event(evsignal_new(runtime_.base(), number, receive, this));
         evsignal_add(event.get(), nullptr);
         return event;
     }
@@ -331,6 +343,7 @@ class Mounted {
     EventRuntime runtime_{{.node_id = "mount"}, logger_, metrics_};
     std::unique_ptr<HttpServer> http_;
     std::unique_ptr<MountGuard> guard_;
+    FileDescriptor last_descriptor_;  // Of the connection, which must end before the mount is unmounted.
     HandoverServer handover_{runtime_};
     KernelDoor* door_ = nullptr;  // This and the next are the runtime's.
     s3::BucketView* view_ = nullptr;

@@ -111,6 +111,7 @@ class DailyUse(OneNode):
 
     def test_a_mount_unmounts_only_itself(self):
         old = self.start_mount()
+        old.send_signal(signal.SIGHUP)  # Only reopens the log file.
         self.assertIn(b"already mounted", self.nodes.sandstore("mount", self.point).stderr)
         self.addCleanup(os.close, os.open(self.point, os.O_PATH))
         checked("umount", "-l", self.point)
