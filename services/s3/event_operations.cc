@@ -115,7 +115,8 @@ Task<> name_replication_places(Call& call) {
 }
 
 Task<> demand_removable(Call& call) {
-    if (call.options.feed) co_await feed::demand_no_deleting_rule(call.options.feed->site(), call.bucket);
+    feed::Site site(call.store, {});  // The console also deletes buckets on nodes that run no jobs.
+    co_await feed::demand_no_deleting_rule(site, call.bucket);
 }
 
 }  // namespace sandstore::s3
