@@ -138,7 +138,7 @@ sandstore_library(services/search/tasks COLD USES services/search NEEDS search)
 sandstore_library(services/search/lifecycle COLD USES services/search/tasks NEEDS search)
 sandstore_library(services/search/snapshots COLD USES services/s3/protocol services/search/tasks NEEDS search)
 sandstore_library(services/api COLD USES services/s3 services/status NEEDS openssl)
-sandstore_library(services/console COLD USES actors/keyspace services/s3 NEEDS openssl)
+sandstore_library(services/console COLD USES actors/keyspace services/s3 services/status NEEDS openssl)
 
 sandstore_library(apps/terminal COLD USES services/status)
 sandstore_library(apps/operator COLD USES apps/terminal actors/raft runtime/json)

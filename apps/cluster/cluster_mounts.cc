@@ -12,44 +12,15 @@
 #include "client/calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "services/status/mount_json.h"
 
 namespace sandstore {
 
 namespace {
 
-Json::Value holding_json(const pb::MountStatus::Held& held) {
-    Json::Value json;
-    json["inode"] = Json::UInt64{held.inode()};
-    json["path"] = held.path().empty() ? Json::Value() : held.path();
-    if (!held.has_lock()) return json;
-    const pb::Lock& lock = held.lock();
-    json["kind"] = lock.whole_file() ? "flock" : "fcntl";
-    json["type"] = lock.type() == pb::LOCK_TYPE_WRITE ? "write" : "read";
-    json["begin"] = Json::UInt64{lock.begin()};
-    json["end"] = lock.end() == 0 ? Json::Value() : Json::UInt64{lock.end()};
-    json["pid"] = lock.process();
-    json["waiting"] = held.waiting();
-    return json;
-}
-
 void print_mounts_json(const std::vector<pb::MountStatus>& mounts) {
     Json::Value all(Json::arrayValue);
-    for (const pb::MountStatus& mount : mounts) {
-        Json::Value& json = all.append(Json::objectValue);
-        const pb::MountDescription& about = mount.description();
-        json["id"] = Json::UInt64{mount.id()};
-        json["host"] = about.host();
-        json["mount_point"] = about.mount_point();
-        json["directory"] = about.directory();
-        json["pid"] = about.process();
-        json["version"] = about.version();
-        json["read_only"] = about.read_only();
-        json["silent_ms"] = Json::UInt64{mount.silent_us() / 1000};
-        json["lock_count"] = Json::UInt64{mount.lock_count()};
-        json["locks"] = json["delegations"] = Json::arrayValue;
-        for (const auto& lock : mount.locks()) json["locks"].append(holding_json(lock));
-        for (const auto& delegation : mount.delegations()) json["delegations"].append(holding_json(delegation));
-    }
+    for (const pb::MountStatus& mount : mounts) all.append(mount_json(mount));
     std::fputs(all.toStyledString().c_str(), stdout);
 }
 

@@ -7,6 +7,7 @@
 #include "services/api/calls.h"
 #include "services/status/departure.h"
 #include "services/status/feed_status.h"
+#include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
 #include "services/status/status_json.h"
@@ -151,6 +152,9 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     replication["under_replicated_ranges"] = under_replicated_ranges(status);
     replication["unavailable_ranges"] = status.groups().unavailable().count();
     add_feeds(status, &json);
+    const uint64_t backup_s = last_backup_s(status);
+    if (backup_s > kNoGoodBackupS) json["last_backup_at_ms"] = backup_s * 1000;
+    json["backup_has_losses"] = backup_s == kNoGoodBackupS;
     json["maintenance"] = copies.maintenance();
     // The leader's report, because the log cannot be read without a majority.
     json["jobs"] = status_json(status)["copies"].get("jobs", Json::arrayValue);

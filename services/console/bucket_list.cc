@@ -17,7 +17,8 @@ constexpr uint64_t kListingTurnUs = 2'000;
 constexpr std::string_view kS3Arn = "arn:aws:s3:::";
 constexpr std::string_view kBucketActions =
     "s3:DeleteBucket s3:GetBucketPolicy s3:PutBucketPolicy s3:DeleteBucketPolicy s3:GetBucketVersioning "
-    "s3:PutBucketVersioning s3:GetLifecycleConfiguration s3:PutLifecycleConfiguration";
+    "s3:PutBucketVersioning s3:GetLifecycleConfiguration s3:PutLifecycleConfiguration s3:GetBucketWebsite "
+    "s3:PutBucketWebsite s3:DeleteBucketWebsite s3:GetBucketNotification s3:PutBucketNotification";
 constexpr std::string_view kObjectActions =
     "s3:GetObject s3:PutObject s3:DeleteObject s3:GetObjectVersion s3:DeleteObjectVersion";
 

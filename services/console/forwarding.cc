@@ -30,7 +30,7 @@ void pass_setting_condition(Call& call) {
     const bool creates_bucket = call.query.empty() && call.method() == "PUT";
     const bool changes_setting =
         call.query.size() == 1 && !call.only_reads() &&
-        s3::is_among("cors lifecycle policy quota tagging versioning", call.query.begin()->first);
+        s3::is_among("cors lifecycle notification policy quota tagging versioning website", call.query.begin()->first);
     if (changes_setting && headers.contains("if-match")) {
         headers[s3::kSettingMatch] = headers.extract("if-match").mapped();
     } else if ((changes_setting || creates_bucket) && call.header("if-none-match") == "*") {
@@ -89,6 +89,12 @@ Task<> forward_object(Call& call) {
 Task<> forward_shared_object(Call& call, uint64_t shared_at_us) {
     const std::string key = call.required("key");
     co_await forward_to_s3(call, key, shared_at_us);
+}
+
+Task<> forward_feeds(Call& call) {
+    co_await confirm_session(call);
+    prepare_forwarding(call, "/?feeds", 0);
+    co_await call.api.gateway.serve(call.exchange);
 }
 
 Task<> forward_search(Call& call) {

@@ -18,8 +18,13 @@ Task<Json::Value> usable_buckets(Call& call, std::string after, size_t limit);
 // forwarding.cc
 Task<> forward_bucket(Call& call);
 Task<> forward_object(Call& call);  // The bucket is Call::name, and the key is in the query.
+Task<> forward_feeds(Call& call);
 Task<> forward_search(Call& call);
 Task<> forward_shared_object(Call& call, uint64_t shared_at_us);
+
+// mount_calls.cc
+Task<> list_mounts(Call& call);
+Task<> evict_mount(Call& call);
 
 // shares.cc
 Task<> create_share(Call& call);

@@ -13,7 +13,8 @@ constexpr std::string_view kHintedActions =
     "kv:CreateTable kv:DeleteTable search:Read search:Write search:ManageIndex search:MonitorCluster "
     "search:ManageCluster iam:GetUser iam:PutUser iam:DeleteUser iam:GetGroup iam:PutGroup iam:DeleteGroup "
     "iam:GetPolicy iam:PutPolicy iam:DeletePolicy iam:GetAccessKey iam:PutAccessKey iam:DeleteAccessKey iam:GetLimit "
-    "iam:PutLimit iam:DeleteLimit s3:PutBucketVersioning";
+    "iam:PutLimit iam:DeleteLimit s3:PutBucketVersioning iam:GetProvider iam:PutProvider iam:DeleteProvider "
+    "cluster:ListMounts cluster:EvictMount cluster:Internal";
 
 // A pattern such as "photos/*" names only objects, so a bucket name is tried for each pattern without a slash.
 bool may_create_some_bucket(const Call& call, const Account& account) {

@@ -4,6 +4,7 @@
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/service.h"
 #include "services/s3/operations.h"
+#include "services/s3/setting_condition.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -56,12 +57,14 @@ Task<bool> conceal_file(Call& call, std::set<std::string>* listable, pb::Journal
 
 Task<> get_bucket_notification(Call& call) {
     std::string xml = co_await feed::get_notifications(feeds_of(call).site(), call.bucket);
+    call.add_header("ETag", setting_etag(xml));
     co_await call.answer_document(std::move(xml));
 }
 
 Task<> put_bucket_notification(Call& call) {
     std::string xml = co_await call.read_document();
-    co_await feed::put_notifications(feeds_of(call).site(), call.bucket, std::move(xml));
+    const auto check = [&call](std::string_view before) { check_setting_condition(call.request, before); };
+    co_await feed::put_notifications(feeds_of(call).site(), call.bucket, std::move(xml), check);
     co_await call.answer(kOk);
 }
 

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / "cluster"), str(HERE.parent / "search")]
+sys.path[:0] = [str(HERE.parent / folder) for folder in ("cluster", "search", "s3")]
 from browser import Browser  # noqa: E402
 from embeddings_kit import FakeEmbeddings  # noqa: E402
 from harness import PATIENCE_S, Cluster, free_port, wait_until  # noqa: E402
@@ -85,7 +85,7 @@ class Store:
         self.ok("PUT", "/api/buckets/team?versioning",
                 "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
         self.ok("POST", "/api/files/mkdir?path=/users/ada&parents=1")
-        self.command("fs", "chown", "1000:1000", "/users/ada", f"--cluster-key-file={key_file}")
+        self.as_root("fs", "chown", "1000:1000", "/users/ada")
         self.put_file("/pub/notice.txt", "Everybody may read this.")
         self.put_object("team", "bob/plan.txt", "Not for Ada.")
 
@@ -97,6 +97,9 @@ class Store:
     def command(self, *words):
         done = self.nodes.sandstore(*words)
         assert done.returncode == 0, done.stderr.decode()
+
+    def as_root(self, *words):
+        self.command(*words, f"--cluster-key-file={self.nodes.folder}/cluster.key")
 
     def request(self, method, path, body=None, key=ROOT_KEY, headers=()):
         """Returns the status and the body."""

@@ -1,7 +1,7 @@
 """Every page in both themes and at phone width, and the keyboard."""
 import os
 
-from browser_kit import ConsoleTest, png, wait_until
+from browser_kit import ROOT_KEY, ConsoleTest, png, wait_until
 
 SCREENSHOTS = os.environ.get("SANDSTORE_SCREENSHOTS")
 LONG_NAME = "a-long-name-" + "x" * 60
@@ -16,6 +16,10 @@ PAGES = {
     "versions": ["buckets/team/bob/?view=versions"],
     "settings": ["buckets/team/?view=settings"],
     "lifecycle": ["buckets/team/?view=settings", "Add rule"],
+    "replication": ["buckets/private/?view=replication"],
+    "replication-rule": ["buckets/private/?view=replication", "Add rule", "Replicate deletes"],
+    "notifications": ["buckets/private/?view=notifications"],
+    "notification-rule": ["buckets/private/?view=notifications", "Add rule"],
     "files": ["files/layout/"],
     "image": ["files/layout/sand.png"],
     "snapshots": ["files/layout/?view=snapshots"],
@@ -26,9 +30,12 @@ PAGES = {
     "new-user": ["access/users", "Create user"],
     "keys": ["access/keys"],
     "policies": ["access/policies"],
+    "providers": ["access/providers"],
+    "tokens": ["access/tokens"],
     "policy-check": ["access/check"],
     "own-keys": ["account"],
     "nodes": ["nodes"],
+    "mounts": ["mounts"],
     "search": ["search?q=quartz"],
     "indices": ["search/indices"],
     "query": ["search/query"],
@@ -44,6 +51,14 @@ class Layout(ConsoleTest):
         store.ok("DELETE", "/api/files?path=/layout/old.txt&trash_s=3600")
         store.put_object("team", f"bob/{LONG_NAME}", "long")
         store.ok("PUT", f"/api/tables/secrets/row?key={LONG_NAME}", LONG_NAME * 3)
+        store.ok("POST", "/access/tokens", {"ttl_seconds": 3600})
+        store.ok("PUT", "/api/buckets/team?website", "<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix>"
+                 "</IndexDocument></WebsiteConfiguration>")
+        target = f"http://{store.node.flags['s3-listen']}/team/{LONG_NAME}"
+        store.ok("PUT", "/api/feeds", {"kind": "webhook", "action": "set", "name": "thumbnails", "url": target})
+        store.ok("PUT", "/api/feeds", {"kind": "replication", "action": "add", "name": "archive", "url": target,
+                                       "source": "s3://private", "access_key": ROOT_KEY[0], "secret": ROOT_KEY[1]})
+        self.addCleanup(store.ok, "PUT", "/api/feeds", {"kind": "replication", "action": "remove", "name": "archive"})
         self.addCleanup(browser.devtools, "Emulation.clearDeviceMetricsOverride")
         flaws = {}
         for name, (path, *controls) in PAGES.items():

@@ -50,7 +50,7 @@ class ConsoleApi(AccessTest):
         return Console(self.node, self.api).log_in(key["name"], key["secret"])
 
     def test_with_authentication(self):
-        """The nodes have neither an S3 nor a search listener."""
+        """Until the last steps, the nodes have neither an S3 nor a search listener."""
         self.start(size=2)
         self.open()
         root_key = self.root["SANDSTORE_ACCESS_KEY"], self.root["SANDSTORE_SECRET_KEY"]
@@ -62,6 +62,7 @@ class ConsoleApi(AccessTest):
         self.eve = self.log_in("eve")
         for step in (self.routes_match_the_document, self.files, self.trash_and_snapshots, self.buckets, self.tables,
                      self.watches, self.search, self.identities, self.policy_checks, self.trials_match_real_requests,
+                     self.mounts,
                      self.changes_can_be_conditional, self.one_of_simultaneous_editors_wins,
                      self.sessions_hold_on_every_node, self.content_cannot_run,
                      self.disabling_ends_sessions, self.sizes_have_units,
@@ -69,8 +70,10 @@ class ConsoleApi(AccessTest):
                      self.key_rotation_ends_what_the_old_key_began, self.own_keys_are_bounded_and_can_be_denied):
             with self.subTest(step.__name__):
                 step()
-        self.assertEqual(self.api.unseen, set())
+        self.node.flags["s3-listen"] = f"127.0.0.1:{harness.free_port()}"
         self.sessions_survive_a_restart((self.eve.key, self.eve.secret), "GET /api/me")
+        self.feeds_are_guarded(self.admin)
+        self.assertEqual(self.api.unseen, set())
 
     def routes_match_the_document(self):
         with open(f"{harness.SOURCE_DIR}/services/console/console_api.cc") as file:
@@ -238,6 +241,12 @@ class ConsoleApi(AccessTest):
         self.ada.call("DELETE /api/search/public", 403)
         self.await_audit(user="ada", route="http DELETE /api/search/public", result="EACCES")
         self.admin.call("DELETE /api/search/public")
+
+    def mounts(self):
+        self.assertEqual(self.admin.call("GET /api/mounts"), {"mounts": [], "next": None})
+        for wrong in "1", "one":
+            self.admin.call(f"DELETE /api/mounts/{wrong}", 404)
+        self.api.unseen.remove(("delete", "/api/mounts/{name}"))  # console_test.py has a mount to evict.
 
     def identities(self):
         def areas(console):
@@ -537,6 +546,30 @@ class ConsoleApi(AccessTest):
         self.required_tls_closes_data_to_strangers()
         self.restart({"http-data-api": "false"})
         self.assertIn("--no-http-data-api", self.nobody.call("GET /api/files/content", 403, path="/file")["error"])
+
+    def feeds_are_guarded(self, root):
+        line, named = "PUT /api/feeds", {"kind": "replication", "name": "copy"}
+        root.call("PUT /api/buckets/origin")
+        rule = {**named, "action": "add", "source": "s3://origin", "delete": True, "access_key": root.key,
+                "secret": root.secret, "expected_version": "0",
+                "url": f"http://{self.node.flags['s3-listen']}/photos/copy"}
+        for status in 200, 412:
+            root.call(line, status, rule)
+        [listed] = root.call(line, body={**named, "action": "list"})
+        self.assertNotIn(root.secret, json.dumps(listed))
+        for status, action in (200, "pause"), (412, "remove"):
+            root.call(line, status, {**named, "action": action, "expected_version": listed["version"]})
+        without_s3 = self.elsewhere(root)
+        self.assertIn("--s3-listen", without_s3.call(line, 501, {**named, "action": "list"})["error"])
+        self.assertEqual(without_s3.call("DELETE /api/buckets/origin", 409)["code"], "BucketIsReplicated")
+
+        root.call(line, body={"kind": "webhook", "action": "set", "name": "app", "url": rule["url"]})
+        root.call("GET /api/buckets/origin", notification="")
+        unchanged = {"If-Match": root.headers["ETag"]}
+        queue = {"QueueConfiguration": {"Queue": "arn:minio:sqs::app:webhook", "Event": "s3:ObjectCreated:*"}}
+        for status in 200, 412:
+            root.call("PUT /api/buckets/origin", status, xml(NotificationConfiguration=queue), unchanged,
+                      notification="")
 
     def restart(self, flags):
         self.assertEqual(self.node.terminate(harness.PATIENCE_S)[0], 0)

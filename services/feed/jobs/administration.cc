@@ -27,7 +27,8 @@ void check_fields(const Json::Value& request) {
             s3::is_among("delete from_environment overwrite_newer", name) ? value.isBool()
             : s3::is_among("bandwidth delete_delay_ms delete_limit", name)
                 ? value.isUInt64()
-                : s3::is_among("kind action name source url access_key secret region ca after", name) &&
+                : s3::is_among("kind action name source url access_key secret region ca after expected_version",
+                               name) &&
                       json_string(request, name.c_str()) && (name == "ca" || is_header_value(value.asString()));
         require(is_valid, "unknown or invalid field " + s3::url_encode(name));
     }
@@ -65,6 +66,9 @@ class Administration {
         } else if (action != "list" || !name_.empty()) {
             cluster::fail(kNoSuchFeed, str_cat("there is no ", is_webhook ? "webhook " : "replication rule ", name_));
         }
+        if (request_.isMember("expected_version") && request_["expected_version"] != str_cat(stored_.version))
+            cluster::fail(s3::kPreconditionFailed,
+                          str_cat(name_, " has changed since it was read; nothing was changed"));
         if (action == "list") co_return co_await list();
         if (action == "diff") co_return co_await rule_differences(site_, name_, stored_, request_["after"].asString());
         const std::function<Task<>()> saver = std::bind_front(&Administration::save, this);
@@ -124,6 +128,7 @@ Json::Value job_status(const char* kind, const std::string& name, const Document
     if (lease.json["defined"].asUInt64() != definition.version) entry["state"] = "starting";
     entry["kind"] = kind;
     entry["name"] = name;
+    entry["version"] = str_cat(definition.version);
     entry["node"] = lease.json["node"].asString();
     entry["target"] = definition.json["target"];
     return entry;

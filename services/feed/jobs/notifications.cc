@@ -106,6 +106,22 @@ Json::Value NotificationRules::json() const {
     return stored;
 }
 
+std::string NotificationRules::xml() const {
+    s3::XmlWriter xml("NotificationConfiguration");
+    for (const Rule& rule : rules) {
+        xml.open("QueueConfiguration").add("Id", rule.id).add("Queue", rule.arn);
+        for (const std::string& event : rule.events) xml.add("Event", event);
+        if (rule.prefix || rule.suffix) {
+            xml.open("Filter").open("S3Key");
+            if (rule.prefix) xml.open("FilterRule").add("Name", "prefix").add("Value", *rule.prefix).close();
+            if (rule.suffix) xml.open("FilterRule").add("Name", "suffix").add("Value", *rule.suffix).close();
+            xml.close().close();
+        }
+        xml.close();
+    }
+    return xml.finish();
+}
+
 std::set<std::string> NotificationRules::targets() const {
     std::set<std::string> names;
     for (const Rule& rule : rules) names.insert(rule.target);
@@ -133,22 +149,11 @@ Feed webhook_feed(const Site& site, const s3::Bucket& bucket, const std::string&
 
 Task<std::string> get_notifications(Site& site, s3::BucketPointer bucket) {
     const NotificationRules current = co_await read_notifications(site, bucket->settings.id());
-    s3::XmlWriter xml("NotificationConfiguration");
-    for (const NotificationRules::Rule& rule : current.rules) {
-        xml.open("QueueConfiguration").add("Id", rule.id).add("Queue", rule.arn);
-        for (const std::string& event : rule.events) xml.add("Event", event);
-        if (rule.prefix || rule.suffix) {
-            xml.open("Filter").open("S3Key");
-            if (rule.prefix) xml.open("FilterRule").add("Name", "prefix").add("Value", *rule.prefix).close();
-            if (rule.suffix) xml.open("FilterRule").add("Name", "suffix").add("Value", *rule.suffix).close();
-            xml.close().close();
-        }
-        xml.close();
-    }
-    co_return xml.finish();
+    co_return current.xml();
 }
 
-Task<> put_notifications(Site& site, s3::BucketPointer bucket, std::string xml) {
+Task<> put_notifications(Site& site, s3::BucketPointer bucket, std::string xml,
+                         std::function<void(std::string_view)> check) {
     const s3::Element parsed = s3::parse_request_document(xml, "NotificationConfiguration");
     if (parsed["EventBridgeConfiguration"])
         cluster::fail(s3::kNotImplemented, "EventBridgeConfiguration is not implemented.");
@@ -158,6 +163,7 @@ Task<> put_notifications(Site& site, s3::BucketPointer bucket, std::string xml) 
     const Documents targets = co_await site.list(str_cat(kDefinitionRows, kWebhook, "/"));
     Document stored = co_await site.get(key);
     const NotificationRules before = NotificationRules::parse(stored.json);
+    if (check) check(before.xml());
     NotificationRules after{bucket->settings.name(), {}};
     for (const s3::Element* queue : parsed.all("QueueConfiguration")) after.rules.push_back(rule_in(*queue, targets));
     if (stored.version == 0) {

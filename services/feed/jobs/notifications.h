@@ -19,6 +19,7 @@ struct NotificationRules {
 
     static NotificationRules parse(const Json::Value& stored);
     Json::Value json() const;  // Null without rules.
+    std::string xml() const;   // A NotificationConfiguration.
 
     std::set<std::string> targets() const;
     std::vector<EventFilter> of_target(const std::string& target) const;
@@ -32,7 +33,9 @@ Feed webhook_feed(const Site& site, const s3::Bucket& bucket, const std::string&
 
 Task<std::string> get_notifications(Site& site, s3::BucketPointer bucket);  // A NotificationConfiguration, as XML.
 // The changes that begin after this has ended follow the new configuration. For earlier ones, see waiting_events.h.
-Task<> put_notifications(Site& site, s3::BucketPointer bucket, std::string xml);
+// `check` receives the XML of the configuration that is replaced, and may throw.
+Task<> put_notifications(Site& site, s3::BucketPointer bucket, std::string xml,
+                         std::function<void(std::string_view)> check = {});
 // ObjectStore::delete_bucket(), after the last events have left the journal or were reported as a gap.
 Task<> delete_notifying_bucket(s3::ObjectStore& store, s3::BucketPointer bucket);
 

@@ -1,5 +1,6 @@
-// Users, groups, access keys, policies and rate limits. One table describes each kind of record and its fields.
-import { showNewKey } from "./account.js";
+// Users, groups, access keys, policies, rate limits and identity providers. One table describes each kind of record
+// and its fields.
+import { expiryOf, showNewKey } from "./account.js";
 import { ApiError, call, callJson, get, loadSession, may, orNull } from "./api.js";
 import { guardedSave, notDeleted } from "./conflict.js";
 import { h } from "./dom.js";
@@ -9,13 +10,21 @@ import { managesOwners, prepareExports } from "./owners.js";
 import { filterBox, pageOf } from "./paging.js";
 import { policyCheckView } from "./policy_check.js";
 import { href, redirect, refresh } from "./router.js";
+import { tokensView } from "./tokens.js";
 import { badge, blank, button, heading, iconButton, named, table, tabs, toast } from "./widgets.js";
 /** @import { Child, IconName } from "./dom.js" */
+/** @import { Column } from "./widgets.js" */
 
 /**
  * @typedef {{name: string} & Record<string, any>} AccessRecord
  * @typedef {{control: HTMLElement, read: () => unknown}} Editor `read` returns null for a field that is not set.
- * @typedef {{name: string, label: string, edit: (value: any) => Editor, hint?: string, isColumn?: boolean}} Field
+ * @typedef {object} Field
+ * @property {string} name
+ * @property {string} label
+ * @property {(value: any) => Editor} edit
+ * @property {string} [hint]
+ * @property {boolean} [isColumn]
+ *
  * @typedef {object} Kind
  * @property {string} title
  * @property {string} noun
@@ -24,6 +33,8 @@ import { badge, blank, button, heading, iconButton, named, table, tabs, toast } 
  * @property {Field[]} fields
  * @property {string} onDelete
  * @property {string} [nameHint]
+ * @property {Column<AccessRecord>} [column] A column that is not the plain value of a field.
+ * @property {string} [command] Creates a record, if the console cannot.
  */
 
 const EXAMPLE_POLICY = {
@@ -46,6 +57,7 @@ const editor = (control, parse) => ({
 /** @satisfies {Record<string, Field["edit"]>} */
 const EDITORS = {
   role: (value) => editor(select([["", "none"], "reader", "operator", "admin"], value), String),
+  text: (value) => editor(input(value), String),
   number: (value) => editor(input(String(value ?? ""), { type: "number", min: 0 }), Number),
   size: (value) => editor(input(value === undefined ? "" : exactSize(value)), parseSize),
   names: (value) => editor(input(value?.join(", ")), (text) => text.split(/[\s,]+/).filter(Boolean)),
@@ -114,12 +126,19 @@ const KINDS = {
     permission: "AccessKey",
     symbol: "key",
     onDelete: "Programs, sessions and links that use this key stop working.",
+    column: { title: "Expires", cell: ({ expires }) => expiryOf({ expires }) },
     fields: [
       {
         name: "user",
         label: "User",
         isColumn: true,
         edit: (value) => editor(input(value, { required: true, readonly: Boolean(value) }), String),
+      },
+      {
+        name: "expires",
+        label: "Expires",
+        edit: EDITORS.text,
+        hint: "In UTC, such as 2030-01-31 or 2030-01-31T12:00:00Z. Empty: never.",
       },
       { name: "disabled", label: "Disabled", edit: EDITORS.flag },
     ],
@@ -151,6 +170,35 @@ const KINDS = {
       { name: "requests", label: "Requests per second", edit: EDITORS.number, isColumn: true },
       { name: "bytes", label: "Bytes per second", edit: EDITORS.size, isColumn: true, hint: "Such as 10 MB." },
       { name: "in_flight", label: "Concurrent requests", edit: EDITORS.number, isColumn: true },
+    ],
+  },
+  // Only the commands check an issuer, so they add providers and change how to reach them.
+  providers: {
+    title: "Providers",
+    noun: "provider",
+    permission: "Provider",
+    symbol: "user",
+    onDelete: "Its users can no longer log in, and their sessions and temporary keys end.",
+    command: "sandstore provider add",
+    column: {
+      title: "Issuer",
+      cell: (record) => [
+        summary(record.issuer ?? record.discovery_url),
+        h("small", "name", `For ${[record.client_id ?? [], record.audiences ?? []].flat().join(", ")}`),
+      ],
+      style: "wide-only",
+    },
+    fields: [
+      { name: "display_name", label: "Name on the login page", edit: EDITORS.text },
+      {
+        name: "rules",
+        label: "Rules",
+        edit: EDITORS.lines,
+        isColumn: true,
+        hint: "One per line, such as groups=/eng => group:engineers. Removing a rule ends its sessions.",
+      },
+      { name: "lifetime", label: "Lifetime of sessions and temporary keys (seconds)", edit: EDITORS.number },
+      { name: "disabled", label: "Disabled", edit: EDITORS.flag, hint: "Ends all sessions through it, also your own." },
     ],
   },
 };
@@ -198,11 +246,7 @@ async function edit(collection, record) {
       !record && !isNewKey && field("Name", name, nameHint),
       editors.map(({ label, control, hint }) => field(label, control, hint)),
       hasFolders &&
-        field(
-          "Prepare new rw folders",
-          preparesFolders,
-          `Creates missing ones, and gives empty ones to this ${noun}.`,
-        ),
+        field("Prepare new rw folders", preparesFolders, `Creates missing ones, and gives empty ones to this ${noun}.`),
       conflict,
     ],
     submit: record ? "Save" : "Create",
@@ -258,7 +302,7 @@ function summary(value) {
 
 /** @param {import("./router.js").Route} route @param {string} collection */
 async function recordsView(route, collection) {
-  const { title, noun, permission, symbol, fields } = KINDS[collection];
+  const { title, noun, permission, symbol, fields, column, command } = KINDS[collection];
   const filter = route.query.filter ?? "";
   /** @type {AccessRecord[]} */
   const records = await get(`/access/${collection}`, route.signal);
@@ -274,7 +318,8 @@ async function recordsView(route, collection) {
       "toolbar",
       filterBox(route, "filter", "Filter by name"),
       pages,
-      may(`iam:Put${permission}`) && button(`Create ${noun}`, () => edit(collection), { kind: "primary" }),
+      command && h("p", "soft", "To add one, run ", h("code", "", command)),
+      !command && may(`iam:Put${permission}`) && button(`Create ${noun}`, () => edit(collection), { kind: "primary" }),
     ),
     table(
       title,
@@ -286,8 +331,10 @@ async function recordsView(route, collection) {
             named(symbol, record.login ? `${record.login} (${record.name})` : record.name),
             " ",
             record.disabled && badge("disabled", "warn"),
+            record.policy && badge("restricted"),
           ],
         },
+        ...(column ? [column] : []),
         ...fields
           .filter((each) => each.isColumn)
           .map(({ name, label }) => ({
@@ -307,13 +354,20 @@ export async function accessPage(route) {
   const readable = Object.keys(KINDS).filter((collection) => may(`iam:Get${KINDS[collection].permission}`));
   const [part] = route.parts;
   if (!part) return redirect(href(`access/${readable[0] ?? "check"}`));
-  if (part !== "check" && !Object.hasOwn(KINDS, part))
-    throw new ApiError(404, "The console has no page at this address.");
+  const other = new Map([
+    ["tokens", { title: "Join tokens", view: () => tokensView(route.signal) }],
+    ["check", { title: "Try a policy", view: async () => policyCheckView(route) }],
+  ]).get(part);
+  if (!other && !Object.hasOwn(KINDS, part)) throw new ApiError(404, "The console has no page at this address.");
   /** @type {[string, string][]} */
   const links = readable.map((collection) => [KINDS[collection].title, href(`access/${collection}`)]);
   return [
     heading("Access"),
-    tabs(KINDS[part]?.title ?? "Try a policy", [...links, ["Try a policy", href("access/check")]]),
-    part === "check" ? policyCheckView(route) : await recordsView(route, part),
+    tabs((other ?? KINDS[part]).title, [
+      ...links,
+      may("cluster:Internal") && ["Join tokens", href("access/tokens")],
+      ["Try a policy", href("access/check")],
+    ]),
+    await (other ? other.view() : recordsView(route, part)),
   ];
 }

@@ -1,7 +1,7 @@
 // The user's own access keys, and their rotation.
 import { call, callJson, get, loadSession, session } from "./api.js";
 import { h } from "./dom.js";
-import { time } from "./format.js";
+import { duration, time } from "./format.js";
 import { confirmed, copyField, dialog } from "./forms.js";
 import { policyCheckView } from "./policy_check.js";
 import { href, refresh } from "./router.js";
@@ -10,6 +10,20 @@ import { badge, blank, button, heading, iconButton, named, table, tabs, toast } 
 /** @typedef {{name: string, secret: string}} NewKey */
 
 const OWN_KEYS = "/access/own-keys";
+const EXPIRY_WARNING_MS = 14 * 86_400_000;
+
+/** @typedef {{name: string, disabled?: boolean, expires?: string, policy?: object}} Key */
+
+/** When the key stops working. The server reads a time without a zone as UTC. @param {Pick<Key, "expires">} key */
+export function expiryOf({ expires }) {
+  if (!expires) return h("span", "soft", "Never");
+  const atMs = Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires);
+  const leftMs = atMs - Date.now();
+  return [
+    `${time(atMs) || expires} `,
+    leftMs <= 0 ? badge("expired", "bad") : leftMs < EXPIRY_WARNING_MS && badge(`in ${duration(leftMs)}`, "warn"),
+  ];
+}
 
 /** @param {NewKey} key */
 const newKeyFields = ({ name, secret }) => [
@@ -57,7 +71,7 @@ async function remove(name) {
 
 /** @param {AbortSignal} signal */
 async function keysView(signal) {
-  /** @type {{name: string, disabled?: boolean}[]} */
+  /** @type {Key[]} */
   const keys = await get(OWN_KEYS, signal);
   /** @param {string} name */
   const isInUse = (name) => name === session.me?.access_key;
@@ -70,18 +84,21 @@ async function keysView(signal) {
       [
         {
           title: "Access key",
-          cell: ({ name, disabled }) => [
+          cell: ({ name, disabled, policy }) => [
             named("key", name),
             " ",
             isInUse(name) && badge("this session", "good"),
             disabled && badge("disabled", "warn"),
+            policy && badge("restricted"),
           ],
         },
+        { title: "Expires", cell: expiryOf },
         {
           title: "Actions",
           style: "tools",
-          cell: ({ name, disabled }) => [
-            !disabled && button("Rotate", () => rotate(name), { of: name }),
+          cell: ({ name, disabled, expires, policy }) => [
+            // A new key has neither an expiry nor a policy, so it is no replacement for one that has.
+            !disabled && !expires && !policy && button("Rotate", () => rotate(name), { of: name }),
             !isInUse(name) && iconButton("delete", `Delete ${name}`, () => remove(name)),
           ],
         },

@@ -1,16 +1,18 @@
 // A bucket's versioning, quota, lifecycle rules and policy, and its deletion.
-import { call, hasStatus, isAborted, may, messageOf, orNull } from "./api.js";
+import { ApiError, call, hasStatus, isAborted, may, messageOf, orNull } from "./api.js";
 import { emptyBucket } from "./bulk_versions.js";
 import { guardedSave, ifStill, notDeleted } from "./conflict.js";
 import { h } from "./dom.js";
 import { count, exactSize, number, parseSize, sentence, size } from "./format.js";
 import { confirmed, dialog, field, input, parseJson, textarea } from "./forms.js";
 import { lifecycleCard } from "./lifecycle.js";
-import { folderHeading } from "./objects.js";
 import { href, navigate, refresh } from "./router.js";
-import { bucketTabs, bucketUrl, tag, textIn } from "./s3.js";
+import { bucketUrl, tag, textIn } from "./s3.js";
+import { websiteCard } from "./website.js";
 import { badge, button, card, progress, toast } from "./widgets.js";
 /** @import { Bucket } from "./s3.js" */
+
+const POLICY_VERSION = "2012-10-17";
 
 /** @param {string} bucket @param {boolean} isEnabled */
 export const setVersioning = (bucket, isEnabled) =>
@@ -96,39 +98,62 @@ async function quotaCard({ name, prefixes }, signal) {
   );
 }
 
+/** @param {string} bucket */
+const policyUrl = (bucket) => `${bucketUrl(bucket)}?policy`;
+
+/** @param {XMLHttpRequest | null} response */
+const policyText = (response) => response && JSON.stringify(JSON.parse(response.responseText), null, 2);
+
+/** @param {string} bucket @param {unknown} principal */
+const readStatement = (bucket, principal) => ({
+  Effect: "Allow",
+  Principal: principal,
+  Action: "s3:GetObject",
+  Resource: `arn:aws:s3:::${bucket}/*`,
+});
+
+/**
+ * @param {string} bucket @param {XMLHttpRequest | null} seen @param {string} draft
+ * @param {string} [warning] Makes saving a dangerous action.
+ */
+async function editPolicy(bucket, seen, draft, warning) {
+  const url = policyUrl(bucket);
+  const editor = textarea(draft, { rows: 16, required: true });
+  const { conflict, save } = guardedSave({
+    noun: "policy",
+    seen,
+    load: () => orNull(call("GET", url)),
+    describe: policyText,
+    write: (expected) => call("PUT", url, { headers: ifStill(expected), json: parseJson(editor.value, "The policy") }),
+  });
+  const body = [
+    warning && h("p", "notice", warning),
+    field("Policy document", editor, "An AWS bucket policy. A Deny overrides every Allow."),
+    conflict,
+  ];
+  await dialog({ title: "Bucket policy", body, submit: "Save", isDangerous: Boolean(warning), action: save });
+  await refresh();
+}
+
+/** Opens the current policy with one more statement. @param {string} bucket */
+async function publish(bucket) {
+  const seen = await orNull(call("GET", policyUrl(bucket)));
+  const policy = seen ? JSON.parse(seen.responseText) : { Version: POLICY_VERSION };
+  policy.Statement = [policy.Statement ?? [], readStatement(bucket, "*")].flat();
+  const warning =
+    "The last statement lets anyone read every object in this bucket without a login, also on the S3 port. " +
+    "To publish only one folder, change its Resource.";
+  await editPolicy(bucket, seen, JSON.stringify(policy, null, 2), warning);
+}
+
 /** @param {Bucket} bucket @param {AbortSignal} signal */
 async function policyCard({ name, actions }, signal) {
   if (!actions.includes("s3:GetBucketPolicy")) return null;
-  const url = `${bucketUrl(name)}?policy`;
+  const url = policyUrl(name);
   const seen = await orNull(call("GET", url, { signal }));
-  /** @param {XMLHttpRequest | null} response */
-  const describe = (response) => response && JSON.stringify(JSON.parse(response.responseText), null, 2);
-  const text = describe(seen);
-  const example = {
-    Version: "2012-10-17",
-    Statement: [
-      {
-        Effect: "Allow",
-        Principal: { AWS: "arn:aws:iam:::user/NAME" },
-        Action: "s3:GetObject",
-        Resource: `arn:aws:s3:::${name}/*`,
-      },
-    ],
-  };
-  const edit = async () => {
-    const editor = textarea(text || JSON.stringify(example, null, 2), { rows: 16, required: true });
-    const { conflict, save } = guardedSave({
-      noun: "policy",
-      seen,
-      load: () => orNull(call("GET", url)),
-      describe,
-      write: (expected) =>
-        call("PUT", url, { headers: ifStill(expected), json: parseJson(editor.value, "The policy") }),
-    });
-    const body = [field("Policy document", editor, "An AWS bucket policy. A Deny overrides every Allow."), conflict];
-    await dialog({ title: "Bucket policy", body, submit: "Save", action: save });
-    await refresh();
-  };
+  const text = policyText(seen);
+  const example = { Version: POLICY_VERSION, Statement: [readStatement(name, { AWS: "arn:aws:iam:::user/NAME" })] };
+  const edit = () => editPolicy(name, seen, text || JSON.stringify(example, null, 2));
   const remove = () =>
     confirmed("Remove the bucket policy?", "Its Allow and Deny statements stop applying.", "Remove", () =>
       call("DELETE", url, { headers: ifStill(seen) }).catch(notDeleted("policy")),
@@ -161,8 +186,14 @@ function deletionCard({ name, directory, actions }) {
       isDangerous: true,
       action: async (closed) => {
         if (typed.value && typed.value !== name) throw new Error("The name does not match.");
-        if (typed.value) await emptyBucket(name, closed);
-        await call("DELETE", bucketUrl(name));
+        try {
+          await call("DELETE", bucketUrl(name));
+        } catch (error) {
+          // Any other refusal, such as that of a replication rule, must come before the objects are deleted.
+          if (!typed.value || !(error instanceof ApiError) || error.body?.code !== "BucketNotEmpty") throw error;
+          await emptyBucket(name, closed);
+          await call("DELETE", bucketUrl(name));
+        }
       },
     });
     if (!isDone) return;
@@ -187,18 +218,18 @@ const failedCard = (title) => (/** @type {unknown} */ error) =>
   !isAborted(error) &&
   card(title, button("Try again", refresh), h("p", "problem", sentence(messageOf(error))));
 
-/** @param {import("./router.js").Route} route @param {Bucket} bucket */
-export async function settingsPage({ signal }, bucket) {
-  const [quota, lifecycle, policy] = await Promise.all([
+/** @param {Bucket} bucket @param {AbortSignal} signal */
+export async function settingsView(bucket, signal) {
+  const [quota, lifecycle, website, policy] = await Promise.all([
     quotaCard(bucket, signal).catch(failedCard("Quota")),
     lifecycleCard(bucket, signal).catch(failedCard("Lifecycle")),
+    websiteCard(bucket, signal, () => publish(bucket.name)).catch(failedCard("Website")),
     policyCard(bucket, signal).catch(failedCard("Policy")),
   ]);
   return [
-    folderHeading(bucket, ""),
-    bucketTabs(bucket, "", "Settings"),
     h("div", "tiles", bucket.directory === undefined ? versioningCard(bucket) : directoryCard(bucket.directory), quota),
     lifecycle,
+    website,
     policy,
     deletionCard(bucket),
   ];

@@ -1,17 +1,25 @@
 // The list of buckets, and the choice between the pages of one bucket.
 import { call, get, may, session } from "./api.js";
-import { setVersioning, settingsPage } from "./bucket_settings.js";
+import { setVersioning, settingsView } from "./bucket_settings.js";
 import { h } from "./dom.js";
 import { time } from "./format.js";
 import { checkbox, dialog, field, input } from "./forms.js";
 import { bytesOf, withQuery } from "./names.js";
-import { folderPage, objectPage } from "./objects.js";
+import { notificationsView } from "./notifications.js";
+import { folderHeading, folderPage, objectPage } from "./objects.js";
 import { PAGE_ROWS, pager } from "./paging.js";
+import { replicationView } from "./replication.js";
 import { href, navigate } from "./router.js";
-import { bucketUrl, findBucket, tag, textTag } from "./s3.js";
+import { bucketTabs, bucketUrl, findBucket, tag, textTag } from "./s3.js";
 import { versionsPage } from "./versions.js";
 import { badge, blank, button, heading, named, table } from "./widgets.js";
 /** @import { Bucket } from "./s3.js" */
+
+const TABS = [
+  { title: "Replication", view: replicationView },
+  { title: "Notifications", view: notificationsView },
+  { title: "Settings", view: settingsView },
+];
 
 async function createBucket() {
   const name = input("", { required: true, pattern: "[a-z0-9][a-z0-9.\\-]{1,61}[a-z0-9]" });
@@ -72,7 +80,8 @@ export async function bucketsPage(route) {
   if (!name) return bucketList(route);
   const key = parts.join("/");
   const bucket = await findBucket(name, key, route.signal);
-  if (route.query.view === "settings") return settingsPage(route, bucket);
+  const tab = TABS.find(({ title }) => title.toLowerCase() === route.query.view);
+  if (tab) return [folderHeading(bucket, ""), bucketTabs(bucket, "", tab.title), await tab.view(bucket, route.signal)];
   if (key !== "" && !key.endsWith("/")) return objectPage(route, bucket, key);
   return (route.query.view === "versions" ? versionsPage : folderPage)(route, bucket, key);
 }

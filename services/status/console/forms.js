@@ -12,6 +12,10 @@ let lastHintId = 0;
 /** @param {string} [value] @param {Attributes} [attributes] */
 export const input = (value = "", attributes = {}) => h("input", { ...VERBATIM, value, ...attributes });
 
+/** The initial text unless it was edited, because an input drops line breaks. @param {HTMLInputElement} control */
+export const valueOf = ({ value, defaultValue }) =>
+  value === defaultValue.replace(/[\r\n]/g, "") ? defaultValue : value;
+
 /** @param {string} [value] @param {Attributes} [attributes] */
 export const textarea = (value = "", attributes = {}) => h("textarea", { ...VERBATIM, rows: 10, ...attributes }, value);
 

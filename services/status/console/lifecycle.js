@@ -1,12 +1,11 @@
 // A bucket's lifecycle rules. The form covers the common settings; a rule that has others is edited as XML.
-import { call, orNull } from "./api.js";
-import { ifStill } from "./conflict.js";
 import { h } from "./dom.js";
 import { count } from "./format.js";
-import { checkbox, confirmed, dialog, field, input, textarea } from "./forms.js";
+import { checkbox, confirmed, dialog, field, input, textarea, valueOf } from "./forms.js";
 import { refresh } from "./router.js";
 import { bucketUrl, tag, textIn, textTag } from "./s3.js";
 import { badge, button, card, iconButton, table } from "./widgets.js";
+import { loadRules, xmlOf } from "./xml_rules.js";
 
 const PERIODS = [
   { parent: "Expiration", child: "Days", text: "Delete objects" },
@@ -17,10 +16,6 @@ const FORM_ELEMENTS = ["ID", "Status", "Filter", "Prefix", ...PERIODS.flatMap(({
 
 /** @param {Element} rule */
 const fitsForm = (rule) => [...rule.querySelectorAll("*")].every(({ localName }) => FORM_ELEMENTS.includes(localName));
-
-/** @param {Element} element @returns {string} */
-const xmlOf = ({ localName, children, textContent }) =>
-  children.length > 0 ? tag(localName, ...[...children].map(xmlOf)) : textTag(localName, textContent ?? "");
 
 /** @param {Element} [rule] */
 function ruleEditor(rule) {
@@ -47,7 +42,7 @@ function ruleEditor(rule) {
       return tag(
         "Rule",
         textTag("ID", id.value),
-        tag("Filter", textTag("Prefix", prefix.value)),
+        tag("Filter", textTag("Prefix", valueOf(prefix))),
         tag("Status", isEnabled.checked ? "Enabled" : "Disabled"),
         ...PERIODS.map(({ parent, child }, i) => days[i].value && tag(parent, textTag(child, days[i].value))),
       );
@@ -70,20 +65,7 @@ export async function lifecycleCard({ name, actions }, signal) {
   const canEdit = actions.includes("s3:PutLifecycleConfiguration");
   if (!canEdit && !actions.includes("s3:GetLifecycleConfiguration")) return null;
   const url = `${bucketUrl(name)}?lifecycle`;
-  const load = () => orNull(call("GET", url, { signal }));
-  /** @param {XMLHttpRequest | null} response */
-  const rulesIn = (response) => [...(response?.responseXML?.querySelectorAll("Rule") ?? [])];
-  /** Reads the rules again, so as to keep what others have changed. @param {Element | undefined} old */
-  const replace = async (old, /** @type {string} */ xml) => {
-    const current = await load();
-    const rules = rulesIn(current).map(xmlOf);
-    const position = old ? rules.indexOf(xmlOf(old)) : rules.length;
-    if (position < 0) throw new Error("Not saved: someone else has changed this rule. Cancel to see it.");
-    rules[position] = xml;
-    const body = rules.join("");
-    const headers = ifStill(current);
-    await call(body ? "PUT" : "DELETE", url, { headers, body: body ? tag("LifecycleConfiguration", body) : undefined });
-  };
+  const { rules, replace } = await loadRules(url, "LifecycleConfiguration", "DELETE", signal);
   /** @param {Element} [rule] */
   const edit = async (rule) => {
     const { body, xml } = ruleEditor(rule);
@@ -100,7 +82,7 @@ export async function lifecycleCard({ name, actions }, signal) {
     canEdit && button("Add rule", () => edit()),
     table(
       "Lifecycle rules",
-      rulesIn(await load()),
+      rules,
       [
         {
           title: "Rule",

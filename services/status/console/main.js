@@ -1,12 +1,13 @@
 // The console's entry point: navigation, login, the theme, and the choice of the page for a URL.
 import { accessPage } from "./access.js";
 import { accountPage } from "./account.js";
-import { ApiError, call, hasStatus, loadSession, messageOf, nodeUrl, session } from "./api.js";
+import { ApiError, call, hasStatus, loadSession, may, messageOf, nodeUrl, session } from "./api.js";
 import { bucketsPage } from "./buckets.js";
 import { byId, fill, focusHeading, h, icon } from "./dom.js";
 import { filesPage } from "./files.js";
 import { dialog } from "./forms.js";
 import { forgetEdits, hasOpenWork, loginDialog, loginPage } from "./login.js";
+import { mountsPage } from "./mounts.js";
 import { nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
 import { currentRoute, href, redirect, refresh, startRouter } from "./router.js";
@@ -18,7 +19,10 @@ import { blank, button, failure, heading, link } from "./widgets.js";
 /** @import { IconName } from "./dom.js" */
 /** @import { Page, Route } from "./router.js" */
 
-/** @type {{name: string, title: string, symbol: IconName, area: Area, page: Page}[]} */
+/**
+ * A section needs access to an area, or one permission.
+ * @type {({name: string, title: string, symbol: IconName, page: Page} & ({area: Area} | {action: string}))[]}
+ */
 const SECTIONS = [
   { name: "overview", title: "Overview", symbol: "overview", area: "cluster", page: overviewPage },
   { name: "buckets", title: "Buckets", symbol: "bucket", area: "buckets", page: bucketsPage },
@@ -28,6 +32,7 @@ const SECTIONS = [
   { name: "access", title: "Access", symbol: "user", area: "access", page: accessPage },
   { name: "account", title: "My keys", symbol: "key", area: "own_keys", page: accountPage },
   { name: "nodes", title: "Nodes", symbol: "nodes", area: "cluster", page: nodesPage },
+  { name: "mounts", title: "Mounts", symbol: "mount", action: "cluster:ListMounts", page: mountsPage },
 ];
 const THEMES = ["system", "light", "dark"];
 const LOADING_DELAY_MS = 200;
@@ -38,7 +43,8 @@ let shownPage = new AbortController();
 let renewal = null;
 let isRenewalDeclined = false;
 
-const usableSections = () => SECTIONS.filter(({ area }) => session.me && session.me.areas[area] !== "no");
+const usableSections = () =>
+  SECTIONS.filter((each) => ("area" in each ? session.me && session.me.areas[each.area] !== "no" : may(each.action)));
 
 /** Applies a theme, or else the saved one. The live view shares the setting. @param {string} [chosen] */
 function setTheme(chosen) {
@@ -105,6 +111,7 @@ function pageFor(route) {
   }
   const section = SECTIONS.find(({ name }) => name === route.section);
   if (!section) throw new ApiError(404, "The console has no page at this address.");
+  if ("action" in section) return section.page(route); // The server names a missing permission.
   if (me.areas[section.area] === "login") return loginPage(() => render(false));
   if (me.areas[section.area] === "yes") return section.page(route);
   const note = me.notes[section.area];

@@ -31,6 +31,9 @@ export function shown(bytes) {
     .replace(/[\u202a-\u202e\u2066-\u2069]/g, (character) => `\\u${hex(character)}`);
 }
 
+/** The same for a text. @param {string} text */
+export const printable = (text) => shown(bytesOf(text));
+
 /** Percent-encodes everything but letters, digits and -._~ @param {Bytes} bytes */
 export const encode = (bytes) => bytes.replace(/[^\w.~-]/g, (byte) => `%${hex(byte)}`);
 

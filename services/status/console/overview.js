@@ -1,19 +1,20 @@
 // The overview: health, capacity and replication, and for each problem the action that fixes it.
 import { call, get, may, session } from "./api.js";
 import { h } from "./dom.js";
-import { count, duration, number, sentence, size } from "./format.js";
+import { feedBadge } from "./feeds.js";
+import { count, duration, number, sentence, size, time } from "./format.js";
 import { confirmed } from "./forms.js";
 import { diskUsage, stateBadge } from "./nodes.js";
 import { href, refresh } from "./router.js";
 import { actions, badge, button, card, heading, link, named, polled, progress, table, toast } from "./widgets.js";
 /** @import { Child } from "./dom.js" */
+/** @import { Feed } from "./feeds.js" */
 /** @import { ClusterNode } from "./nodes.js" */
 /** @import { Tone } from "./widgets.js" */
 
 /**
  * @typedef {{label: string, method: string, path: string, permission: string, confirm: boolean}} Fix
  * @typedef {{severity: "critical" | "warning" | "info", message: string, advice: string, actions: Fix[]}} Problem
- * @typedef {{kind: string, name: string, state: string, lag_ms: number, backlog: number, set_aside: number}} Feed
  * @typedef {object} Overview
  * @property {"healthy" | "degraded" | "read-only" | "unavailable"} status
  * @property {string | null} leader
@@ -24,9 +25,12 @@ import { actions, badge, button, card, heading, link, named, polled, progress, t
  *   under_replicated_ranges: number, unavailable_ranges: number}} replication
  * @property {Problem[]} problems
  * @property {Feed[]} [feeds]
+ * @property {number} [last_backup_at_ms]
+ * @property {boolean} backup_has_losses
  */
 
 const NODE_ROWS_MAX = 10;
+const BACKUP_OLD_MS = 36 * 3_600_000; // As for the alert SandstoreBackupOld.
 
 /** @type {Record<Overview["status"] | Problem["severity"], Tone>} */
 const TONES = {
@@ -88,6 +92,22 @@ function replicationTile({ replication: state, nodes, nodes_up: nodesUp, problem
   );
 }
 
+/** @param {Overview} overview */
+function backupTile({ last_backup_at_ms: atMs, backup_has_losses: hasLosses, nodes, nodes_up: nodesUp, leader }) {
+  const title = "Last good backup";
+  if (hasLosses) return tile(title, "None", h("p", "problem", "Verification found losses. Create a new backup."));
+  if (!atMs && !leader && nodesUp < nodes)
+    return tile(title, "Unknown", h("p", "soft", "No reachable node knows of one"));
+  if (!atMs) return tile(title, "None", h("p", "soft", "Run ", h("code", "", "sandstore backup create")));
+  const ageMs = Date.now() - atMs;
+  return tile(
+    title,
+    ageMs < 120_000 ? "Just now" : `${duration(ageMs)} ago`,
+    h("p", "soft", `Began ${time(atMs)}`),
+    ageMs > BACKUP_OLD_MS && badge("overdue", "warn"),
+  );
+}
+
 /** @param {Feed[]} feeds */
 const feedsCard = (feeds) =>
   card(
@@ -99,7 +119,7 @@ const feedsCard = (feeds) =>
       [
         { title: "Name", cell: (feed) => feed.name },
         { title: "Kind", cell: (feed) => feed.kind, style: "wide-only" },
-        { title: "State", cell: (feed) => feed.state },
+        { title: "State", cell: feedBadge },
         { title: "Lag", cell: (feed) => duration(feed.lag_ms) },
         { title: "Backlog", cell: (feed) => number(feed.backlog) },
         { title: "Set aside", cell: (feed) => number(feed.set_aside), style: "wide-only" },
@@ -146,6 +166,7 @@ function render([overview, nodes]) {
         h("p", "soft", "On disk, with replicas"),
         h("p", "soft", `${number(rate)} requests/s`),
       ),
+      backupTile(overview),
     ),
     overview.feeds !== undefined && feedsCard(overview.feeds),
     card(

@@ -1,5 +1,5 @@
 // The S3 API as the console reaches it, under /api/buckets, and the XML that it uses.
-import { ApiError, call, get } from "./api.js";
+import { ApiError, call, get, may } from "./api.js";
 import { arrayOf, decode, encode, justBefore, withQuery } from "./names.js";
 import { href } from "./router.js";
 import { tabs } from "./widgets.js";
@@ -82,9 +82,13 @@ export const hasVersions = (bucket) =>
 /** @param {Bucket} bucket @param {Bytes} prefix @param {string} current */
 export function bucketTabs(bucket, prefix, current) {
   const folder = `buckets/${bucket.name}/${prefix}`;
+  /** @param {string} view */
+  const page = (view) => href(`buckets/${bucket.name}/`, { view });
   return tabs(current, [
     ["Objects", href(folder)],
     hasVersions(bucket) && ["Versions", href(folder, { view: "versions" })],
-    ["Settings", href(`buckets/${bucket.name}/`, { view: "settings" })],
+    may("cluster:Internal") && ["Replication", page("replication")],
+    bucket.actions.includes("s3:GetBucketNotification") && ["Notifications", page("notifications")],
+    ["Settings", page("settings")],
   ]);
 }

@@ -103,6 +103,14 @@ export const card = (title, buttons, ...children) =>
     children,
   );
 
+/** Labels with their values. One without a value is left out. @param {[label: string, value: Child][]} entries */
+export const facts = (entries) =>
+  h(
+    "dl",
+    "facts",
+    entries.map(([label, value]) => value && [h("dt", "", label), h("dd", "name", value)]),
+  );
+
 /** An empty or failed view. @param {string} title @param {Child} [text] @param {Child} [buttons] */
 export const blank = (title, text, buttons) => h("div", "blank", h("h2", "", title), h("p", "", text), buttons);
 
