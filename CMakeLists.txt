@@ -119,6 +119,7 @@ sandstore_library(services/feed/jobs COLD USES net/curl services/feed services/s
                   NEEDS openssl)
 sandstore_library(services/s3 USES services/feed/jobs services/http services/s3/protocol NEEDS openssl
                   ALONE authorization)
+sandstore_library(services/requests USES net/curl runtime/async services/http NEEDS openssl)
 sandstore_library(services/etcd USES actors/keyspace net/grpc services/cluster services/http NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
 sandstore_library(services/search/catalog COLD USES search/index services/cluster NEEDS search HOT catalog
@@ -143,7 +144,7 @@ sandstore_library(services/console COLD USES actors/keyspace services/s3 service
 sandstore_library(apps/terminal COLD USES services/status)
 sandstore_library(apps/operator COLD USES apps/terminal actors/raft runtime/json)
 sandstore_library(apps/common COLD USES apps/operator client services/objects
-                  ALONE no_document_readers no_search_tools)
+                  ALONE no_document_readers no_request_log no_search_tools)
 sandstore_library(apps/config COLD USES runtime LINK PkgConfig::YAML)
 sandstore_library(apps/smoke COLD USES apps/common)
 sandstore_library(apps/copy COLD USES apps/common HOT external_sorter)
@@ -165,6 +166,7 @@ sandstore_library(apps/s3 COLD USES apps/backup apps/etcd_import apps/fs net/cur
 sandstore_library(apps/access COLD USES apps/common services/access LINK ZLIB::ZLIB NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd services/oidc
                   NEEDS openssl)
+sandstore_library(apps/requests COLD USES apps/common NEEDS openssl)
 sandstore_library(apps/minio COLD USES apps/access apps/gateways apps/node apps/s3 NEEDS openssl)
 sandstore_library(apps/setup COLD USES apps/minio NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common apps/node services/search/files services/search/lifecycle

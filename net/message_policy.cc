@@ -24,6 +24,7 @@ constexpr struct {
     {Body::kRunRepair, pb::ACTOR_STATUS},        {Body::kChunkList, pb::ACTOR_CHUNKS},
     {Body::kChunkGet, pb::ACTOR_STRIPES},        {Body::kAccessCall, pb::ACTOR_STATUS},
     {Body::kShardCall, pb::ACTOR_SHARDS},        {Body::kCheckPages, pb::ACTOR_SNAPSHOTS},
+    {Body::kAccessCall, pb::ACTOR_REQUESTS},
 };
 
 enum class Travels {
@@ -301,6 +302,7 @@ std::string refuse_from_peer(const pb::Envelope& envelope) {
     const Travels travels = between_nodes(envelope.body_case());
     if (envelope.reply_to() != 0 && travels != Travels::kNever && is_actor(envelope.to_actor())) return "";
     if (envelope.reply_to() == 0 && travels == Travels::kFreely && is_open_to_peers(envelope.to_actor())) return "";
+    if (envelope.reply_to() == 0 && envelope.has_access_call() && envelope.to_actor() == pb::ACTOR_REQUESTS) return "";
     return not_for(envelope, "another node");
 }
 

@@ -228,6 +228,7 @@ void Transport::send_to_client(Message message) {
     uint64_t number = 0;
     std::from_chars(node.data() + 1, node.data() + node.size(), number);
     if (options_.gate && !options_.gate->pass_reply(number, message)) return;
+    if (observer_ != nullptr) observer_->on_reply(number, message);
     const auto found = inbound_.find(number);
     if (found == inbound_.end() || !found->second->is_client()) {
         return undeliverable(message, "client_gone", pb::STATUS_UNAVAILABLE, "the client disconnected");

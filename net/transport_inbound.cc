@@ -106,6 +106,7 @@ void Transport::forget_inbound(std::map<uint64_t, std::unique_ptr<Inbound>>::ite
         clients_--;
     }
     if (options_.gate) options_.gate->leave(inbound->first);
+    if (observer_ != nullptr) observer_->on_closed(inbound->first);
     inbound_.erase(inbound);
     count_inbound();
 }
@@ -185,6 +186,7 @@ void Transport::conclude_hello(Inbound& inbound, pb::HelloReply reply) {
     if (reply.status().code() == pb::STATUS_OK) *reply.mutable_status() = admit(hello);
     if (reply.status().code() != pb::STATUS_OK) {
         note_refusal(inbound, hello, reply.status());
+        if (observer_ != nullptr && is_of_client(hello)) observer_->on_refused(inbound, reply.status());
     } else if (!is_of_client(hello) && hello.kind() != pb::Hello::PROBE) {
         note_peer_hello(inbound, hello);
     }
@@ -229,6 +231,7 @@ void Transport::note_refusal(const Inbound& inbound, const pb::Hello& hello, con
 }
 
 void Transport::on_inbound_message(Inbound& inbound, Message message) {
+    if (observer_ != nullptr && inbound.is_client()) observer_->on_request(inbound, message);
     if (options_.gate && inbound.is_client()) {  // Also what is refused: the gate keeps the books.
         message->set_from_node(inbound.node());
         message->clear_to_node();
@@ -238,7 +241,7 @@ void Transport::on_inbound_message(Inbound& inbound, Message message) {
     const std::string refusal =
         inbound.is_client() ? refuse_from_client(message.envelope()) : refuse_from_peer(message.envelope());
     if (!refusal.empty()) return refuse_message(inbound, message, refusal);
-    if (message->has_access_call()) {
+    if (message->has_access_call() && message->to_actor() != pb::ACTOR_REQUESTS) {
         return refuse_message(inbound, message,
                               "authentication is not enabled on this node: it runs without --cluster-key-file");
     }

@@ -67,7 +67,7 @@ LoopScheduler::Entry& LoopScheduler::enqueue(WorkClass work_class, std::function
     if (queue.delay == nullptr) {
         const std::string name = std::string(kLoopServiceNames[static_cast<size_t>(work_class.service)]) +
                                  (work_class.is_bulk ? "_bulk" : "");
-        queue.work_class = work_class;
+        queue.work_class = {work_class.service, work_class.is_bulk};
         queue.busy_seconds = &busy_seconds_of(metrics_, name);
         queue.delay =
             &metrics_.histogram("sandstore_loop_queue_delay_seconds",
@@ -145,7 +145,10 @@ void LoopStep::cancel() {
 Task<> await_loop_turn() {
     struct Turn : std::suspend_always {
         void await_suspend(std::coroutine_handle<> waiter) const {
-            step->post(current_work_class, [waiter] { waiter.resume(); });
+            step->post(current_work_class, [waiter, request = current_work_class.request] {
+                current_work_class.request = request;
+                waiter.resume();
+            });
         }
         LoopStep* step;
     };

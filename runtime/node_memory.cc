@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "runtime/loop_scheduler.h"
+#include "runtime/request_trace.h"
 
 namespace sandstore {
 namespace {
@@ -225,7 +226,10 @@ void NodeMemory::resume_waiters() {
             const std::coroutine_handle<> waiter = first.waiter_;
             first.leave_queue();
             first.resumption_ = std::make_shared<LoopStep>();
-            first.resumption_->post(first.work_class_, [waiter] { waiter.resume(); });
+            first.resumption_->post(first.work_class_, [waiter, request = first.work_class_.request] {
+                current_work_class.request = request;
+                waiter.resume();
+            });
         }
     }
 }
@@ -244,6 +248,7 @@ void MemoryWait::await_suspend(std::coroutine_handle<> waiter) {
         has_priority_ ? std::ranges::find(account.waiters, false, &MemoryWait::has_priority_) : account.waiters.end();
     place_ = account.waiters.insert(next, this);
     ++account.waits;
+    RequestTrace::begin_wait(work_class_.request, TimeUse::kMemory);
     ++memory.waiter_count_;
     memory.wake();  // Another thread may have released memory since await_ready().
 }
@@ -258,6 +263,7 @@ void MemoryWait::leave_queue() {
     if (!std::exchange(waiter_, nullptr)) return;
     reservation_->memory_->account(reservation_->use_).waiters.erase(place_);
     --reservation_->memory_->waiter_count_;
+    RequestTrace::end_wait(work_class_.request, TimeUse::kMemory);
 }
 
 // --- Reservations

@@ -138,6 +138,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"quota set", "--bytes=100GiB /projects"},
     {"quota show", "/projects"},
     {"repair status", ""},
+    {"requests", "--follow --bucket=photos --status=403"},
     {"rm", "-r :/scratch"},
     {"s3 consistency", "s3://photos quorum"},
     {"s3 cors", "s3://photos cors.xml"},

@@ -89,6 +89,9 @@ constexpr Belonging kFlags[] = {
     {"search_embeddings_document_prefix", "SEARCH", "on"},
     {"search_embeddings_query_prefix", "SEARCH", "on"},
     {"search_embeddings_timeout", "SEARCH", "on"},
+    {"access_log", "TOOLS", "all"},
+    {"otlp_endpoint", "TOOLS", "all"},
+    {"otlp_sample", "TOOLS", "all"},
     {"trace_file", "TRACE", "on"},
     {"trace_content", "TRACE", "on"},
 };
@@ -99,6 +102,7 @@ constexpr Belonging kCommands[] = {
     {"trace", "TRACE", "on"},
     {"demo", "TOOLS", "all"},
     {"top", "TOOLS", "all"},
+    {"requests", "TOOLS", "all"},
     {"doctor", "TOOLS", "all"},
     {"fsck", "TOOLS", "all"},
     {"backup", "TOOLS", "all"},

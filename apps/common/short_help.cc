@@ -31,7 +31,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Files and objects", "cp sync mv ls rm mount umount fs s3 quota migrate"},
     {"Tables and search", "kv lock search index"},
     {"Run a cluster", "node server cluster token leave backup"},
-    {"Check it", "health top repair doctor smoke fsck scrub salvage bench"},
+    {"Check it", "health top requests repair doctor smoke fsck scrub salvage bench"},
     {"Users and security", "user group key policy provider limit cert audit"},
     {"Your connection", "env whoami logout"},
 };

@@ -62,7 +62,7 @@ Environment DriveSettings::of_node(const DriveLabel& label) const {
     const std::string id = node["SANDSTORE_NODE_ID"] = node_of_drive(label.number);
     node["SANDSTORE_LISTEN"] = peers_.at(label.number - 1);
     node.emplace("SANDSTORE_CLUSTER_ID", "server-" + label.server);
-    for (const char* file : {"SANDSTORE_AUDIT_FILE", "SANDSTORE_TRACE_FILE"}) {
+    for (const char* file : {"SANDSTORE_ACCESS_LOG", "SANDSTORE_AUDIT_FILE", "SANDSTORE_TRACE_FILE"}) {
         if (node.contains(file) && !node[file].starts_with("/dev/std")) node[file] += "-" + id;
     }
     return node;

@@ -88,7 +88,9 @@ void log_volatile_keys(const NodeDoors& node) {
 std::shared_ptr<void> open_services(const NodeDoors& node) {
     log_volatile_keys(node);
     add_join_routes(node);
-    return std::make_shared<std::vector<std::shared_ptr<void>>>(std::vector{start_upkeep(node), open_doors(node)});
+    std::vector services{start_upkeep(node), open_doors(node)};
+    if (tools_module().open_doors) services.push_back(tools_module().open_doors(node));
+    return std::make_shared<std::vector<std::shared_ptr<void>>>(std::move(services));
 }
 
 std::vector<Command> commands() {

@@ -210,7 +210,7 @@ const CommandSpec& spec() {
                           "repair_delay",       "repair_rate",        "memory_limit",       "memory_budget",
                           "state_memory",       "state_cache",        "read_damaged_state", "spin",
                           "keep_copy_on_write", "chunk_index_memory", "io_threads"}),
-                   group("Logging", {&communicator_module(), &trace_module()},
+                   group("Logging", {&communicator_module(), &trace_module(), &tools_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},
         .required = {"node_id"},

@@ -118,7 +118,7 @@ std::vector<std::string> NodeInstaller::data_directories() const {
 
 std::vector<std::string> NodeInstaller::further_log_directories() const {
     std::vector<std::string> directories = {settings_.get("log_dir")};
-    for (const char* flag : {"audit_file", "trace_file"})
+    for (const char* flag : {"access_log", "audit_file", "trace_file"})
         directories.push_back(std::filesystem::path(settings_.get(flag)).parent_path());
     std::vector<std::string> covered = data_directories();
     covered.insert(covered.end(), {"/var/lib/sandstore", "/var/log/sandstore", "/dev", "/proc"});

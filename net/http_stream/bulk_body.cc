@@ -8,6 +8,7 @@
 #include "net/bulk_io.h"
 #include "net/http_stream/http_door.h"
 #include "runtime/io_pool.h"
+#include "runtime/request_trace.h"
 
 namespace sandstore {
 namespace {
@@ -59,6 +60,7 @@ Task<size_t> HttpConnection::read_into(std::span<char> buffer, const Processor& 
     parser_->skip_body({buffer.data(), filled});
     head().keep_alive = keeps_alive;
     note_moved(result.bytes);
+    if (trace_ != nullptr) trace_->record.received_bytes += filled;
     if (pacer_) co_await pace(filled);
     co_return filled;
 }
@@ -85,6 +87,7 @@ Task<> HttpConnection::write_bulk(Payload bytes) {
         if (result.error == EAGAIN) co_await wait(EV_WRITE);
     }
     slow_memory_.end_wait();
+    if (trace_ != nullptr) trace_->is_complete = unsent_ == 0;
 }
 
 }  // namespace sandstore

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include "net/http_stream/http_door.h"
+#include "runtime/request_trace.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -33,6 +34,7 @@ Task<> HttpConnection::begin_stream(std::string_view headers) {
 
 Task<> HttpConnection::send_streamed(std::string_view text, bool is_last) {
     if (is_last) unsent_ = 0;
+    if (trace_ != nullptr) trace_->record.sent_bytes += text.size();
     if (!head().accepts_chunks) return write(Payload::copy_of(text));
     if (text.empty()) return write(Payload::copy_of("0\r\n\r\n"));
     return write(Payload(str_cat(str_format("%zx\r\n", text.size()), text, is_last ? "\r\n0\r\n\r\n" : "\r\n")));

@@ -11,12 +11,14 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 
 #include "net/address.h"
 #include "net/http/http_words.h"
 #include "runtime/io_pool.h"
 #include "runtime/loop_scheduler.h"
 #include "runtime/node_addresses.h"
+#include "runtime/request_trace.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -32,6 +34,42 @@ constexpr uint64_t kEvictAfterUs = 100'000;  // A new connection has this long t
 constexpr uint64_t kNextRequestUs = 250'000, kUnwelcomeAtStopUs = 2'000'000;
 constexpr uint64_t kStalledAtStopUs = 5'000'000;  // A client that neither sends nor reads delays no shutdown longer.
 constexpr int kNoContent = 204, kNotModified = 304, kBadRequest = 400, kHeadTooLarge = 431;
+
+std::string_view api_of(LoopService service) {
+    if (service == LoopService::kS3) return "s3";
+    if (service == LoopService::kSearch) return "search";
+    return service == LoopService::kEtcd ? "etcd" : "http";
+}
+
+// Adds to a request's record what its front end has left open.
+class ExchangeTrace {
+ public:
+    ExchangeTrace(HttpExchange& exchange, LoopService service, RequestTrace** slot, const bool* is_open_ended)
+        : exchange_(exchange),
+          trace_(api_of(service), exchange.head().header("traceparent")),
+          slot_(slot),
+          is_open_ended_(is_open_ended) {
+        *slot_ = &trace_;
+    }
+    ExchangeTrace(const ExchangeTrace&) = delete;
+    ~ExchangeTrace() {
+        *slot_ = nullptr;
+        RequestRecord& record = trace_.record;
+        record.is_open_ended |= *is_open_ended_;
+        if (!trace_.is_wanted()) return;
+        const RequestHead& head = exchange_.head();
+        record.method = head.method;
+        // A target that is no path may have a password, as in http://user:password@host/.
+        if (record.path.empty() && head.target.starts_with('/')) record.path = head.path();
+        if (record.address.empty()) record.address = exchange_.client_address(head);
+    }
+
+ private:
+    HttpExchange& exchange_;
+    RequestTrace trace_;
+    RequestTrace** const slot_;
+    const bool* const is_open_ended_;
+};
 
 }  // namespace
 
@@ -154,6 +192,10 @@ HttpConnection::~HttpConnection() {
 // --- Requests
 
 Task<> HttpConnection::serve() {
+    std::optional<ExchangeTrace> traced;
+    const auto note_problem = [this](const char* problem) {
+        if (trace_ != nullptr && trace_->record.message.empty()) trace_->record.message = problem;
+    };
     try {
         idle_since_us_ = accepted_us_;
         patience_us_ = door_.options_.unwelcome_patience_us;
@@ -168,9 +210,12 @@ Task<> HttpConnection::serve() {
             idle_since_us_ = door_.net_.host.now_us();
             patience_us_ = door_.options_.unwelcome_patience_us;
             is_serving_ = true;
+            if (RequestSink::current() != nullptr)
+                traced.emplace(*this, door_.options_.service, &trace_, &is_open_ended_);
             co_await await_loop_turn();
             if (door_.on_request) door_.on_request(*this);
             co_await door_.handler_(*this);
+            traced.reset();
             current_work_class = {door_.options_.service};
             is_serving_ = is_open_ended_ = false;
             end_request();
@@ -179,8 +224,10 @@ Task<> HttpConnection::serve() {
         }
         co_await linger();
     } catch (const ConnectionLost& lost) {
+        note_problem(lost.what());
         door_.net_.log(LogLevel::kDebug, "HTTP connection closed", {{"from", remote_}, {"error", lost.what()}});
     } catch (const std::exception& fault) {
+        note_problem(fault.what());
         door_.net_.log(LogLevel::kError, "HTTP connection failed", {{"from", remote_}, {"error", fault.what()}});
     }
     door_.ended_.push_back(socket_);
@@ -264,6 +311,8 @@ Task<bool> HttpConnection::read_head() {
     }
     head().keep_alive = false;
     const int code = result == RequestParser::Result::kBad ? kBadRequest : kHeadTooLarge;
+    std::optional<ExchangeTrace> traced;
+    if (RequestSink::current() != nullptr) traced.emplace(*this, door_.options_.service, &trace_, &is_open_ended_);
     if (door_.options_.refuse_malformed) {
         co_await door_.options_.refuse_malformed(*this, code);
     } else {
@@ -284,6 +333,7 @@ Task<std::string> HttpConnection::read() {
     std::string body;
     while (true) {
         if (parse(&body) != RequestParser::Result::kGood) throw ConnectionLost("malformed chunked request body");
+        if (trace_ != nullptr) trace_->record.received_bytes += body.size();
         if (pacer_ && !body.empty()) co_await pace(body.size());
         if (!body.empty() || parser_->is_done()) co_return body;
         const bool has_more = co_await receive();
@@ -309,8 +359,12 @@ std::string HttpConnection::begin_head(int code, std::string_view headers) {
         head().keep_alive =
             parse(&unwanted) == RequestParser::Result::kGood && parser_->is_done() && !expects_continue_;
     }
+    if (trace_ != nullptr) trace_->record.status = code;
+    const bool sends_id = trace_ != nullptr && !trace_->has_own_id;
+    const RequestTrace::Id id = sends_id ? trace_->id() : RequestTrace::Id();
     return str_cat("HTTP/1.1 ", code, " ", http_reason(code), "\r\nDate: ", http_date(door_.net_.host.wall_us()),
-                   "\r\n", headers_, headers, head().keep_alive ? "" : "Connection: close\r\n");
+                   sends_id ? "\r\nX-Request-Id: " : "", id.data(), "\r\n", headers_, headers,
+                   head().keep_alive ? "" : "Connection: close\r\n");
 }
 
 Task<> HttpConnection::answer(int code, std::string_view headers, uint64_t length, Payload first) {
@@ -332,11 +386,14 @@ Task<> HttpExchange::pace(uint64_t bytes) {
     while (pacer_ && bytes > 0) {
         const Slice slice = pacer_(bytes);
         bytes -= slice.bytes;
-        if (slice.delay_us != 0) co_await sleep(slice.delay_us);
+        if (slice.delay_us == 0) continue;
+        const RequestWait limited(TimeUse::kLimit);
+        co_await sleep(slice.delay_us);
     }
 }
 
 Task<> HttpConnection::write_body(Payload head, Payload body) {
+    if (trace_ != nullptr) trace_->record.sent_bytes += body.size();
     if (pacer_ && !body.empty()) {
         const Slice slice = pacer_(body.size());
         if (slice.bytes < body.size() || slice.delay_us != 0)
@@ -349,7 +406,10 @@ Task<> HttpConnection::write_body(Payload head, Payload body) {
 Task<> HttpConnection::write_paced(Payload head, Payload body, Slice first) {
     co_await write(std::move(head));
     for (Slice slice = first;; slice = pacer_(body.size())) {
-        if (slice.delay_us != 0) co_await sleep_on(door_.net_.base, slice.delay_us);
+        if (slice.delay_us != 0) {
+            const RequestWait limited(TimeUse::kLimit);
+            co_await sleep_on(door_.net_.base, slice.delay_us);
+        }
         co_await write(body.slice(0, slice.bytes));
         if (slice.bytes == body.size()) break;
         body = body.slice(slice.bytes, body.size() - slice.bytes);
@@ -405,6 +465,7 @@ Task<bool> HttpConnection::receive() {
 }
 
 Task<> HttpConnection::write(Payload bytes) {
+    if (trace_ != nullptr) trace_->is_complete = false;
     if (bytes.size() + unsent_ >= kBulkBytes) co_return co_await write_bulk(std::exchange(bytes, {}));
     std::vector<iovec> pieces;
     while (!bytes.empty()) {
@@ -424,6 +485,7 @@ Task<> HttpConnection::write(Payload bytes) {
         }
     }
     slow_memory_.end_wait();
+    if (trace_ != nullptr) trace_->is_complete = is_answered_ && unsent_ == 0;
 }
 
 void HttpConnection::note_moved(size_t bytes) {
@@ -447,6 +509,8 @@ Task<> HttpConnection::wait(short events) {
     awaited_since_us_ = door_.net_.host.now_us();
     std::optional<size_t> queued_bytes;
     while (true) {
+        std::optional<RequestWait> for_client;
+        if (trace_ != nullptr && events != 0) for_client.emplace(TimeUse::kClient);
         const Awaited<bool> woken;
         const uint64_t since_us = door_.net_.host.now_us();
         const uint64_t timeout_us = held_bytes != 0 ? std::min(patience_us_, SlowClientMemory::kCheckUs) : patience_us_;

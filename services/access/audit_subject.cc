@@ -90,4 +90,15 @@ std::string audit_subject_of(const pb::Envelope& request) {
     return paths.empty() ? pathless_subject(request).substr(0, kSubjectBytesMax) : paths;
 }
 
+// Every reply that can fail has a field for it, by the same name.
+const pb::Status& outcome_of_reply(const pb::Envelope& reply) {
+    if (reply.has_query_result()) return reply.query_result().status();
+    if (reply.has_mutation_result()) return reply.mutation_result().status();
+    const auto* body = pb::Envelope::descriptor()->FindFieldByNumber(reply.body_case());
+    const auto* field = body == nullptr ? nullptr : body->message_type()->FindFieldByName("status");
+    if (field == nullptr || field->message_type() != pb::Status::descriptor()) return pb::Status::default_instance();
+    const google::protobuf::Message& inner = reply.GetReflection()->GetMessage(reply, body);
+    return static_cast<const pb::Status&>(inner.GetReflection()->GetMessage(inner, field));
+}
+
 }  // namespace sandstore

@@ -28,15 +28,6 @@ Guest guest_of(const Visitor& visitor) {
     return guest;
 }
 
-// Every reply that can fail has a field for it, by the same name.
-const pb::Status& outcome_of(const pb::Envelope& reply) {
-    const auto* body = pb::Envelope::descriptor()->FindFieldByNumber(reply.body_case());
-    const auto* field = body == nullptr ? nullptr : body->message_type()->FindFieldByName("status");
-    if (field == nullptr || field->message_type() != pb::Status::descriptor()) return pb::Status::default_instance();
-    const google::protobuf::Message& inner = reply.GetReflection()->GetMessage(reply, body);
-    return static_cast<const pb::Status&>(inner.GetReflection()->GetMessage(inner, field));
-}
-
 // Rights to files are for the state to look into; any other was enough by itself.
 void name_caller(const Pass& pass, auto* asked) {
     asked->clear_caller();
@@ -98,7 +89,7 @@ void FrameGate::take_request(uint64_t connection, Message request) {
         keeper_->note(guest, std::move(event), status);
         return refuse(reply_to(request), status);
     }
-    if (request->has_access_call()) {
+    if (request->has_access_call() && request->to_actor() != pb::ACTOR_REQUESTS) {
         // A client cannot repeat a change, so that must outlast a reconnection to the leader.
         const uint64_t patience_us = request->access_call().method() == "GET" ? 0 : kChangePatienceUs;
         return keeper_->call(guest, request->access_call(), str_cat(request->request_id()), patience_us,
@@ -244,7 +235,7 @@ bool FrameGate::pass_reply(uint64_t connection, Message& reply) {
     }
     std::optional<Recheck> recheck = std::exchange(open->second.recheck, std::nullopt);
     if (recheck && dispatcher_.now_us() >= recheck->from_us && guests_.contains(connection) &&
-        outcome_of(reply.envelope()).code() == pb::STATUS_OK) {
+        outcome_of_reply(reply.envelope()).code() == pb::STATUS_OK) {
         recheck_reply(connection, std::move(*recheck), std::move(reply));
         return false;
     }
@@ -256,7 +247,7 @@ bool FrameGate::pass_reply(uint64_t connection, Message& reply) {
     if (const uint64_t inode = reply->mutation_result().attributes().inode(); inode != 0)
         pass.event.resource = str_cat("inode ", inode);
     const bool is_counted = pass.buckets.empty() || reply->has_chunk_get_reply();
-    keeper_->finish(std::move(pass), outcome_of(reply.envelope()),
+    keeper_->finish(std::move(pass), outcome_of_reply(reply.envelope()),
                     is_counted ? 0 : reply->ByteSizeLong() + reply.payload.size());
     return true;
 }

@@ -272,6 +272,8 @@ Need need_of(const pb::Envelope& request, const std::string* table) {
             return looks("cluster:GetChunks");
         case pb::Envelope::kClusterStatusRequest:
             return looks("cluster:GetStatus");
+        case pb::Envelope::kAccessCall:  // The Gatekeeper takes those that are not for the request log.
+            return looks("cluster:ListRequests");
         case pb::Envelope::kChangeMembership:
             return need_of(request.change_membership());
         case pb::Envelope::kTransferLeadership:

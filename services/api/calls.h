@@ -28,6 +28,7 @@ struct Call {
     std::string access_key;
     Permit permit;
     int code = 200;
+    std::string rendered = {};  // JSON that replaces the result.
 };
 using Answer = Task<Json::Value>;
 
@@ -36,6 +37,9 @@ HttpAnswerText refusal_of(const pb::Status& status);  // For a failure of Reques
 // overview.cc
 Answer get_overview(Call& call);
 Answer start_repair(Call& call);
+
+// request_calls.cc
+Answer get_requests(Call& call);
 
 // node_calls.cc
 Json::Value nodes_of(const pb::ClusterStatus& status);  // The response of GET /cluster/nodes.

@@ -42,6 +42,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/cluster/metrics/nodes/{}", get_node_metrics},
     {"GET", "/cluster/metrics/replication", get_replication},
     {"GET", "/cluster/metrics/storage", get_storage},
+    {"GET", "/cluster/requests", get_requests, "cluster:ListRequests"},
     {"POST", "/cluster/repair", start_repair, "cluster:Repair"},
     {"POST", "/cluster/compare", compare, "cluster:Repair"},
     {"GET", "/cluster/buckets", get_buckets, "cluster:GetGroups"},
@@ -113,7 +114,9 @@ Task<std::optional<HttpAnswerText>> ClusterApi::serve(HttpExchange& exchange, co
     if (options.keeper && is_sign_on_path(path)) co_return co_await serve_sign_on(access, *sessions, head, body);
     const auto match = kTable.match(head.only_reads() ? std::string_view("GET") : head.method, path);
     // Without authentication, an S3 root key guards only what concerns buckets.
-    const bool needs_caller = options.keeper || (sessions && match.route != nullptr && match.route->run == presign);
+    const bool is_about_buckets =
+        match.route != nullptr && (match.route->run == presign || match.route->run == get_requests);
+    const bool needs_caller = options.keeper || (sessions && is_about_buckets);
     pb::Status status;
     if (needs_caller) status = co_await access.authenticate_web(*sessions);
     if (status.code() != pb::STATUS_OK) co_return refusal_of(status);
@@ -176,7 +179,8 @@ Task<HttpAnswerText> ClusterApi::serve_route(const Route& route, Call& call) con
         if (route.methods != "GET") check_change(route, call);
         const Json::Value json = co_await route.run(call);
         if (route.methods == "GET") co_await call.permit.confirm();
-        co_return HttpAnswerText{call.code, kJsonType, json_line(json) + "\n"};
+        co_return HttpAnswerText{call.code, kJsonType,
+                                 call.rendered.empty() ? json_line(json) + "\n" : std::move(call.rendered)};
     } catch (const s3::Error& error) {
         co_return error_answer(error.code.http, error.what());
     }

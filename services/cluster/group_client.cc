@@ -4,6 +4,7 @@
 #include "runtime/async/scope_exit.h"
 #include "runtime/crc32c.h"
 #include "runtime/message_of.h"
+#include "runtime/request_trace.h"
 #include "runtime/text.h"
 
 namespace sandstore::cluster {
@@ -43,6 +44,7 @@ GroupClient::GroupClient(const World& world, std::function<void()> look_up)
 // --- Requests
 
 Task<Message> GroupClient::ask(Message& request, Retries& retries) {
+    const RequestWait wait(TimeUse::kMetadata);
     ++requests_;
     const ScopeExit leave([this] { --requests_; });
     Message reply;

@@ -3,6 +3,7 @@
 #include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/request_trace.h"
 
 namespace sandstore::cluster {
 namespace {
@@ -20,6 +21,7 @@ Task<std::optional<Message>> LocalReads::read(uint32_t group, Message query) {
     if (!dispatcher_.peers().trusts_own_replicas()) co_return std::nullopt;
     Replica& replica = replicas_[group];
     if (dispatcher_.now_us() < replica.avoided_until_us) co_return std::nullopt;
+    const RequestWait wait(TimeUse::kMetadata);
     const Awaited<std::optional<uint64_t>> confirmed;
     replica.waiting.push_back(confirmed.callback());
     if (!replica.is_asking) replica.questions.emplace(keep_asking(group, replica));

@@ -1,6 +1,7 @@
 #include "services/cluster/open_calls.h"
 
 #include "runtime/async/scope_exit.h"
+#include "runtime/request_trace.h"
 
 namespace sandstore::cluster {
 namespace {
@@ -20,15 +21,24 @@ void send_call(const World& world, const std::string& node, LocalAddress actor, 
     world.dispatcher.ask(to, std::move(request), timeout_us, reply.callback());
 }
 
+TimeUse time_use_of(LocalAddress actor, const Message& request) {
+    if (actor.actor == pb::ACTOR_SHARDS) return TimeUse::kSearch;
+    const bool moves_content =
+        request->has_client_read() || request->has_client_write() || request->has_client_read_chunk();
+    return moves_content ? TimeUse::kChunks : TimeUse::kMetadata;
+}
+
 }  // namespace
 
 Task<Message> ask_once(const World& world, std::string node, LocalAddress actor, Message request, uint64_t timeout_us) {
+    const RequestWait wait(time_use_of(actor, request));
     const Awaited<Message> reply;
     send_call(world, node, actor, std::move(request), timeout_us, reply);
     co_return co_await reply;
 }
 
 Task<Message> OpenCalls::ask(std::string node, LocalAddress actor, Message request, uint64_t timeout_us) {
+    const RequestWait wait(time_use_of(actor, request));
     const Awaited<Message> reply;
     const auto call = calls_.insert(calls_.end(), {std::move(node), world_.dispatcher.now_us(), reply.callback()});
     const ScopeExit forget([this, call] { calls_.erase(call); });

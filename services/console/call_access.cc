@@ -4,6 +4,7 @@
 #include "actors/fs/permissions.h"
 #include "net/http/browsers.h"
 #include "runtime/loop_scheduler.h"
+#include "runtime/request_trace.h"
 #include "services/access/audit_subject.h"
 #include "services/console/call.h"
 #include "services/http/csrf.h"
@@ -35,6 +36,12 @@ bool is_from_other_origin(const Call& call) {
 }  // namespace
 
 Call::~Call() {
+    if (access.trace != nullptr && access.trace->is_wanted() && access.trace->record.path.empty()) {
+        // Of the query, only what names the file or row.
+        const std::string_view subject = value_in(query, query.contains("path") ? "path" : "key");
+        access.trace->record.path = str_cat(std::string_view(path), subject.empty() ? "" : " ", subject);
+        access.trace->record.is_open_ended = path.starts_with("/api/tables/") && path.ends_with("/watch");
+    }
     if (slot_owner_ && --api.in_flight[*slot_owner_] == 0) api.in_flight.erase(*slot_owner_);
 }
 
@@ -195,6 +202,10 @@ void Call::audit_change(std::string_view operation, std::string subject, const p
 }
 
 void Call::note_failure(const cluster::Error& error) {
+    if (access.trace != nullptr) {
+        access.trace->record.error = error.code.name;
+        access.trace->record.message = error.what();
+    }
     if (access.outcome.code() != pb::STATUS_OK) return;
     if (error.code.http == cluster::kAccessDenied.http) access.outcome = make_status(pb::STATUS_EACCES, error.what());
     if (error.code == kUnauthorized) access.outcome = make_status(pb::STATUS_EPERM, error.what());

@@ -5,11 +5,21 @@
 #include "runtime/loop_scheduler.h"
 #include "runtime/text.h"
 #include "services/etcd/call_memory.h"
+#include "services/http/route_table.h"
 
 namespace sandstore::etcd {
 namespace {
 
 constexpr uint64_t kClientCheckAfterUs = 1'000'000;
+
+std::string_view name_of(Code code) {
+    constexpr std::string_view kNames[] = {
+        "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+        "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+        "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+        "DataLoss", "Unauthenticated"};
+    return kNames[static_cast<size_t>(code)];
+}
 
 }  // namespace
 
@@ -22,7 +32,9 @@ Call::Call(Shared& gateway, HttpExchange& connection, const RequestHead& request
       since_us_(gateway.dispatcher.now_us()),
       caller_(gateway.options.keeper.get(), connection, "etcd") {
     caller_.patience_us = KeyspaceClient::kTimeoutUs;
-    if (!is_grpc() || caller_.keeper == nullptr) return;
+    if (!is_grpc()) return;
+    if (RequestSink::current() != nullptr) caller_.trace = &grpc_trace_.emplace("etcd", head.header("traceparent"));
+    if (caller_.keeper == nullptr) return;
     caller_.guest =
         Guest(connection.client_address(head), connection.is_client_secure(head));  // Each stream has its own headers.
     caller_.guest.route = str_cat("etcd POST ", head.path().substr(0, RequestAccess::kAuditedPathBytesMax));
@@ -30,6 +42,24 @@ Call::Call(Shared& gateway, HttpExchange& connection, const RequestHead& request
 
 Call::~Call() {
     if (caller_.pass) caller_.pass->event.request = str_cat("etcd-", number_);
+    if (caller_.trace == nullptr || !caller_.trace->is_wanted()) return;
+    RequestRecord& record = caller_.trace->record;
+    record.operation = operation;
+    record.is_open_ended =
+        lists_word("Watch HealthWatch Lock Campaign Observe", operation) || (is_grpc() && is_message_stream);
+    if (!is_grpc()) return;
+    record.address = exchange.client_address(head);
+    if (operation == kUnknownOperation) record.path = head.path();
+}
+
+void Call::note_end() {
+    if (grpc_trace_) grpc_trace_->is_complete = true;
+}
+
+void Call::trace_key(std::string_view key) {
+    constexpr size_t kTracedKeyBytesMax = 2048;
+    if (caller_.trace != nullptr && caller_.trace->record.path.empty())
+        caller_.trace->record.path = key.substr(0, kTracedKeyBytesMax);
 }
 
 // A client that has given up may already have sent a newer write to another node, which a late retry would overwrite.
@@ -81,6 +111,7 @@ Task<> Call::reply(Payload response, int status) {
     request_permit_.reset();
     http_status_ = status;
     caller_.uncharged_bytes += bytes;
+    if (grpc_trace_) grpc_trace_->record.sent_bytes += bytes;
     return write(Output::kReply, std::move(response), bytes);
 }
 
@@ -92,16 +123,22 @@ Task<> Call::send(Payload message) {
         co_await charge_stream();
     }
     caller_.uncharged_bytes += bytes;
+    if (grpc_trace_) grpc_trace_->record.sent_bytes += bytes;
     co_await write(Output::kMessage, std::move(message), bytes);
 }
 
 Task<> Call::send_part(Payload part, uint64_t whole_bytes) {
     caller_.uncharged_bytes += part.size();
+    if (grpc_trace_) grpc_trace_->record.sent_bytes += part.size();
     return write(Output::kPart, std::move(part), whole_bytes);
 }
 
 Task<> Call::refuse(Error error) {
     caller_.outcome = error.outcome();
+    if (caller_.trace != nullptr) {
+        caller_.trace->record.error = name_of(error.code);
+        caller_.trace->record.message = caller_.outcome.message();
+    }
     if (!is_answered()) http_status_ = error.http_status;
     return write_error(std::move(error));
 }

@@ -11,6 +11,7 @@
 
 #include "actors/keyspace/key_span.h"
 #include "runtime/node_memory.h"
+#include "runtime/request_trace.h"
 #include "services/etcd/gateway.h"
 #include "services/etcd/response_writer.h"
 #include "services/http/request_access.h"
@@ -86,6 +87,7 @@ class Call {
     Task<> send_part(Payload part, uint64_t whole_bytes);
     virtual Task<> end_stream() { co_return; }
     Task<> refuse(Error error);
+    void note_end();  // Without this, a gRPC call is recorded as interrupted.
     virtual SlowClientMemory& slow_memory() { return exchange.slow_memory(); }
     int http_status() const { return http_status_; }
     void grow_or_fail(MemoryReservation* memory, size_t to_bytes) const;  // For a response that must be buffered.
@@ -115,7 +117,10 @@ class Call {
     Task<> hold_request(size_t bytes);
     uint64_t request_memory_bytes() const { return memory_.bytes(); }
     bool is_public() const { return access_ == Access::kPublic; }
-    void note_received(size_t bytes) { caller_.uncharged_bytes += bytes; }
+    void note_received(size_t bytes) {
+        caller_.uncharged_bytes += bytes;
+        if (grpc_trace_) grpc_trace_->record.received_bytes += bytes;
+    }
 
  private:
     virtual bool next_request(Proto* request, size_t batch_max) = 0;  // False: there is none now.
@@ -124,12 +129,14 @@ class Call {
     virtual bool is_answered() const = 0;
 
     Task<> hold(Semaphore* queue, size_t bytes);
+    void trace_key(std::string_view key);
     Task<> identify();
     Task<> guard_attempt();
     Task<> charge_stream();
 
     const uint64_t number_;
     const uint64_t since_us_;
+    std::optional<RequestTrace> grpc_trace_;  // The connection traces only requests of HTTP/1.
     RequestAccess caller_;
     Access access_ = Access::kPublic;
     Need need_;  // Empty without a keeper.

@@ -17,12 +17,19 @@ constexpr size_t kSubjectBytesMax = 1024;
 }  // namespace
 
 void Call::require(const Etcd::TxnRequest& request) {
+    if (!request.compare().empty()) trace_key(request.compare(0).key());
+    if (!request.success().empty()) {
+        trace_key(request.success(0).request_range().key());
+        trace_key(request.success(0).request_put().key());
+        trace_key(request.success(0).request_delete_range().key());
+    }
     if (!caller_.pass) return;
     need_ = need_of(request);
     caller_.pass->event.action = need_.changes ? "kv:Write" : "kv:Read";
 }
 
 void Call::require(const char* action, keyspace::KeySpan keys) {
+    trace_key(keys.key);
     if (caller_.pass) need_ = need_for_keys(action, keys);
 }
 

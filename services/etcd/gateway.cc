@@ -175,6 +175,7 @@ Task<> Gateway::run(Call& call) {
         failure = error;
     }
     if (failure) co_await call.refuse(*failure);
+    call.note_end();
     // etcd reports the ordinary outcomes of an election as Unknown, or 500. They are no server errors.
     const int outcome = failure && failure->code == Code::kUnknown ? kPreconditionFailed : call.http_status();
     errors_.note(call.operation, outcome, shared_.dispatcher);

@@ -4,9 +4,11 @@
 
 #include "net/http/browsers.h"
 #include "net/tls/signer.h"
+#include "runtime/request_trace.h"
 #include "runtime/text.h"
 #include "services/access/web_sessions.h"
 #include "services/http/csrf.h"
+#include "services/http/traced_caller.h"
 
 namespace sandstore {
 namespace {
@@ -22,6 +24,7 @@ RequestAccess::RequestAccess(Gatekeeper* gatekeeper, HttpExchange& exchange, std
                              size_t path_bytes_max)
     : keeper(gatekeeper),
       guest(exchange.client_address(exchange.head()), exchange.is_client_secure(exchange.head())),
+      trace(exchange.trace()),
       exchange_(&exchange) {
     if (const ConsoleCaller* caller = exchange.console_caller()) {
         guest.access_key = caller->access_key;
@@ -36,6 +39,7 @@ RequestAccess::RequestAccess(Gatekeeper* gatekeeper, HttpExchange& exchange, std
 
 RequestAccess::~RequestAccess() {
     if (!paced_api_.empty()) exchange_->set_pacer(nullptr);
+    if (trace != nullptr && trace->is_wanted()) describe_caller(keeper, guest, &trace->record);
     finish();
 }
 
@@ -105,6 +109,7 @@ Task<pb::Status> RequestAccess::log_in(ShownCredentials shown) {
         co_return make_status(pb::STATUS_EPERM, "invalid access key or secret key");
     }
     if (keeper->accepts(guest, shown.proof)) co_return pb::Status();
+    const RequestWait wait(TimeUse::kAuthorization);
     const Awaited<pb::Status> decided;
     keeper->log_in(guest, std::move(shown.proof), patience_us, decided.callback());
     co_return co_await decided;
@@ -116,6 +121,7 @@ bool RequestAccess::has_provider_token(const ShownCredentials& shown) const {
 }
 
 Task<pb::Status> RequestAccess::log_in_with_token(std::string token) {
+    const RequestWait wait(TimeUse::kAuthorization);
     pb::Status status = co_await keeper->providers()->exchange(std::move(token), &guest.access_key);
     if (status.code() == pb::STATUS_OK) status = keeper->recheck(guest, Need());
     co_return status.code() == pb::STATUS_OK ? status : refuse(status);
@@ -164,6 +170,7 @@ const pb::Status& RequestAccess::keep(Pass admitted) {
 
 Task<pb::Status> RequestAccess::confirm(const Need& need) {
     if (can_decide(need)) co_return keeper == nullptr ? pb::Status() : keeper->recheck(guest, need);
+    const RequestWait wait(TimeUse::kAuthorization);
     const Awaited<pb::Status> confirmed;
     keeper->confirm(guest, need, patience_us, confirmed.callback());
     co_return co_await confirmed;

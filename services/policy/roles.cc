@@ -25,6 +25,7 @@ constexpr ClusterAction kActions[] = {
     {"cluster:RecoverTables", "cluster recover-tables"},
     {"cluster:AllowDeletions", "cluster allow-deletions"},
     {"cluster:RaiseFeatures", "cluster raise-features"},
+    {"cluster:ListRequests", "requests"},
     {"cluster:Backup", "backup create"},
 };
 

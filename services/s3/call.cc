@@ -1,6 +1,7 @@
 #include "services/s3/call.h"
 
 #include "runtime/json/strict_json.h"
+#include "runtime/request_trace.h"
 #include "runtime/text/utf8.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/settings.h"
@@ -17,6 +18,7 @@ Call::Call(Gateway& gateway, HttpExchange& on, std::string id)
       common_headers_(str_cat("Server: Sandstore\r\nx-amz-request-id: ", id_, "\r\n")) {
     outcome_.set_code(pb::STATUS_UNAVAILABLE);  // Until there is an answer.
     access_.patience_us = store.router().world().timeout_us;
+    if (access_.trace != nullptr) access_.trace->has_own_id = true;
 }
 
 uint64_t Call::version() const {
@@ -139,6 +141,10 @@ Task<> Call::answer_document(std::string text, std::string_view type, int code) 
 Task<> Call::refuse(const Error& error) {
     outcome_ = outcome_of(error);
     code_ = error.code.http;
+    if (access_.trace != nullptr) {
+        access_.trace->record.error = error.code.name;
+        access_.trace->record.message = error.what();
+    }
     if (exchange.is_answered() && !is_waiting_) co_return;
     allow_origin();
     const auto readable = [](const std::string& text) {

@@ -1,4 +1,5 @@
-// What the audit log learns about an S3 request.
+// What the audit log and the request log learn about an S3 request.
+#include "runtime/request_trace.h"
 #include "services/s3/call.h"
 #include "services/s3/operations.h"
 
@@ -15,6 +16,23 @@ std::string_view requested_operation(const Request& request) {
 }
 
 }  // namespace
+
+Call::~Call() {
+    if (access_.trace != nullptr && access_.trace->is_wanted()) {
+        RequestRecord& record = access_.trace->record;
+        record.id = id_;
+        record.operation = operation == "Unknown" ? requested_operation(request) : operation;
+        record.bucket = request.bucket;
+        if (!request.bucket.empty())
+            record.path = str_cat("/", request.bucket, request.key.empty() ? "" : "/", request.key);
+        if (!options.keeper) record.user = user_;
+    }
+    if (!options.keeper) return;
+    if (!pass_.ok()) outcome_ = pass_.status;
+    pass_.changes = request.method == "PUT" || request.method == "POST" || request.method == "DELETE";
+    describe_in(&pass_.event);
+    access_.is_anonymous = user_.empty();
+}
 
 void Call::describe_in(AuditEvent* event) {
     const std::string_view source = request.header("x-amz-copy-source").substr(0, kAuditedNameBytesMax);

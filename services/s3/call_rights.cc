@@ -1,4 +1,5 @@
 // The login of a request, and its permission checks. authorization.h decides them.
+#include "runtime/request_trace.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
 #include "services/policy/missing_action.h"
@@ -56,14 +57,6 @@ Task<> Call::log_in(std::optional<Claim> claim) {
     user_ = pass_.event.user;
     authorization_->set_user(user_);
     demand(status);
-}
-
-Call::~Call() {
-    if (!options.keeper) return;
-    if (!pass_.ok()) outcome_ = pass_.status;
-    pass_.changes = request.method == "PUT" || request.method == "POST" || request.method == "DELETE";
-    describe_in(&pass_.event);
-    access_.is_anonymous = user_.empty();
 }
 
 void Call::audit_key(std::string_view key, std::string_view version, std::string_view action, const Error* failure) {
@@ -202,6 +195,10 @@ void Call::bind_policy_users(pb::Bucket* settings) const {
 }
 
 void Call::deny() const {
+    if (access_.trace != nullptr) {
+        access_.trace->record.missing_permission = pass_.event.action;
+        access_.trace->record.resource = pass_.event.resource;
+    }
     std::string ignored;
     const Account* account = options.keeper && !user_.empty() ? options.keeper->account_of(guest_, &ignored) : nullptr;
     const char* hint =

@@ -2,6 +2,7 @@
 
 #include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
+#include "runtime/request_trace.h"
 #include "services/access/records.h"
 #include "services/policy/vocabulary.h"
 #include "services/s3/call.h"
@@ -26,6 +27,9 @@ class StsCall {
           id_(std::move(id)),
           access_(gateway.options().keeper.get(), exchange, "s3") {
         access_.operation = "sts";
+        if (access_.trace == nullptr) return;
+        access_.trace->has_own_id = true;
+        access_.trace->record.id = id_;
     }
 
     Task<> serve() {
@@ -56,6 +60,10 @@ class StsCall {
         const pb::Status status = make_status(is_ours ? pb::STATUS_UNAVAILABLE : pb::STATUS_EACCES, message);
         if (!access_.pass) access_.refuse(status);
         if (access_.outcome.code() == pb::STATUS_OK) access_.outcome = status;
+        if (access_.trace != nullptr) {
+            access_.trace->record.error = error.code.name;
+            access_.trace->record.message = message;
+        }
         XmlWriter xml;
         xml.open("ErrorResponse", kStsNamespace).open("Error").add("Type", is_ours ? "Receiver" : "Sender");
         const bool is_bad_key = is_among("InvalidAccessKeyId InvalidToken", error.code.name);
@@ -77,6 +85,7 @@ class StsCall {
         if (access_.keeper == nullptr)
             fail(kInvalidRequest, "STS requires authentication: start the nodes with --cluster-key-file.");
         access_.operation = action;
+        if (access_.trace != nullptr) access_.trace->record.operation = action;
         if (action == "AssumeRoleWithWebIdentity") {
             co_await assume_web_identity();
         } else {

@@ -4,6 +4,7 @@
 
 #include "net/http/browsers.h"
 #include "runtime/metrics.h"
+#include "runtime/request_trace.h"
 #include "runtime/text.h"
 #include "runtime/text/percent.h"
 #include "services/http/csrf.h"
@@ -14,6 +15,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kBodyBytesMax = 48 << 10;  // As kAccessCallBytesMax.
+constexpr size_t kRecordedErrorBytesMax = 4 << 10;
 constexpr int kOk = 200, kNotModified = 304, kBadRequest = 400, kForbidden = 403, kNotFound = 404,
               kMethodNotAllowed = 405, kLengthRequired = 411, kTooLarge = 413, kMisdirected = 421, kUnknownMethod = 501,
               kUnavailable = 503;
@@ -219,6 +221,8 @@ Task<> HttpServer::send(HttpExchange& exchange, HttpAnswerText answer) {
         .counter("sandstore_http_responses_total", "Responses sent by the HTTP server.",
                  {{"code", std::to_string(answer.code)}})
         .add();
+    if (RequestTrace* trace = exchange.trace(); trace != nullptr && answer.code >= kBadRequest)
+        trace->record.message = std::string_view(answer.body).substr(0, kRecordedErrorBytesMax);
     const size_t length = answer.body.size();
     return exchange.answer(answer.code, answer.headers, length, Payload(std::move(answer.body)));
 }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "runtime/request_trace.h"
 #include "runtime/text/edit_distance.h"
 #include "search/base/values.h"
 #include "services/cluster/router.h"
@@ -58,6 +59,11 @@ Call::Call(Shared& gateway, const Caller& caller, const Route& route, std::strin
 
 Call::~Call() {
     release(held_bytes_);
+    if (RequestTrace* trace = exchange_ == nullptr ? nullptr : exchange_->trace();
+        trace != nullptr && trace->is_wanted()) {
+        if (route_ != nullptr) trace->record.operation = route_->name;
+        trace->record.path = path_;
+    }
     access_->finish(status_, sent_bytes_ + (body_ ? body_->bytes() : 0));
 }
 

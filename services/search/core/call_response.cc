@@ -1,4 +1,5 @@
 // Call: the response.
+#include "runtime/request_trace.h"
 #include "search/base/json_memory.h"
 #include "services/search/core/call.h"
 #include "services/search/core/call_access.h"
@@ -107,6 +108,10 @@ Task<> Call::send(std::string bytes, std::string_view content_type, int status, 
 Task<> Call::refuse(const Error& error) {
     is_refused_ = true;
     access_->set_failure(error.reason);
+    if (RequestTrace* trace = exchange_->trace()) {
+        trace->record.error = error.type;
+        trace->record.message = error.reason;
+    }
     if (error.status == 401) add_header("WWW-Authenticate", R"(Basic realm="Sandstore", charset="UTF-8")");
     if (error.status == 429) add_header("Retry-After", str_cat(access_->retry_after_ms() / 1000 + 1));
     return respond(error_response(error), error.status);
@@ -115,6 +120,7 @@ Task<> Call::refuse(const Error& error) {
 Task<> Call::refuse_plainly(int status, const std::string& message) {
     is_refused_ = true;
     access_->set_failure(message);
+    if (RequestTrace* trace = exchange_->trace()) trace->record.message = message;
     Json body = Json::object({{"error", message}});
     if (status != 400) body.add("status", status);  // As OpenSearch answers an unknown route.
     return respond(std::move(body), status);

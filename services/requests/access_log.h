@@ -1,0 +1,49 @@
+// --access-log: one JSON line for each request, in a file that rotates. A thread renders and writes the lines, so a
+// slow disk delays no request. Records that find no room are counted, and failures are reported to health.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "runtime/dispatcher.h"
+#include "runtime/log_file.h"
+#include "services/requests/logged_request.h"
+
+namespace sandstore::requests {
+
+// Of the records that wait for the file, and as much again for the collector.
+inline constexpr size_t kQueuedRecordBytesMax = 8 << 20;
+
+Counter& lost_records(Dispatcher& dispatcher, const char* destination);
+
+class AccessLog {
+ public:
+    // Throws std::runtime_error if the file cannot be opened. The destructor writes what waits.
+    AccessLog(Dispatcher& dispatcher, LogFile::Options options);
+
+    void add(RequestPointer request);  // For the event loop.
+
+ private:
+    void write_waiting(const std::stop_token& stop);
+
+    Dispatcher& dispatcher_;
+    Counter& lost_;
+    const std::string node_;
+    const std::string path_;
+    uint64_t next_report_us_ = 0;
+    LogFile file_;  // Only the writer uses it.
+
+    std::mutex mutex_;  // For all below.
+    std::condition_variable_any has_waiting_;
+    std::vector<RequestPointer> waiting_;
+    size_t waiting_bytes_ = 0;
+    uint64_t lost_by_file_ = 0;
+    std::string problem_;
+    std::jthread writer_;
+};
+
+}  // namespace sandstore::requests

@@ -1,0 +1,191 @@
+#include "services/requests/native_requests.h"
+
+#include <algorithm>
+
+#include "runtime/text.h"
+#include "services/access/audit_subject.h"
+#include "services/http/traced_caller.h"
+
+namespace sandstore::requests {
+namespace {
+
+constexpr size_t kOpenNativeRequestsMax = 65'536;  // Further ones get no record.
+constexpr size_t kSpareNativeRequestsMax = 256;
+constexpr size_t kNativePathBytesMax = 2048;
+constexpr uint64_t kNativeExpiryCheckUs = 1'000'000, kNativeWaitMaxUs = 600'000'000;
+
+std::shared_ptr<const Guest> guest_at(const Inbound& client) {
+    const auto guest = std::make_shared<Guest>(client.remote(), client.secure());
+    guest->access_key = client.hello().access_key();
+    if (client.identity().nodes.empty()) guest->certified = client.identity().name;
+    guest->certified_from_s = client.identity().valid_from_s;
+    return guest;
+}
+
+// Returns the first row key of a request on a table, or null.
+const std::string* first_row_of(const pb::Envelope& request) {
+    if (request.query().has_read_rows()) return &request.query().read_rows().range().from();
+    if (request.mutation().change_rows().changes().empty()) return nullptr;
+    const pb::ChangeRows::Change& change = request.mutation().change_rows().changes(0);
+    return change.has_put() ? &change.put().key() : &change.remove().from();
+}
+
+}  // namespace
+
+NativeRequests::NativeRequests(Transport& transport, Dispatcher& dispatcher, const Gatekeeper* keeper,
+                               RequestSink& sink, DelayedCalls::Sleep sleep)
+    : transport_(transport), dispatcher_(dispatcher), keeper_(keeper), sink_(sink), sleep_(std::move(sleep)) {
+    for (const auto* type : {pb::Query::descriptor(), pb::Mutation::descriptor()}) {
+        std::vector<Shape>& shapes = shapes_[type == pb::Mutation::descriptor() ? 1 : 0];
+        const auto* operations = type->FindOneofByName("operation");
+        for (int i = 0; i < operations->field_count(); ++i) {
+            Shape shape{operations->field(i)->name(), operations->field(i)};
+            for (int places = 0, j = 0; j < shape.operation->message_type()->field_count(); ++j) {
+                const auto* field = shape.operation->message_type()->field(j);
+                if (field->message_type() == pb::At::descriptor() && !field->is_repeated())
+                    shape.place = ++places == 1 ? field : nullptr;
+            }
+            shapes.resize(std::max<size_t>(shapes.size(), shape.operation->number() + 1));
+            shapes[shape.operation->number()] = shape;
+        }
+    }
+    transport_.set_observer(this);
+}
+
+void NativeRequests::on_refused(const Inbound& client, const pb::Status& why) {
+    Open open;
+    open.client = guest_at(client);
+    open.operation = "connect";
+    open.started_us = dispatcher_.now_us();
+    record(client.number(), open, why, 0, open.started_us);
+}
+
+void NativeRequests::on_request(const Inbound& client, const Message& request) {
+    if (request->request_id() == 0 || open_.size() >= kOpenNativeRequestsMax) return;
+    const Key key(client.number(), request->request_id());
+    OpenMap::iterator at;
+    if (spare_.empty()) {
+        at = open_.try_emplace(key).first;
+    } else {
+        spare_.back().key() = key;
+        at = open_.insert(std::move(spare_.back())).position;
+        spare_.pop_back();
+    }
+    Open& open = at->second;
+    std::shared_ptr<const Guest>& guest = clients_[key.first];
+    if (!guest) guest = guest_at(client);
+    open.client = guest;
+    open.started_us = dispatcher_.now_us();
+    open.deadline_us = request->deadline_us() != 0 ? request->deadline_us() : open.started_us + kNativeWaitMaxUs;
+    open.received_bytes = request.payload.size();
+    describe(request.envelope(), &open);
+    if (expiry_ && !expiry_->is_done()) return;
+    const WorkClassScope background({});
+    expiry_.emplace(expire_overdue());
+}
+
+// The frequent requests are only noted here, and put into words if they get a record.
+void NativeRequests::describe(const pb::Envelope& request, Open* open) {
+    open->lead = {};
+    open->path.clear();
+    open->is_open_ended = false;
+    open->use = TimeUse::kMetadata;
+    const bool is_mutation = request.has_mutation();
+    const pb::Query& query = request.query();
+    const int number = is_mutation ? int{request.mutation().operation_case()} : int{query.operation_case()};
+    if (number != 0) {
+        const Shape& shape = shapes_[is_mutation ? 1 : 0][number];
+        open->operation = shape.name;
+        open->is_open_ended = query.has_watch_changes() || query.has_watch_rows() || query.read_keyspace().has_events();
+        if (shape.place != nullptr) {
+            const google::protobuf::Message* part = &query;
+            if (is_mutation) part = &request.mutation();
+            for (const auto* field : {shape.operation, shape.place})
+                part = &part->GetReflection()->GetMessage(*part, field);
+            const auto& place = static_cast<const pb::At&>(*part);
+            if (place.inode() != 0) open->lead = "inode ";
+            open->number = place.inode();
+            open->path.append(place.path(), 0, kNativePathBytesMax);
+            return;
+        }
+        if (const std::string* row = first_row_of(request)) {
+            open->lead = "group ";
+            open->number = request.to_instance();
+            open->path.append(*row, 0, kNativePathBytesMax);
+            return;
+        }
+    } else if (request.has_chunk_get() || request.has_chunk_put()) {
+        open->use = TimeUse::kChunks;
+        open->operation = request.has_chunk_get() ? "chunk_get" : "chunk_put";
+        open->lead = "chunk ";
+        open->number = (request.has_chunk_get() ? request.chunk_get().id() : request.chunk_put().place().id()).number();
+        return;
+    } else {
+        if (request.has_shard_call()) open->use = TimeUse::kSearch;
+        open->operation = request.to_actor() == pb::ACTOR_REQUESTS ? "list_requests" : body_name(request);
+    }
+    open->path = request.has_access_call() ? str_cat(request.access_call().method(), " ", request.access_call().path())
+                                           : audit_subject_of(request);
+    open->path.resize(std::min(open->path.size(), kNativePathBytesMax));
+}
+
+void NativeRequests::on_reply(uint64_t connection, const Message& reply) {
+    OpenMap::node_type ended = open_.extract({connection, reply->reply_to()});
+    if (ended.empty()) return;
+    const Open& open = ended.mapped();
+    const uint64_t now_us = dispatcher_.now_us();
+    const pb::Status& outcome = outcome_of_reply(reply.envelope());
+    const uint32_t access_code = reply->has_access_reply() ? reply->access_reply().code() : 0;
+    if (access_code >= 400) {
+        const pb::StatusCode code = access_code == 403   ? pb::STATUS_EACCES
+                                    : access_code == 404 ? pb::STATUS_ENOENT
+                                    : access_code < 500  ? pb::STATUS_EINVAL
+                                                         : pb::STATUS_UNAVAILABLE;
+        record(reply->reply_to(), open, make_status(code, reply->access_reply().json()), 0, now_us);
+    } else if (outcome.code() != pb::STATUS_OK || now_us - open.started_us >= kSlowRequestUs ||
+               sink_.wants_all(now_us)) {
+        record(reply->reply_to(), open, outcome, reply.payload.size(), now_us);
+    } else {
+        sink_.skip();
+    }
+    if (spare_.size() < kSpareNativeRequestsMax) spare_.push_back(std::move(ended));
+}
+
+void NativeRequests::record(uint64_t id, const Open& open, const pb::Status& outcome, uint64_t sent_bytes,
+                            uint64_t now_us) {
+    RequestRecord record;
+    record.api = "native";
+    record.id = str_cat(id);
+    record.operation = open.operation;
+    const char* separator = open.path.empty() ? "" : open.lead == "inode " ? "/" : " ";
+    record.path = open.lead.empty() ? open.path : str_cat(open.lead, open.number, separator, open.path);
+    describe_caller(keeper_, *open.client, &record);
+    const bool has_run_out = open.is_open_ended && outcome.code() == pb::STATUS_DEADLINE_EXCEEDED;
+    if (outcome.code() != pb::STATUS_OK && !has_run_out) {
+        const std::string& name = pb::StatusCode_Name(outcome.code());
+        record.error = std::string_view(name).substr(name.find('_') + 1);
+        record.message = outcome.message();
+    }
+    record.received_bytes = open.received_bytes;
+    record.sent_bytes = sent_bytes;
+    record.duration_us = record.time_us[static_cast<size_t>(open.use)] = now_us - open.started_us;
+    record.is_open_ended = open.is_open_ended;
+    sink_.add(std::move(record));
+}
+
+// An actor may drop a request whose deadline has passed.
+Task<> NativeRequests::expire_overdue() {
+    const pb::Status timeout = make_status(pb::STATUS_DEADLINE_EXCEEDED, "no response before the client's deadline");
+    while (!open_.empty()) {
+        co_await sleep_(kNativeExpiryCheckUs);
+        const uint64_t now_us = dispatcher_.now_us();
+        std::erase_if(open_, [&](const auto& entry) {
+            const Open& open = entry.second;
+            if (now_us < open.deadline_us + kNativeExpiryCheckUs) return false;
+            record(entry.first.second, open, timeout, 0, std::max(open.started_us, open.deadline_us));
+            return true;
+        });
+    }
+}
+
+}  // namespace sandstore::requests

@@ -1,0 +1,148 @@
+#include "services/requests/request_log.h"
+
+#include <algorithm>
+#include <set>
+#include <stdexcept>
+#include <utility>
+
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+#include "services/http/route_table.h"
+
+namespace sandstore::requests {
+namespace {
+
+constexpr LocalAddress kRequestLogAddress{pb::ACTOR_REQUESTS};
+constexpr uint64_t kFollowedForUs = 10'000'000;  // After a query for all requests.
+constexpr size_t kResponseBytesMax = 2 << 20;    // Of all nodes' records. One more from each must still fit a frame.
+
+// Probes and the log's own readers would bury the rest.
+bool is_monitoring(const LoggedRequest& request) {
+    if (request.operation == "list_requests" || (request.api == "etcd" && lists_word("Health Live", request.operation)))
+        return true;
+    return request.path.starts_with("/minio/health/") ||
+           (request.api == "http" &&
+            lists_word("/livez /readyz /healthz /health /metrics /cluster/requests", request.path));
+}
+
+Message reply_with(uint32_t code, std::string text) {
+    pb::AccessReply reply;
+    reply.set_code(code);
+    reply.set_json(std::move(text));
+    return message_of(std::move(reply));
+}
+
+// Joins the pages of the nodes.
+struct Gathering {
+    void add(const std::string& node, const Message& reply) {
+        if (reply->access_reply().code() != 200) return add_failure(node, reply->request_failed().status());
+        std::string_view text = reply->access_reply().json(), head = take_item(&text, '\n');
+        query.cursors[node] = take_item(&head, ' ');
+        lost += parse_count(take_item(&head, ' ')).value_or(0);
+        has_more |= head == "true";
+        while (!text.empty()) lines.emplace_back(take_item(&text, '\n'));
+    }
+
+    void add_failure(const std::string& node, const pb::Status& status) {
+        const bool has_no_log =
+            status.code() == pb::STATUS_INVALID_ARGUMENT || status.message().ends_with("actor requests");
+        str_append(&unanswered, unanswered.empty() ? "" : ",", R"({"node":)");
+        append_quoted(&unanswered, node);
+        unanswered += R"(,"error":)";
+        append_quoted(&unanswered, has_no_log ? "it has no request log: an earlier release, or a build with TOOLS=basic"
+                                              : std::string_view(status.message()));
+        unanswered += '}';
+    }
+
+    std::string json() {
+        std::ranges::sort(lines);
+        std::string text = R"({"requests":[)", cursor;
+        const size_t first = continues ? 0 : lines.size() - std::min<size_t>(lines.size(), query.limit);
+        for (size_t i = first; i < lines.size(); ++i) str_append(&text, i == first ? "\n" : ",\n", lines[i]);
+        for (const auto& [node, at] : query.cursors) str_append(&cursor, cursor.empty() ? "" : ",", node, ":", at);
+        text += R"(],"cursor":)";
+        append_quoted(&text, cursor);
+        str_append(&text, R"(,"more":)", has_more, R"(,"lost":)", lost, R"(,"unanswered":[)", unanswered, "]}\n");
+        return text;
+    }
+
+    RequestQuery query;
+    size_t awaited = 0;
+    bool continues = !query.cursors.empty();
+    std::vector<std::string> lines = {};
+    std::string unanswered = {};
+    uint64_t lost = 0;
+    bool has_more = false;
+};
+
+}  // namespace
+
+RequestLog::RequestLog(Dispatcher& dispatcher, Options options)
+    : RequestSink(dispatcher, options.seed),
+      dispatcher_(dispatcher),
+      options_(std::move(options)),
+      recent_(dispatcher.node_id(), mix64(options_.seed) >> 32) {
+    if (options_.access_log || options_.exporter) wants_all_until_us_ = UINT64_MAX;
+    dispatcher_.add_port(kRequestLogAddress, this);
+}
+
+RequestLog::~RequestLog() {
+    dispatcher_.add_port(kRequestLogAddress, nullptr);
+}
+
+void RequestLog::add(RequestRecord record) {
+    const auto request = std::make_shared<LoggedRequest>(std::move(record), dispatcher_.wall_us());
+    const bool is_notable = request->has_failed() || request->is_slow();
+    const bool is_hidden = !request->has_failed() && is_monitoring(*request);
+    if (options_.exporter && !is_hidden) options_.exporter->add(request);
+    if (options_.access_log) options_.access_log->add(request);
+    if (is_hidden) return;
+    if (!is_notable && dispatcher_.now_us() >= followed_until_us_) return skip();
+    recent_.count_unrecorded(std::exchange(skipped_, 0));
+    recent_.add(request);
+}
+
+void RequestLog::handle(Message message) {
+    try {
+        RequestQuery query(message->access_call().json());
+        if (message->access_call().path() != "node") return ask_all_nodes(message, std::move(query));
+        dispatcher_.reply(reply_to(message), kRequestLogAddress, reply_with(200, own_page(query)));
+    } catch (const std::invalid_argument& problem) {
+        std::string json = R"({"error":)";
+        append_quoted(&json, problem.what());
+        dispatcher_.reply(reply_to(message), kRequestLogAddress, reply_with(400, json + "}\n"));
+    }
+}
+
+std::string RequestLog::own_page(const RequestQuery& query) {
+    if (query.wants_all) followed_until_us_ = dispatcher_.now_us() + kFollowedForUs;
+    wants_all_until_us_ = std::max(wants_all_until_us_, followed_until_us_);
+    recent_.count_unrecorded(std::exchange(skipped_, 0));
+    const RecentRequests::Page page = recent_.read(query, kResponseBytesMax / std::max<uint64_t>(query.nodes, 1));
+    std::string text = str_cat(page.cursor, " ", page.lost, " ", page.has_more, "\n");
+    for (const std::string& line : page.lines) str_append(&text, line, "\n");
+    return text;
+}
+
+void RequestLog::ask_all_nodes(const Message& request, RequestQuery query) {
+    std::set<std::string> nodes = {dispatcher_.node_id()};
+    for (const pb::PeerView::Peer& peer : dispatcher_.peers().view().peers()) nodes.insert(peer.id());
+    if (!query.node.empty()) {
+        if (!nodes.contains(query.node)) throw std::invalid_argument(str_cat("the cluster has no node ", query.node));
+        nodes = {query.node};
+    }
+    pb::AccessCall call;
+    call.set_path("node");
+    call.set_json(str_cat(request->access_call().json(), "&nodes=", nodes.size()));
+    const auto gathering = std::make_shared<Gathering>(Gathering{std::move(query), nodes.size()});
+    for (const std::string& node : nodes) {
+        dispatcher_.ask({node, pb::ACTOR_REQUESTS}, message_of(call), options_.node_timeout_us,
+                        [&dispatcher = dispatcher_, gathering, node, asker = reply_to(request)](const Message& reply) {
+                            gathering->add(node, reply);
+                            if (--gathering->awaited == 0)
+                                dispatcher.reply(asker, kRequestLogAddress, reply_with(200, gathering->json()));
+                        });
+    }
+}
+
+}  // namespace sandstore::requests

@@ -1,0 +1,86 @@
+#include "services/requests/request_query.h"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <charconv>
+#include <stdexcept>
+#include <utility>
+
+#include "runtime/text.h"
+#include "runtime/text/percent.h"
+#include "services/access/gatekeeper.h"
+#include "services/http/route_table.h"
+
+namespace sandstore::requests {
+namespace {
+
+void demand_parameter(bool is_valid, std::string_view name, std::string_view expected) {
+    if (!is_valid) throw std::invalid_argument(str_cat("the parameter ", name, " must be ", expected));
+}
+
+bool equals_any_case(const std::string& one, const std::string& other) {
+    return strcasecmp(one.c_str(), other.c_str()) == 0;
+}
+
+bool has_status(const LoggedRequest& request, const std::string& wanted) {
+    if (wanted == "failed") return request.has_failed();
+    return wanted == str_cat(request.status) || wanted == str_cat(request.status / 100, "xx") ||
+           equals_any_case(wanted, request.error);
+}
+
+}  // namespace
+
+std::optional<uint64_t> parse_count(std::string_view text) {
+    uint64_t number = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+    return error == std::errc() && end == text.end() ? std::optional(number) : std::nullopt;
+}
+
+RequestQuery::RequestQuery(std::string_view text) {
+    const std::map<std::string_view, std::string*> filters = {
+        {"id", &id},           {"node", &node}, {"user", &user}, {"bucket", &bucket}, {"operation", &operation},
+        {"address", &address}, {"api", &api},   {"path", &path}, {"status", &status}};
+    while (!text.empty()) {
+        std::string_view encoded = take_item(&text, '&');
+        const std::string_view name = take_item(&encoded, '=');
+        const std::optional<std::string> value = percent_decode(encoded, true);
+        demand_parameter(value.has_value(), name, "percent-encoded");
+        const std::optional<uint64_t> number = parse_count(*value);
+        if (const auto filter = filters.find(name); filter != filters.end()) {
+            *filter->second = *value;
+        } else if (name == "min_ms" || name == "nodes") {
+            demand_parameter(number.has_value(), name, "a whole number");
+            (name == "nodes" ? nodes : min_ms) = *number;
+        } else if (name == "limit") {
+            limit = number.value_or(0);
+            demand_parameter(limit >= 1 && limit <= kLimitMax, name, str_cat("a number from 1 to ", kLimitMax));
+        } else if (name == "all") {
+            demand_parameter(lists_word("true false", *value), name, "true or false");
+            wants_all = *value == "true";
+        } else if (name == "cursor") {
+            for (std::string_view list = *value; !list.empty();) {
+                std::string_view position = take_item(&list, ',');
+                const std::string of_node(take_item(&position, ':'));
+                demand_parameter(!position.empty(), name, "the cursor of an earlier response");
+                cursors[of_node] = position;
+            }
+        } else if (!name.empty()) {
+            throw std::invalid_argument(str_cat("unknown parameter ", name));
+        }
+    }
+    demand_parameter(api.empty() || lists_word("s3 search etcd http native", api), "api",
+                     "s3, search, etcd, http or native");
+}
+
+bool RequestQuery::matches(const LoggedRequest& request) const {
+    return (id.empty() || equals_any_case(id, request.id) || equals_any_case(id, request.trace_id)) &&
+           (user.empty() || user == request.user) && (bucket.empty() || bucket == request.bucket) &&
+           (api.empty() || api == request.api) &&
+           (operation.empty() || equals_any_case(operation, request.operation)) &&
+           request.path.find(path) != std::string::npos && request.duration_us / 1000 >= min_ms &&
+           (status.empty() || has_status(request, status)) &&
+           (address.empty() || address == request.address || address == Guest(request.address, false).source);
+}
+
+}  // namespace sandstore::requests
