@@ -54,7 +54,10 @@ RequestTrace::~RequestTrace() {
     const uint64_t now_us = sink->clock_.now_us();
     record.duration_us = now_us - started_us_;
     if (!is_complete && !record.is_open_ended && record.error.empty()) record.error = "Interrupted";
-    if (!record.has_failed() && !record.is_slow() && !sink->wants_all(now_us)) return sink->skip();
+    if (!record.has_failed() && !record.is_slow() && !sink->wants_all(now_us)) {
+        sink->skip();
+        return;
+    }
     charge(now_us);
     if (record.id.empty()) record.id = id().data();
     sink->add(std::move(record));

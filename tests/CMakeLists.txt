@@ -417,6 +417,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_console_api s3/console_api_test.py)
         sandstore_process_test(s3_transfers s3/transfers_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
+        sandstore_process_test(s3_request_log s3/request_log_test.py)
         sandstore_process_test(s3_identity s3/identity_test.py)
         sandstore_process_test(s3_dialect s3/dialect_test.py)
         sandstore_process_test(s3_people s3/people_test.py)

@@ -56,6 +56,8 @@ class Api(WithApi):
         overview = self.await_field("GET /cluster/overview", "nodes_up", 4)
         self.assertGreater(overview["capacity"]["free_bytes"], 0)
         self.call("POST /cluster/repair", 202)
+        self.s3.ask("GET", "photos/none")
+        wait_until("the miss has a record", lambda: self.call("GET /cluster/requests")["requests"])
         self.assertEqual(self.call("GET /cluster/metrics/nodes/node-2")["id"], "node-2")
         self.assertEqual([group["kind"] for group in self.call("GET /cluster/groups")], ["files", "table", "table"])
         self.assertEqual(self.call("GET /cluster/buckets")[0]["name"], "photos")

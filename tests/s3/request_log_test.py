@@ -1,0 +1,313 @@
+"""`sandstore requests`, the access log and OpenTelemetry spans, on every interface."""
+import http.server
+import json
+import os
+import queue
+import signal
+import threading
+import time
+import urllib.parse
+
+from s3_kit import KEY, S3, SECRET, b64
+
+# isort: split
+import harness
+from access_kit import AccessTest
+from etcd_kit import Gateway
+from harness import PATIENCE_S, wait_until
+from interfaces_kit import Search, metrics_of, start_with_all_interfaces
+
+TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
+SLOW_S = 1.05
+
+
+def key_of(who):
+    return who["SANDSTORE_ACCESS_KEY"], who["SANDSTORE_SECRET_KEY"]
+
+
+class Collector(http.server.ThreadingHTTPServer):
+    """Keeps the spans that it accepts. It responds with `code`, and not before `is_awake` is set."""
+
+    def __init__(self):
+        self.code, self.calls, self.spans, self.is_awake = 200, 0, [], threading.Event()
+        self.is_awake.set()
+        collector = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                body = json.loads(self.rfile.read(int(self.headers["content-length"])))
+                collector.calls += 1
+                collector.is_awake.wait()
+                code = collector.code if self.path == "/v1/traces" else 404
+                for span in body["resourceSpans"][0]["scopeSpans"][0]["spans"] if code == 200 else []:
+                    values = {pair["key"]: next(iter(pair["value"].values())) for pair in span["attributes"]}
+                    collector.spans.append({**span, **values})
+                self.send_response(code)
+                self.send_header("content-length", "0")
+                self.end_headers()
+
+            def log_message(self, *_):
+                pass
+
+        super().__init__(("127.0.0.1", 0), Handler)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def await_span(self, path):
+        return wait_until(f"a span for {path}", lambda: [s for s in self.spans if s.get("url.path") == path])[0]
+
+
+class RequestLog(AccessTest):
+    def begin(self, size=1, authenticates=True, **flags):
+        self.prepare(size=size)
+        for node in self.nodes.nodes:
+            node.flags.update({name: value.replace("DIR", node.data_dir) for name, value in flags.items()})
+            if authenticates:
+                node.flags["cluster-key-file"] = self.key_file
+        if not authenticates:
+            self.root = {}
+        self.node = start_with_all_interfaces(self.nodes).nodes[0]
+        self.s3 = S3(self.node.s3_port)
+        self.s3.put("films")
+
+    def records(self, *words):
+        return [json.loads(line) for line in self.ok(self.root, "requests", "--json", *words).splitlines()]
+
+    def assertRecord(self, *words, **wanted):
+        """A node ends the record after it has sent the response."""
+        def found():
+            output = self.ask(self.root, "requests", "--json", *words).stdout
+            return [json.loads(line) for line in output.splitlines()]
+        record = wait_until(f"a record for {words}", found)[-1]
+        self.assertEqual({name: record.get(name) for name in wanted}, wanted, record)
+        self.assertAlmostEqual(sum(record["time_ms"].values()), record["duration_ms"], places=2)
+        return record
+
+    def page(self, **query):
+        owner = {"SANDSTORE_ACCESS_KEY": KEY, "SANDSTORE_SECRET_KEY": SECRET}
+        status, body, _ = self.web(self.node, "GET", f"/cluster/requests?{urllib.parse.urlencode(query)}", owner)
+        self.assertEqual(status, 200, body)
+        return json.loads(body)
+
+    def etcdctl(self, node, who, *words):
+        user = [f"--user={':'.join(key_of(who))}"] if who else []
+        return harness.run(["etcdctl", f"--endpoints=127.0.0.1:{node.etcd_port}", f"--command-timeout={PATIENCE_S}s",
+                            f"--dial-timeout={PATIENCE_S}s", *user, *words], env=harness.clean_environment())
+
+    def test_denials_of_every_interface_and_node_name_the_missing_permission(self):
+        self.begin(size=3)
+        first, second, third = self.nodes.nodes
+        ada = self.user("ada", "--role=operator")
+        basic = "Basic " + b64(":".join(key_of(ada)).encode())
+        denied = {"user": "ada", "access_key": key_of(ada)[0], "failed": True}
+
+        answer = S3(second.s3_port, *key_of(ada)).ask("PUT", "films/a b")
+        s3_id = answer.headers["x-amz-request-id"]
+        self.assertRecord(s3_id, **denied, node="node-2", api="s3", operation="PutObject", bucket="films", status=403,
+                          path="/films/a b", missing_permission="s3:PutObject", resource="arn:aws:s3:::films/a b")
+        self.assertRegex(self.ok(self.root, "requests", s3_id).decode(), r"missing_permission +s3:PutObject")
+        S3(third.s3_port, key=None).ask("GET", "films")
+        self.assertRecord("--node=node-3", "--api=s3", user=None, missing_permission="s3:ListBucket")
+        S3(third.s3_port, region="mars-1").ask("GET", "films")
+        self.assertRecord("--status=AuthorizationHeaderMalformed", operation="ListObjects", missing_permission=None)
+
+        search = Search(third.search_port, Authorization=basic)
+        self.addCleanup(search.close)
+        answer = search.request("GET", "/_cluster/health")
+        self.assertRecord(answer.headers["x-request-id"], **denied, api="search", error="security_exception",
+                          path="/_cluster/health", missing_permission="search:MonitorCluster")
+        etcd = Gateway(second.etcd_port, Authorization=basic)
+        self.addCleanup(etcd.close)
+        etcd.post("kv/put", {"key": b64(b"k")})
+        self.assertRecord("--api=etcd", **denied, operation="Put", status=403, missing_permission="kv:Write")
+        self.etcdctl(third, ada, "get", "k")
+        self.assertRecord("--api=etcd", "--node=node-3", **denied, operation="Range", error="PermissionDenied",
+                          missing_permission="kv:Read")
+        headers = self.web(second, "PUT", "/api/tables/t", ada)[2]
+        self.assertRecord(headers["x-request-id"], **denied, api="http", missing_permission="kv:CreateTable")
+        self.ask(ada, "fs", "mkdir", "/secret")
+        self.assertRecord("--api=native", "--path=/secret", **denied, error="EACCES")
+        self.ask({**ada, "SANDSTORE_SECRET_KEY": "wrong"}, "fs", "ls", "/")
+        self.assertRecord("--operation=connect", "--user=ada", error="EPERM")
+
+        # Not even an operator sees the records.
+        self.refused("cluster:ListRequests", ada, "requests")
+        self.assertRecord("--operation=list_requests", "--user=ada", missing_permission="cluster:ListRequests")
+        status, _, headers = self.web(first, "GET", "/cluster/requests", ada)
+        self.assertEqual((status, self.web(first, "GET", "/cluster/requests")[0]), (403, 401))
+        self.assertRecord(headers["x-request-id"], **denied, missing_permission="cluster:ListRequests")
+
+        self.assertEqual([record["id"] for record in self.records("--bucket=films", "--user=ada", "--status=4xx",
+                                                                  "--address=127.0.0.1")], [s3_id])
+        self.assertEqual(len(self.records("--limit=3")), 3)
+        self.assertEqual(self.records("--address=127.0.0.2"), [])
+        self.refused("no record of request 17", self.root, "requests", "17")
+        self.refused("no node node-9", self.root, "requests", "--node=node-9")
+        for query in ("limit=0", "api=ftp", "all=1", "cursor=x", "colour=red", "user=%zz", "min_ms=-1"):
+            self.assertEqual(self.web(first, "GET", f"/cluster/requests?{query}", self.root)[0], 400, query)
+
+        third.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(third.process.send_signal, signal.SIGCONT)
+        done = self.ask(self.root, "requests", s3_id)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(b"the requests of node-3 are missing", done.stderr)
+
+    def test_a_slow_request_says_where_its_time_went(self):
+        self.begin()
+        with self.s3.connect() as client:
+            client.sendall(self.s3.raw_head("PUT", "films/late", content_length=2, expect="100-continue"))
+            self.assertIn(b"100 Continue", client.recv(100))
+            time.sleep(SLOW_S)
+            client.sendall(b"ab")
+            self.assertIn(b"200 OK", client.recv(1000))
+        record = self.assertRecord("--path=late", "--slower-than=1s", slow=True, failed=False, received_bytes=2)
+        self.assertGreater(record["time_ms"]["client"], 0)
+        self.assertGreater(record["time_ms"]["metadata"], 0)
+
+        self.s3.put("films/large", os.urandom(512 << 10))
+        ada = self.user("ada", "--role=admin")
+        self.ok(self.root, "limit", "add", "user:ada", "--bytes=200KiB")
+        S3(self.node.s3_port, *key_of(ada)).get("films/large")
+        record = self.assertRecord("--user=ada", slow=True, sent_bytes=512 << 10)
+        self.assertLessEqual({"limit", "chunks"}, record["time_ms"].keys())
+
+        with self.s3.connect() as client:
+            client.sendall(self.s3.raw_head("PUT", "films/cut", content_length=2) + b"a")
+        self.assertRecord("--path=cut", error="Interrupted", status=None, user="root", operation="PutObject")
+
+    def test_records_hold_no_secrets_and_no_control_characters(self):
+        self.begin(**{"access-log": "DIR.access"})
+        customer_key = b64(b"k" * 32)
+        presigned = self.s3.presign("GET", "films/none", **{"X-Amz-Security-Token": "a-token-that-is-long-enough"})
+        signature = self.s3.signature
+        for target in (presigned, presigned.replace("?", "%3F"), "/" + urllib.parse.quote(presigned[1:]),
+                       "http://ada:a-password@localhost/films"):
+            self.s3.send("GET", target)
+        self.s3.ask("PUT", "films/sse", x_amz_server_side_encryption_customer_algorithm="AES256",
+                    x_amz_server_side_encryption_customer_key=customer_key)
+        S3(self.node.s3_port, key=SECRET, secret=KEY).ask("GET", "films")
+        swapped = {"SANDSTORE_ACCESS_KEY": SECRET, "SANDSTORE_SECRET_KEY": KEY}
+        self.ask(swapped, "fs", "ls", "/")
+        self.web(self.node, "GET", "/status?password=a-password", swapped)
+        self.etcdctl(self.node, swapped, "get", "k")
+        self.s3.put("films/shared")
+        shared = {"bucket": "films", "key": "shared"}
+        link = json.loads(self.web(self.node, "POST", "/api/shares", self.root, shared)[1])
+        for target in (link["url"], link["url"][:-1], "/" + link["url"]):
+            self.web(self.node, "GET", target)
+        self.s3.send("GET", link["url"])
+        self.s3.ask("GET", "films/api/shared/lib/a-file-with-a-rather-long-name-of-its-own.js")
+        self.s3.ask("GET", 'films/\x1b[2J\n"é\u009b')
+        self.ask(self.root, "fs", "cat", b"/\xff\x1b]0;title\x07")
+
+        self.assertRecord("--path=[2J", path='/films/\\x1b[2J\\n"é\\x9b')
+        self.assertRecord("--api=native", "--path=title", path="/\\xff\\x1b]0;title\\x07")
+        self.assertRecord("--path=api/shared/lib/a-file", status=404)
+        shown = self.ok(self.root, "requests") + self.ok(self.root, "requests", "--json")
+        self.node.terminate()
+        with open(f"{self.node.data_dir}.access", "rb") as file:
+            logged = file.read()
+        self.assertIn("/films/shared", [json.loads(line).get("path") for line in logged.splitlines()])
+        self.assertNotRegex((shown + logged).decode(), "[\x00-\x09\x0b-\x1f\x7f-\x9f]")
+        for secret in (signature, "a-token-that", "a-password", customer_key, SECRET, key_of(self.root)[1],
+                       link["url"][-20:-1]):
+            self.assertNotIn(secret.encode(), shown + logged)
+
+    def test_a_follower_sees_every_request_once_or_learns_what_it_lost(self):
+        self.begin(authenticates=False)
+        self.assertEqual(self.web(self.node, "GET", "/cluster/requests")[0], 403)
+        self.s3.ask("GET", "films/first")
+        follower = self.begin_sandstore(self.nodes, "requests", "--follow", "--json", "--path=first")
+        lines = queue.Queue()
+        threading.Thread(target=lambda: [lines.put(json.loads(line)) for line in follower.stdout], daemon=True).start()
+        self.assertEqual(lines.get(timeout=PATIENCE_S)["status"], 404)
+        self.s3.put("films/first", b"one")
+        self.nodes.fs("mkdir", "/first")
+        self.assertEqual(self.etcdctl(self.node, None, "put", "first", "value").returncode, 0)
+        seen = [lines.get(timeout=PATIENCE_S) for _ in range(3)]
+        self.assertEqual([(record["api"], record["operation"], record["failed"]) for record in seen],
+                         [("s3", "PutObject", False), ("native", "make_directory", False), ("etcd", "Put", False)])
+        follower.kill()
+
+        # More misses than a node keeps, behind a denial that they must not push out.
+        cursor = self.page()["cursor"]
+        S3(self.node.s3_port, key=None).ask("GET", "films/denied")
+        for number in range(1100):
+            self.s3.ask("HEAD", f"films/{number}")
+        paths, lost = [], 0
+
+        def is_read():
+            nonlocal cursor, lost
+            page = self.page(cursor=cursor, limit=300, bucket="films")
+            cursor, lost = page["cursor"], lost + page["lost"]
+            paths.extend(record["path"] for record in page["requests"])
+            return "/films/1099" in paths
+        wait_until("the last miss is read", is_read)
+        self.assertEqual(paths, ["/films/denied", *(f"/films/{number}" for number in range(100, 1100))])
+        self.assertEqual(lost, 100)
+
+        self.node.terminate()
+        wait_until("the node is ready again", self.node.start().ready)
+        S3(self.node.s3_port).ask("GET", "films/again")
+        self.assertRecord("--path=again", status=404)
+        page = self.page(cursor=cursor, path="again")
+        self.assertEqual((len(page["requests"]), page["lost"]), (1, 0))
+
+    def test_the_access_log_rotates_and_loses_no_line(self):
+        self.begin(**{"access-log": "DIR.logs/access", "log-file-size": "8KiB", "log-files": "100"})
+        folder = f"{self.node.data_dir}.logs"
+        for number in range(60):
+            self.s3.put(f"films/{number}")
+            if number == 30:  # As logrotate does.
+                os.rename(f"{folder}/access", f"{folder}/taken")
+        self.node.terminate()
+        records = []
+        for name in os.listdir(folder):
+            self.assertEqual(os.stat(f"{folder}/{name}").st_mode & 0o077, 0)
+            with open(f"{folder}/{name}") as file:
+                records += map(json.loads, file)
+        self.assertIn("access.1", os.listdir(folder))
+        self.assertCountEqual([record["path"] for record in records if record["operation"] == "PutObject"],
+                              [f"/films/{number}" for number in range(60)])
+        self.node.flags["access-log"] = folder
+        self.assertRefused(self.node.start(), "cannot write the access log")
+
+    def test_spans_continue_a_trace_and_wait_for_their_collector(self):
+        collector = Collector()
+        self.addCleanup(collector.server_close)
+        self.addCleanup(collector.shutdown)
+        self.addCleanup(collector.is_awake.set)
+        self.begin(**{"otlp-endpoint": f"http://127.0.0.1:{collector.server_port}", "otlp-sample": "0"})
+        self.s3.ask("GET", "films/unsampled", traceparent=f"00-{TRACE}-{PARENT}-00")
+        self.s3.put("films/traced", traceparent=f"00-{TRACE}-{PARENT}-01")
+        span = collector.await_span("/films/traced")
+        self.assertEqual([span[name] for name in ("traceId", "parentSpanId", "name", "http.response.status_code")],
+                         [TRACE, PARENT, "s3 PutObject", "200"])
+        self.assertLess(int(span["startTimeUnixNano"]), int(span["endTimeUnixNano"]))
+        self.assertNotIn("/films/unsampled", [span.get("url.path") for span in collector.spans])
+        self.assertRecord(TRACE, "--status=404", path="/films/unsampled")
+        anonymous = S3(self.node.s3_port, key=None)
+        anonymous.ask("GET", "films/denied", traceparent=f"00-{'0' * 32}-{PARENT}-01")
+        span = collector.await_span("/films/denied")
+        self.assertEqual((span["parentSpanId"], span["sandstore.missing_permission"]), ("", "s3:GetObject"))
+        self.assertRecord(span["traceId"], id=span["sandstore.request_id"])
+
+        # Requests are served while the collector hangs. It then refuses twice, and still gets their spans.
+        collector.is_awake.clear()
+        collector.code, calls = 503, collector.calls
+        anonymous.ask("GET", "films/waiting")
+        wait_until("the collector is called", lambda: collector.calls > calls)
+        self.s3.put("films/served", traceparent=f"00-{TRACE}-{PARENT}-01")
+        collector.is_awake.set()
+        wait_until("health names the export", lambda: b"otlp_export" in self.node.get("/health")[1])
+        collector.code = 200
+        collector.await_span("/films/waiting")
+        collector.await_span("/films/served")
+        lost = 'sandstore_request_records_lost_total{destination="otlp"}'
+        self.assertEqual(metrics_of(self.node)[lost], 0)
+        collector.code = 400
+        anonymous.ask("GET", "films/rejected")
+        wait_until("the rejected span is counted", lambda: metrics_of(self.node)[lost] > 0)
+
+
+if __name__ == "__main__":
+    harness.main()
