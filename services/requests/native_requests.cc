@@ -142,13 +142,22 @@ void NativeRequests::on_reply(uint64_t connection, const Message& reply) {
                                     : access_code < 500  ? pb::STATUS_EINVAL
                                                          : pb::STATUS_UNAVAILABLE;
         record(reply->reply_to(), open, make_status(code, reply->access_reply().json()), 0, now_us);
-    } else if (outcome.code() != pb::STATUS_OK || now_us - open.started_us >= kSlowRequestUs ||
-               sink_.wants_all(now_us)) {
+    } else if (sink_.wants_all(now_us) || now_us - open.started_us >= kSlowRequestUs ||
+               keeps_outcome(outcome.code(), now_us)) {
         record(reply->reply_to(), open, outcome, reply.payload.size(), now_us);
     } else {
         sink_.skip();
     }
     if (spare_.size() < kSpareNativeRequestsMax) spare_.push_back(std::move(ended));
+}
+
+// A search path makes a mount look up missing names by the thousand, and their records would cost more than they do.
+bool NativeRequests::keeps_outcome(pb::StatusCode code, uint64_t now_us) {
+    constexpr uint64_t kMissesPerSecondMax = 20, kSecondUs = 1'000'000;
+    if (code != pb::STATUS_ENOENT)
+        return code != pb::STATUS_OK && code != pb::STATUS_NOT_LEADER && code != pb::STATUS_ENODATA;
+    if (std::exchange(miss_second_, now_us / kSecondUs) != now_us / kSecondUs) misses_ = 0;
+    return ++misses_ <= kMissesPerSecondMax;
 }
 
 void NativeRequests::record(uint64_t id, const Open& open, const pb::Status& outcome, uint64_t sent_bytes,

@@ -58,6 +58,7 @@ class NativeRequests final : private ClientObserver {
     void on_closed(uint64_t connection) override { clients_.erase(connection); }
 
     void describe(const pb::Envelope& request, Open* open);
+    bool keeps_outcome(pb::StatusCode code, uint64_t now_us);
     void record(uint64_t id, const Open& open, const pb::Status& outcome, uint64_t sent_bytes, uint64_t now_us);
     Task<> expire_overdue();
 
@@ -70,6 +71,7 @@ class NativeRequests final : private ClientObserver {
     std::unordered_map<uint64_t, std::shared_ptr<const Guest>> clients_;
     OpenMap open_;
     std::vector<OpenMap::node_type> spare_;
+    uint64_t miss_second_ = 0, misses_ = 0;  // In that second.
     std::optional<Task<>> expiry_;
 };
 
