@@ -145,8 +145,8 @@ class RequestLog(AccessTest):
         for query in ("limit=0", "api=ftp", "all=1", "cursor=x", "colour=red", "user=%zz", "min_ms=-1"):
             self.assertEqual(self.web(first, "GET", f"/cluster/requests?{query}", self.root)[0], 400, query)
 
-        third.process.send_signal(signal.SIGSTOP)
-        self.addCleanup(third.process.send_signal, signal.SIGCONT)
+        third.child.send_signal(signal.SIGSTOP)
+        self.addCleanup(third.child.send_signal, signal.SIGCONT)
         done = self.ask(self.root, "requests", s3_id)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn(b"the requests of node-3 are missing", done.stderr)
