@@ -21,7 +21,8 @@ DEFINE_string(access_log, "",
               "file for one JSON line for each request, rotated by --log-file-size and --log-files; empty: no file");
 DEFINE_string(otlp_endpoint, "",
               "URL of an OpenTelemetry collector (OTLP/HTTP) that receives a span for each request; empty: none");
-DEFINE_uint32(otlp_sample, 100, "percentage of successful, fast requests without a traceparent that get a span");
+DEFINE_uint32(otlp_sample, 100,
+              "percentage of successful, fast requests without a traceparent that get a span; 0: none");
 
 namespace sandstore {
 namespace {

@@ -38,6 +38,7 @@ MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
                  *(f"sandstore_etcd_api_{name}" for name in (
                      "size_bytes", "quota_bytes", "revision", "compact_revision", "keys", "leases", "watchers")),
                  "sandstore_search_request_duration_seconds",
+                 "sandstore_request_records_lost_total",  # With an access log or a collector.
                  "sandstore_state_page_reads_total", "sandstore_state_page_written_bytes_total",  # Once paged.
                  "sandstore_replicas_differing",  # After an hour.
                  "sandstore_chunk_memory_used_bytes",  # Of builds that keep chunks in memory.
