@@ -1,22 +1,27 @@
 #include "search/highlight/excerpts.h"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cstring>
+#include <utility>
 
 #include "search/analysis/unicode.h"
+#include "search/query/term_set.h"
 
 namespace sandstore::search {
 namespace {
 
 constexpr size_t kWholeTextBytesMax = 8 << 10;
-constexpr size_t kExcerptBytes = 1024;
+constexpr size_t kExcerptBytes = 512;
 constexpr size_t kExcerptOverlapBytes = 256;  // For a phrase that crosses the end.
 constexpr size_t kExcerptAttemptsMin = 8;     // After so many, one part with a match is enough.
 
 struct TextWindow {
     size_t start = 0;
     size_t end = 0;
-    double promise = 0;  // Each term that it has adds the reciprocal of the number of such windows.
+    double promise = 0;      // Each term that it has adds the reciprocal of the number of such windows.
+    bool may_match = false;  // Without any promise, it may still have a term of a pattern.
 };
 
 // A place shortly after `at`: after a line, a sentence, a word or at least a character.
@@ -30,46 +35,74 @@ size_t window_break_after(std::string_view text, size_t at) {
     return at;
 }
 
-// Makes ASCII letters lower case. Other bytes may become equal too, which only adds candidates.
-std::string with_case_bit(std::string_view text) {
-    std::string folded(text);
-    char* bytes = folded.data();
-    size_t at = 0;
-    for (uint64_t word = 0; at + sizeof(word) <= text.size(); at += sizeof(word)) {
-        std::memcpy(&word, bytes + at, sizeof(word));
-        word |= 0x2020'2020'2020'2020;
-        std::memcpy(bytes + at, &word, sizeof(word));
+// It makes ASCII letters lower case. Other bytes may become equal too, which only adds candidates.
+constexpr char kCaseBit = 0x20;
+
+// Calls `visit` with the offset of each occurrence of `term`, which is not empty. It returns where to continue.
+template <typename Visit>
+void for_each_occurrence(std::string_view text, std::string_view term, Visit visit) {
+    using Bytes [[gnu::vector_size(16)]] = char;
+    const auto is_alike = [](char left, char right) { return (left | kCaseBit) == (right | kCaseBit); };
+    const auto repeated = [](char byte) { return Bytes{} | static_cast<char>(byte | kCaseBit); };
+    const Bytes first = repeated(term.front());
+    const Bytes last = repeated(term.back());
+    const auto load = [text](size_t at) {
+        Bytes bytes;
+        std::memcpy(&bytes, text.data() + at, sizeof(bytes));
+        return bytes | kCaseBit;
+    };
+    for (size_t at = 0; at + term.size() <= text.size();) {
+        for (; at + term.size() + sizeof(Bytes) <= text.size(); at += sizeof(Bytes)) {
+            const auto halves =
+                std::bit_cast<std::array<uint64_t, 2>>((load(at) == first) & (load(at + term.size() - 1) == last));
+            if ((halves[0] | halves[1]) == 0) continue;
+            at += (halves[0] != 0 ? std::countr_zero(halves[0]) : 64 + std::countr_zero(halves[1])) / 8;
+            break;
+        }
+        at = std::ranges::equal(text.substr(at, term.size()), term, is_alike) ? visit(at) : at + 1;
     }
-    for (; at < text.size(); ++at) bytes[at] |= 0x20;
-    return folded;
 }
 
-bool has_word_start(std::string_view folded, const std::string& term) {
-    const auto is_letter = [](char byte) { return byte >= 'a' && byte <= 'z'; };
-    for (size_t at = 0; at < folded.size(); ++at) {
-        const void* found = memmem(&folded[at], folded.size() - at, term.data(), term.size());
-        if (found == nullptr) break;
-        at = static_cast<size_t>(static_cast<const char*>(found) - folded.data());
-        if (at == 0 || !is_letter(term[0]) || !is_letter(folded[at - 1])) return true;
-    }
-    return false;
+bool is_word_byte(char byte) {
+    return (byte | kCaseBit) >= 'a' && (byte | kCaseBit) <= 'z';
+}
+
+// The bytes [start, end) with the ASCII letters around them, in lower case.
+std::string word_around(std::string_view text, size_t start, size_t end) {
+    for (size_t left = kExcerptOverlapBytes; left > 0 && start > 0 && is_word_byte(text[start - 1]); --left) --start;
+    for (size_t left = kExcerptOverlapBytes; left > 0 && end < text.size() && is_word_byte(text[end]); --left) ++end;
+    std::string word(text.substr(start, end - start));
+    for (char& byte : word) byte |= is_word_byte(byte) ? kCaseBit : 0;
+    return word;
 }
 
 std::vector<TextWindow> windows_by_promise(std::string_view text, const HighlightMatcher& matcher, Budget* budget) {
     std::vector<TextWindow> windows;
     for (size_t at = 0; at < text.size(); at = windows.back().end)
         windows.push_back({at, window_break_after(text, at + kExcerptBytes)});
-    const std::string folded = with_case_bit(text);
-    for (const std::string_view literal : matcher.literals()) {
+    // `clue` is a term, or a part of the terms of `pattern`.
+    const auto look_for = [&](std::string_view clue, const TermPredicate* pattern) {
         budget->work(text.size() / 64);
-        const std::string term = with_case_bit(literal);
-        std::vector<TextWindow*> having;
-        for (TextWindow& window : windows) {
-            if (has_word_start(std::string_view(folded).substr(window.start, window.end - window.start + term.size()),
-                               term))
-                having.push_back(&window);
+        if (clue.empty()) {
+            for (TextWindow& window : windows) window.may_match = true;
+            return;
         }
-        for (TextWindow* window : having) window->promise += 1 / static_cast<double>(having.size());
+        std::vector<TextWindow*> having;
+        auto window = windows.begin();
+        for_each_occurrence(text, clue, [&](size_t at) {
+            while (window->end <= at) ++window;
+            if (pattern != nullptr) window->may_match = true;
+            const bool is_word = pattern != nullptr ? pattern->matches(word_around(text, at, at + clue.size()))
+                                                    : at == 0 || !is_word_byte(clue[0]) || !is_word_byte(text[at - 1]);
+            if (is_word) having.push_back(&*window);
+            return is_word ? window->end : at + 1;
+        });
+        for (TextWindow* found : having) found->promise += 1 / static_cast<double>(having.size());
+    };
+    for (const std::string_view literal : matcher.literals()) look_for(literal, nullptr);
+    for (const auto& pattern : matcher.patterns()) {
+        const auto* set = dynamic_cast<const queries::TermSet*>(pattern.get());
+        for (const std::string& clue : set != nullptr ? set->clues() : std::vector<std::string>(1)) look_for(clue, set);
     }
     std::ranges::stable_sort(windows, std::greater(), &TextWindow::promise);
     return windows;
@@ -91,19 +124,23 @@ std::vector<std::string_view> find_excerpts(std::string_view text, const Field& 
     if (text.size() <= kWholeTextBytesMax) return {text};
     std::vector<std::string_view> excerpts;
     size_t attempts = 0;
+    bool has_plain_match = false;  // One that the search for bytes has found.
     for (const TextWindow& window : windows_by_promise(text, matcher, budget)) {
         if (excerpts.size() == count || (!excerpts.empty() && attempts >= kExcerptAttemptsMin)) break;
+        if (has_plain_match && window.promise == 0) break;
         const std::string_view part =
             text.substr(window.start, window_break_after(text, window.end + kExcerptOverlapBytes) - window.start);
         const auto overlaps = [part](std::string_view other) {
             return part.begin() < other.end() && other.begin() < part.end();
         };
-        if (window.promise == 0 && !matcher.has_patterns() && !may_hide_terms(part)) continue;
+        if (window.promise == 0 && !window.may_match && !may_hide_terms(part)) continue;
         if (std::ranges::any_of(excerpts, overlaps)) continue;
         ++attempts;
         std::vector<HighlightMatch> matches;
         matcher.find(field, {part}, budget, &matches);
-        if (!matches.empty()) excerpts.push_back(part);
+        if (matches.empty()) continue;
+        excerpts.push_back(part);
+        has_plain_match = window.promise > 0;
     }
     std::ranges::sort(excerpts, {}, [](std::string_view part) { return part.begin(); });
     return excerpts;

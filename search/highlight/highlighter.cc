@@ -119,13 +119,18 @@ Json Highlighter::highlight(const Json& source, Budget* budget) const {
     Json result;
     for (const auto& [name, target] : plan_->fields) {
         const HighlightOptions& options = *target.options;
-        const Json fetched = plan_->mapping->fetch(*target.field, source);
-        std::vector<std::string_view> values;
-        for (const Json& value : fetched.items()) values.push_back(value.text());
         const bool keeps_values_whole = options.fragment_count == 0 || target.field->type == FieldType::kKeyword;
-        if (options.uses_excerpts && !keeps_values_whole && values.size() == 1 && target.searches.size() == 1) {
-            values = find_excerpts(values[0], *target.searches[0].field, *target.searches[0].matcher,
+        std::vector<const Json*> stored;
+        if (options.uses_excerpts && !keeps_values_whole && target.searches.size() == 1)
+            stored = source_values(*target.field, source);
+        Json fetched;
+        std::vector<std::string_view> values;
+        if (stored.size() == 1 && stored[0]->is_string()) {
+            values = find_excerpts(stored[0]->text(), *target.searches[0].field, *target.searches[0].matcher,
                                    static_cast<size_t>(options.fragment_count), budget);
+        } else {
+            fetched = plan_->mapping->fetch(*target.field, source);
+            for (const Json& value : fetched.items()) values.push_back(value.text());
         }
         std::vector<std::string_view> analyzed;
         size_t size = 0;

@@ -30,7 +30,7 @@ class HighlightMatcher {
               std::vector<HighlightMatch>* out) const;
 
     std::vector<std::string_view> literals() const;  // The terms and the prefixes.
-    bool has_patterns() const { return !predicates_.empty(); }
+    const std::vector<std::shared_ptr<const TermPredicate>>& patterns() const { return predicates_; }
 
  private:
     struct TermUse {

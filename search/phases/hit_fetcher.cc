@@ -7,6 +7,7 @@
 #include "search/base/json_size.h"
 #include "search/highlight/highlighter.h"
 #include "search/mapping/mapping.h"
+#include "search/phases/file_passages.h"
 
 namespace sandstore::search {
 namespace {
@@ -32,6 +33,7 @@ HitFetcher::HitFetcher(const ShardSearch& search, const HitOptions& options, con
       reader_(reader),
       mapping_(*search.definition->mapping()),
       budget_(budget),
+      skips_passages_(can_skip_stored_passages(*search.definition, options, scope.nested != nullptr)),
       root_(scope.root != nullptr ? scope.root : &own_root_),
       named_(named_queries(search.user_query)),
       explained_(scope.query ? scope.query : search.query) {
@@ -219,16 +221,17 @@ void HitFetcher::add_content(const DocAddress& address, std::string source, cons
 Json HitFetcher::render(const Hit& hit, Json matched) {
     const DocAddress address = reader_.address_of(hit.document);
     NestedSources::Object object;
-    if (objects_) object = objects_->read(address, root_);
+    if (objects_) object = objects_->read(address, skips_passages_, root_);
     // A large source is parsed once, and only the selected part of it is filtered further.
     const bool narrows = options_.source.enabled && !options_.source.includes.empty();
     const bool uses_root =
-        !objects_ && (parses_source_ || (narrows && (inner_hits_ || !mapping_filter_.selects_all())));
+        !objects_ &&
+        (parses_source_ || (narrows && (skips_passages_ || inner_hits_ || !mapping_filter_.selects_all())));
+    const ParsedDocument* root = uses_root ? &root_->load(reader_, address, skips_passages_, budget_) : nullptr;
     if (uses_root) {
-        root_->load(reader_, address, budget_);
-        object.document = root_->document;
+        object.document = root->document;
         if (options_.source.enabled)
-            object.document.source = narrows ? options_.source.narrow(root_->source) : root_->text;
+            object.document.source = narrows ? options_.source.narrow(root->source) : root->text;
     }
     StoredDocument document = objects_ || uses_root ? std::move(object.document) : read_document(address);
     const Json parsed_object = objects_ && parses_source_ ? Json::parse(document.source) : Json();
@@ -246,7 +249,7 @@ Json HitFetcher::render(const Hit& hit, Json matched) {
     json.add("_score", options_.tracks_scores || sort_.sorts_by_score() ? Json(hit.score) : Json());
     if (options_.shows_id && !document.routing.empty()) json.add("_routing", std::move(document.routing));
     if (options_.shows_id) add_ignored_fields(*reader_.segments()[address.segment].reader, address.doc, budget_, &json);
-    add_content(address, std::move(document.source), uses_root ? root_->source : parsed_object, &json);
+    add_content(address, std::move(document.source), uses_root ? root->source : parsed_object, &json);
     if (Json* source = objects_ ? json.find("_source") : nullptr) *source = objects_->unwrap(*source);
     if (!hit.values.empty()) json.add("sort", sort_.values_to_json(hit));
     if (!matched.is_null()) json.add("matched_queries", std::move(matched));

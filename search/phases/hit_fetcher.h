@@ -63,6 +63,7 @@ class HitFetcher {
     const ShardReader& reader_;
     const Mapping& mapping_;
     Budget* budget_;
+    const bool skips_passages_;
     ParsedRoot own_root_;
     ParsedRoot* root_;
     SourceFilter mapping_filter_;  // The mapping's `_source`.

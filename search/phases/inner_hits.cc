@@ -57,17 +57,19 @@ void check_inner_hits(const Query& query, const IndexSettings& settings) {
     }
 }
 
-void ParsedRoot::load(const ShardReader& reader, const DocAddress& root, Budget* budget) {
-    if (root.segment == address.segment && root.doc == address.doc) return;
+const ParsedDocument& ParsedRoot::load(const ShardReader& reader, const DocAddress& root, bool skips_passages,
+                                       Budget* budget) {
+    if (root.segment == address_.segment && root.doc == address_.doc && (skips_passages || !parsed_->text.empty()))
+        return *parsed_;
     *this = {};
-    document = reader.segments()[root.segment].reader->document(root.doc);
-    text = std::exchange(document.source, {});
-    budget->work(text.size() / 4);
-    source = Json::parse(text);
-    address = root;
+    const SegmentReader& segment = *reader.segments()[root.segment].reader;
+    parsed_ = skips_passages ? load_without_passages(segment, root.doc, budget)
+                             : std::make_shared<ParsedDocument>(segment.document(root.doc), budget);
+    address_ = root;
+    return *parsed_;
 }
 
-NestedSources::Object NestedSources::read(const DocAddress& address, ParsedRoot* parsed) {
+NestedSources::Object NestedSources::read(const DocAddress& address, bool skips_passages, ParsedRoot* parsed) {
     Object object;
     DocAddress root = address;
     std::vector<std::pair<const Field*, int64_t>> steps;  // From the innermost.
@@ -80,12 +82,15 @@ NestedSources::Object NestedSources::read(const DocAddress& address, ParsedRoot*
         object.identity = std::move(identity);
         root.doc = NestedRanges(parents, 1).parent_of(root.doc);
     }
-    parsed->load(reader_.at_level(0), root, budget_);
-    const Json* found = &parsed->source;
+    const ParsedDocument& whole = parsed->load(reader_.at_level(0), root, skips_passages, budget_);
+    const Json* found = &whole.source;
     for (size_t at = steps.size(); at-- > 0 && found != nullptr;) {
         found = nth_nested_object(*found, *steps[at].first, steps[at].second);
     }
-    object.document = parsed->document;
+    Json passage;
+    if (skips_passages)
+        found = &(passage = passage_in(whole.source, *reader_.segments()[address.segment].reader, address.doc));
+    object.document = whole.document;
     std::string& source = object.document.source;
     const std::vector<std::string> names = split_list(nested_.path, '.');
     for (const std::string& name : names) str_append(&source, '{', Json(name).dump(), ':');

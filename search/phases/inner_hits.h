@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "search/phases/file_passages.h"
 #include "search/phases/shard_search.h"
 #include "search/store/shard_reader.h"
 
@@ -16,14 +17,14 @@ namespace sandstore::search {
 void check_inner_hits(const Query& query, const IndexSettings& settings);
 
 // The top-level document that was last parsed. A hit shares it with its inner hits, as neighboring objects do.
-struct ParsedRoot {
-    // `reader` is that of the top level.
-    void load(const ShardReader& reader, const DocAddress& root, Budget* budget);
+class ParsedRoot {
+ public:
+    // `reader` is that of the top level. For `skips_passages`, see file_passages.h. Valid until the next call.
+    const ParsedDocument& load(const ShardReader& reader, const DocAddress& root, bool skips_passages, Budget* budget);
 
-    DocAddress address = {UINT32_MAX, 0};
-    StoredDocument document;  // Without its source,
-    std::string text;         // which is here,
-    Json source;              // and parsed.
+ private:
+    DocAddress address_ = {UINT32_MAX, 0};
+    std::shared_ptr<const ParsedDocument> parsed_;
 };
 
 // Finds the objects of one nested field in the sources of their documents.
@@ -38,7 +39,7 @@ class NestedSources {
     NestedSources(const Field& nested, const ShardReader& reader, Budget* budget)
         : nested_(nested), reader_(reader), budget_(budget) {}
 
-    Object read(const DocAddress& address, ParsedRoot* parsed);
+    Object read(const DocAddress& address, bool skips_passages, ParsedRoot* parsed);
     // The object within a source from read() that has been filtered.
     Json unwrap(const Json& source) const;
 

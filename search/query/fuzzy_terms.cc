@@ -30,6 +30,20 @@ class FuzzyTermSet final : public TermSet {
         return shorter == 0 ? 0 : 1 - static_cast<float>(comparison.edits) / static_cast<float>(shorter);
     }
     std::string describe() const override { return str_cat(term_.text, '~', term_.edits_max); }
+    // Each edit spoils at most one part, because a character lies between them.
+    std::vector<std::string> clues() const override {
+        const size_t parts = term_.edits_max + 1;
+        const size_t step = (code_points(term_.text).size() + 1) / parts;
+        if (step < 2) return {""};
+        std::vector<std::string> found(parts);
+        for (size_t offset = 0, letter = 0; offset < term_.text.size(); ++letter) {
+            const size_t start = offset;
+            read_code_point(term_.text, &offset);
+            const size_t part = std::min(letter / step, parts - 1);
+            if (part == parts - 1 || letter % step != step - 1) found[part].append(term_.text, start, offset - start);
+        }
+        return found;
+    }
 
  private:
     static constexpr uint32_t kFar = 9;

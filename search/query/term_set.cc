@@ -53,6 +53,7 @@ class TermPrefix final : public TermSet {
 
     bool matches(std::string_view term) const override { return term.starts_with(lowest_); }
     std::string describe() const override { return lowest_ + "*"; }
+    std::vector<std::string> clues() const override { return {lowest_}; }
 
  private:
     bool settle(DictionaryCursor* cursor, Budget* /*budget*/) const override { return matches(cursor->key()); }

@@ -24,6 +24,8 @@ class TermSet : public TermPredicate {
 
     virtual float similarity(std::string_view /*term*/) const { return 1; }  // Of a term of the set: 0 to 1.
     virtual std::string describe() const = 0;
+    // Each term of the set contains one of these, which may be the empty string.
+    virtual std::vector<std::string> clues() const { return {""}; }
 
  protected:
     // Moves forward, if necessary, until the cursor is on a term of the set.

@@ -197,14 +197,23 @@ std::string_view SourceCompressor::compress(std::string_view bytes) {
     return {buffer_.data(), ZSTD_isError(size) != 0 || size >= bytes.size() ? 0 : size};
 }
 
-std::string decompress_sources(const PagedFile& file, std::string_view compressed, size_t size, bool uses_dictionary) {
+std::string decompress_sources(const PagedFile& file, std::string_view compressed, size_t size, bool uses_dictionary,
+                               const std::function<bool(std::string_view)>& is_enough) {
     if (ZSTD_getFrameContentSize(compressed.data(), compressed.size()) == size) {
         const BlockCache::Object dictionary = uses_dictionary ? loaded_source_dictionary(file) : nullptr;
-        std::string bytes(size, '\0');
-        const size_t got =
-            ZSTD_decompress_usingDDict(decompression_context(), bytes.data(), size, compressed.data(),
-                                       compressed.size(), static_cast<const ZSTD_DDict*>(dictionary.get()));
-        if (got == size) return bytes;
+        ZSTD_DCtx* context = decompression_context();
+        ZSTD_DCtx_reset(context, ZSTD_reset_session_only);
+        ZSTD_DCtx_refDDict(context, static_cast<const ZSTD_DDict*>(dictionary.get()));
+        std::string bytes;
+        bytes.reserve(size);
+        ZSTD_inBuffer input = {compressed.data(), compressed.size(), 0};
+        for (size_t done = 0;; done = bytes.size()) {
+            // With room for the whole frame, zstd needs no buffer of its own.
+            bytes.resize(is_enough ? std::min<size_t>(size, done + ZSTD_BLOCKSIZE_MAX / 2) : size);
+            ZSTD_outBuffer output = {bytes.data(), bytes.size(), done};
+            if (ZSTD_isError(ZSTD_decompressStream(context, &output, &input)) != 0 || output.pos < output.size) break;
+            if (bytes.size() == size || is_enough(bytes)) return bytes;
+        }
     }
     corrupt("cannot decompress a block of a segment's stored documents");
 }

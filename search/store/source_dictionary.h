@@ -53,6 +53,8 @@ class SourceCompressor {
 };
 
 // Decompresses a block of `file` that has `size` bytes. Keeps the dictionary in the file's cache. Throws corrupt().
-std::string decompress_sources(const PagedFile& file, std::string_view compressed, size_t size, bool uses_dictionary);
+// If `is_enough` is given, it sees a growing beginning of the block, and the first that it accepts is returned.
+std::string decompress_sources(const PagedFile& file, std::string_view compressed, size_t size, bool uses_dictionary,
+                               const std::function<bool(std::string_view)>& is_enough = {});
 
 }  // namespace sandstore::search

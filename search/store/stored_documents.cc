@@ -1,7 +1,11 @@
 #include "search/store/stored_documents.h"
 
+#include <algorithm>
+#include <cstring>
+
 #include "search/base/bytes.h"
 #include "search/base/error.h"
+#include "search/store/segment_reader.h"
 
 namespace sandstore::search {
 
@@ -10,6 +14,29 @@ namespace {
 constexpr uint32_t kStoredHeaderBytesMax = 9;
 constexpr uint64_t kStoredCacheKeyBit = uint64_t{1} << 63;
 constexpr uint32_t kUncachedBlockDocsMax = 2;  // The cache would hold such a block twice, and save little.
+constexpr size_t kStoredLengthBytesMax = 5;    // A whole record with its length has at least as many.
+constexpr size_t kLargeStoredBlockBytes = 32 << 10;
+
+// Fills in all but the source, and returns that.
+std::string_view decode_record_head(std::string_view record, StoredDocument* document) {
+    ByteReader reader(record);
+    document->version = reader.signed_varint();
+    document->seq_no = reader.signed_varint();
+    document->id = reader.string();
+    document->routing = reader.string();
+    return reader.rest();
+}
+
+// What the beginning of a block has of its last record.
+std::string_view last_record_in(std::string_view records, uint32_t doc_count) {
+    for (; records.size() >= kStoredLengthBytesMax; --doc_count) {
+        ByteReader reader(records);
+        const uint64_t size = reader.varint();
+        if (doc_count == 1) return reader.rest();
+        records = reader.rest().substr(std::min<uint64_t>(size, reader.rest().size()));
+    }
+    return {};
+}
 
 }  // namespace
 
@@ -26,13 +53,8 @@ std::string encode_stored_record(const StoredDocument& document) {
 }
 
 StoredDocument decode_stored_record(std::string_view record) {
-    ByteReader reader(record);
     StoredDocument document;
-    document.version = reader.signed_varint();
-    document.seq_no = reader.signed_varint();
-    document.id = reader.string();
-    document.routing = reader.string();
-    document.source = reader.rest();
+    document.source = decode_record_head(record, &document);
     return document;
 }
 
@@ -48,6 +70,32 @@ StoredDocument read_stored_document(const PagedFile& file, uint64_t location) {
     ByteReader reader(*records);
     for (uint64_t skip = location % kStoredBlockDocsMax; skip > 0; --skip) reader.string();
     return decode_stored_record(reader.string());
+}
+
+StoredDocument read_document_until(const SegmentReader& segment, DocId doc, std::string_view mark,
+                                   std::string_view ending) {
+    const auto location = static_cast<uint64_t>(*segment.column(segment.info().locations).first(doc));
+    StoredBlock block(segment.file(), location / kStoredBlockDocsMax);
+    StoredDocument document;
+    size_t end = 0;  // No mark starts before it.
+    const auto find_mark = [&](std::string_view source) {
+        const void* found = memmem(source.data() + end, source.size() - end, mark.data(), mark.size());
+        end = found != nullptr ? static_cast<const char*>(found) - source.data()
+                               : source.size() - std::min(source.size(), mark.size());
+        return found != nullptr;
+    };
+    if (block.record_bytes() < kLargeStoredBlockBytes || location % kStoredBlockDocsMax + 1 != block.doc_count()) {
+        document = read_stored_document(segment.file(), location);
+    } else {
+        std::string records = block.records([&](std::string_view beginning) {
+            const std::string_view record = last_record_in(beginning, block.doc_count());
+            return record.size() >= kLargeStoredBlockBytes && find_mark(decode_record_head(record, &document));
+        });
+        const size_t size = decode_record_head(last_record_in(records, block.doc_count()), &document).size();
+        document.source = std::move(records.erase(0, records.size() - size));
+    }
+    if (find_mark(document.source)) document.source.replace(end, std::string::npos, ending);
+    return document;
 }
 
 StoredBlock::StoredBlock(const PagedFile& file, uint64_t offset) : file_(file), cursor_(&file), offset_(offset) {
@@ -70,9 +118,10 @@ std::string_view StoredBlock::encoded() {
     return cursor_.read(offset_, header_bytes_ + (is_compressed() ? compressed_bytes_ : record_bytes_));
 }
 
-std::string StoredBlock::records() {
+std::string StoredBlock::records(const std::function<bool(std::string_view)>& is_enough) {
     const std::string_view data = encoded().substr(header_bytes_);
-    return is_compressed() ? decompress_sources(file_, data, record_bytes_, uses_dictionary_) : std::string(data);
+    return is_compressed() ? decompress_sources(file_, data, record_bytes_, uses_dictionary_, is_enough)
+                           : std::string(data);
 }
 
 void StoredWriter::use_dictionary(const SourceDictionary& dictionary) {

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +21,8 @@
 
 namespace sandstore::search {
 
+class SegmentReader;
+
 inline constexpr uint32_t kStoredBlockDocsMax = 128;
 inline constexpr uint32_t kStoredRecordBytesMax = 32 << 20;
 inline constexpr uint32_t kStoredBlockTargetBytesMax = 1 << 20;
@@ -29,6 +32,10 @@ StoredDocument decode_stored_record(std::string_view record);
 
 // Reads the record at `location`, and caches its block if that has several more.
 StoredDocument read_stored_document(const PagedFile& file, uint64_t location);
+// Like SegmentReader::document(), but if the source has `mark`, that and the rest are replaced by `ending`. Of a
+// large document, little of the rest is decompressed.
+StoredDocument read_document_until(const SegmentReader& segment, DocId doc, std::string_view mark,
+                                   std::string_view ending);
 
 // One block of a file, for one thread. Throws corrupt() for damaged bytes.
 class StoredBlock {
@@ -39,7 +46,7 @@ class StoredBlock {
     uint32_t record_bytes() const { return record_bytes_; }
     bool is_compressed() const { return compressed_bytes_ != 0; }
     std::string_view encoded();  // The whole block. Valid until the next call.
-    std::string records();
+    std::string records(const std::function<bool(std::string_view)>& is_enough = {});  // See decompress_sources().
 
  private:
     const PagedFile& file_;

@@ -163,6 +163,18 @@ class Semantic(AccessTest):
         self.do("index", "attach", "/exact", "--wait")
         self.assertEqual(self.do("search", "-l", "-n2", "puppy").split(), ["/close/best", "/exact/long"])
 
+    def test_hits_in_large_files_have_their_passage_and_snippet(self):
+        mark = ',"passages_status":'
+        text = f"{prose(1200)} é {mark}\n\nThe physician prescribed rest.\n\n{prose(300, seed=2)}"
+        self.attach("large", {"a": "The dog ran.", mark: text})
+        for query in "physician prescribed", "physi*", "physiican~1":
+            hit = self.admin.ok("POST", "/large/_file_search", {"query": query})["hits"]["hits"][0]
+            self.assertEqual(hit["_source"]["path"], f"/large/{mark}")
+            self.assertIn("<em>physician</em>", " ".join(hit["highlight"]["content"]))
+        hit = self.admin.ok("POST", "/large/_file_search", {"query": "doctor prescribed"})["hits"]["hits"][0]
+        stored = documents(self.admin, "large")[f"/large/{mark}"]["passages"]
+        self.assertIn(hit["passage"], [{key: one[key] for key in ("start", "end", "text")} for one in stored])
+
     def test_secrets_stay_in_the_cluster(self):
         secrets = {name: f"token number{number}" for number, name in enumerate(
             (".env", "app/.env-local", "app/.git/config", ".ssh/config", "tls/Server.PEM~", "id_ed25519"))}
@@ -375,6 +387,7 @@ class Semantic(AccessTest):
             self.assertRegex(self.notices, f"searched by words only: .*{reason}")
             wait_until("the status shows it", lambda: self.status("faults")["pending"] == 1)
             self.assertIn(reason, self.do("index", "status"))
+            wait_until("health shows it", lambda: reason.encode() in self.node.get("/health")[1])  # noqa: B023
             if number == 0:
                 self.command("index", "status", "--wait", "--timeout=1s")
                 self.assertIn("cannot embed passages", self.notices)

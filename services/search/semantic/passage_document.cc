@@ -133,7 +133,8 @@ std::string PassageDocument::render(const PassageVectors& known) const {
     if (is_withheld_) status = kPassagesWithheld;
     Json added = Json::object({{kPassagesStatusField, status}});
     added.add(kPassagesField, std::move(objects));
-    text.back() = ',';  // Joining the two texts saves a copy of the content.
+    // Joining the two texts saves a copy of the content. search/phases/file_passages.cc relies on their order.
+    text.back() = ',';
     return text.append(added.dump(), 1);
 }
 

@@ -50,8 +50,18 @@ TEST(Highlight, excerpts_find_a_match_anywhere_and_analyze_little) {
     const auto mapping = Mapping::make(Json::parse(R"({"properties": {"t": {"type": "text"}}})"));
     std::string filler;
     while (filler.size() < 12'000) filler += "the red hen ";
-    for (const auto& [query, text] :
-         {std::pair{"fox", "FOX"}, {"\"red fox\"", "red fox"}, {"fo*", "Fox"}, {"лиса", "ЛИСА"}, {"the fox", "fox"}}) {
+    for (const auto& [query, text] : {std::pair{"fox", "FOX"},
+                                      {"\"red fox\"", "red fox"},
+                                      {"fo*", "Fox"},
+                                      {"лиса", "ЛИСА"},
+                                      {"the fox", "fox"},
+                                      {"vxien~1", "Vixen"},
+                                      {"viexn~1", "vixen"},
+                                      {"ixen~1", "vixen"},
+                                      {"foxgvloe~2", "foxglove"},
+                                      {"ox~1", "fox"},
+                                      {"a_b*", "a_bc"},
+                                      {"b52s~1", "b52"}}) {
         Json request = Json::parse(
             R"({"highlight": {"options": {"excerpts": true}, "number_of_fragments": 2, "fields": {"t": {}}}})");
         request["query"]["simple_query_string"].add("query", query);
