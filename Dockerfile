@@ -94,12 +94,13 @@ RUN xargs -a /selection cmake -DSANDSTORE_COMMIT="$SANDSTORE_COMMIT" /build \
     && /source/scripts/compile /build sandstore \
     && /source/scripts/image-root /build /libraries /image "$CREATED"
 
-# --- Poppler's pdftotext with its libraries, character maps and licences ----------------------------------------------
+# --- Poppler's programs with their libraries, character maps and licences ---------------------------------------------
 FROM debian:bookworm-slim AS poppler
 RUN apt-get update -qq \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends poppler-utils poppler-data \
     && mkdir /poppler \
-    && cp -rL --parents /usr/bin/pdftotext $(ldd /usr/bin/pdftotext | grep -o '/[^ ]*') /usr/share/poppler \
+    && set -- /usr/bin/pdftotext /usr/bin/pdfimages /usr/bin/pdfdetach \
+    && cp -rL --parents $(ldd "$@" | grep -o '/[^ :]*' | sort -u) /usr/share/poppler \
         /usr/share/common-licenses /usr/share/doc/*/copyright /var/lib/dpkg/status /etc/debian_version /poppler
 
 # --- What the containers run ------------------------------------------------------------------------------------------

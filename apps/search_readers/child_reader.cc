@@ -14,6 +14,7 @@
 #include <stdexcept>
 #include <string_view>
 #include <system_error>
+#include <utility>
 
 #include "apps/common/document_readers.h"
 #include "apps/search_readers/reader_process.h"
@@ -48,7 +49,7 @@ FileDescriptor memory_file_of(const Payload& document) {
     return file;
 }
 
-pid_t spawn_reader(std::string reader, const FileDescriptor& input, const FileDescriptor& output) {
+pid_t spawn_reader(std::vector<std::string> reader, const FileDescriptor& input, const FileDescriptor& output) {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     posix_spawn_file_actions_init(&actions);
@@ -71,7 +72,9 @@ pid_t spawn_reader(std::string reader, const FileDescriptor& input, const FileDe
     }
     std::string name(kReaderProcessName);
     std::string memory = str_cat(std::clamp(node_memory().limit() / 4, kReaderMemoryBytesMin, kReaderMemoryBytesMax));
-    const std::array<char*, 4> arguments = {name.data(), memory.data(), reader.data(), nullptr};
+    std::vector<char*> arguments = {name.data(), memory.data()};
+    for (std::string& word : reader) arguments.push_back(word.data());
+    arguments.push_back(nullptr);
     const std::array<char*, 1> environment = {nullptr};
     pid_t child = 0;
     const int error =
@@ -96,7 +99,7 @@ ReaderOutput::End end_of_reader(int status, std::string_view output) {
 
 }  // namespace
 
-ReaderOutput run_child_reader(const std::string& reader, const Payload& document, size_t bytes_max,
+ReaderOutput run_child_reader(std::vector<std::string> reader, const Payload& document, size_t bytes_max,
                               const std::function<bool()>& must_stop) {
     std::array<int, 2> ends = {};
     if (pipe2(ends.data(), O_CLOEXEC) != 0) fail_to_start_reader(errno);
@@ -104,7 +107,7 @@ ReaderOutput run_child_reader(const std::string& reader, const Payload& document
     pid_t child = 0;
     {
         const FileDescriptor to_node(ends[1]);
-        child = spawn_reader(reader, memory_file_of(document), to_node);
+        child = spawn_reader(std::move(reader), memory_file_of(document), to_node);
     }
     ReaderOutput output;
     std::string buffer(64 << 10, '\0');

@@ -1,26 +1,23 @@
 #include "apps/search_readers/local_extractor.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <csignal>
-#include <cstdlib>
 #include <exception>
-#include <filesystem>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "apps/search_readers/child_reader.h"
+#include "apps/search_readers/poppler.h"
 #include "apps/search_readers/reader_process.h"
 #include "runtime/async/scope_exit.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
-#include "search/base/values.h"
 #include "services/search/readers/readers.h"
 #include "services/shards/worker_pool.h"
 
@@ -31,31 +28,13 @@ using search::DocumentFormat;
 using search::Extraction;
 
 constexpr std::chrono::seconds kDocumentTimeout(120);  // For all of its processes together.
+constexpr size_t kPdfListingBytesMax = 4 << 20;
 constexpr size_t kReaderOutputBytesMax = search::Reading::kTextBytesMax + search::Reading::kPdfBytesMax + (1 << 20);
-
-// Empty if it is not installed.
-std::string find_pdftotext() {
-    const char* path = std::getenv("PATH");
-    for (const std::string& folder : search::split_list(path != nullptr ? path : "/usr/local/bin:/usr/bin", ':')) {
-        std::error_code error;
-        const std::filesystem::path program = std::filesystem::canonical(folder + "/pdftotext", error);
-        if (!error && folder.starts_with('/') && access(program.c_str(), X_OK) == 0) return program;
-    }
-    return "";
-}
-
-// Whether most pages have no text. pdftotext ends each with a form feed.
-bool is_mostly_scanned(std::string_view text) {
-    int excess = 0;
-    for (size_t end = text.find('\f'); end != text.npos; text.remove_prefix(end + 1), end = text.find('\f'))
-        excess += text.find_first_not_of(" \r\n") == end ? 1 : -1;
-    return excess > 0;
-}
 
 // The extraction of one document. It trusts nothing that a process writes.
 class LocalExtraction {
  public:
-    explicit LocalExtraction(std::string pdftotext) : pdftotext_(std::move(pdftotext)) {}
+    explicit LocalExtraction(Poppler poppler) : poppler_(std::move(poppler)) {}
 
     void run(const search::DocumentBytes& document) {
         deadline_ = std::chrono::steady_clock::now() + kDocumentTimeout;
@@ -78,30 +57,48 @@ class LocalExtraction {
  private:
     bool must_stop() const { return is_abandoned || std::chrono::steady_clock::now() > deadline_; }
 
-    ReaderOutput run_reader(const std::string& reader, const Payload& bytes, size_t bytes_max) {
+    ReaderOutput run_reader(const std::vector<std::string>& reader, const Payload& bytes, size_t bytes_max) {
         ReaderOutput output = run_child_reader(reader, bytes, bytes_max, [this] { return must_stop(); });
         if (output.end == ReaderOutput::End::kOverLimit) result.is_cut = true;
         if (output.end == ReaderOutput::End::kFailed) result.is_partial = true;
         return output;
     }
 
+    // Empty if the program is missing or fails.
+    std::optional<std::string> listing_of(const std::vector<std::string>& command, const Payload& pdf) const {
+        if (command.empty()) return std::nullopt;
+        ReaderOutput output = run_child_reader(command, pdf, kPdfListingBytesMax, [this] { return must_stop(); });
+        return output.end == ReaderOutput::End::kDone ? std::optional(std::move(output.bytes)) : std::nullopt;
+    }
+
+    // Whether the PDF has scanned pages or attachments, or that is unknown.
+    bool may_have_more(const Payload& pdf, const PdfPages& pages) const {
+        if (pages.is_mostly_empty()) return true;
+        if (pages.may_have_scans()) {
+            const std::optional<std::string> images = listing_of(poppler_.list_images, pdf);
+            if (!images || pages.has_scans(*images)) return true;
+        }
+        return !listing_of(poppler_.list_attachments, pdf).value_or("").starts_with("0 ");
+    }
+
     void add_pdf(const Payload& pdf, bool is_attached) {
-        if (pdftotext_.empty()) {
+        if (poppler_.text.empty()) {
             result.is_partial = true;
         } else if (result.text.size() >= search::Reading::kTextBytesMax || must_stop()) {
             result.is_cut = true;
         } else {
             const size_t bytes_max = search::Reading::kTextBytesMax - result.text.size();
-            std::string text = run_reader(pdftotext_, pdf, bytes_max).bytes;
+            std::string text = run_reader(poppler_.text, pdf, bytes_max).bytes;
             const bool has_text = text.find_first_not_of(" \r\n\f") != text.npos;
-            if ((has_text || is_attached) && is_mostly_scanned(text)) result.is_partial = true;
+            if ((has_text || is_attached) && !result.is_cut && !result.is_partial)
+                result.is_partial = may_have_more(pdf, PdfPages(text));
             std::ranges::replace(text, '\f', '\n');
             str_append(&result.text, "\n", text);
         }
     }
 
     void add_document(const search::DocumentBytes& document) {
-        const ReaderOutput output = run_reader(str_cat(document.format), document.bytes, kReaderOutputBytesMax);
+        const ReaderOutput output = run_reader({str_cat(document.format)}, document.bytes, kReaderOutputBytesMax);
         if (output.end != ReaderOutput::End::kDone || output.bytes.empty()) return;
         result.is_cut = (output.bytes[0] & kReaderHasCut) != 0;
         result.is_partial = (output.bytes[0] & kReaderHasSkipped) != 0;
@@ -118,7 +115,7 @@ class LocalExtraction {
         }
     }
 
-    const std::string pdftotext_;
+    const Poppler poppler_;
     std::chrono::steady_clock::time_point deadline_;
 };
 
@@ -129,16 +126,16 @@ class LocalExtractor final : public search::DocumentExtractor {
     }
 
     bool reads(DocumentFormat format) const override {
-        return search::has_reader(format) && (format != DocumentFormat::kPdf || !pdftotext_.empty());
+        return search::has_reader(format) && (format != DocumentFormat::kPdf || !poppler_.text.empty());
     }
     std::vector<std::string> reader_names() const override {
         std::vector<std::string> names = {"readers-1"};
-        if (!pdftotext_.empty()) names.emplace_back("pdftotext");
+        if (!poppler_.text.empty()) names.emplace_back("pdftotext");
         return names;
     }
 
     Task<Extraction> extract(search::DocumentBytes document) override {
-        const auto work = std::make_shared<LocalExtraction>(pdftotext_);
+        const auto work = std::make_shared<LocalExtraction>(poppler_);
         const ScopeExit abandon([work] { work->is_abandoned = true; });
         const Awaited<bool> ended;
         pool_.post(
@@ -150,7 +147,7 @@ class LocalExtractor final : public search::DocumentExtractor {
     }
 
  private:
-    const std::string pdftotext_ = find_pdftotext();
+    const Poppler poppler_ = Poppler::find();
     search::WorkerPool pool_;
 };
 

@@ -28,11 +28,11 @@ void write_reader_output(std::string_view bytes) {
 
 // Returns the document.
 std::string_view start_reader(int argc, char** argv) {
-    if (argc != 3) throw std::invalid_argument("only a node runs this program");
+    if (argc < 3) throw std::invalid_argument("only a node runs this program");
     limit_resources(std::stoull(argv[1]));
     if (argv[2][0] == '/') {
         confine_to_program(argv[2]);
-        execl(argv[2], "pdftotext", "-q", "-enc", "UTF-8", "-", "-", nullptr);
+        execv(argv[2], argv + 2);
         throw std::system_error(errno, std::generic_category(), argv[2]);
     }
     const auto size = static_cast<size_t>(lseek(STDIN_FILENO, 0, SEEK_END));

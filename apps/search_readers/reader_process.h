@@ -1,7 +1,7 @@
 // The child process that reads one document, which is the file on its standard input.
 //
-//     sandstore-reader MEMORY_BYTES FORMAT      the built-in reader for the DocumentFormat with that number
-//     sandstore-reader MEMORY_BYTES /PROGRAM    pdftotext, which replaces the process
+//     sandstore-reader MEMORY_BYTES FORMAT                  the built-in reader for the DocumentFormat with that number
+//     sandstore-reader MEMORY_BYTES /PROGRAM ARGUMENT...    one of Poppler's programs, which replaces the process
 //
 // A built-in reader writes a byte of ReaderFlag, the text, and then each PDF that it has met. The text and each PDF
 // follow their length, in 8 bytes with the highest first.

@@ -10,7 +10,10 @@ namespace {
 void add_card_property(std::string_view line, Reading* reading) {
     const std::string_view head = line.substr(0, line.find(':'));
     const std::string parameters = ascii_lowered(head);
-    if (parameters.find("encoding=b") != head.npos || parameters.find(";base64") != head.npos) return;
+    if (parameters.find("encoding=b") != head.npos || parameters.find(";base64") != head.npos) {
+        if (parameters.starts_with("attach;")) reading->has_skipped = true;
+        return;
+    }
     const std::string bytes = parameters.find("quoted-printable") != head.npos
                                   ? decode_quoted_printable(line.substr(head.size()))
                                   : std::string(line.substr(head.size()));

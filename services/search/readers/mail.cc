@@ -78,12 +78,16 @@ std::string_view before_inline_data(std::string_view body, Reading* reading) {
     return body;
 }
 
-// Like the pictures in a document, these are not missed.
+// Like the pictures in a document, these are not missed, unless they are attached files.
 bool shows_no_text(std::string_view type, std::string_view name) {
     const std::string_view family = type.substr(0, type.find('/'));
     const std::string extension = extension_of(name);
     return family == "image" || family == "audio" || family == "video" || family == "font" || type == "text/css" ||
-           type.ends_with("-signature") || extension == "jpg" || extension == "jpeg" || extension == "png";
+           extension == "jpg" || extension == "jpeg" || extension == "png";
+}
+
+bool is_attached(MimePart* part) {
+    return ascii_lowered(part->headers["content-disposition"]).starts_with("attachment");
 }
 
 void read_mime_part(MimePart part, std::string_view default_type, Reading* reading);
@@ -97,13 +101,18 @@ void read_multipart(MimePart* part, std::string_view type, Reading* reading) {
             read_mime_part(MimePart(bytes), type == "multipart/digest" ? "message/rfc822" : "text/plain", reading);
         return;
     }
-    // A mail program shows the last alternative, and an invitation beside it.
+    // A mail program shows the last alternative, and invitations and files beside it.
+    bool has_body = false;
     for (size_t at = parts.size(); at-- > 0;) {
         MimePart alternative(parts[at]);
-        const bool is_invitation = alternative.headers["content-type"].starts_with("text/calendar");
+        const std::string kind = ascii_lowered(alternative.headers["content-type"]);
+        const bool is_body =
+            kind.empty() || kind.starts_with("multipart/") ||
+            (kind.starts_with("text/") && !kind.starts_with("text/calendar") && !is_attached(&alternative));
+        if (is_body && has_body) continue;
         const size_t before = reading->text.size();
         read_mime_part(std::move(alternative), "text/plain", reading);
-        if (!is_invitation && reading->text.find_first_not_of(" \t\r\n", before) != std::string::npos) break;
+        if (is_body) has_body = reading->text.find_first_not_of(" \t\r\n", before) != std::string::npos;
     }
 }
 
@@ -122,13 +131,14 @@ void read_mime_part(MimePart part, std::string_view default_type, Reading* readi
     name = decode_header(name.empty() ? header_parameter(header, "name", reading) : name, reading);
     reading->add(name);
     reading->separate();
-    if (shows_no_text(type, name)) return;
+    if (type.ends_with("-signature") || (shows_no_text(type, name) && !is_attached(&part))) return;
     const std::string encoding = ascii_lowered(part.headers["content-transfer-encoding"]);
     std::optional<std::string> decoded;
     if (encoding.starts_with("base64")) decoded = decode_mime_base64(part.body);
     if (encoding.starts_with("quoted-printable")) decoded = decode_quoted_printable(part.body);
     const bool is_lost = decoded && decoded->empty() && part.body.find_first_not_of(" \t\r\n=") != part.body.npos;
-    if (is_lost || encoding.find("uue") != encoding.npos || may_hold_secrets(name)) {
+    const bool is_elsewhere = part.headers.contains("x-apple-content-length") || type == "message/external-body";
+    if (is_lost || is_elsewhere || encoding.find("uue") != encoding.npos || may_hold_secrets(name)) {
         reading->has_skipped = true;
         return;
     }
@@ -143,7 +153,7 @@ void read_mime_part(MimePart part, std::string_view default_type, Reading* readi
 void read_message(std::string_view bytes, Reading* reading) {
     MimePart message(bytes);
     const std::string charset = header_parameter(message.headers["content-type"], "charset", reading);
-    for (const char* field : {"Subject", "From", "To", "Cc", "Bcc", "Date"}) {
+    for (const char* field : {"Subject", "From", "Reply-To", "To", "Cc", "Bcc", "Date"}) {
         std::string& value = message.headers[ascii_lowered(field)];
         if (!is_utf8(value)) value = decode_labelled(charset, value, reading);
         if (!value.empty()) reading->add(str_cat(field, ": ", decode_header(value, reading), "\n"));

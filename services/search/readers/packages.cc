@@ -15,34 +15,41 @@ namespace {
 
 constexpr size_t kWholeMemberBytesMax = size_t{16} << 20;
 
-// The templates of slides are left out. `Fallback` repeats its sibling for older programs.
+// `Fallback` repeats its sibling for older programs.
 constexpr std::string_view kOfficeTextParts =
     "word/document*.xml word/footnotes*.xml word/endnotes*.xml word/header*.xml word/footer*.xml word/comments.xml "
-    "ppt/slides/*.xml ppt/notesslides/*.xml ppt/comments/*.xml xl/comments*.xml xl/drawings/*.xml "
-    "*/diagrams/data*.xml */charts/chart*.xml";
-constexpr XmlDialect kOfficeDialect = {.shown = " t text v ",
+    "ppt/slides/*.xml ppt/notesslides/*.xml ppt/comments/*.xml ppt/slidelayouts/*.xml ppt/slidemasters/*.xml "
+    "xl/comments*.xml xl/drawings/*.xml */diagrams/data*.xml */charts/chart*.xml";
+constexpr XmlDialect kOfficeDialect = {.shown = " t text v pt ",
                                        .hidden = " del moveFrom Fallback rPh rt fld ",
                                        .lines = " p br cr text ",
-                                       .spaces = " tab ptab v "};
+                                       .spaces = " tab ptab v pt "};
 
-// Only in a text document do the page styles hold the author's words, and not placeholders.
-constexpr XmlDialect kOpenTextDialect = {.shown = " p h ",
-                                         .hidden = " tracked-changes binary-data ruby-text dc:date page-number ",
-                                         .lines = " p h line-break ",
-                                         .spaces = " s tab creator creator-initials frame title desc ",
-                                         .asides = " annotation note "};
-constexpr XmlDialect kOpenOtherDialect = {kOpenTextDialect.shown,
-                                          " tracked-changes binary-data ruby-text dc:date page-number master-styles ",
-                                          kOpenTextDialect.lines, kOpenTextDialect.spaces, kOpenTextDialect.asides};
+constexpr XmlDialect kOpenDialect = {
+    .shown = " p h header-decl footer-decl date-time-decl mtext mi mn ",
+    .hidden = " tracked-changes binary-data ruby-text dc:date page-number page-count sheet-name ",
+    .lines = " p h line-break header-decl footer-decl date-time-decl ",
+    .spaces = " s tab creator creator-initials frame title desc mtext mi mn ",
+    .asides = " annotation note "};
+
+void read_office_part(ZipArchive* zip, const std::string& part, Reading* reading) {
+    // Slides show the text of their templates, but not the prompts in its placeholders.
+    const bool is_template = part.starts_with("ppt/slidelayouts/") || part.starts_with("ppt/slidemasters/");
+    bool is_placeholder = false;
+    const auto on_start = [&](const XmlElement& element) {
+        if (element.name == "noBreakHyphen") reading->add("-");
+        if (element.name == "textpath") reading->add_aside(element.attribute("string"));  // A watermark or WordArt.
+        if (element.name == "listEntry") reading->add_aside(element.attribute("val"));
+        if (element.name == "sp" || element.name == "ph") is_placeholder = element.name == "ph";
+        return !is_template || !is_placeholder || element.name != "txBody";
+    };
+    read_xml_text(member_of(zip, part), kOfficeDialect, reading, on_start);
+}
 
 void read_office_package(ZipArchive* zip, Reading* reading) {
     if (zip->has("xl/workbook.xml")) read_workbook(zip, reading);
-    const auto add_hyphen = [reading](const XmlElement& element) {
-        if (element.name == "noBreakHyphen") reading->add("-");
-    };
     for (const std::string& pattern : split_list(kOfficeTextParts, ' ')) {
-        for (const std::string& part : zip->find(pattern))
-            read_xml_text(member_of(zip, part), kOfficeDialect, reading, add_hyphen);
+        for (const std::string& part : zip->find(pattern)) read_office_part(zip, part, reading);
     }
     // Converters embed their input, such as HTML, and leave the conversion to Word.
     for (const char* pattern : {"word/a*chunk*", "*/embeddings/*.*"}) {
@@ -59,16 +66,24 @@ void read_open_document(const ByteSource& source, std::string_view head, Reading
     const auto end_cell = [&] {
         if (!stored.empty() && reading->text.find(stored, cell_start) == stored.npos) reading->add_aside(stored);
     };
-    const auto note_cell = [&](const XmlElement& element) {
-        if (is_spreadsheet && element.name == "table") reading->add(element.attribute("name"));
-        if (element.name != "table-cell") return;
-        end_cell();
-        stored = element.attribute("date-value").substr(0, element.attribute("date-value").find('T'));
-        if (stored.empty()) stored = element.attribute("value");
-        cell_start = reading->text.size();
-    };
     const bool is_text = head.find("opendocument.text") != head.npos;
-    read_xml_text(source, is_text ? kOpenTextDialect : kOpenOtherDialect, reading, note_cell);
+    bool is_template = false;  // The page styles of sheets and slides have placeholders beside the author's words.
+    const auto on_start = [&](const XmlElement& element) {
+        const std::string_view name = element.name;
+        if (name == "master-styles" || name == "body") is_template = name != "body" && !is_text;
+        if (name == "object-ole") reading->has_skipped = true;
+        if (is_spreadsheet && name == "table") reading->add_aside(element.attribute("name"));
+        for (const char* field : {"current-value", "label"}) reading->add_aside(element.attribute(field));  // Of forms.
+        if (name == "table-cell") {
+            end_cell();
+            stored = element.attribute("date-value").substr(0, element.attribute("date-value").find('T'));
+            if (stored.empty()) stored = element.attribute("value");
+            cell_start = reading->text.size();
+        }
+        return !is_template || (element.attribute("class").empty() && element.attribute("display") != "false" &&
+                                name != "date" && name != "time");
+    };
+    read_xml_text(source, kOpenDialect, reading, on_start);
     end_cell();
 }
 
@@ -84,6 +99,7 @@ void read_epub(ZipArchive* zip, Reading* reading) {
         if (element.name == "item") items.emplace(element.attribute("id"), element.attribute("href"));
         if (element.name == "itemref" && spine.size() < ZipArchive::kMembersMax)
             spine.emplace_back(element.attribute("idref"));
+        return true;
     };
     read_xml_text(member_of(zip, package), {" title creator ", "", " title creator ", ""}, reading, note_item);
     for (const std::string& id : spine) {

@@ -34,7 +34,7 @@ bool read_notebook(std::string_view bytes, Reading* reading) {
         add(cell.get("source"));
         for (const Json& output : cell.get("outputs").items()) {
             for (const char* field : {"text", "ename", "evalue"}) add(output.get(field));
-            for (const char* type : {"text/plain", "text/markdown"}) add(output.get("data").get(type));
+            for (const char* type : {"text/plain", "text/markdown", "text/latex"}) add(output.get("data").get(type));
             add(output.get("data").get("text/html"), "html");
             for (const Json& line : output.get("traceback").items()) add(line);
         }

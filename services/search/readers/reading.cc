@@ -32,7 +32,7 @@ void Reading::add_file(std::string_view extension, std::string_view content_type
 }
 
 void Reading::add_aside(std::string_view aside) {
-    if (asides.size() <= kTextBytesMax) asides.append(aside) += '\n';
+    if (!aside.empty() && asides.size() <= kTextBytesMax) asides.append(aside) += '\n';
 }
 
 void Reading::set_aside(size_t start) {

@@ -17,7 +17,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr std::string_view kRtfHiddenGroups =
-    " fonttbl colortbl stylesheet info pict objdata fldinst sp shprslt nonshppict listtext pntext xe tc ";
+    " fonttbl colortbl stylesheet info pict objdata fldinst shprslt nonshppict listtext pntext xe tc ";
 constexpr std::string_view kRtfShownOptionalGroups = " shpinst footnote annotation ";  // After "\*".
 constexpr std::pair<std::string_view, std::string_view> kRtfCharacters[] = {
     {"par", "\n"},    {"line", "\n"},     {"row", "\n"},     {"sect", "\n"},    {"page", "\n"},  {"\n", "\n"},
@@ -25,7 +25,7 @@ constexpr std::pair<std::string_view, std::string_view> kRtfCharacters[] = {
     {"enspace", " "}, {"_", "-"},         {"emdash", "—"},   {"endash", "–"},   {"bullet", "•"}, {"lquote", "‘"},
     {"rquote", "’"},  {"ldblquote", "“"}, {"rdblquote", "”"}};
 constexpr std::string_view kRtfAsideGroups =
-    " footnote annotation shptxt header headerl headerr headerf footer footerl footerr footerf ";
+    " footnote annotation shptxt sv header headerl headerr headerf footer footerl footerr footerf ";
 // The values of \fcharset, with their code pages.
 constexpr std::pair<int, int> kRtfCodePages[] = {{0, 1252},   {128, 932},  {129, 949},  {134, 936},  {136, 950},
                                                  {161, 1253}, {162, 1254}, {163, 1258}, {177, 1255}, {178, 1256},
@@ -102,6 +102,10 @@ class RtfReader {
         if (std::exchange(is_optional_, word == "*") && kRtfShownOptionalGroups.find(listed) == word.npos)
             group_.is_hidden = true;
         if (kRtfHiddenGroups.find(listed) != word.npos) group_.is_hidden = true;
+        if (word == "objdata") reading_.has_skipped = true;
+        // Of a shape's properties, only the text of a watermark or WordArt is shown.
+        if (word == "sn") is_shape_text_ = rest_.starts_with("gtextUNICODE");
+        if (word == "sn" || (word == "sv" && !is_shape_text_)) group_.is_hidden = true;
         if (kRtfAsideGroups.find(listed) != word.npos) group_.aside_start = reading_.text.size();
         if (word == "deleted" || word == "plain") group_.is_deleted = word == "deleted" && number != 0;
         if (word == "deff") default_font_ = number;
@@ -156,6 +160,7 @@ class RtfReader {
     int default_font_ = 0;
     int fallback_left_ = 0;
     bool is_optional_ = false;  // The last control was "\*".
+    bool is_shape_text_ = false;
     char32_t high_surrogate_ = 0;
     std::string bytes_;  // Text in the code page of the current font.
 };

@@ -1,5 +1,6 @@
 #include "services/search/readers/workbook.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -19,6 +20,26 @@ std::map<int64_t, std::string> built_in_formats() {
                                               {39, "#,##0.00"}, {40, "#,##0.00"}};
     for (const int id : {14, 15, 16, 17, 18, 19, 20, 21, 22, 27, 30, 31, 36, 45, 46, 47, 57, 58}) formats[id] = "d";
     return formats;
+}
+
+bool is_page_margin(std::string_view name) {
+    return name != "headerFooter" && (name.ends_with("Header") || name.ends_with("Footer"));
+}
+
+// A header or footer has codes for its sections, fields, fonts, sizes and colors: &C, &P, &"Arial", &12 and &KFF0000.
+std::string without_margin_codes(std::string_view text) {
+    constexpr size_t kColorCodeBytes = 7;
+    std::string shown;
+    for (size_t at = text.find('&'); at != text.npos && at + 1 < text.size(); at = text.find('&')) {
+        shown += text.substr(0, at);
+        text.remove_prefix(at + 1);
+        size_t length = std::max<size_t>(text.find_first_not_of("0123456789"), 1);
+        if (text[0] == '"') length = std::min(text.find('"', 1), text.size()) + 1;
+        if (text[0] == 'K') length = kColorCodeBytes;
+        if (std::string_view("&LCRPNDTAFZG").find(text[0]) != text.npos) shown += text[0] == '&' ? '&' : ' ';
+        text.remove_prefix(std::min(length, text.size()));
+    }
+    return shown.append(text);
 }
 
 class WorkbookReader {
@@ -48,7 +69,7 @@ class WorkbookReader {
         bool is_phonetic = false;
         const auto start = [&](const XmlElement& element) {
             is_phonetic = is_phonetic || element.name == "rPh";
-            is_value = !is_phonetic && (element.name == "t" || element.name == "v");
+            is_value = !is_phonetic && (element.name == "t" || element.name == "v" || is_page_margin(element.name));
             if (on_start) on_start(element);
         };
         const auto end = [&](std::string_view name) {
@@ -57,6 +78,7 @@ class WorkbookReader {
             if (name == "si") strings_.push_back(std::exchange(value, {}));
             if (name == "c" && std::exchange(lacks_result_, false) && value.empty()) reading_.has_skipped = true;
             if (name == "c" && !value.empty()) add_cell(std::exchange(value, {}));
+            if (is_page_margin(name)) reading_.add_aside(without_margin_codes(std::exchange(value, {})));
             if (name == "row") reading_.separate();
         };
         const auto text = [&](std::string_view more) {

@@ -71,13 +71,11 @@ void parse_xml(const ByteSource& source, const XmlEvents& events, Reading* readi
 }
 
 void read_xml_text(const ByteSource& source, const XmlDialect& dialect, Reading* reading,
-                   const std::function<void(const XmlElement&)>& on_start) {
-    int shown = 0;  // Both count open elements.
-    int hidden = 0;
+                   const std::function<bool(const XmlElement&)>& on_start) {
+    int shown = 0;   // Both count open elements.
+    int hidden = 0;  // From the outermost hidden one on.
     std::vector<size_t> aside_starts;
     const auto cross = [&](std::string_view name, int step) {
-        if (is_listed(dialect.hidden, name)) hidden += step;
-        if (hidden > 0) return;
         if (is_listed(dialect.asides, name) && step > 0) {
             aside_starts.push_back(reading->text.size());
         } else if (is_listed(dialect.asides, name)) {
@@ -91,10 +89,17 @@ void read_xml_text(const ByteSource& source, const XmlDialect& dialect, Reading*
     const XmlEvents events = {
         .start =
             [&](const XmlElement& element) {
-                cross(element.name, 1);
-                if (hidden == 0 && on_start) on_start(element);
+                if (hidden > 0 || is_listed(dialect.hidden, element.name) || (on_start && !on_start(element))) {
+                    ++hidden;
+                } else {
+                    cross(element.name, 1);
+                }
             },
-        .end = [&](std::string_view name) { cross(name, -1); },
+        .end =
+            [&](std::string_view name) {
+                if (hidden == 0) return cross(name, -1);
+                --hidden;
+            },
         .text = [&](std::string_view text) { reading->add(shown > 0 && hidden == 0 ? text : ""); }};
     parse_xml(source, events, reading);
     reading->separate();

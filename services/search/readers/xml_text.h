@@ -37,8 +37,8 @@ struct XmlDialect {
     std::string_view asides = {};
 };
 
-// `on_start` sees the elements that are not hidden.
+// `on_start` sees the elements that are not hidden, and returns false to hide one.
 void read_xml_text(const ByteSource& source, const XmlDialect& dialect, Reading* reading,
-                   const std::function<void(const XmlElement&)>& on_start = {});
+                   const std::function<bool(const XmlElement&)>& on_start = {});
 
 }  // namespace sandstore::search
