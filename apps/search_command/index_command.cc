@@ -103,12 +103,11 @@ void print_sources(const search::Json& listed) {
         std::fputs(listed.dump(true).c_str(), stdout);
         return;
     }
-    std::vector<std::vector<std::string>> rows = {
-        {"INDEX", "SOURCE", "STATE", "LAG", "DOCUMENTS", "UNREADABLE", "NODE"}};
+    std::vector<std::vector<std::string>> rows = {{"INDEX", "SOURCE", "STATE", "LAG", "DOCUMENTS", "UNREAD", "NODE"}};
     std::string errors;
     for (const search::Json& source : listed.get("sources").items()) {
         std::vector<std::string>& row = rows.emplace_back();
-        for (const char* field : {"index", "source", "state", "lag_ms", "documents", "unreadable", "node"})
+        for (const char* field : {"index", "source", "state", "lag_ms", "documents", "unread", "node"})
             row.push_back(source.get(field).is_null() ? "-" : one_line(source.get(field).text()));
         if (row[3] != "-") row[3] = format_duration(source.get("lag_ms").as_int64("lag_ms") * 1000);
         if (source.find("error") != nullptr)
@@ -117,7 +116,7 @@ void print_sources(const search::Json& listed) {
             str_append(&errors, row[0], ": excludes ", one_line(patterns->dump()), "\n");
         if (const search::Json* semantic = source.find("semantic")) errors += semantic_status_of(row[0], *semantic);
     }
-    print_table(rows, {"LAG", "DOCUMENTS", "UNREADABLE"});
+    print_table(rows, {"LAG", "DOCUMENTS", "UNREAD"});
     std::fputs(errors.c_str(), stdout);
 }
 
@@ -185,7 +184,9 @@ int index_status(int argc, char** argv) {
         .groups = {{"Output", {"wait=index_wait", "json"}}, search_endpoint_flags()},
         .positionals_max = 1,
         .positionals_name = "INDEX",
-        .notes = "Every change that is older than the lag is searchable.",
+        .notes =
+            "Every change that is older than the lag is searchable.\n"
+            "UNREAD counts the files that were not fully read; `sandstore search --unread` lists them.",
         .command_line_only = {"wait"},
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);

@@ -23,9 +23,10 @@
 DEFINE_string(search_index, "",
               "indices to search, separated by commas; empty: all attached indices that you may read");
 DEFINE_uint32(search_limit, 10, "maximum number of hits to print");
-DEFINE_string(search_path, "", "search only below this directory or s3://BUCKET[/PREFIX]");
+DEFINE_string(search_path, "", "search only this file, or below this directory or s3://BUCKET[/PREFIX]");
 DEFINE_string(search_type, "", "search only files with these extensions, comma separated: pdf,docx");
-DEFINE_string(search_since, "", "search only files modified at or after this time (UTC): 2026-03-01 or now-7d");
+DEFINE_string(search_since, "",
+              "search only files modified at or after this time (UTC): 2026-03-01, yesterday or now-7d");
 DEFINE_string(search_before, "", "search only files modified before this time");
 DEFINE_bool(search_words, false, "rank only by words, also in semantic indices");
 DEFINE_bool(search_unread, false, "list the files that were not fully read, in place of a search");
@@ -48,8 +49,8 @@ constexpr StatusReason kUnreadReasons[] = {
     {"undecodable", "in an undeclared or unsupported encoding, or with invalid bytes; convert to UTF-8"},
     {"pending", "waiting for text extraction"},
     {"unparsable", "damaged or password-protected"},
-    {"partial", "with an attachment or another part that is damaged or has no reader"},
-    {"too_large", "too large or complex for text extraction"},
+    {"partial", "with an attachment, a scanned page or another part that is damaged or has no reader"},
+    {"too_large", "too large for text extraction: over 32 MiB, or beyond a reader's time or memory"},
     {"no_text", "without extractable text"},
     {"encrypted", "encrypted with a customer's key"},
     {"unreadable", "unreadable for now"},

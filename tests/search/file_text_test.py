@@ -97,6 +97,21 @@ def archive(members):
     return packed.getvalue()
 
 
+def pdf(*pages, catalog=""):
+    """A page is its text, and the width in inches of a square picture on it."""
+    objects = [f"<</Type/Catalog/Pages 2 0 R{catalog}>>", f"<</Type/Pages/Count {len(pages)}/Kids["
+               + "".join(f"{3 + 2 * number} 0 R " for number in range(len(pages))) + "]>>"]
+    for text, inches in pages:
+        content = f"BT /F 9 Tf 9 9 Td ({text}) Tj ET"
+        if inches:
+            content += f" {72 * inches} 0 0 {72 * inches} 0 0 cm BI /W 80 /H 80 /BPC 1 /CS /G ID {'x' * 800} EI"
+        objects += [f"<</Type/Page/Parent 2 0 R/MediaBox[0 0 600 800]/Contents {len(objects) + 2} 0 R/Resources"
+                    "<</Font<</F<</Type/Font/Subtype/Type1/BaseFont/Courier>>>>>>>>",
+                    f"<</Length {len(content)}>>stream\n{content}\nendstream"]
+    body = "".join(f"{number} 0 obj\n{text}\nendobj\n" for number, text in enumerate(objects, 1))
+    return f"%PDF-1.4\n{body}trailer\n<</Root 1 0 R>>\n%%EOF".encode()
+
+
 def word(body):
     return archive({"word/document.xml": f"<w:document xmlns:w='w'>{body}</w:document>"})
 
@@ -114,7 +129,9 @@ ENCODED = {
                                      ("sheet.xlsx", "application/octet-stream", SAMPLES["openpyxl.xlsx"]),
                                      ("Straße.jpg", "image/jpeg", b"/" * 300),
                                      ("", "", mail("Forwarded", "albatross", cte="base64"))]).as_bytes()
-                     .replace(b"2031.bin", b"2031.docx"), ["übersicht 2031 straße albatross forwarded zoë"]),
+                     .replace(b"2031.bin", b"2031.docx")
+                     .replace(b"attachment; filename*=utf-8''Str", b"inline; filename*=utf-8''Str"),
+                     ["übersicht 2031 straße albatross forwarded zoë"]),
     "Inbox": (b"From a Mon Jan  1 00:00:00 2024\n" + mail("a", "plover\nFrom here on: no", cte="8bit").as_bytes() +
               b"\nFrom b Mon Jan  1 00:00:00 2024\n" + mail("b", "dunlin", cte="base64").as_bytes(), ["plover dunlin"]),
     "split.eml": (b"Subject: =?utf-8?q?Gr=C3?=\n =?utf-8?q?=BCnkohl?=\nContent-Type: text/plain; format=flowed; "
@@ -130,6 +147,22 @@ ENCODED = {
                             <xf numFmtId='4'/><xf numFmtId='10'/></cellXfs></a>""",
         "xl/worksheets/a.xml": "<a><c><v>98</v></c><c s='1'><v>1002.675</v></c><c s='2'><v>0.175</v></c></a>",
         "xl/embeddings/a.docx": word("<w:t>whimbrel</w:t>")}), ['"REF-0098 1,002.68 17.50"', "1002.675 whimbrel"]),
+    "margins.xlsx": (archive({
+        "xl/workbook.xml": "<a/>",
+        "xl/worksheets/a.xml": '<oddHeader>&amp;"unseen"&amp;12&amp;KFF0000shear&amp;Bwater&amp;Rskua</oddHeader>'}),
+        ['"shearwater skua"']),
+    "margins.fods": (b"<a m='application/vnd.oasis.opendocument.spreadsheet'><master-styles><p>petrel</p>"
+                     b"<header display='false'><p>unseen</p></header><frame class='title'><p>unseen</p></frame>"
+                     b"</master-styles><body><text current-value='gannet'/></body></a>", ["petrel gannet"]),
+    "master.pptx": (archive({
+        "ppt/presentation.xml": "<a/>",
+        "ppt/slideMasters/a.xml": "<a><sp><ph/><txBody><t>unseen</t></txBody></sp><sp><txBody><t>fulmar</t></txBody>"
+                                  "</sp></a>"}), ["fulmar"]),
+    "watermark.docx": (word("<textpath string='kittiwake'/>"), ["kittiwake"]),
+    "watermark.rtf": (rb"{\rtf1{\shp{\*\shpinst{\sp{\sn gtextFont}{\sv unseen}}{\sp{\sn gtextUNICODE}{\sv puffin}}}}}",
+                      ["puffin"]),
+    "beside.eml": (b"Content-Type: multipart/alternative; boundary=b\n\n--b\n\nrazorbill\n--b\n"
+                   b"Content-Type: application/rtf\n\n{\\rtf1 guillemot}\n--b--\n", ["razorbill guillemot"]),
     "note.eml": (b"just a wagtail", ["wagtail"]),
     "phone.vcf": (b"BEGIN:VCARD\r\nN;CHARSET=UTF-8;ENCODING=QUOTED-PRINTABLE:=C3=85s=\r\ntr=C3=B6m;Eva\r\n"
                   b"PHOTO;ENCODING=BASE64:\r\n " + PIXELS.encode() + b"\r\n\r\nEND:VCARD\r\n", ["åström eva"]),
@@ -187,7 +220,7 @@ class FileText(ClusterTest):
         return done.stdout.decode()
 
     def hits(self, words):
-        done = self.nodes.sandstore("search", "-l", words)
+        done = self.nodes.sandstore("search", "-l", "-n100", words)
         self.notices = done.stderr.decode()
         return sorted(path.removeprefix("/d/") for path in done.stdout.decode().split())
 
@@ -250,7 +283,7 @@ class FileText(ClusterTest):
         files = {name: content for name, content in SAMPLES.items() if not name.endswith(".pdf")}
         self.attach({**files, "download": files["letter.odt"]})
         # That file has a formula without a result.
-        self.assertRegex(self.do("search", "--unread"), r"^/d/xlsxwriter.xlsx  \(.*\)\n    with an attachment .*\n$")
+        self.assertRegex(self.do("search", "--unread"), r"^/d/xlsxwriter.xlsx  \(.*\)\n    with an attachment, .*\n$")
         for words, names in make_documents.SHOWN.items():
             found = [*names.split(), *["download"] * ("letter.odt" in names)]
             self.assertEqual(self.hits(words), sorted(name for name in found if not name.endswith(".pdf")), words)
@@ -283,6 +316,22 @@ class FileText(ClusterTest):
         self.assertEqual(self.statuses(), {"letter.pdf": "text", "scan": "text", "bad.pdf": "unparsable",
                                            "a.eml": "text", "empty.pdf": "no_text", "b.eml": "partial"})
 
+    @unittest.skipUnless(shutil.which("pdftotext"), "needs poppler-utils")
+    def test_scanned_pages_and_attachments_of_a_pdf_are_reported(self):
+        full = ("word " * 20, 0)
+        attached = "/Names<</EmbeddedFiles<</Names[(a)<</Type/Filespec/F(a)/EF<</F 4 0 R>>>>]>>>>"
+        files = {"blank.pdf": (pdf(full, ("", 0), full), "text"), "logo.pdf": (pdf(full, ("Title", 1)), "text"),
+                 "ocr.pdf": (pdf((full[0], 8)), "text"), "scan.pdf": (pdf(full, full, ("", 3)), "partial"),
+                 "stamped.pdf": (pdf(("Scanned with a phone", 8)), "partial"),
+                 "outlines.pdf": (pdf(full, ("", 0), ("", 0)), "partial"),
+                 "portfolio.pdf": (pdf(full, catalog=attached), "partial")}
+        self.attach({name: content for name, (content, _) in files.items()})
+        self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()})
+        self.assertRegex(self.do("index", "status"), r"DOCUMENTS +UNREAD .*\n.* 7 +4 ")
+        self.do("index", "attach", "/", "--wait")
+        self.assertEqual(len(self.hits("word")), 6)
+        self.assertIn("search: 4 files were not fully read", self.notices)
+
     def test_a_bad_document_is_reported_and_costs_only_itself(self):
         nested = mail("a", "b")
         for _ in range(8):
@@ -304,6 +353,10 @@ class FileText(ClusterTest):
             "memory.ipynb": (b'{"cells": [' + b"[0]," * 1_000_000 + b"0]}", "too_large"),
             "deep.eml": (nested.as_bytes(), "partial"),
             "old.eml": (mail("legible", "b", [("a.doc", "application/msword", bytes(9))]).as_bytes(), "partial"),
+            "fax.eml": (mail("legible", "b", [("a.tif", "image/tiff", bytes(9))]).as_bytes(), "partial"),
+            "ole.odt": (archive({"content.xml": "<p>legible<object-ole/></p>"}), "partial"),
+            "ole.rtf": (rb"{\rtf1 legible{\*\objdata 00}}", "partial"),
+            "file.ics": (b"BEGIN:VEVENT\nSUMMARY:legible\nATTACH;ENCODING=BASE64:AAAA\n", "partial"),
             "pgp.eml": (mail("legible", "-----BEGIN PGP MESSAGE-----\nhQEM").as_bytes(), "partial"),
             "secret.eml": (mail("legible", "b", [(".env", "text/plain", b"a")]).as_bytes(), "partial"),
             "formula.xlsx": (archive({"xl/workbook.xml": "<sheet name='legible'/>",
@@ -318,12 +371,13 @@ class FileText(ClusterTest):
         self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()})
         self.assertEqual(self.hits("legible"), sorted(name for name, (_, status) in files.items()
                                                       if status in ("partial", "truncated", "text")))
-        self.assertIn("8 files were not fully read: with an attachment", self.notices)
+        self.assertIn("12 files were not fully read: with an attachment", self.notices)
 
     def test_a_reader_has_nothing_of_the_node_and_ends_with_it(self):
         self.use_programs(pdftotext='read -r line; case $line in *wait) echo early; exec /bin/sleep 600;;\n'
                                     '*scan) printf "cover\\f\\f\\f"; exit;; esac\n'
-                                    'read -r file; read -r text <"$file" && echo "$text"; echo x >"$file"; echo tried')
+                                    'read -r file; read -r text <"$file" && echo "$text"; echo x >"$file"; echo tried',
+                          pdfdetach="echo 0 embedded files")
         self.attach({})
         node = self.nodes.nodes[0]
         private = pathlib.Path(node.data_dir).with_name("private")
@@ -403,7 +457,7 @@ class FileText(ClusterTest):
         self.nodes.fs("truncate", "-s", "33M", "/d/huge.docx")
         self.do("index", "status", "--wait")
         self.assertEqual(self.hits("zürich"), ["early.pdf", "large"])
-        for reason in "damaged", "without extractable text", "too large", "withheld":
+        for reason in "damaged", "without extractable text", "too large for text extraction: over 32 MiB", "withheld":
             self.assertIn(f"1 file was not fully read: {reason}", self.notices)
 
         tika.is_down = True

@@ -193,9 +193,12 @@ class Sources(AccessTest):
         self.run_ok("index", "attach", "/sieve/in", "--wait")
         for flags, expected in {"--path=/": names, "--path=/sieve//in/": names[1:3], "--type=.txt,PDF": names[1::2],
                                 "--path=/sieve/in --type=md": ["in/c.md"], "--since=2020 --before=now+1d": names,
-                                "--since=now+1d": [], "--before=2020-03-01": [], "--path=/sie": []}.items():
+                                "--since=now+1d": [], "--before=2020-03-01": [], "--path=/sie": [],
+                                "--path=/sieve/in/c.md": ["in/c.md"], "--path=/sieve/a": [],
+                                "--since=yesterday": names, "--before=yesterday": []}.items():
             printed = self.ask(self.root, "search", "-l", "heron", *flags.split()).stdout.decode()
             self.assertEqual(sorted(printed.split()), [f"/sieve/{name}" for name in expected], flags)
+        self.refused("such as 2026-03-01", self.root, "search", "heron", "--since=last week")
         self.assertEqual(len(self.found(self.admin, "sieve*", "heron")), 4)
         hits = self.response["hits"]["hits"]
         self.assertEqual(hits[0]["highlight"]["content"], ["&lt;<em>heron</em>&gt;"])

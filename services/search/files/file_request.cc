@@ -5,6 +5,7 @@
 #include "runtime/hex.h"
 #include "search/base/error.h"
 #include "search/base/values.h"
+#include "search/time/date_format.h"
 #include "services/policy/request_context.h"
 #include "services/search/indexer/plain_text.h"
 #include "services/search/indexer/source_document.h"
@@ -39,7 +40,25 @@ std::string checked_path_filter(const std::string& given) {
     return as_directory(path);
 }
 
+std::string checked_time(const std::string& given, const std::string& key) {
+    if (given == "today") return "now/d";
+    if (given == "yesterday") return "now-1d/d";
+    try {
+        DateFormat().parse_math(given, 0);
+    } catch (const Error&) {
+        illegal_argument(
+            "[", key,
+            "] must be a time such as 2026-03-01, 2026-03-01T14:30, today, yesterday, now-12h or now-7d, but is [",
+            given, "]");
+    }
+    return given;
+}
+
 }  // namespace
+
+std::string top_of(const AttachedSource& source) {
+    return source.is_bucket() ? source.text() : as_directory(source.directory);
+}
 
 Json field_query(std::string_view kind, std::string_view field, Json value) {
     Json query;
@@ -83,7 +102,7 @@ FileRequest FileRequest::parse(const Json& body) {
             for (const Json& type : value.items())
                 request.extensions.push(lower_case(short_text(type, key).substr(type.text().rfind('.') + 1)));
         } else if (key == "since" || key == "before") {
-            request.modified.add(key == "since" ? "gte" : "lt", short_text(value, key));
+            request.modified.add(key == "since" ? "gte" : "lt", checked_time(short_text(value, key), key));
         } else {
             fail(400, "parse_exception", "unknown key [", key, "] for a file search");
         }
@@ -97,12 +116,15 @@ Json FileRequest::filters_for(const AttachedSource& source) const {
     Json filters = Json::array({key_prefix_query("")});
     if (!extensions.is_null()) filters.push(field_query("terms", "extension", extensions));
     if (!modified.is_null()) filters.push(field_query("range", "modified", modified));
-    const std::string top = source.is_bucket() ? source.text() : as_directory(source.directory);
+    const std::string top = top_of(source);
     if (top.starts_with(path)) return filters;
     if (!path.starts_with(top)) return {};
     std::string prefix = source.prefix + path.substr(top.size());
     if (!source.is_bucket()) std::ranges::replace(prefix, '/', kKeySeparator);
-    filters.push(key_prefix_query(prefix));
+    Json& choices = filters.push(Json())["bool"]["should"];
+    choices.push(key_prefix_query(prefix));
+    if (!source.is_bucket())
+        choices.push(field_query("term", kSyncKeyField, to_hex(prefix.substr(0, prefix.size() - 1))));
     return filters;
 }
 

@@ -29,6 +29,7 @@ struct FileRequest {
     Json modified;  // The bounds of a range query.
 };
 
+std::string top_of(const AttachedSource& source);                             // The paths of its files start with this.
 Json field_query(std::string_view kind, std::string_view field, Json value);  // Such as a `term` query.
 Json key_prefix_query(const std::string& prefix);                             // By SourceEntry::key.
 

@@ -8,13 +8,12 @@
 #include "services/search/files/file_ranking.h"
 #include "services/search/files/query_words.h"
 #include "services/search/indexer/indexer.h"
+#include "services/search/indexer/source_document.h"
 #include "services/search/search_neural.h"
 #include "services/search/semantic/embeddings.h"
 
 namespace sandstore::search {
 namespace {
-
-constexpr std::string_view kUnreadFilesQuery = R"({"bool": {"must_not": {"term": {"content_status": "text"}}}})";
 
 class FileSearch {
  public:
@@ -165,7 +164,14 @@ Task<> FileSearch::add_hits(Ranking ranking) {
 
 Task<> FileSearch::add_counts() {
     FileCounts counts;
-    const std::function<Task<>(IndexView&)> count = [&counts](IndexView& view) { return view.count_statuses(&counts); };
+    const std::function<Task<>(IndexView&)> count = [&](IndexView& view) {
+        const auto overlaps = [&view](const IndexView& other) {
+            const std::string own = top_of(view.source);
+            const std::string top = top_of(other.source);
+            return &other != &view && (own.starts_with(top) || top.starts_with(own));
+        };
+        return view.count_statuses(std::ranges::any_of(views_, overlaps), &counts);
+    };
     co_await for_each_view(&views_, count);
     response_.add("unread", Json::object());
     response_.add("unembedded", Json::object());

@@ -194,21 +194,23 @@ Task<FoundFiles> IndexView::find_nearest(size_t count) {
     co_return co_await find_readable(make, count);
 }
 
-Task<> IndexView::count_statuses(FileCounts* counts) {
-    const auto add = [this, counts](std::string_view field, const std::string& status, int64_t files) {
-        if (field == kContentStatusField && status != "text") counts->unread[status] += files;
-        if (field == kPassagesStatusField && !vector.is_null() && !status.empty() && status != "complete")
-            counts->unembedded[status] += files;
+Task<> IndexView::count_statuses(bool shares_files, FileCounts* counts) {
+    const auto add = [this, counts](std::string_view field, const std::string& status, int64_t files,
+                                    const std::string& path = "") {
+        const bool is_content = field == kContentStatusField;
+        if (is_content ? status == "text" : vector.is_null() || status.empty() || status == "complete") return;
+        if (path.empty() || counts->counted.insert(str_cat(field, " ", path)).second)
+            (is_content ? counts->unread : counts->unembedded)[status] += files;
     };
     const std::vector<std::string_view> fields = {kContentStatusField, kPassagesStatusField};
     Json response;
-    if (!is_restricted_) {
+    if (!is_restricted_ && !shares_files) {
         Json body = columns_request(filtered(Json::parse(kUnfinishedFilesQuery), filter()), 0);
         for (const std::string_view field : fields)
             body["aggs"][field]["terms"] = Json::object({{"field", field}, {"size", 32}});
         response = co_await search(std::move(body));
     }
-    if (!is_restricted_) {  // The search has checked it again.
+    if (!is_restricted_ && !shares_files) {  // The search has checked it again.
         for (const std::string_view field : fields) {
             for (const Json& bucket : response.get("aggregations").get(field).get("buckets").items())
                 add(field, bucket.get("key").text(), bucket.get("doc_count").as_int64("doc_count"));
@@ -216,9 +218,10 @@ Task<> IndexView::count_statuses(FileCounts* counts) {
         co_return;
     }
     const FoundFiles found = co_await find(Json::parse(kUnfinishedFilesQuery), kRankedFilesMin);
-    if (!found.is_total_exact) counts->are_exact = false;
+    if (!found.is_total_exact || found.total > found.best.size()) counts->are_exact = false;
     for (const FoundFile& file : found.best) {
-        for (const std::string_view field : fields) add(field, column_of_hit(file.hit, field), 1);
+        const std::string path = str_cat(source.bucket, "/", path_of_key(source, file.key));
+        for (const std::string_view field : fields) add(field, column_of_hit(file.hit, field), 1, path);
     }
 }
 

@@ -33,6 +33,7 @@ struct FileCounts {
     std::map<std::string, int64_t> unread;      // By content_status.
     std::map<std::string, int64_t> unembedded;  // By passages_status.
     bool are_exact = true;
+    std::set<std::string> counted;  // Paths with their fields, if they were counted one by one.
 };
 
 class IndexView {
@@ -49,7 +50,7 @@ class IndexView {
     // These return the best `count` files, and read no stored document.
     Task<FoundFiles> find(Json query, size_t count);
     Task<FoundFiles> find_nearest(size_t count);
-    Task<> count_statuses(FileCounts* counts);  // Adds to them.
+    Task<> count_statuses(bool shares_files, FileCounts* counts);  // Adds those that no other view has added.
     // Returns the files with whole hits: with snippets for `highlighted` unless that is null, and the nearest passage.
     Task<std::vector<FoundFile>> fetch(std::vector<std::string> keys, Json highlighted);
 

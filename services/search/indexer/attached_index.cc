@@ -153,13 +153,18 @@ Task<bool> AttachedIndex::has_pending() {
     co_return found.get("hits").get("total").get("value").as_int64("total") > 0;
 }
 
-Task<> AttachedIndex::count(int64_t* documents, int64_t* unreadable) {
-    Json body = Json::parse(R"({"size": 0, "track_total_hits": true})");
-    const Json all = co_await search(body);
-    body.add("query", unreadable_query());
-    const Json some = co_await search(std::move(body));
-    *documents = all.get("hits").get("total").get("value").as_int64("total");
-    *unreadable = some.get("hits").get("total").get("value").as_int64("total");
+Task<> AttachedIndex::count(SourceRecord* record) {
+    const auto matches = [this](Json query) -> Task<int64_t> {
+        Json body = Json::parse(R"({"size": 0, "track_total_hits": true})");
+        body.add("query", std::move(query));
+        const Json found = co_await search(std::move(body));
+        co_return found.get("hits").get("total").get("value").as_int64("total");
+    };
+    const int64_t documents = co_await matches(wrapped("match_all", Json::object()));
+    const int64_t unread = co_await matches(Json::parse(kUnreadFilesQuery));
+    record->unreadable = co_await matches(unreadable_query());
+    record->documents = documents;
+    record->unread = unread;
 }
 
 // --- Writing

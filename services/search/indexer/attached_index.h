@@ -10,6 +10,7 @@
 #include "services/search/core/call.h"
 #include "services/search/indexer/document_extractor.h"
 #include "services/search/sources/source_reader.h"
+#include "services/search/sources/source_record.h"
 
 namespace sandstore::search {
 
@@ -48,7 +49,7 @@ class AttachedIndex {
     Task<Json> search(Json body);
     Task<std::optional<StoredDocument>> get(std::string id);  // With the fields that responses leave out.
     Task<bool> has_pending();
-    Task<> count(int64_t* documents, int64_t* unreadable);
+    Task<> count(SourceRecord* record);  // Sets its numbers of documents.
 
     // Applies the changes and makes them searchable. Each is conditional on `indexed`, so a delayed write of an earlier
     // job cannot undo a later one. A conflict throws 409.

@@ -246,6 +246,7 @@ Json describe_source(const IndexDefinition& index, const SourceRecord& record, i
     json.add("lag_ms", lag_since(record.synced_ms, now_ms));
     json.add("documents", record.documents);
     json.add("unreadable", record.unreadable);
+    json.add("unread", record.unread ? Json(*record.unread) : Json());
     json.add("analysis_version", static_cast<int>(index.settings().analysis_version));
     if (const std::optional<EmbeddingModel> model = embedding_model_of(index))
         json.add("semantic", describe_embedding(*model, record.embedding.value_or(EmbeddingProgress()), now_ms));

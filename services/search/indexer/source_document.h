@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "search/index/attached_source.h"
 #include "services/search/indexer/document_extractor.h"
@@ -19,6 +20,7 @@ inline constexpr const char* kContentStatusField = "content_status";
 inline constexpr const char* kUnreadableStatus = "unreadable";
 inline constexpr const char* kPendingStatus = "pending";
 inline constexpr const char* kBinaryStatus = "binary";
+inline constexpr std::string_view kUnreadFilesQuery = R"({"bool": {"must_not": {"term": {"content_status": "text"}}}})";
 
 // `settings` are the user's, or null. No template applies. With a `model`, the index is semantic. Throws 400.
 IndexDefinition define_attached_index(std::string name, std::string uuid, const AttachedSource& source,

@@ -143,7 +143,7 @@ Task<> SourceJob::prepare() {
     co_await index_.refresh();
     const int64_t documents = record.documents;
     const bool is_counted = counted_us_ != 0 && counted_writes_ == writes_;
-    co_await index_.count(&record.documents, &record.unreadable);
+    co_await index_.count(&record);
     if (is_counted && documents != record.documents) add_scan("", compared_ms_);
     if (record.documents == 0) {
         stored_.clear();
@@ -283,7 +283,7 @@ Task<> SourceJob::end_round() {
     if (counts) {
         const int64_t documents = record.documents;
         const uint64_t writes = writes_;
-        co_await index_.count(&record.documents, &record.unreadable);
+        co_await index_.count(&record);
         has_pending_ = co_await index_.has_pending();
         // A forced recovery of a shard, or a delayed write of an earlier job, has changed the index.
         if (counted_us_ != 0 && counted_writes_ == writes_ && documents != record.documents) add_scan("", compared_ms_);

@@ -21,6 +21,7 @@ std::string encode_source_record(const SourceRecord& record) {
     json.add("synced_ms", record.synced_ms);
     json.add("documents", record.documents);
     json.add("unreadable", record.unreadable);
+    if (record.unread) json.add("unread", *record.unread);
     json.add("scan_after", to_hex(record.scan_after));
     Json& requirements = json.add("requirements", Json::array());
     for (const std::string& requirement : record.requirements) requirements.push(requirement);
@@ -54,6 +55,7 @@ SourceRecord decode_source_record(const pb::TableRow& row) {
     record.synced_ms = json.get("synced_ms").as_int64("synced_ms");
     record.documents = json.get("documents").as_int64("documents");
     record.unreadable = json.get("unreadable").as_int64("unreadable");
+    if (const Json* unread = json.find("unread")) record.unread = unread->as_int64("unread");
     record.scan_after = from_hex(json.get("scan_after").text()).value_or("");
     record.requirements.clear();
     for (const Json& requirement : json.get("requirements").items()) record.requirements.insert(requirement.text());

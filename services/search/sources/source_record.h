@@ -45,8 +45,9 @@ struct SourceRecord {
     std::string error;
     int64_t synced_ms = 0;  // Every change before this time is searchable. 0: the first scan has not ended.
     int64_t documents = 0;
-    int64_t unreadable = 0;
-    std::string scan_after;  // The key that a scan in progress has reached.
+    int64_t unreadable = 0;         // For now: these are retried.
+    std::optional<int64_t> unread;  // Not fully read, for any reason. Earlier releases do not count them.
+    std::string scan_after;         // The key that a scan in progress has reached.
     Requirements requirements = {kUnknownRequirement};
     std::optional<EmbeddingProgress> embedding;
 };
