@@ -62,10 +62,11 @@ void ChunkService::dispatch(Message message, Context& context) {
 // --- Starting and ending
 
 void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& context) {
-    // A repeated start changes only the repair rate, and cancels the debt at the old rate.
+    // A repeated start changes only the rates, and cancels the debt at the old repair rate.
     repair_budget_ = RepairBudget();
     repair_budget_.set_rate(start.repair_bytes_per_s());
-    if (phase_ != Phase::kNew) return;
+    scrub_bytes_per_s_ = start.scrub_bytes_per_s();
+    if (phase_ != Phase::kNew) return disks_.set_rates(start.vacuum_bytes_per_s(), scrub_bytes_per_s_);
     if (!is_node_id(start.node_id()) || start.chunk_bytes_max() == 0 || start.chunk_bytes_max() > kChunkBytesLimit) {
         return context.fail_stop(str_cat("chunk service: node id \"", start.node_id(), "\" or chunk size ",
                                          start.chunk_bytes_max(), " is out of range (1 to ", kChunkBytesLimit,
@@ -91,7 +92,6 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     options.on_damage = [this](ChunkKey key, const std::string& why, Context& now) { set_damaged(key, why, now); };
     options.on_news = [this](Context& now) { tell_stats(now); };
     disks_.begin(std::move(options));
-    scrub_bytes_per_s_ = start.scrub_bytes_per_s();
     make_metrics(context);
     phase_ = Phase::kListing;
     list_directories(context);

@@ -70,6 +70,14 @@ void DiskSet::begin(Options options) {
     }
 }
 
+void DiskSet::set_rates(uint64_t vacuum_bytes_per_s, uint64_t scrub_bytes_per_s) {
+    options_.volumes.vacuum_bytes_per_s = vacuum_bytes_per_s;
+    for (const auto& disk : disks_) {
+        disk->volumes.set_vacuum_rate(vacuum_bytes_per_s);
+        if (scrub_bytes_per_s != 0) disk->scrubber.set_rate(scrub_bytes_per_s);
+    }
+}
+
 void DiskSet::keep_free(uint64_t bytes) {
     if (!disks_.empty()) disks_.front()->space.keep_free(bytes);
 }

@@ -50,6 +50,13 @@ void send_static_view(const pb::ClusterView& view, Context& context) {
     }
 }
 
+Message balancer_start(const std::string& node_id, const pb::StartMover& mover) {
+    pb::StartBalancer start;
+    start.set_node_id(node_id);
+    start.set_replace_delay_us(mover.repair_delay_us());
+    return message_of(std::move(start));
+}
+
 }  // namespace
 
 void Bootstrap::receive(Message message, Context& context) {
@@ -98,9 +105,18 @@ void Bootstrap::receive(Message message, Context& context) {
 }
 
 void Bootstrap::on_start_message(Message message, Context& context) {
-    // These three come again when the node reloads its settings.
-    const bool is_reloadable = message->has_start_chunks() || message->has_start_mover() || message->has_start_coder();
+    // These come again when the node reloads its settings.
+    const bool is_reloadable = message->has_start_chunks() || message->has_start_mover() ||
+                               message->has_start_coder() || message->has_start_snapshots();
     if (step_ != Step::kIdle && !is_reloadable) return context.unexpected(message);
+    if (step_ == Step::kStarted && message->has_start_snapshots()) {
+        pb::ScrubRate rate;
+        rate.set_bytes_per_s(message->start_snapshots().scrub_bytes_per_s());
+        for (const pb::ActorKind actor : {pb::ACTOR_SNAPSHOTS, pb::ACTOR_GROUPS}) context.send(actor, message_of(rate));
+        return;
+    }
+    if (step_ == Step::kStarted && message->has_start_mover())
+        context.send(pb::ACTOR_BALANCER, balancer_start(node_.node_id(), message->start_mover()));
     const int body = message->body_case();
     // Only the body is kept: it goes on as a message of ours.
     for (auto clear : {&pb::Envelope::clear_from_node, &pb::Envelope::clear_from_actor, &pb::Envelope::clear_to_node,
@@ -586,10 +602,7 @@ void Bootstrap::start_groups(Context& context) {
     *start.mutable_files() = held_[pb::Envelope::kStartFiles]->start_files();
     start.set_limits_repair(held_[pb::Envelope::kStartChunks]->start_chunks().repair_bytes_per_s() != 0);
     context.send(pb::ACTOR_GROUPS, message_of(std::move(start)));
-    pb::StartBalancer balancer;
-    balancer.set_node_id(node_.node_id());
-    balancer.set_replace_delay_us(held_[pb::Envelope::kStartMover]->start_mover().repair_delay_us());
-    context.send(pb::ACTOR_BALANCER, message_of(std::move(balancer)));
+    context.send(pb::ACTOR_BALANCER, balancer_start(node_.node_id(), held_[pb::Envelope::kStartMover]->start_mover()));
 }
 
 void Bootstrap::pass_on(int body, Context& context) {

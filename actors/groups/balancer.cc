@@ -58,6 +58,8 @@ void Balancer::receive(Message message, Context& context) {
             return on_make_table({reply_to(message), message->mutation().make_table()}, context);
         case pb::Envelope::kGroupFigures:
             return on_group_figures(message->group_figures(), context);
+        case pb::Envelope::kTableUsage:
+            return on_table_usage(message, context);
         case pb::Envelope::kGroupsCensus:
             return on_census(message, context);
         case pb::Envelope::kRowsMoved:
@@ -97,8 +99,7 @@ void Balancer::receive(Message message, Context& context) {
 // --- What this node knows --------------------------------------------------------------------------------------------
 
 void Balancer::on_start(const pb::StartBalancer& start, Context& context) {
-    SANDSTORE_CHECK(!settings_, "the balancer was started twice");
-    settings_ = start;
+    settings_ = start;  // Also after a reload of the delay.
     up_.insert(start.node_id());
     go_on_soon(kSoonUs, context);
 }

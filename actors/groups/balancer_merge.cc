@@ -4,10 +4,14 @@
 // that back; with the other, when all rows are there, the lower one has the keys. What happens between, those who lead
 // the two see to (group_host_merge.cc).
 #include <algorithm>
+#include <string_view>
+#include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "actors/frontend/admission.h"
 #include "actors/groups/balancer.h"
+#include "actors/objects/object_quota.h"
 #include "actors/raft/feature_level.h"
 #include "actors/root/group_table.h"
 #include "messages/fs.pb.h"
@@ -19,6 +23,22 @@ void Balancer::on_group_figures(const pb::GroupFigures& figures, Context& contex
     if (!leads_) return;
     merges_.note(figures);
     go_on_soon(small_for_us(), context);
+}
+
+void Balancer::on_table_usage(const Message& message, Context& context) {
+    std::unordered_map<std::string_view, std::vector<const pb::ObjectUsage*>> ranges;
+    for (const pb::TableUsage::Table& table : message->table_usage().tables()) ranges[table.name()] = {};
+    for (const auto& [id, group] : groups_) {
+        const auto table = ranges.find(group.name());
+        if (table != ranges.end() && group.gone_at_us() == 0) table->second.push_back(merges_.usage_of(id));
+    }
+    pb::TableUsage sums = message->table_usage();
+    for (pb::TableUsage::Table& table : *sums.mutable_tables()) {
+        const std::vector<const pb::ObjectUsage*>& reported = ranges.at(table.name());
+        if (std::ranges::count(reported, nullptr) > 0) continue;
+        for (const pb::ObjectUsage* range : reported) *table.mutable_usage() = add_usage(table.usage(), *range);
+    }
+    context.reply(reply_to(message), message_of(std::move(sums)));
 }
 
 // No longer than a node that is away is waited for, by far.

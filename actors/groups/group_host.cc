@@ -79,6 +79,11 @@ void GroupHost::receive(Message message, Context& context) {
             report_health(context);
             if (early_groups_) on_groups_changed(*std::exchange(early_groups_, std::nullopt), context);
             return go_on(context);
+        case pb::Envelope::kScrubRate:
+            settings_->mutable_snapshots()->set_scrub_bytes_per_s(message->scrub_rate().bytes_per_s());
+            for (const auto& [group, life] : running_)
+                context.send({pb::ACTOR_SNAPSHOTS, group}, message_of(message->scrub_rate()));
+            return;
         case pb::Envelope::kPeerView:
             return on_peer_view(message->peer_view(), context);
         case pb::Envelope::kGroupsChanged:

@@ -33,6 +33,10 @@ void SnapshotStore::receive(Message message, Context& context) {
     switch (message->body_case()) {
         case pb::Envelope::kStartSnapshots:
             return on_start_snapshots(message->start_snapshots(), context);
+        case pb::Envelope::kScrubRate:
+            start_.set_scrub_bytes_per_s(message->scrub_rate().bytes_per_s());
+            if (has_pages_) upkeep_.start_scrubbing(start_.scrub_bytes_per_s(), context);
+            return;
         case pb::Envelope::kSaveSnapshot:
             return on_save_snapshot(message, context);
         case pb::Envelope::kStatePiece:

@@ -68,7 +68,8 @@ void Mover::receive(Message message, Context& context) {
 
 void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
     copies_.set_rate(start.repair_bytes_per_s());
-    if (started_) return;  // A repeated start changes only the rate.
+    settings_.set_repair_delay_us(start.repair_delay_us());
+    if (started_) return;  // A repeated start changes only these two.
     started_ = true;
     settings_ = start;
     MetricsRegistry& metrics = context.metrics();

@@ -207,6 +207,10 @@ pb::NodeProfile profile_of_node(const NodeOptions& options) {
 // The start messages with reloadable settings, which their actors accept repeatedly.
 void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
     const auto send = [&](auto start) { dispatcher.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(start))); };
+    pb::StartSnapshots snapshots;
+    snapshots.set_has_state_port(true);
+    snapshots.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
+    send(snapshots);
     pb::StartChunks chunks;
     chunks.set_chunk_bytes_max(kChunkBytesStored);
     chunks.set_stats_interval_ms(kChunkStatsIntervalMs);
@@ -246,10 +250,6 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     log.set_segment_bytes_min(options.segment_bytes / 8);
     log.set_disk_reserve_bytes(options.disk_reserve_bytes);
     send(log);
-    pb::StartSnapshots snapshots;
-    snapshots.set_has_state_port(true);
-    snapshots.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
-    send(snapshots);
     send(raft_configuration(options));
     pb::StartStateMachine state_machine;
     set_replicated_settings(&state_machine);
@@ -621,6 +621,9 @@ void Node::reload() {
     if (!outcome.changed.empty()) {
         settings_.fill_reloadable(&options_);
         send_reloadable(dispatcher, options_);
+        pb::ScrubRate scrub;
+        scrub.set_bytes_per_s(options_.scrub_bytes_per_s);
+        if (options_.has_search) dispatcher.send(pb::PORT_SEARCH, message_of(std::move(scrub)));
         parts_->memory_limit->set_state_memory(options_.state_memory_bytes);
     }
     for (const std::string& warning : outcome.warnings) log(LogLevel::kWarning, warning, {});

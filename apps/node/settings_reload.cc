@@ -15,8 +15,9 @@
 namespace sandstore {
 namespace {
 
-constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format", "log_file_size", "log_files",
-                                                 "repair_rate", "code_after", "state_memory"};
+constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format",  "log_file_size", "log_files",
+                                                 "repair_rate", "code_after",  "state_memory",  "vacuum_rate",
+                                                 "scrub_rate",  "repair_delay"};
 
 // A process's variables cannot change. So ExecReload= of sandstore.service writes those that a new start would get to
 // the first file, separated by null bytes, and waits for the second.
@@ -78,7 +79,7 @@ SettingsReload::Outcome SettingsReload::reload_with(const Environment& environme
         if (values_.at(flag) == value) continue;
         std::string name = flag;
         std::ranges::replace(name, '_', '-');
-        if (is_reloadable(flag)) {
+        if (is_reloadable(flag, value)) {
             values_[flag] = value;
             str_append(&outcome.changed, outcome.changed.empty() ? "" : ",", name, "=", value);
         } else {
@@ -88,7 +89,9 @@ SettingsReload::Outcome SettingsReload::reload_with(const Environment& environme
     return outcome;
 }
 
-bool SettingsReload::is_reloadable(std::string_view flag) const {
+bool SettingsReload::is_reloadable(const std::string& flag, const std::string& value) const {
+    // Scrubbers are started and stopped only with the node.
+    if (flag == "scrub_rate" && (parse_size(value) == 0 || parse_size(values_.at(flag)) == 0)) return false;
     return std::ranges::count(kReloadableFlags, flag) > 0 && (limits_repair_ || flag != "repair_rate");
 }
 
@@ -99,12 +102,15 @@ LogOptions SettingsReload::log_options() const {
     options.directory = values_.at("log_dir");
     options.file_bytes_max = parse_size(values_.at("log_file_size")).value();
     options.files_max = static_cast<uint32_t>(std::stoul(values_.at("log_files")));
-    options.node_id = values_.at("node_id");
+    options.node_id = flag_value("node_id");  // With the number of --pool.
     return options;
 }
 
 void SettingsReload::fill_reloadable(NodeOptions* options) const {
     options->repair_bytes_per_s = parse_size(values_.at("repair_rate")).value();
+    options->vacuum_bytes_per_s = parse_size(values_.at("vacuum_rate")).value();
+    options->scrub_bytes_per_s = parse_size(values_.at("scrub_rate")).value();
+    options->repair_delay_us = parse_duration_us(values_.at("repair_delay")).value();
     options->code_after_us = parse_duration_us(values_.at("code_after")).value();
     options->state_memory_bytes = parse_size(values_.at("state_memory"));  // Absent for "auto".
 }

@@ -37,7 +37,7 @@ class SettingsReload {
 
  private:
     Outcome reload_with(const Environment& environment);
-    bool is_reloadable(std::string_view flag) const;
+    bool is_reloadable(const std::string& flag, const std::string& value) const;
 
     const Environment environment_;
     const Parse parse_;

@@ -64,6 +64,7 @@ class SearchPort final : public Port {
     }
 
     void handle(Message message) override {
+        if (message->has_scrub_rate()) return scrubber_.set_rate(message->scrub_rate().bytes_per_s());
         if (const uint64_t id = message->shard_job().cancelled_search_id(); id != 0) {
             for (auto [at, end] = searches_.equal_range(id); at != end; ++at) at->second->is_cancelled = true;
             return;

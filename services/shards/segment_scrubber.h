@@ -5,6 +5,7 @@
 // It keeps no position on disk. It starts at a random replica and file, so a node that restarts often still covers all.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <mutex>
@@ -26,6 +27,7 @@ class SegmentScrubber {
     SegmentScrubber(event_base* base, Dispatcher& dispatcher, DiskFiles& disk, uint64_t bytes_per_s);
     ~SegmentScrubber();
 
+    void set_rate(uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }  // 0 only if it has always been.
     void add(uint32_t group);
     void remove(uint32_t group) { groups_.erase(group); }
 
@@ -39,7 +41,7 @@ class SegmentScrubber {
 
     Dispatcher& dispatcher_;
     DiskFiles& disk_;
-    const uint64_t bytes_per_s_;
+    std::atomic<uint64_t> bytes_per_s_;
     std::set<uint32_t> groups_;
     uint32_t group_ = 0;  // The latest; 0 before the first.
     bool is_running_ = false;

@@ -1,6 +1,7 @@
 """A node's configuration file, its reload, readiness for systemd, and a cluster that is configured by files and generic
 variables alone."""
 import codecs
+import json
 import os
 import pathlib
 import re
@@ -182,6 +183,34 @@ class Reload(FilesTest):
         for node in cluster.nodes:
             self.reload(node, 'changed="repair-rate=0"')
         wait_until("the repair ends", lambda: stored_bytes() >= size)
+
+    def test_a_higher_scrub_rate_and_a_shorter_repair_delay_apply(self):
+        config = self.write("scrub-rate: 256KiB\nrepair-delay: 1d\n")
+        cluster = self.cluster(size=4, config=config, **{"repair-interval": "200ms"}).start()
+        leader = cluster.await_ready()
+        size = 48 << 20  # Each node would scrub its share for over two minutes.
+        cluster.put("/file", os.urandom(size))
+        self.assertEqual(cluster.sandstore("kv", "put", "key", "value").returncode, 0)
+
+        def table_nodes():
+            groups = json.loads(cluster.sandstore("cluster", "groups", "--json").stdout or "[]")
+            return {replica["node"] for group in groups if group["kind"] == "table" for replica in group["replicas"]}
+
+        def total(name):
+            texts = (node.get("/metrics")[1].decode() for node in cluster.nodes if node.running())
+            return sum(float(value) for text in texts for value in re.findall(rf"^sandstore_{name} (.*)", text, re.M))
+        hosts = table_nodes()
+        lost = next(node for node in cluster.nodes if node is not leader and node.node_id in hosts)
+        lost.kill()
+        others = [node for node in cluster.nodes if node is not lost]
+        self.write("scrub-rate: 1GiB\nrepair-delay: 1s\nvacuum-rate: 1MiB\n")
+        for node in others:
+            self.reload(node, 'changed="repair-delay=1s,scrub-rate=1GiB,vacuum-rate=1MiB"')
+        wait_until("the chunks have three replicas again", lambda: total("store_bytes") >= 3 * size)
+        wait_until("the table has a new replica", lambda: table_nodes() - hosts)
+        wait_until("the chunks are scrubbed", lambda: total("scrub_checked_bytes_total") >= 3 * size)
+        self.write("scrub-rate: 0\nrepair-delay: 1s\nvacuum-rate: 1MiB\n")
+        self.reload(others[0], "Settings need a restart settings=scrub-rate\n")
 
     def test_the_unit_becomes_ready_and_reloads_its_variables(self):
         """Does what systemd does with the unit's lines."""
