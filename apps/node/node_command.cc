@@ -28,6 +28,7 @@
 #include "apps/node/minio_data.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
+#include "apps/node/node_pool.h"
 #include "apps/node/role_flags.h"
 #include "apps/node/service_notifier.h"
 #include "apps/node/settings_reload.h"
@@ -48,6 +49,9 @@ DEFINE_string(http_listen, ":9400",
 DEFINE_string(shutdown_delay, "auto",
               "time to keep serving after SIGTERM while /readyz fails; auto: three checks of a load balancer, if any");
 DEFINE_string(data_dir, "/var/lib/sandstore", "directory for this node's data; each node needs its own");
+DEFINE_bool(pool, false,
+            "share --data-dir with identical containers: run as the first of ID-1, ID-2, ... that is not running, in a "
+            "subdirectory of that name");
 DEFINE_string(peers, "",
               "static list of the founding members: id=host:port,...; a node that it does not name joins them");
 DEFINE_string(zones, "", "zone of each member: id=zone,...; replicas of a chunk are spread over zones");
@@ -193,7 +197,7 @@ const CommandSpec& spec() {
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node",
-                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "listen", "http_listen",
+                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "pool", "listen", "http_listen",
                      "status_timeout", "shutdown_delay"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
@@ -248,8 +252,6 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.range_bytes_max = parse_size(FLAGS_range_size).value();
     options.range_rows_max = FLAGS_range_rows;
     options.vacuum_percent = FLAGS_vacuum_garbage;
-    options.vacuum_bytes_per_s = parse_size(FLAGS_vacuum_rate).value();
-    options.scrub_bytes_per_s = parse_size(FLAGS_scrub_rate).value();
     if (FLAGS_memory_limit != "auto") options.memory_limit_bytes = parse_size(FLAGS_memory_limit);
     options.state_cache_bytes = parse_size(FLAGS_state_cache);
     options.pages_state = FLAGS_state_cache != "all";
@@ -257,7 +259,6 @@ NodeOptions node_options(std::vector<pb::Member> peers) {
     options.io_threads = io_threads_from(FLAGS_io_threads).value();
     options.spin_us = parse_duration_us(FLAGS_spin).value();
     options.repair_interval_us = parse_duration_us(FLAGS_repair_interval).value();
-    options.repair_delay_us = parse_duration_us(FLAGS_repair_delay).value();
     return options;
 }
 
@@ -286,6 +287,9 @@ int fail(Logger& logger, const std::string& reason) {
 int run_with_parsed_flags(SettingsReload settings) {
     ServiceNotifier notifier;
     notifier.limit_start();
+    if (const std::string problem = FLAGS_pool ? claim_node_of_pool(&FLAGS_node_id, &FLAGS_data_dir) : "";
+        !problem.empty())
+        return usage_error(spec(), problem);
     std::vector<pb::Member> peers;
     if (!FLAGS_peers.empty()) {
         std::string error;

@@ -3,6 +3,7 @@
 #
 #   make search-up
 #   curl http://localhost:9200/_cluster/health
+#   scripts/search-cluster compose up -d --scale data=3    three more data nodes
 #
 # The settings of each role are in scripts/deploy/search/. The environment overrides them.
 
@@ -153,6 +154,19 @@ services:
       - data-2-data:/var/lib/sandstore
       - ./scripts/deploy/search/data.yaml:/etc/sandstore/data.yaml:ro
 
+  # Compose gives its replicas neither stable names nor named volumes of their own. So they share one volume, in which
+  # each takes the first free directory, and is the node of that name: data-pool-1, data-pool-2, ...
+  data:
+    <<: *node
+    scale: 0
+    command: [node, --pool, --rejoin-removed]
+    environment:
+      <<: *data-environment
+      NODE_ID: data-pool
+    volumes:
+      - data-pool:/var/lib/sandstore
+      - ./scripts/deploy/search/data.yaml:/etc/sandstore/data.yaml:ro
+
 volumes:
   master-1-data:
   master-2-data:
@@ -160,3 +174,4 @@ volumes:
   coordination-1-data:
   data-1-data:
   data-2-data:
+  data-pool:

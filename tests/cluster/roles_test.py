@@ -108,6 +108,25 @@ class Roles(ClusterTest):
         wait_until("the change is refused", lambda: "sandstore cluster demote node-2" in both.log())
         self.assertFalse(both.ready())
 
+    def test_processes_of_a_pool_become_its_first_free_nodes(self):
+        cluster = self.cluster(size=1, roles="master").start()
+        master = cluster.await_ready()
+        pool = f"{cluster.folder}/pool"
+
+        def start(name, expected):
+            node = Node(cluster, name, pool="true", roles="data", peers="", masters=master.address,
+                        **{"node-id": "data", "data-dir": pool, "log-dir": pool})
+            cluster.nodes.append(node.start())
+            wait_until(f"{name} is {expected}", lambda: f" {expected} main Starting" in node.log())
+            return node
+        first, second = start("first", "data-1"), start("second", "data-2")
+        for node in first, second:
+            wait_until("the node has joined", node.ready)
+        first.kill()
+        start("third", "data-1")
+        self.assertEqual(sorted(os.listdir(pool)), ["data-1", "data-1.log", "data-2", "data-2.log"])
+        self.refused(cluster, "start it without --pool", "node", "--pool", "--node-id=a", f"--data-dir={pool}/data-1")
+
 
 if __name__ == "__main__":
     main()

@@ -43,7 +43,7 @@ services = next(part for part in services if part.startswith("services:"))
 # Others may bring monitoring along, from images that are not ours.
 for service in re.split(r"\n(?=  [\w-]+:)", services)[1:]:
     title = service.strip().split(":")[0]
-    if not re.match(r"etcd|node-|smoke|master-|coordination-|data-", title):
+    if not re.match(r"etcd|node-|smoke|master-|coordination-|data", title):
         continue
     for promise in (r"cap_drop:\n *- ALL", r"read_only: true", r"no-new-privileges:true", r"init: true"):
         if not re.search(promise, service):
