@@ -257,6 +257,12 @@ Outcome TableState::divide(const pb::DivideRows& request, const Occasion& when) 
 void TableState::fill_shape(pb::GroupShape* shape) const {
     shape->set_rows(rows_.rows().size());
     shape->set_bytes(rows_.row_bytes());
+    if (shape->has_usage()) {                           // The caller asks for it.
+        const RowUsage usage = rows_.usage_before("");  // Unlike the sum up to a key, it reads no page.
+        shape->mutable_usage()->set_bytes(usage.bytes);
+        shape->mutable_usage()->set_objects(usage.objects);
+        shape->mutable_usage()->set_part_bytes(usage.part_bytes);
+    }
     if (rows_.is_closed() || rows_.merging().takes_from != 0) return;
     if (given_ != nullptr) {
         shape->set_into(given_to_);

@@ -25,6 +25,7 @@ void StateMachine::on_load_timer(Context& context) {
     if (load_.changes() != 0 || load_.reads() != 0) watch_load(context);
     report(context);
     pb::GroupShape shape;
+    shape.mutable_usage();
     PageWait unused;  // The sizes are set before anything that can miss.
     attempt(&unused, false, [&] { state_->fill_shape(&shape); });
     pb::GroupFigures figures;
@@ -32,6 +33,7 @@ void StateMachine::on_load_timer(Context& context) {
     own->set_group(context.self().instance);
     own->set_rows(shape.rows());
     own->set_bytes(shape.bytes());
+    *own->mutable_usage() = shape.usage();
     own->set_changes(load_.changes());
     own->set_reads(load_.reads());
     if (figures.SerializeAsString() == told_figures_.SerializeAsString()) return;

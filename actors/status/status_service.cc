@@ -51,6 +51,9 @@ void StatusService::receive(Message message, Context& context) {
         case pb::Envelope::kRepairState:
             repair_state_ = std::move(*message->mutable_repair_state());
             return;
+        case pb::Envelope::kBucketTraffic:
+            bucket_traffic_ = std::move(*message->mutable_bucket_traffic());
+            return;
         case pb::Envelope::kDiskAccount:
             disk_account_ = message->disk_account();
             return;

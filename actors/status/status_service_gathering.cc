@@ -111,6 +111,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     if (groups_here_.hosted() > 0 || groups_here_.has_replicas()) *line.mutable_groups() = groups_here_;
     if (copies_report_.rounds() > 0 || copies_report_.maintenance()) *line.mutable_copies_report() = copies_report_;
     if (history_.newest() != nullptr) *line.mutable_figures() = *history_.newest();
+    if (request.bucket_traffic()) *line.mutable_bucket_traffic() = bucket_traffic_;
     history_.copy_newest(request.samples_max(), &line);
     watch_.events().copy_newest(request.events_max(), &line);
     return line;

@@ -26,6 +26,7 @@
 #include "services/feed/jobs/service.h"
 #include "services/objects/blob_registration.h"
 #include "services/objects/sweeper.h"
+#include "services/s3/bucket_usage.h"
 #include "services/s3/gateway.h"
 #include "services/s3/website.h"
 #include "services/status/http_server.h"
@@ -242,6 +243,7 @@ struct Doors {
     s3::ObjectStore store;
     Task<> block_closer = s3::keep_closing_abandoned_blocks(store.router());
     s3::Gateway gateway;
+    s3::BucketMetrics bucket_metrics{store, gateway.traffic()};
     MinioRoutes minio_routes;
     std::optional<HttpDoor> s3_door;
     const s3::WebsiteOptions websites{FLAGS_website_domain, http.hosts()};

@@ -213,7 +213,7 @@ constexpr Command kCommands[] = {
     {"mb", make, "create a bucket"},
     {"rb", remove_bucket, "remove a bucket"},
     {"ls", list, "list buckets or objects"},
-    {"du", bucket_usage_command, "show the size, object count and quota of buckets"},
+    {"du", bucket_usage_command, "show the size, quota and request counts of buckets"},
     {"cp", copy_command, "copy files and objects"},
     {"mv", move_command, "move files and objects"},
     {"sync", sync_command, "copy new and changed files and objects"},

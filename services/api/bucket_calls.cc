@@ -1,19 +1,38 @@
 // Which buckets there are and how large, and URLs for all the rest: the page uses S3 like any other client.
 #include "runtime/text.h"
 #include "services/api/calls.h"
+#include "services/s3/bucket_usage.h"
 #include "services/s3/protocol/url_wish.h"
+#include "services/s3/protocol/words.h"
 
 namespace sandstore::api {
 namespace {
 
 constexpr uint64_t kCountingUs = 3'000'000;
 constexpr uint32_t kCountedAtOnce = 2000;
+constexpr uint32_t kUsagePageMax = 1000;
 
 Json::Value json_of(const pb::Bucket& bucket) {
     Json::Value json;
     json["name"] = bucket.name();
     json["created_at_ms"] = bucket.created_us() / 1000;
     json["versioning"] = bucket.versioning() == pb::VERSIONING_ENABLED;
+    return json;
+}
+
+Json::Value json_of(const s3::ReportedUsage& usage, const s3::RequestCounts& counts) {
+    Json::Value json;
+    json["name"] = usage.bucket->settings.name();
+    json["bytes"] = usage.used ? usage.used->bytes() : Json::Value();
+    json["objects"] = usage.used ? usage.used->objects() : Json::Value();
+    json["upload_bytes"] = usage.used ? usage.used->part_bytes() : Json::Value();
+    json["bytes_max"] = usage.bytes_max;
+    json["objects_max"] = usage.objects_max;
+    json["requests"] = counts.requests();
+    json["client_errors"] = counts.client_errors();
+    json["server_errors"] = counts.server_errors();
+    json["received_bytes"] = counts.received_bytes();
+    json["sent_bytes"] = counts.sent_bytes();
     return json;
 }
 
@@ -59,6 +78,33 @@ Answer get_bucket(Call& call) {
     json["bytes"] = bytes;
     json["noncurrent_bytes"] = noncurrent_bytes;
     json["complete"] = page.next().empty();
+    co_return json;
+}
+
+Answer get_usage(Call& call) {
+    std::string after;
+    uint32_t limit = kUsagePageMax;
+    for (std::string_view value : s3::list_in(call.exchange.head().query(), "&")) {
+        const std::string_view name = s3::take_until(&value, "=");
+        if (name != "after" && name != "limit") s3::fail(s3::kInvalidArgument, "the parameters are after and limit");
+        if (name == "after") after = s3::form_decode(value);
+        if (name == "limit") limit = static_cast<uint32_t>(s3::number_argument(name, value, 1, kUsagePageMax));
+    }
+    s3::Buckets& buckets = call.api.store.buckets();
+    s3::Reading stale{pb::CONSISTENCY_ONE};  // A linearizable read would wake the group.
+    const std::vector<s3::BucketPointer> page = co_await buckets.list_page("", after, limit, &stale);
+    const s3::ClusterTraffic traffic = co_await s3::read_cluster_traffic(call.router);
+    if (traffic.leader.empty()) s3::fail(s3::kUnavailable, "the cluster has no leader, or it runs an earlier release");
+    const std::vector<s3::ReportedUsage> found = co_await s3::read_reported_usage(call.router, traffic.leader, page);
+    Json::Value json;
+    json["buckets"] = json["uncounted_nodes"] = Json::arrayValue;
+    for (const s3::ReportedUsage& usage : found) json["buckets"].append(json_of(usage, traffic.of(*usage.bucket)));
+    for (const std::string& node : traffic.uncounted_nodes) json["uncounted_nodes"].append(node);
+    json["next"] = Json::nullValue;
+    if (page.empty()) co_return json;
+    const std::string& last = page.back()->settings.name();
+    const std::vector<s3::BucketPointer> more = co_await buckets.list_page("", last, 1, &stale);
+    if (!more.empty()) json["next"] = last;
     co_return json;
 }
 

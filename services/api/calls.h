@@ -71,6 +71,7 @@ Answer compare(Call& call);
 // bucket_calls.cc
 Answer get_buckets(Call& call);
 Answer get_bucket(Call& call);
+Answer get_usage(Call& call);
 Answer presign(Call& call);
 
 }  // namespace sandstore::api

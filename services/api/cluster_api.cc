@@ -47,6 +47,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/cluster/compare", compare, "cluster:Repair"},
     {"GET", "/cluster/buckets", get_buckets, "cluster:GetGroups"},
     {"GET", "/cluster/buckets/{}", get_bucket, "cluster:GetGroups"},
+    {"GET", "/cluster/usage", get_usage, "cluster:GetGroups"},
     {"POST", "/cluster/presign", presign, ""},  // Rights are looked at when the URL is used.
 };
 

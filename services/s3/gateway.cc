@@ -103,6 +103,12 @@ Task<> Gateway::serve_call(HttpExchange& exchange, const WebsiteOptions* sites) 
     }
     if (failure) co_await call.refuse(*failure);
     if (!failure || failure->code != cluster::kOverloaded) errors_.note(call.operation, call.code(), dispatcher_);
+    const bool has_deleted = !failure && call.operation == "DeleteBucket";
+    // NoSuchBucket can also be about the source of a copy, and then the call has found its own bucket.
+    const bool is_gone = has_deleted || (failure && failure->code == kNoSuchBucket && !call.bucket);
+    const std::string& name = call.bucket ? call.bucket->settings.name() : call.request.bucket;
+    if (is_gone) traffic_.forget(name);
+    traffic_.count(name, is_gone ? nullptr : call.bucket.get(), call.code(), call.received_bytes(), call.sent_bytes());
     measure(call, dispatcher_.now_us() - since_us);
 }
 

@@ -10,6 +10,7 @@
 #include "services/access/gatekeeper.h"
 #include "services/cluster/service_errors.h"
 #include "services/objects/object_store.h"
+#include "services/s3/bucket_traffic.h"
 #include "services/s3/dialect.h"
 #include "services/s3/protocol/signature.h"
 
@@ -55,6 +56,7 @@ class Gateway {
     Task<> serve_site(HttpExchange& exchange, const WebsiteOptions& sites) { return serve_call(exchange, &sites); }
 
     ObjectStore& store() { return store_; }
+    BucketTraffic& traffic() { return traffic_; }
     const GatewayOptions& options() const { return options_; }
     const Directory& directory() const { return options_.keeper ? options_.keeper->cache().directory() : only_root_; }
     // Throws InvalidAccessKeyId and SignatureDoesNotMatch.
@@ -86,6 +88,7 @@ class Gateway {
     std::map<std::pair<std::string_view, int>, Histogram*> durations_;
     Counter& received_bytes_;
     Counter& sent_bytes_;
+    BucketTraffic traffic_{store_.router()};
 };
 
 }  // namespace sandstore::s3

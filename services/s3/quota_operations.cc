@@ -43,6 +43,14 @@ Task<> get_bucket_quota(Call& call) {
     xml.add("MaxBytes", limit.bytes()).add("MaxObjects", limit.objects());
     xml.add("Bytes", usage.used.bytes()).add("Objects", usage.used.objects());
     xml.add("UploadBytes", usage.used.part_bytes());
+    if (call.request.header("x-sandstore-requests") == "true") {
+        const ClusterTraffic* traffic = co_await call.gateway().traffic().of_cluster();
+        const RequestCounts& counts = traffic->of(*call.bucket);
+        xml.add("Requests", counts.requests());
+        xml.add("ClientErrors", counts.client_errors()).add("ServerErrors", counts.server_errors());
+        xml.add("ReceivedBytes", counts.received_bytes()).add("SentBytes", counts.sent_bytes());
+        xml.add("UncountedNodes", uint64_t{traffic->uncounted_nodes.size()});
+    }
     co_await call.answer_document(xml.finish());
 }
 

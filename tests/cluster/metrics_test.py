@@ -34,6 +34,8 @@ MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
                  "sandstore_access_refused_total", "sandstore_audit_last_number",  # With identities.
                  "sandstore_audit_lost_total",
                  "sandstore_s3_request_duration_seconds", "sandstore_s3_body_bytes_total", "sandstore_s3_swept_total",
+                 *(f"sandstore_s3_bucket_{name}"  # With buckets.
+                   for name in ("bytes", "objects", "upload_bytes", "quota_bytes", "quota_objects")),
                  "sandstore_etcd_api_request_duration_seconds", "sandstore_etcd_api_watch_streams",
                  *(f"sandstore_etcd_api_{name}" for name in (
                      "size_bytes", "quota_bytes", "revision", "compact_revision", "keys", "leases", "watchers")),

@@ -62,6 +62,7 @@ class Api(WithApi):
         self.assertEqual([group["kind"] for group in self.call("GET /cluster/groups")], ["files", "table", "table"])
         self.assertEqual(self.call("GET /cluster/buckets")[0]["name"], "photos")
         self.assertEqual(self.call("GET /cluster/buckets/photos")["bytes"], 8 * MIB)
+        wait_until("the size is reported", lambda: self.call("GET /cluster/usage")["buckets"][0]["bytes"] == 8 * MIB)
         wait_until("both ranges are compared", lambda: self.call("POST /cluster/compare")["groups"] == 2)
         self.assertEqual(self.call("GET /cluster/metrics/replication")["ranges"]["differences"], [])
         url = self.call("POST /cluster/presign", body={"bucket": "photos", "key": "0"})["url"]

@@ -5,6 +5,7 @@ import hashlib
 import http.client
 import json
 import os
+import re
 import urllib.request
 
 from operations_test import customer_key
@@ -88,11 +89,11 @@ class Quotas(OnOneCluster):
         self.s3.ok("PUT", other)
         self.s3.put(f"{other}/key", b"x")
         found = {one.pop("bucket"): one for one in map(json.loads, self.command("du", "--json").splitlines())}
-        self.assertEqual(found[self.bucket], json.loads(self.quota("--json")))
+        self.assertLessEqual(json.loads(self.quota("--json")).items(), found[self.bucket].items())
         self.assertEqual(found[other]["bytes"], 1)
         self.assertRegex(self.command("du"), rf"\n\(total\) +\S+ \S+ +{sum(one['objects'] for one in found.values())} ")
         self.assertRegex(self.command("du", f"s3://{self.bucket}"),
-                         rf"\n{self.bucket} +3.0 KiB +1 +1.0 KiB +none +7\n$")
+                         rf"\n{self.bucket} +3.0 KiB +1 +1.0 KiB +none +7 +\d+ +0\n$")
         self.assertRaisesRegex(AssertionError, "(?s)missing: NoSuchBucket.*1 of 1 buckets are not counted",
                                self.command, "du", "s3://missing")
 
@@ -134,6 +135,83 @@ class Quotas(OnOneCluster):
         with concurrent.futures.ThreadPoolExecutor(9) as pool:
             self.assertEqual(collections.Counter(pool.map(put, range(45))), {"200": 20, FULL: 25})
         self.assertEqual(self.used(), (20_100, 120, 0))
+
+
+class Usage(S3Test):
+    command = Quotas.command
+
+    @staticmethod
+    def series(node, name):
+        """Returns the values of sandstore_s3_bucket_NAME by their label values."""
+        found = re.findall(rf"^sandstore_s3_bucket_{name}{{(.*)}} (.*)", node.get("/metrics")[1].decode(), re.M)
+        return {" ".join(re.findall('"(.*?)"', labels)): float(value) for labels, value in found}
+
+    def test_metrics_du_and_the_api_agree_and_forget_a_deleted_bucket(self):
+        self.nodes = start_with_s3(self.cluster(**{"range-rows": 8, "election-timeout": "2s"}))
+        first, second, third = self.nodes.nodes
+        self.s3, other = S3(first.s3_port), S3(second.s3_port)
+        self.nodes.fs("mkdir", "/lake")
+        self.nodes.put("/lake/file", bytes(700))
+        self.s3.put("lake", xml(CreateBucketConfiguration={"Directory": "/lake"}))
+        for bucket in "photos", "other":
+            self.s3.put(bucket)
+        self.command("quota", "s3://photos", "10000", "--objects=50")
+        for number in range(20):  # Enough for several ranges.
+            other.put(f"photos/{number}", bytes(100))
+        other.begin_upload("photos/upload", [bytes(30)])
+        self.assertEqual(other.ask("GET", "photos/missing").status, 404)
+        self.assertEqual(S3(second.s3_port, secret="wrong").ask("GET", "photos/0").status, 403)
+        self.assertEqual(other.ask("GET", "unknown/key").status, 404)
+        other.put("other/key", b"x")
+        self.assertEqual(self.series(second, "requests_total"), {"photos": 24, "other (bucket)": 1, "other": 1})
+        self.assertEqual(self.series(second, "errors_total")["photos 4xx"], 2)
+        self.assertEqual(self.series(second, "body_bytes_total")["photos received"], 2030)
+        other.ok("DELETE", "other/key")
+        self.s3.ok("DELETE", "other")
+
+        def from_leader(name, wanted):
+            wait_until(f"{name} is {wanted}", lambda: [
+                found for node in self.nodes.nodes if (found := self.series(node, name))] == [wanted])
+        from_leader("bytes", {"photos": 2000, "lake": 700})
+        from_leader("objects", {"photos": 20, "lake": 1})
+        from_leader("upload_bytes", {"photos": 30, "lake": 0})
+        from_leader("quota_bytes", {"photos": 10000})
+        from_leader("quota_objects", {"photos": 50})
+        wait_until("the series of the deleted bucket end", lambda: len(self.series(second, "requests_total")) == 2)
+        page = json.loads(third.get("/cluster/usage?limit=1")[1])
+        self.assertEqual((page["next"], page["buckets"][0]["bytes"], page["uncounted_nodes"]), ("lake", 700, []))
+        page = json.loads(third.get("/cluster/usage?after=lake")[1])
+        listed = page["buckets"][0]
+        self.assertEqual((page["next"], listed["requests"], listed["client_errors"]), (None, 26, 2))
+        listed["bucket"] = listed.pop("name")
+        self.assertEqual(json.loads(self.command("du", "--json", "s3://photos")), listed)
+
+    @harness.long_running
+    def test_the_busiest_and_fullest_buckets_have_series_and_idle_ones_sleep(self):
+        self.nodes = start_with_s3(self.cluster())
+        node = self.nodes.nodes[0]
+        self.s3 = S3(node.s3_port)
+        names = [f"bucket-{number:03}" for number in range(105)]
+        for name in names:
+            self.s3.put(name)
+            self.s3.put(f"{name}/key", bytes(9 if name == names[-1] else 10))
+        self.command("quota", f"s3://{names[-1]}", "10")
+        self.assertEqual(set(self.series(node, "requests_total")), {*names[:100], "other"})
+        for _ in range(10):
+            self.s3.get(f"{names[-1]}/key")
+        wait_until("the busiest bucket has a label", lambda: names[-1] in self.series(node, "requests_total"))
+        self.assertEqual(len(self.series(node, "requests_total")), 101)
+        wanted = {**dict.fromkeys(names[:99], 10), names[-1]: 9, "other": 50}
+        leader = self.nodes.await_leader()
+        wait_until("the leader has all sizes", lambda: self.series(leader, "bytes") == wanted)
+
+        def sleeps_while_it_is_watched():
+            self.assertEqual(len(json.loads(node.get("/cluster/usage")[1])["buckets"]), 105)
+            return "\nsandstore_groups_asleep 106\n" in node.get("/metrics")[1].decode()
+        wait_until("all ranges sleep", sleeps_while_it_is_watched)
+        leader.kill()
+        wait_until("the next leader has all sizes", lambda: any(
+            self.series(other, "bytes") == wanted for other in self.nodes.nodes if other is not leader))
 
 
 class Copies(S3Test):

@@ -460,6 +460,20 @@ groups:
           summary: "The etcd keyspace uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, puts fail with NOSPACE. Delete keys and compact, or raise --etcd-api-quota."
           runbook: docs/operations/troubleshooting.md#the-etcd-keyspace-is-nearly-full
+      - alert: SandstoreBucketQuotaNearlyFull
+        # The windows span an election, after which sizes are unknown for a moment.
+        expr: >-
+          max by (job, bucket) (max_over_time(sandstore_s3_bucket_bytes{job="sandstore"}[2m])) /
+          max by (job, bucket) (max_over_time(sandstore_s3_bucket_quota_bytes{job="sandstore"}[2m])) >= 0.9 or
+          max by (job, bucket) (max_over_time(sandstore_s3_bucket_objects{job="sandstore"}[2m])) /
+          max by (job, bucket) (max_over_time(sandstore_s3_bucket_quota_objects{job="sandstore"}[2m])) >= 0.9
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The bucket {{ $labels.bucket }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "At the quota, writes fail with 507. Delete objects, or raise it with `sandstore s3 quota`."
+          runbook: docs/operations/troubleshooting.md#a-bucket-is-near-its-quota
       - alert: SandstoreDeletesHeld
         expr: max by (job, name) (sandstore_feed_held_deletes{job="sandstore"}) > 0
         for: 1m

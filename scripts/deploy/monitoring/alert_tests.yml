@@ -693,6 +693,33 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreEtcdQuotaNearlyFull", alertstate="firing"}) or vector(0)
         eval_time: 20m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreBucketQuotaNearlyFull, across an election
+    interval: 1m
+    input_series:
+      - series: 'sandstore_s3_bucket_bytes{job="sandstore", instance="node-1", bucket="large"}'
+        values: '899x10 900x9 stale'
+      - series: 'sandstore_s3_bucket_quota_bytes{job="sandstore", instance="node-1", bucket="large"}'
+        values: '1000x20 stale'
+      - series: 'sandstore_s3_bucket_bytes{job="sandstore", instance="node-2", bucket="large"}'
+        values: '_x21 NaN 900x9'
+      - series: 'sandstore_s3_bucket_quota_bytes{job="sandstore", instance="node-2", bucket="large"}'
+        values: '_x21 1000x10'
+      - series: 'sandstore_s3_bucket_objects{job="sandstore", instance="node-1", bucket="many"}'
+        values: '8x10 9x30'
+      - series: 'sandstore_s3_bucket_quota_objects{job="sandstore", instance="node-1", bucket="many"}'
+        values: '10x40'
+      - series: 'sandstore_s3_bucket_bytes{job="sandstore", instance="node-1", bucket="unlimited"}'
+        values: '5000x40'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreBucketQuotaNearlyFull", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreBucketQuotaNearlyFull", alertstate="firing"}) or vector(0)
+        eval_time: 15m
+        exp_samples: [{labels: '{}', value: 2}]
+      - expr: count(ALERTS{alertname="SandstoreBucketQuotaNearlyFull", alertstate="firing"}) or vector(0)
+        eval_time: 23m
+        exp_samples: [{labels: '{}', value: 2}]
   - name: SandstoreEtcdAway
     interval: 1m
     input_series:
