@@ -127,6 +127,14 @@ std::string LogFile::numbered(uint32_t number) const {
 // The new file is there before any name moves, and the old one is closed last: whatever fails in between, lines have a
 // place to go.
 void LogFile::rotate(uint64_t now_us) {
+    // The name of a device, a pipe or a standard stream is not ours to move.
+    struct stat facts {};
+    const std::string& path = options_.path;
+    if ((fstat(file_, &facts) == 0 && !S_ISREG(facts.st_mode)) || path.starts_with("/dev/std") ||
+        path.starts_with("/dev/fd/") || path.starts_with("/proc/")) {
+        size_ = 0;
+        return;
+    }
     if (rotation_failing_ && !is_time(&last_rotation_try_us_, now_us)) return;
     const std::string fresh_path = options_.path + ".new";
     const int fresh = ::open(fresh_path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, kOwnerOnlyFileMode);

@@ -3,8 +3,10 @@
 
 #include <gflags/gflags.h>
 
+#include <filesystem>
 #include <functional>
 #include <memory>
+#include <stdexcept>
 #include <string_view>
 #include <utility>
 
@@ -15,6 +17,7 @@
 #include "runtime/event_runtime.h"
 #include "services/requests/native_requests.h"
 
+DECLARE_string(audit_file);
 DECLARE_string(log_file_size);
 DECLARE_uint32(log_files);
 DEFINE_string(access_log, "",
@@ -31,12 +34,18 @@ const FlagRule kOtlpEndpointRule("otlp_endpoint", {"http://... or https://...", 
                                                        return url.empty() || url.starts_with("http://") ||
                                                               url.starts_with("https://");
                                                    }});
+const FlagRule kAccessLogRule("access_log",
+                              {"a file, or /dev/stdout", [](std::string_view path) { return path != "-"; }});
 const FlagRule kOtlpSampleRule("otlp_sample", number_between(0, 100));
 
 requests::RequestLog::Options request_log_options(const NodeDoors& node) {
     Dispatcher& dispatcher = node.runtime.dispatcher();
     requests::RequestLog::Options options{random_seed_of_system(), uint64_t{node.options.status_timeout_ms} * 1000};
     if (!FLAGS_access_log.empty()) {
+        std::error_code ignored;
+        if (!FLAGS_access_log.starts_with("/dev/std") &&
+            std::filesystem::equivalent(FLAGS_access_log, FLAGS_audit_file, ignored))
+            throw std::runtime_error("--access-log and --audit-file must be different files");
         options.access_log = std::make_unique<requests::AccessLog>(
             dispatcher, LogFile::Options{FLAGS_access_log, parse_size(FLAGS_log_file_size).value(), FLAGS_log_files});
     }

@@ -3,6 +3,7 @@
 #include <gflags/gflags.h>
 #include <json/reader.h>
 
+#include <json/writer.h>
 #include <algorithm>
 #include <cstdio>
 #include <set>
@@ -15,7 +16,6 @@
 #include "apps/common/client_flags.h"
 #include "apps/operator/node_calls.h"
 #include "apps/terminal/units.h"
-#include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -26,7 +26,7 @@ DEFINE_uint32(requests_limit, 100, "number of recent requests to show");
 DEFINE_string(requests_api, "", "only this interface; http is the REST API and the web console");
 DEFINE_string(requests_status, "", "only this result: failed, an HTTP status (403, 5xx) or an error code (EACCES)");
 DEFINE_string(requests_slower_than, "0", "only requests that took at least this long");
-DEFINE_string(requests_user, "", "only this user");
+DEFINE_string(requests_user, "", "only this user; -: none");
 DEFINE_string(requests_address, "", "only this client IP address");
 DEFINE_string(requests_bucket, "", "only this bucket");
 DEFINE_string(requests_path, "", "only paths and keys that contain this text");
@@ -116,7 +116,7 @@ void print_request_line(const Json::Value& record) {
     std::string result = record.get("status", "").asString();
     if (record.isMember("error")) str_append(&result, result.empty() ? "" : " ", text("error"));
     std::string more;
-    if (record.isMember("missing_permission")) more = "  needs " + text("missing_permission");
+    if (record.isMember("missing_permission")) more = "  denied " + text("missing_permission");
     if (record["slow"].asBool()) str_append(&more, "  (", time_parts_text(record["time_ms"]), ")");
     constexpr size_t kUpToSeconds = 19;
     std::printf("%sZ  %s  %-19s  %-6s  %-8s  %-18s  %-18s  %8s  %s%s\n", text("time").substr(0, kUpToSeconds).c_str(),
@@ -131,8 +131,9 @@ void print_request_details(const Json::Value& record) {
                               "resource", "received_bytes", "sent_bytes"}) {
         if (record.isMember(field)) std::printf("%-19s %s\n", field, one_line(record[field].asString()).c_str());
     }
-    std::printf("%-19s %s (%s)\n\n", "duration", duration_text(record["duration_ms"]).c_str(),
-                time_parts_text(record["time_ms"]).c_str());
+    const std::string parts = time_parts_text(record["time_ms"]);
+    std::printf("%-19s %s%s\n\n", "duration", duration_text(record["duration_ms"]).c_str(),
+                parts.empty() ? "" : str_cat(" (", parts, ")").c_str());
 }
 
 // Names each node once, until it has responded again.
@@ -153,11 +154,15 @@ int show_requests(const std::string& id) {
     NodeCalls nodes(servers);
     const std::string filters = filters_from_flags(id);
     std::set<std::string> silent;
+    Json::StreamWriterBuilder one_line_json;
+    one_line_json["indentation"] = "";
+    one_line_json["precision"] = 15;
+    one_line_json["emitUTF8"] = true;
     for (std::string position = str_cat("&limit=", FLAGS_requests_limit);;) {
         const Json::Value page = fetch_requests(nodes, servers.size(), filters + position);
         for (const Json::Value& record : page["requests"]) {
             if (FLAGS_json) {
-                std::puts(json_line(record).c_str());
+                std::puts(Json::writeString(one_line_json, record).c_str());
             } else {
                 id.empty() ? print_request_line(record) : print_request_details(record);
             }
@@ -166,6 +171,7 @@ int show_requests(const std::string& id) {
         if (!FLAGS_requests_follow) {
             if (!page["requests"].empty()) return 0;
             warn_of(str_cat(id.empty() ? "no matching request" : "no record of request " + id,
+                            silent.empty() ? "" : " on the nodes that responded",
                             ": nodes keep only recent failed and slow ones; see --follow and --access-log"));
             return id.empty() ? 0 : 1;
         }

@@ -313,6 +313,7 @@ Task<bool> HttpConnection::read_head() {
     const int code = result == RequestParser::Result::kBad ? kBadRequest : kHeadTooLarge;
     std::optional<ExchangeTrace> traced;
     if (RequestSink::current() != nullptr) traced.emplace(*this, door_.options_.service, &trace_, &is_open_ended_);
+    if (traced) trace_->record.message = code == kBadRequest ? "malformed HTTP request" : "the headers are too large";
     if (door_.options_.refuse_malformed) {
         co_await door_.options_.refuse_malformed(*this, code);
     } else {

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <chrono>
+#include <deque>
 #include <optional>
 #include <stdexcept>
 #include <utility>
@@ -16,6 +17,7 @@ namespace sandstore::requests {
 namespace {
 
 constexpr auto kAccessLogBatchPause = std::chrono::milliseconds(50);  // So that the loop rarely has to wake the writer.
+constexpr auto kAccessLogRetryPause = std::chrono::milliseconds(1000);
 constexpr uint64_t kAccessLogReportUs = 1'000'000;
 
 // True after logrotate or an operator has taken the file away.
@@ -30,6 +32,15 @@ Counter& lost_records(Dispatcher& dispatcher, const char* destination) {
     return dispatcher.metrics().counter("sandstore_request_records_lost_total",
                                         "Request records that did not reach the access log or the OTLP collector.",
                                         {{"destination", destination}});
+}
+
+void report_delivery(Dispatcher& dispatcher, std::string_view job, const std::string& problem, bool* is_failing) {
+    report_job(dispatcher, job, escape_invalid_utf8(problem));
+    if (std::exchange(*is_failing, !problem.empty()) == !problem.empty()) return;
+    dispatcher.logger().write(
+        *is_failing ? LogLevel::kWarning : LogLevel::kInfo, dispatcher.wall_us(), "requests",
+        *is_failing ? "Request records cannot be delivered" : "Request records are delivered again",
+        {{"job", job}, {"error", *is_failing ? problem : "none"}});
 }
 
 AccessLog::AccessLog(Dispatcher& dispatcher, LogFile::Options options)
@@ -47,34 +58,51 @@ AccessLog::AccessLog(Dispatcher& dispatcher, LogFile::Options options)
 void AccessLog::add(RequestPointer request) {
     std::unique_lock lock(mutex_);
     const bool is_full = waiting_bytes_ >= kQueuedRecordBytesMax;
-    lost_.add(std::exchange(lost_by_file_, 0) + (is_full ? 1 : 0));
-    if (!is_full) {
+    if (is_full) {
+        lost_.add();
+    } else {
         waiting_bytes_ += request->memory_bytes();
         waiting_.push_back(std::move(request));
         if (waiting_.size() == 1) has_waiting_.notify_one();
     }
     if (dispatcher_.now_us() < next_report_us_) return;
     next_report_us_ = dispatcher_.now_us() + kAccessLogReportUs;
-    const std::string problem = is_full ? "requests arrive faster than the file takes them" : problem_;
+    const std::string problem =
+        is_full && problem_.empty() ? "requests arrive faster than the file takes them" : problem_;
     lock.unlock();
-    report_job(dispatcher_, "access_log", escape_invalid_utf8(problem));
+    report_delivery(dispatcher_, "access_log", problem, &is_failing_);
 }
 
+// While the file is unwritable, records stay in the queue. LogFile would hold fewer, and count the rest only later.
 void AccessLog::write_waiting(const std::stop_token& stop) {
+    std::deque<RequestPointer> batch;
+    uint64_t wall_us = 0;
+    bool is_unwritable = false;
+    std::string problem;
+    const auto is_writable = [&] {
+        if (const std::optional<LogFile::News> news = file_.take_news()) {
+            problem = news->is_problem ? news->detail : "";
+            is_unwritable = news->is_problem && news->text.find("rotated") == std::string::npos;
+        }
+        return !is_unwritable;
+    };
     std::unique_lock lock(mutex_);
-    while (has_waiting_.wait(lock, stop, [this] { return !waiting_.empty(); })) {
-        has_waiting_.wait_for(lock, stop, kAccessLogBatchPause, [] { return false; });
-        std::vector<RequestPointer> batch = std::exchange(waiting_, {});
-        waiting_bytes_ = 0;
+    while (has_waiting_.wait(lock, stop, [&] { return is_unwritable || !waiting_.empty(); })) {
+        has_waiting_.wait_for(lock, stop, is_unwritable ? kAccessLogRetryPause : kAccessLogBatchPause,
+                              [] { return false; });
+        if (batch.empty()) {
+            batch.swap(waiting_);
+            waiting_bytes_ = 0;
+        }
         lock.unlock();
-        if (is_missing_or_empty(path_)) file_.reopen(batch.front()->wall_us);
-        for (const RequestPointer& request : batch) file_.write(request->json(node_), request->wall_us);
-        batch.clear();
-        const std::optional<LogFile::News> news = file_.take_news();
+        if (is_unwritable || is_missing_or_empty(path_)) file_.reopen(wall_us);
+        for (; is_writable() && !batch.empty(); batch.pop_front()) {
+            wall_us = batch.front()->wall_us;
+            file_.write(batch.front()->json(node_), wall_us);
+        }
         lock.lock();
-        if (!news) continue;
-        lost_by_file_ += news->lines_lost;
-        problem_ = news->is_problem ? news->detail : "";
+        problem_ = problem;
+        if (is_unwritable && stop.stop_requested()) return;
     }
 }
 

@@ -4,10 +4,11 @@
 
 #include <condition_variable>
 #include <cstdint>
+#include <deque>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <thread>
-#include <vector>
 
 #include "runtime/dispatcher.h"
 #include "runtime/log_file.h"
@@ -19,6 +20,8 @@ namespace sandstore::requests {
 inline constexpr size_t kQueuedRecordBytesMax = 8 << 20;
 
 Counter& lost_records(Dispatcher& dispatcher, const char* destination);
+// Reports a round of `job` to health, and logs when it begins or ceases to fail. An empty `problem` is a success.
+void report_delivery(Dispatcher& dispatcher, std::string_view job, const std::string& problem, bool* is_failing);
 
 class AccessLog {
  public:
@@ -35,13 +38,13 @@ class AccessLog {
     const std::string node_;
     const std::string path_;
     uint64_t next_report_us_ = 0;
+    bool is_failing_ = false;
     LogFile file_;  // Only the writer uses it.
 
     std::mutex mutex_;  // For all below.
     std::condition_variable_any has_waiting_;
-    std::vector<RequestPointer> waiting_;
+    std::deque<RequestPointer> waiting_;
     size_t waiting_bytes_ = 0;
-    uint64_t lost_by_file_ = 0;
     std::string problem_;
     std::jthread writer_;
 };

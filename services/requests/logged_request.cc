@@ -23,8 +23,8 @@ constexpr size_t kLoggedNameBytesMax = 128;
 // Queries are not recorded, but a client that escapes the question mark makes a presigned URL part of the path, and
 // error messages repeat the path. The rest of a share link is a credential too.
 void redact(std::string* text) {
-    constexpr std::string_view kLeads[] = {"signature=", "signature%3d", "token=", "token%3d", "api/shared/"};
-    constexpr size_t kSecretBytesMin = 20, kShareLinkBytesMin = 40;
+    constexpr std::string_view kLeads[] = {"signature=", "signature%3d", "-token=", "-token%3d", "api/shared/"};
+    constexpr size_t kShareLinkBytesMin = 40;
     for (size_t at = 0; at < text->size(); ++at) {
         const char last = (*text)[at];
         if (last != '=' && last != '/' && last != 'd' && last != 'D') continue;
@@ -34,12 +34,24 @@ void redact(std::string* text) {
                    strncasecmp(text->data() + at + 1 - lead.size(), lead.data(), lead.size()) == 0;
         };
         if (std::ranges::none_of(kLeads, ends_here)) continue;
-        // Keys such as api/shared/util.js and token=7/part-0 stay readable.
+        // Keys such as api/shared/util.js stay readable.
         const std::string_view value = std::string_view(*text).substr(at + 1, text->find_first_of(" &", at) - at - 1);
-        const bool is_secret = last == '/' ? std::min(value.find('/'), value.size()) >= kShareLinkBytesMin
-                                           : value.size() >= kSecretBytesMin;
+        const bool is_secret = last != '/' || std::min(value.find('/'), value.size()) >= kShareLinkBytesMin;
         if (is_secret) text->replace(at + 1, value.size(), "REDACTED");
     }
+}
+
+// A key or token that is not found may be a secret in the place of its ID.
+void redact_unknown_name(RequestRecord* record) {
+    std::string_view path = record->path;
+    const std::string_view lead = record->api == "native" ? " " : "/access/";
+    const size_t start = path.find(lead);
+    if (start == path.npos || (record->api == "native" ? record->operation != "access_call" : start != 0)) return;
+    path.remove_prefix(start + lead.size());
+    if (!lists_word("keys own-keys tokens", take_item(&path, '/')) || path.empty()) return;
+    record->path.replace(record->path.size() - path.size(), path.size(), "REDACTED");
+    record->resource.clear();
+    record->message.clear();
 }
 
 void cut(std::string* text, size_t bytes_max) {
@@ -92,6 +104,7 @@ LoggedRequest::LoggedRequest(RequestRecord record, uint64_t ended_wall_us)
     }
     if ((status == 403 || error == "EACCES" || error == "PermissionDenied") && missing_permission.empty())
         find_missing_permission(this);
+    if (has_failed() && api != "s3") redact_unknown_name(this);
     for (std::string* text : {&path, &message, &resource}) {
         redact(text);
         cut(text, kLoggedTextBytesMax);
@@ -113,7 +126,14 @@ size_t LoggedRequest::memory_bytes() const {
 void append_quoted(std::string* json, std::string_view text) {
     const auto is_plain = [](char letter) { return letter >= ' ' && letter <= '~' && letter != '"' && letter != '\\'; };
     if (std::ranges::all_of(text, is_plain)) return str_append(json, '"', text, '"');
-    *json += Json::valueToQuotedString(one_line(escape_invalid_utf8(text)).c_str());
+    std::string line = one_line(escape_invalid_utf8(text));
+    // Unicode's line breaks and changes of direction: U+2028 to U+202E, and U+2066 to U+2069.
+    for (size_t at = line.find('\xe2'); at != line.npos; at = line.find('\xe2', at + 1)) {
+        const unsigned code = 0x2000U | (line[at + 1] & 0x3fU) << 6 | (line[at + 2] & 0x3fU);
+        if ((code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069))
+            line.replace(at, 3, str_format("\\u%04x", code));
+    }
+    *json += Json::valueToQuotedString(line.c_str());
 }
 
 std::string LoggedRequest::json(std::string_view node) const {

@@ -22,6 +22,20 @@ std::shared_ptr<const Guest> guest_at(const Inbound& client) {
     return guest;
 }
 
+// Reflection costs a percent of the cheapest requests.
+const pb::At& place_in(const pb::Envelope& request, const google::protobuf::FieldDescriptor* operation,
+                       const google::protobuf::FieldDescriptor* place) {
+    const pb::Query& query = request.query();
+    if (query.has_stat()) return query.stat().at();
+    if (query.has_list_directory()) return query.list_directory().at();
+    if (query.has_read_extents()) return query.read_extents().at();
+    if (query.has_get_extended_attribute()) return query.get_extended_attribute().at();
+    const google::protobuf::Message* part = &query;
+    if (request.has_mutation()) part = &request.mutation();
+    for (const auto* field : {operation, place}) part = &part->GetReflection()->GetMessage(*part, field);
+    return static_cast<const pb::At&>(*part);
+}
+
 // Returns the first row key of a request on a table, or null.
 const std::string* first_row_of(const pb::Envelope& request) {
     if (request.query().has_read_rows()) return &request.query().read_rows().range().from();
@@ -98,11 +112,7 @@ void NativeRequests::describe(const pb::Envelope& request, Open* open) {
         open->operation = shape.name;
         open->is_open_ended = query.has_watch_changes() || query.has_watch_rows() || query.read_keyspace().has_events();
         if (shape.place != nullptr) {
-            const google::protobuf::Message* part = &query;
-            if (is_mutation) part = &request.mutation();
-            for (const auto* field : {shape.operation, shape.place})
-                part = &part->GetReflection()->GetMessage(*part, field);
-            const auto& place = static_cast<const pb::At&>(*part);
+            const pb::At& place = place_in(request, shape.operation, shape.place);
             if (place.inode() != 0) open->lead = "inode ";
             open->number = place.inode();
             open->path.append(place.path(), 0, kNativePathBytesMax);

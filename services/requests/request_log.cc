@@ -16,7 +16,7 @@ constexpr LocalAddress kRequestLogAddress{pb::ACTOR_REQUESTS};
 constexpr uint64_t kFollowedForUs = 10'000'000;  // After a query for all requests.
 constexpr size_t kResponseBytesMax = 2 << 20;    // Of all nodes' records. One more from each must still fit a frame.
 
-// Probes and the log's own readers would bury the rest.
+// Probes and the log's own readers would bury the rest. A probe's 503 is its answer, and no failure.
 bool is_monitoring(const LoggedRequest& request) {
     if (request.operation == "list_requests" || (request.api == "etcd" && lists_word("Health Live", request.operation)))
         return true;
@@ -93,7 +93,7 @@ RequestLog::~RequestLog() {
 void RequestLog::add(RequestRecord record) {
     const auto request = std::make_shared<LoggedRequest>(std::move(record), dispatcher_.wall_us());
     const bool is_notable = request->has_failed() || request->is_slow();
-    const bool is_hidden = !request->has_failed() && is_monitoring(*request);
+    const bool is_hidden = (!request->has_failed() || request->status == 503) && is_monitoring(*request);
     if (options_.exporter && !is_hidden) options_.exporter->add(request);
     if (options_.access_log) options_.access_log->add(request);
     if (is_hidden) return;

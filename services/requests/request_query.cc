@@ -24,8 +24,8 @@ bool equals_any_case(const std::string& one, const std::string& other) {
 }
 
 bool has_status(const LoggedRequest& request, const std::string& wanted) {
-    if (wanted == "failed") return request.has_failed();
-    return wanted == str_cat(request.status) || wanted == str_cat(request.status / 100, "xx") ||
+    if (equals_any_case(wanted, "failed")) return request.has_failed();
+    return wanted == str_cat(request.status) || equals_any_case(wanted, str_cat(request.status / 100, "xx")) ||
            equals_any_case(wanted, request.error);
 }
 
@@ -69,14 +69,15 @@ RequestQuery::RequestQuery(std::string_view text) {
             throw std::invalid_argument(str_cat("unknown parameter ", name));
         }
     }
+    demand_parameter(bucket.find_first_of(":/") == bucket.npos, "bucket", "a name without s3:// or a key");
     demand_parameter(api.empty() || lists_word("s3 search etcd http native", api), "api",
                      "s3, search, etcd, http or native");
 }
 
 bool RequestQuery::matches(const LoggedRequest& request) const {
     return (id.empty() || equals_any_case(id, request.id) || equals_any_case(id, request.trace_id)) &&
-           (user.empty() || user == request.user) && (bucket.empty() || bucket == request.bucket) &&
-           (api.empty() || api == request.api) &&
+           (user.empty() || user == request.user || (user == "-" && request.user.empty())) &&
+           (bucket.empty() || bucket == request.bucket) && (api.empty() || api == request.api) &&
            (operation.empty() || equals_any_case(operation, request.operation)) &&
            request.path.find(path) != std::string::npos && request.duration_us / 1000 >= min_ms &&
            (status.empty() || has_status(request, status)) &&

@@ -5,11 +5,9 @@
 #include <vector>
 
 #include "runtime/hex.h"
-#include "runtime/job_report.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
-#include "runtime/text/escape_utf8.h"
 #include "runtime/version.h"
 #include "services/access/gatekeeper.h"
 #include "services/requests/access_log.h"
@@ -120,8 +118,8 @@ Task<> SpanExporter::send_queued() {
         const ServiceResponse response = co_await sending;
         const int code = response.code;
         const uint64_t rejected = code / 100 == 2 ? std::min<uint64_t>(rejected_spans_in(response.body), spans) : spans;
-        std::string problem = code == 0 ? response.error : str_cat("HTTP status ", code, ", spans rejected");
-        report_job(dispatcher_, "otlp_export", rejected == 0 ? "" : "--otlp-endpoint: " + escape_invalid_utf8(problem));
+        const std::string problem = code == 0 ? response.error : str_cat("HTTP status ", code, ", spans rejected");
+        report_delivery(dispatcher_, "otlp_export", rejected == 0 ? "" : "--otlp-endpoint: " + problem, &is_failing_);
         // OTLP allows retries only for these.
         const bool is_retryable = code == 0 || code == 429 || code == 502 || code == 503 || code == 504;
         retry_us = is_retryable ? std::clamp(2 * retry_us, kSpanBatchPauseUs, kExportRetryMaxUs) : 0;

@@ -48,6 +48,7 @@ class SpanExporter {
     RandomStream random_;
     std::deque<Span> queue_;  // The batch in flight is at its front.
     size_t queued_bytes_ = 0;
+    bool is_failing_ = false;
     std::optional<Task<>> sender_;
 };
 

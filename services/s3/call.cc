@@ -143,7 +143,8 @@ Task<> Call::refuse(const Error& error) {
     code_ = error.code.http;
     if (access_.trace != nullptr) {
         access_.trace->record.error = error.code.name;
-        access_.trace->record.message = error.what();
+        std::string& why = access_.trace->record.message;
+        why = why.empty() ? error.what() : str_cat(error.what(), " (", why, ")");
     }
     if (exchange.is_answered() && !is_waiting_) co_return;
     allow_origin();

@@ -97,7 +97,18 @@ bool Call::has_right(std::string_view action, const Bucket* in, std::string_view
     pass_.event.resource = resource_of(in != nullptr ? in->settings.name() : request.bucket, key);
     if (authorization_->is_unrestricted(action, in)) return true;
     Authorization::Permission permission = permission_for(action, pass_.event.resource, existing);
-    if (!authorization_->allows(permission, in)) return false;
+    pass_.event.why.clear();
+    if (!authorization_->allows(permission, in)) {
+        const Account anonymous;
+        std::string ignored;
+        const Account* caller = user_.empty()    ? &anonymous
+                                : options.keeper ? options.keeper->account_of(guest_, &ignored)
+                                                 : gateway_.directory().account(user_);
+        PolicyVerdict verdict;
+        if (caller != nullptr && access_.trace != nullptr) authorization_->allows(*caller, permission, in, &verdict);
+        pass_.event.why = std::move(verdict.why);  // For deny().
+        return false;
+    }
     if (operation == "GetObjectAttributes" && action.starts_with("s3:GetObject")) {
         const std::string second = str_cat(action, "Attributes");
         if (!authorization_->allows(permission_for(second, permission.resource, existing), in))
@@ -198,6 +209,7 @@ void Call::deny() const {
     if (access_.trace != nullptr) {
         access_.trace->record.missing_permission = pass_.event.action;
         access_.trace->record.resource = pass_.event.resource;
+        access_.trace->record.message = pass_.event.why;  // Which the client is not told.
     }
     std::string ignored;
     const Account* account = options.keeper && !user_.empty() ? options.keeper->account_of(guest_, &ignored) : nullptr;

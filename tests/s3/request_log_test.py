@@ -106,7 +106,11 @@ class RequestLog(AccessTest):
                           path="/films/a b", missing_permission="s3:PutObject", resource="arn:aws:s3:::films/a b")
         self.assertRegex(self.ok(self.root, "requests", s3_id).decode(), r"missing_permission +s3:PutObject")
         S3(third.s3_port, key=None).ask("GET", "films")
-        self.assertRecord("--node=node-3", "--api=s3", user=None, missing_permission="s3:ListBucket")
+        self.assertRecord("--node=node-3", "--api=s3", "--user=-", user=None, missing_permission="s3:ListBucket")
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::films/*"}
+        self.s3.ok("PUT", "films", "policy", json.dumps({"Version": "2012-10-17", "Statement": [denial]}))
+        record = self.assertRecord(self.s3.ask("GET", "films/b").headers["x-amz-request-id"], user="root")
+        self.assertIn("denied by statement 1", record["message"])
         S3(third.s3_port, region="mars-1").ask("GET", "films")
         self.assertRecord("--status=AuthorizationHeaderMalformed", operation="ListObjects", missing_permission=None)
 
@@ -139,10 +143,12 @@ class RequestLog(AccessTest):
         self.assertEqual([record["id"] for record in self.records("--bucket=films", "--user=ada", "--status=4xx",
                                                                   "--address=127.0.0.1")], [s3_id])
         self.assertEqual(len(self.records("--limit=3")), 3)
+        self.assertEqual(self.records("--path=/readyz"), [])
         self.assertEqual(self.records("--address=127.0.0.2"), [])
         self.refused("no record of request 17", self.root, "requests", "17")
         self.refused("no node node-9", self.root, "requests", "--node=node-9")
-        for query in ("limit=0", "api=ftp", "all=1", "cursor=x", "colour=red", "user=%zz", "min_ms=-1"):
+        for query in ("limit=0", "api=ftp", "all=1", "cursor=x", "colour=red", "user=%zz", "min_ms=-1",
+                      "bucket=s3://films"):
             self.assertEqual(self.web(first, "GET", f"/cluster/requests?{query}", self.root)[0], 400, query)
 
         third.child.send_signal(signal.SIGSTOP)
@@ -189,6 +195,8 @@ class RequestLog(AccessTest):
         self.ask(swapped, "fs", "ls", "/")
         self.web(self.node, "GET", "/status?password=a-password", swapped)
         self.etcdctl(self.node, swapped, "get", "k")
+        self.web(self.node, "DELETE", "/access/tokens/id.a-password", self.root)
+        self.ask(self.root, "key", "remove", SECRET)
         self.s3.put("films/shared")
         shared = {"bucket": "films", "key": "shared"}
         link = json.loads(self.web(self.node, "POST", "/api/shares", self.root, shared)[1])
@@ -196,10 +204,10 @@ class RequestLog(AccessTest):
             self.web(self.node, "GET", target)
         self.s3.send("GET", link["url"])
         self.s3.ask("GET", "films/api/shared/lib/a-file-with-a-rather-long-name-of-its-own.js")
-        self.s3.ask("GET", 'films/\x1b[2J\n"é\u009b')
+        self.s3.ask("GET", 'films/\x1b[2J\n"é\u009b\u202e')
         self.ask(self.root, "fs", "cat", b"/\xff\x1b]0;title\x07")
 
-        self.assertRecord("--path=[2J", path='/films/\\x1b[2J\\n"é\\x9b')
+        self.assertRecord("--path=[2J", path='/films/\\x1b[2J\\n"é\\x9b\\u202e')
         self.assertRecord("--api=native", "--path=title", path="/\\xff\\x1b]0;title\\x07")
         self.assertRecord("--path=api/shared/lib/a-file", status=404)
         shown = self.ok(self.root, "requests") + self.ok(self.root, "requests", "--json")
@@ -270,6 +278,34 @@ class RequestLog(AccessTest):
                               [f"/films/{number}" for number in range(60)])
         self.node.flags["access-log"] = folder
         self.assertRefused(self.node.start(), "cannot write the access log")
+        self.node.flags["access-log"] = self.node.flags["audit-file"] = f"{folder}/both"
+        self.assertRefused(self.node.start(), "must be different files")
+
+    def test_the_access_log_waits_while_it_is_unwritable_and_rotates_no_device(self):
+        self.begin(**{"access-log": "DIR.access", "log-file-size": "1KiB", "log-files": "2"})
+        path = f"{self.node.data_dir}.access"
+        self.node.terminate()
+        os.remove(path)
+        os.symlink("/dev/null", path)
+        wait_until("the node is ready again", self.node.start().ready)
+        for _ in range(10):
+            S3(self.node.s3_port).get("films")
+        self.node.terminate()
+        self.assertEqual(os.readlink(path), "/dev/null")
+
+        os.remove(path)
+        os.symlink("/dev/full", path)
+        self.node.flags["log-file-size"] = "0"
+        wait_until("the node is ready again", self.node.start().ready)
+        wait_until("health names the log", lambda: b"access_log" in self.node.get("/health")[1])
+        self.assertIn("No space left", self.node.log())
+        s3 = S3(self.node.s3_port)
+        for number in range(1000):  # More than LogFile's own buffer.
+            s3.ask("GET", f"films/{number:01000}")
+        os.remove(path)
+        self.node.terminate()
+        with open(path) as file:
+            self.assertEqual(sum(json.loads(line)["operation"] == "GetObject" for line in file), 1000)
 
     def test_spans_continue_a_trace_and_wait_for_their_collector(self):
         collector = Collector()
