@@ -43,6 +43,13 @@ void describe_lock(Call& call, pb::ObjectVersion* object) {
     object->set_legal_hold(hold == "ON");
 }
 
+// While the job waits for its turn, that of another upload may do its work.
+Task<> hash_with_others(ContentCheck* check, std::string_view bytes) {
+    Md5::Offer offer = check->offer_to_md5(bytes);
+    const std::function<void()> hash = [&offer] { offer.take(); };
+    co_await run_byte_work(bytes.size(), hash);
+}
+
 }  // namespace
 
 CustomerKey customer_key(const Call& call, std::string_view prefix) {
@@ -177,10 +184,18 @@ Task<> Intake::add_body() {
     call_.expect_body(put_bytes_max(call_), kEntityTooLarge);
     const uint64_t length = call_.announced_body_bytes();
     co_await expect_size(length);
-    const HttpExchange::Processor process = [this](std::span<char> bytes) { absorb(bytes); };
+    std::string_view unhashed;  // In the writer's buffer, which stays until the next call of space().
+    const HttpExchange::Processor process = [this, &unhashed](std::span<char> bytes) {
+        if (key_) return absorb(bytes);  // SSE-C encrypts them in place.
+        SANDSTORE_CHECK(unhashed.empty(), "unhashed=", unhashed.size());
+        unhashed = {bytes.data(), bytes.size()};
+        check_.add_to_checksums(unhashed);
+        writer_.note_filled(bytes.size());
+    };
     for (bool has_more = length > BodyDecoder::kDecodedOnLoopBytesMax; has_more && size() < length;) {
         const std::span<char> space = co_await writer_.space(length - size());
         has_more = co_await call_.read_into(space, process);
+        if (!unhashed.empty()) co_await hash_with_others(&check_, std::exchange(unhashed, {}));
     }
     while (true) {
         std::string bytes = co_await call_.read();

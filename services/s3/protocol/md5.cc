@@ -45,12 +45,16 @@ template <size_t kStep, bool kIsVector, typename Word>
     constexpr int kRotation = kMd5Rotations[kRound][kStep % 4];
     Word& a = state[(64 - kStep) % 4];
     const Word b = state[(65 - kStep) % 4], c = state[(66 - kStep) % 4], d = state[(67 - kStep) % 4];
-    // Only `b` comes from the previous step, so all that does not need it is added first.
-    a += words[kWords[kRound] % 16] + kMd5Sines[kStep];
-    if constexpr (kRound == 1 && !kIsVector) a += c & ~d;
-#if defined(__x86_64__) && !defined(__clang__)
-    if constexpr (kIsVector) asm("" : "+v"(a));  // Keeps GCC from reordering the sum.
-#endif
+    // Only `b` comes from the previous step, so all that does not need it is added first. The empty statements keep the
+    // compiler from reordering the sum. Clang accepts no vector register in a function without its own target.
+    Word early = a + words[kWords[kRound] % 16] + kMd5Sines[kStep];
+    if constexpr (kIsVector) {
+        asm("" : "+m"(early));
+    } else {
+        if constexpr (kRound == 1) early += c & ~d;
+        asm("" : "+r"(early));
+    }
+    a = early;
     if constexpr (kRound == 0) a += d ^ (b & (c ^ d));
     if constexpr (kRound == 1) a += kIsVector ? c ^ (d & (b ^ c)) : b & d;
     if constexpr (kRound == 2) a += b ^ (c ^ d);
