@@ -21,15 +21,18 @@ void GroupLogs::receive(Message message, Context& context) {
             start_ = message->start_log();
             return;
         case pb::Envelope::kOpenGroupLog:
+            // A split or merge must not overtake the writes of the other group that it involves.
+            release_held(true, context);
             return on_open(message->open_group_log().group(), context);
         case pb::Envelope::kCloseGroupLog:
+            release_held(true, context);
             return on_close(message->close_group_log().group(), reply_to(message), context);
         case pb::Envelope::kLogWrite:
-            return on_log_write(message, context);
         case pb::Envelope::kLogRead:
-            return on_log_read(message, context);
         case pb::Envelope::kLogCompact:
-            return on_log_compact(message, context);
+            if (message->from_actor() != pb::ACTOR_LOG && gate_.must_wait(message))
+                return gate_.hold(std::move(message));
+            return on_group_message(message, context);
         case pb::Envelope::kLogRecovered:
             return on_log_recovered(message->log_recovered(), context);
         case pb::Envelope::kLogPersisted:
@@ -48,6 +51,16 @@ void GroupLogs::receive(Message message, Context& context) {
         default:
             return context.unexpected(message);
     }
+}
+
+void GroupLogs::on_group_message(const Message& message, Context& context) {
+    if (message->has_log_write()) return on_log_write(message, context);
+    if (message->has_log_read()) return on_log_read(message, context);
+    on_log_compact(message, context);
+}
+
+void GroupLogs::release_held(bool is_forced, Context& context) {
+    while (const std::optional<Message> message = gate_.release(is_forced)) on_group_message(*message, context);
 }
 
 // --- Writing ---------------------------------------------------------------------------------------------------------
@@ -91,6 +104,9 @@ void GroupLogs::on_log_write(const Message& message, Context& context) {
     Waiter& waiter = submit(context);
     waiter.group = sender_of(message);
     waiter.persisted = std::move(persisted);
+    waiter.group_id = id;
+    waiter.bytes = message.payload.size();
+    gate_.note_written(id, waiter.bytes);
 }
 
 // Into the write that is being made.
@@ -177,10 +193,12 @@ void GroupLogs::on_log_persisted(const pb::LogPersisted& persisted, Context& con
         const Waiter waiter = std::move(waiters_.front());
         waiters_.pop_front();
         front = waiter.front;
+        gate_.note_durable(waiter.group_id, waiter.bytes);
         if (waiter.group) context.send(*waiter.group, message_of(pb::LogPersisted(waiter.persisted)));
         if (waiter.closer) context.reply(*waiter.closer, message_of(pb::StatusReply()));
     }
     drop_front(std::max(front, waiters_.empty() ? this->front() : 0), context);
+    release_held(false, context);
     move_oldest(context);
 }
 

@@ -225,6 +225,46 @@ TEST_F(GroupLogsTest, a_write_is_told_as_durable_when_the_common_log_is) {
     EXPECT_EQ(persisted->log_persisted().last_index(), 3u);
 }
 
+TEST_F(GroupLogsTest, a_small_write_is_behind_one_window_at_most_and_heavy_groups_take_turns) {
+    constexpr size_t kHeavyBytes = 1 << 20;
+    constexpr size_t kInWindow = WriteGate::kWindowBytes / kHeavyBytes;
+    Expected heavy, also_heavy, light;
+    for (size_t i = 0; i < 3 * kInWindow; ++i) append(1, heavy, heavy.end(), 1, kHeavyBytes);
+    append(2, also_heavy, 1, 1, kHeavyBytes);
+    append(3, light, 1, 1, 10);
+    serve();
+    std::vector<uint32_t> order;
+    while (const auto persisted = kit_->try_take(Body::kLogPersisted)) order.push_back((*persisted)->to_instance());
+    ASSERT_EQ(order.size(), 3 * kInWindow + 2);
+    EXPECT_EQ(order[kInWindow], 3U);
+    EXPECT_EQ(order[kInWindow + 2], 2U);
+    expect_entries(1, heavy, 1);
+}
+
+TEST_F(GroupLogsTest, many_small_writes_of_one_group_are_heavy_too) {
+    Expected heavy;
+    for (int i = 0; i < 100; ++i) append(1, heavy, heavy.end(), 1, 64 << 10);
+    EXPECT_EQ(kit_->count(Body::kLogWrite), WriteGate::kWindowBytes / (64 << 10));
+}
+
+TEST_F(GroupLogsTest, neither_a_read_nor_an_open_overtakes_a_write_that_waits) {
+    Expected heavy, log;
+    append(2, log, 1, 1, 10);
+    serve();
+    append(1, heavy, 1, 1, WriteGate::kWindowBytes);
+    append(2, log, 1, 1, 2 * WriteGate::kLightGroupBytes);  // Replaces the entry.
+    pb::LogRead read;
+    read.set_first_index(1);
+    read.set_last_index(1);
+    const uint64_t request = kit_->request(message_of(read), {pb::ACTOR_RAFT, 2});
+    EXPECT_EQ(kit_->count(Body::kLogWrite), 1U);
+    open(kGroups + 1);
+    EXPECT_EQ(kit_->count(Body::kLogWrite), 2U);
+    serve();
+    EXPECT_EQ(kit_->take_answer(request)->log_records().status().code(), pb::STATUS_ENOENT) << "not durable yet";
+    expect_entries(2, log, 1);
+}
+
 TEST_F(GroupLogsTest, what_is_closed_is_gone_for_good) {
     Expected log;
     append(3, log, 1, 5, 10);
