@@ -65,6 +65,7 @@ void VolumeStore::write_in_room(const Room& room, ChunkKey key, uint64_t offset,
     DiskCall call;
     const Place place = Place::in(volumes_.at(room.volume), room.begin, key, room.chunk_length);
     place.write(place.head_bytes + offset, std::move(data), &call);
+    call.request.mutable_operations(0)->mutable_write()->set_uncached(room.chunk_length >= kBulkChunkBytes);
     disk_.ask(
         std::move(call),
         [this, number = room.volume, done = std::move(done)](DiskOutcome& outcome, Context& now) {

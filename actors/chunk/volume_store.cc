@@ -77,6 +77,8 @@ void VolumeStore::put(ChunkHead head, Payload data, Stored stored, Context& cont
 
 void VolumeStore::start_writes(Context& context) {
     while (!queue_.empty() && writes_in_flight_ < kWritesMax && !writing_apart_) {
+        if (wrote_bulk_last_) std::ranges::stable_partition(queue_, [](const Put& put) { return !put.is_bulk(); });
+        wrote_bulk_last_ = queue_.front().is_bulk();
         if (queue_.front().room) {
             write_rooms(context);
         } else {
@@ -95,7 +97,7 @@ VolumeStore::Group VolumeStore::next_group(Context& context) {
         const Put& next = queue_.front();
         const uint64_t end = group.end + volume.bytes_of(next.head.length);
         const bool fits = end - group.begin <= kGroupBytesMax && end <= options_.volume_bytes && !next.alone;
-        if (!group.puts.empty() && (!fits || next.room)) break;
+        if (!group.puts.empty() && (!fits || next.room || next.is_bulk() != group.puts.front().is_bulk())) break;
         const bool alone = next.alone;
         group.end = end;
         group.puts.push_back(std::move(queue_.front()));
@@ -158,6 +160,7 @@ void VolumeStore::add_record(const Volume& volume, uint64_t offset, const Put& p
     place.mark(0, bytes.size(), write.length(), write.mutable_sealed());
     if (!put.room) bytes.append(Payload(std::string(record_padding(put.head.length, volume.encrypted), '\0')));
     write.set_length(write.length() + bytes.size());
+    write.set_uncached(put.is_bulk());
     call->payload.append(std::move(bytes));
 }
 

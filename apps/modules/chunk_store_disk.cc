@@ -17,12 +17,15 @@
 
 DEFINE_string(chunk_dirs, "",
               "absolute directories for file data, one per disk, comma separated; empty: use --data-dir");
+DEFINE_bool(direct_writes, true,
+            "write chunks of 256 KiB or more with direct I/O on ext4 and XFS; saves CPU time, but their first read "
+            "comes from the disk");
 
 namespace sandstore {
 
 namespace {
 
-constexpr int kThreads = 4;  // Of each disk.
+constexpr int kThreads = 5;  // Of each disk. One of them is kept for small requests.
 
 void read_flags(NodeOptions* options) {
     std::string_view rest = FLAGS_chunk_dirs;
@@ -54,6 +57,14 @@ std::string check(const NodeOptions& options) {
     return "";
 }
 
+void open_disk(EventRuntime& runtime, LocalAddress port, const std::string& directory, const NodeOptions& options) {
+    Dispatcher& dispatcher = runtime.dispatcher();
+    auto disk = std::make_unique<ThreadDisk>(runtime.base(), dispatcher, port, directory, kThreads, options.faults, 0,
+                                             cipher_for_directory(directory, dispatcher.logger()));
+    if (FLAGS_direct_writes) disk->allow_direct_writes();
+    runtime.own_port(port, std::move(disk));
+}
+
 // A disk that is not there is the chunk service's matter, which has others; one that another node uses is a mistake.
 void add_disk(EventRuntime& runtime, LocalAddress port, const std::string& directory, const NodeOptions& options) {
     int error = 0;
@@ -66,9 +77,7 @@ void add_disk(EventRuntime& runtime, LocalAddress port, const std::string& direc
     if (!options.keeps_copy_on_write) disable_copy_on_write(directory);
     Dispatcher& dispatcher = runtime.dispatcher();
     try {
-        runtime.own_port(
-            port, std::make_unique<ThreadDisk>(runtime.base(), dispatcher, port, directory, kThreads, options.faults, 0,
-                                               cipher_for_directory(directory, dispatcher.logger())));
+        open_disk(runtime, port, directory, options);
     } catch (const std::runtime_error& problem) {  // As of its keys. The others go on without it.
         dispatcher.logger().write(LogLevel::kError, dispatcher.wall_us(), "chunks", "Skipping an unusable disk",
                                   {{"error", problem.what()}});
@@ -77,11 +86,7 @@ void add_disk(EventRuntime& runtime, LocalAddress port, const std::string& direc
 }
 
 void add_to_node(EventRuntime& runtime, const NodeOptions& options) {
-    const LocalAddress port{pb::PORT_CHUNK_DISK};
-    runtime.own_port(
-        port, std::make_unique<ThreadDisk>(
-                  runtime.base(), runtime.dispatcher(), port, options.data_directory, kThreads, options.faults, 0,
-                  cipher_for_directory(options.data_directory, runtime.dispatcher().logger())));
+    open_disk(runtime, {pb::PORT_CHUNK_DISK}, options.data_directory, options);
     uint32_t number = 0;
     for (const std::string& directory : options.chunk_directories) {
         add_disk(runtime, {pb::PORT_CHUNK_DISK, ++number}, directory, options);
@@ -93,7 +98,7 @@ void add_to_node(EventRuntime& runtime, const NodeOptions& options) {
 const Module& chunk_store_module() {
     static const Module kModule = {.option = "CHUNK_STORE",
                                    .value = "disk",
-                                   .node_flags = {"chunk_dirs"},
+                                   .node_flags = {"chunk_dirs", "direct_writes"},
                                    .read_flags = read_flags,
                                    .check = check,
                                    .add_to_node = add_to_node};

@@ -18,6 +18,7 @@
 
 #include "runtime/descriptors.h"
 #include "runtime/disk/direct_read.h"
+#include "runtime/disk/direct_write.h"
 #include "runtime/disk/disk_error.h"
 #include "runtime/disk/disk_io.h"
 #include "runtime/disk/disk_usage.h"
@@ -228,7 +229,13 @@ DiskFiles::Result DiskFiles::write(const pb::DiskOperation::Write& operation, Pa
     }
     const auto write_from = [&](PayloadSource* from) -> Result {
         if (file->sealed) return {from->write_to(*file->sealed, operation.offset(), bytes)};
-        return {from->write_to(file->file.number(), operation.offset(), bytes)};
+        const int number = file->file.number();
+        if (allows_direct_writes_ && operation.uncached() && bytes >= kDirectWriteBytesMin) {
+            if (Place place; find_place(operation.file(), &place) == 0)
+                return {write_direct(place.directory.number(), place.name.c_str(), number, operation.offset(), bytes,
+                                     from)};
+        }
+        return {from->write_to(number, operation.offset(), bytes)};
     };
     if (operation.sealed().empty()) return write_from(source);
     const Payload plain = source->take(operation.length());

@@ -35,6 +35,12 @@ std::string label_of(LocalAddress port) {
     return port.instance == 0 ? std::string(name) : str_cat(name, "-", port.instance);
 }
 
+uint64_t bytes_moved_by(const Message& request) {
+    uint64_t bytes = request.payload.size();
+    for (const pb::DiskOperation& operation : request->disk_request().operations()) bytes += operation.read().length();
+    return bytes;
+}
+
 }  // namespace
 
 ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std::string data_directory, int threads,
@@ -103,17 +109,17 @@ void ThreadDisk::handle(Message message) {
     }
     requests_.add();
     if (files_ && workers_.size() > 1 && answer_from_memory(message)) return;
+    const bool is_bulk = threads_ > 1 && bytes_moved_by(message) >= kBulkRequestBytes;
     std::unique_lock lock(mutex_);
     const size_t bytes = message.payload.size();
     // The ChunkService must reach its own bound first, because it can send the writer elsewhere.
     const uint64_t chunk_share = node_memory().share(MemoryUse::kChunks);
     const uint64_t bytes_max = kQueuedBytesMax + (chunk_share == NodeMemory::kUnlimited ? 0 : chunk_share);
-    const bool full = queue_.size() >= kQueuedRequestsMax || (!queue_.empty() && queued_bytes_ + bytes > bytes_max);
+    const bool full = queued_ >= kQueuedRequestsMax || (queued_ > 0 && queued_bytes_ + bytes > bytes_max);
     if (!full) {
         queued_bytes_ += bytes;
-        queue_.push_back(std::move(message));
-        queued_ = queue_.size();
-        queue_length_.set(static_cast<double>(queue_.size()));
+        (is_bulk ? bulk_queue_ : queue_).push_back(std::move(message));
+        queue_length_.set(static_cast<double>(++queued_));
         const bool wake = sleeping_ > 0;  // One that is at work looks at the queue when it is done.
         lock.unlock();
         if (!wake || handed_over_++ > 0) return;
@@ -149,10 +155,10 @@ void ThreadDisk::wait_for_request(Spin* spin, std::unique_lock<std::mutex>* lock
         lock->unlock();
         spin->wait([this] { return queued_.load(std::memory_order_relaxed) > 0; });
         lock->lock();
-        if (!queue_.empty()) return;
+        if (next_queue() != nullptr) return;
     }
     sleeping_++;
-    arrived_.wait(*lock, [this] { return stopping_ || !queue_.empty(); });
+    arrived_.wait(*lock, [this] { return stopping_ || next_queue() != nullptr; });
     sleeping_--;
     spin->slept();
 }
@@ -162,20 +168,30 @@ void ThreadDisk::work() {
     Spin spin(spin_us_);
     std::unique_lock lock(mutex_);
     while (true) {
-        if (queue_.empty() && !stopping_) wait_for_request(&spin, &lock);
-        if (queue_.empty()) {
-            if (stopping_) return;  // All is done.
+        if (next_queue() == nullptr && !stopping_) wait_for_request(&spin, &lock);
+        std::deque<Message>* queue = next_queue();
+        if (queue == nullptr) {
+            if (stopping_) return;  // Any bulk requests are left to the workers that are running others.
             continue;
         }
-        Message request = std::move(queue_.front());
-        queue_.pop_front();
-        queued_ = queue_.size();
+        const int bulk = queue == &bulk_queue_ ? 1 : 0;
+        Message request = std::move(queue->front());
+        queue->pop_front();
+        queued_--;
         queued_bytes_ -= request.payload.size();
+        bulk_running_ += bulk;
         lock.unlock();
 
         complete({reply_to(request), serve_(request)});
         lock.lock();
+        bulk_running_ -= bulk;
     }
+}
+
+// Null: no request may start now.
+std::deque<Message>* ThreadDisk::next_queue() {
+    if (!bulk_queue_.empty() && bulk_running_ < (queue_.empty() ? threads_ - 1 : 1)) return &bulk_queue_;
+    return queue_.empty() ? nullptr : &queue_;
 }
 
 Message ThreadDisk::execute(const Message& request) {
@@ -217,7 +233,7 @@ void ThreadDisk::deliver_answers() {
     {
         const std::lock_guard lock(mutex_);
         answers.swap(answers_);
-        queue_length_.set(static_cast<double>(queue_.size()));
+        queue_length_.set(static_cast<double>(queued_));
     }
     for (Answer& answer : answers) host_.reply(answer.to, self_, std::move(answer.message));
 }

@@ -341,6 +341,26 @@ TEST_F(ChunkGroupTest, a_group_is_bounded) {
     EXPECT_TRUE(kit->has(Body::kDiskRequest));
 }
 
+TEST_F(ChunkGroupTest, small_chunks_overtake_large_ones_without_starving_them) {
+    volume_bytes = 64 << 20;
+    start();
+    store({9, 9}, "x");
+    uint64_t number = 0;
+    const auto put = [&](const std::string& data) { send_put(put_of({1, ++number}, data), data, client_); };
+    const std::string large = sample_bytes(VolumeStore::kGroupBytesMax);
+    for (int i = 0; i < 6; ++i) put(large);
+    std::string order;
+    for (int i = 0; i < 8; ++i) {
+        put("small");
+        const Message group = kit->take(Body::kDiskRequest);
+        const bool is_large = group.payload.size() >= large.size();
+        EXPECT_EQ(group->disk_request().operations(0).write().uncached(), is_large);
+        order += is_large ? 'L' : 's';
+        answer_disk(group);
+    }
+    EXPECT_EQ(order, "LLsLsLsL");
+}
+
 TEST_F(ChunkGroupTest, when_a_group_fails_each_is_tried_alone) {
     pile_up(5);
     // The group fails, and then the first of them.

@@ -1,9 +1,13 @@
 #include "runtime/disk/thread_disk.h"
 
 #include <event2/event.h>
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <linux/magic.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,11 +15,14 @@
 #include <fstream>
 #include <functional>
 #include <map>
+#include <semaphore>
 
 #include "runtime/disk/absent_disk.h"
+#include "runtime/disk/direct_write.h"
 #include "runtime/fault_points.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "runtime/random.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -434,6 +441,93 @@ TEST_F(ThreadDiskTest, a_pool_never_mixes_up_files_that_change_their_names) {
         EXPECT_EQ(bytes, std::string(2000, bytes[0]));
     }
     EXPECT_EQ(execute(read_request("shared", 0, 5000)).bytes, content("shared"));
+}
+
+TEST_F(ThreadDiskTest, a_small_request_does_not_wait_for_bulk_ones) {
+    constexpr size_t kBulk = 20;
+    std::counting_semaphore<> bulk_may_end(0);
+    const auto serve = [&](const Message& request) {
+        if (request->request_id() <= kBulk) bulk_may_end.acquire();
+        return message_of(pb::DiskReply());
+    };
+    disk_ = std::make_unique<ThreadDisk>(base_, host_, LocalAddress{pb::PORT_LOG_DISK}, 3, serve);
+    for (size_t i = 0; i < kBulk / 2; i++) {
+        send(read_request("f", 0, ThreadDisk::kBulkRequestBytes));
+        send({}, Payload(std::string(ThreadDisk::kBulkRequestBytes, 'x')));
+    }
+    const uint64_t small = send(read_request("f", 0, 4096));
+    run_until(1);
+    EXPECT_EQ(host_.order, std::vector<uint64_t>{small});
+    bulk_may_end.release(kBulk);
+    run_until(kBulk + 1);
+    disk_.reset();
+}
+
+TEST_F(ThreadDiskTest, small_requests_do_not_starve_a_bulk_one) {
+    constexpr uint64_t kSmall = 20;
+    std::counting_semaphore<> small_may_end(0);
+    const auto serve = [&](const Message& request) {
+        if (request->request_id() <= kSmall) small_may_end.acquire();
+        return message_of(pb::DiskReply());
+    };
+    disk_ = std::make_unique<ThreadDisk>(base_, host_, LocalAddress{pb::PORT_LOG_DISK}, 2, serve);
+    for (uint64_t i = 0; i < kSmall; i++) send(read_request("f", 0, 4096));
+    const uint64_t bulk = send(read_request("f", 0, ThreadDisk::kBulkRequestBytes));
+    small_may_end.release();
+    run_until(2);
+    EXPECT_TRUE(host_.answers.contains(bulk));
+    small_may_end.release(kSmall);
+    disk_.reset();
+}
+
+// Neighbours share their first and last pages, as the records of a volume do, and readers fill the cache around them.
+TEST_F(ThreadDiskTest, concurrent_direct_and_cached_writes_leave_exactly_their_bytes) {
+    open(4);
+    disk_->allow_direct_writes();
+    RandomStream dice(3, 4);
+    std::string expected;
+    for (const uint64_t length : {uint64_t{4096}, kDirectWriteBytesMin, uint64_t{8}, uint64_t{1} << 20, uint64_t{100},
+                                  kDirectWriteBytesMin - 1, uint64_t{2'500'001}, uint64_t{300'000}, uint64_t{7}}) {
+        std::string bytes(length, '\0');
+        for (char& byte : bytes) byte = static_cast<char>(dice.next());
+        Payload pieces(bytes.substr(0, length / 3));
+        pieces.append(Payload(bytes.substr(length / 3)));
+        pb::DiskRequest asked = write_request("f", expected.size(), length);
+        asked.mutable_operations(0)->mutable_write()->set_uncached(true);
+        asked.add_operations()->mutable_sync()->set_file("f");
+        asked.MergeFrom(read_request("f", 0, 8 << 20));
+        send(std::move(asked), std::move(pieces));
+        expected += bytes;
+    }
+    run_until(next_id_ - 1);
+    for (const auto& [id, answer] : host_.answers) EXPECT_EQ(answer->disk_reply().error(), 0) << id;
+    EXPECT_TRUE(execute(read_request("f", 0, 8 << 20)).bytes == expected);
+    pb::DiskRequest from_disk = read_request("f", 0, 8 << 20);
+    from_disk.mutable_operations(0)->mutable_read()->set_from_disk(true);
+    EXPECT_TRUE(execute(from_disk).bytes == expected);
+}
+
+TEST_F(ThreadDiskTest, only_an_allowed_uncached_write_bypasses_the_page_cache) {
+    constexpr size_t kBytes = 1 << 20;
+    const auto is_cached = [&](const std::string& name, bool is_uncached) {
+        pb::DiskRequest asked = write_request(name, 8, kBytes);
+        asked.mutable_operations(0)->mutable_write()->set_uncached(is_uncached);
+        EXPECT_EQ(execute(asked, Payload(std::string(kBytes - 1, 'x'))).reply.error(), EINVAL) << "one byte is missing";
+        EXPECT_EQ(execute(asked, Payload(std::string(kBytes, 'x'))).reply.error(), 0);
+        const FileDescriptor file(::open((data_ / name).c_str(), O_RDONLY));
+        void* mapped = mmap(nullptr, 1, PROT_READ, MAP_SHARED, file.number(), kBytes / 2);
+        unsigned char resident = 0;
+        EXPECT_EQ(mincore(mapped, 1, &resident), 0);
+        munmap(mapped, 1);
+        return (resident & 1) != 0;
+    };
+    EXPECT_TRUE(is_cached("not-allowed", true));
+    open(1);
+    disk_->allow_direct_writes();
+    EXPECT_TRUE(is_cached("not-asked", false));
+    struct statfs system {};
+    ASSERT_EQ(statfs(data_.c_str(), &system), 0);
+    EXPECT_EQ(is_cached("direct", true), system.f_type != EXT4_SUPER_MAGIC && system.f_type != XFS_SUPER_MAGIC);
 }
 
 TEST_F(ThreadDiskTest, too_many_requests_are_refused_and_the_others_served) {
