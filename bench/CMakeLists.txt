@@ -23,6 +23,8 @@ endforeach()
 sandstore_hot_objects(hot_objects sandstore_services_s3)
 add_executable(s3_load ${hot_objects} s3_load.cc)  # Of bench/s3.
 target_link_libraries(s3_load PRIVATE sandstore_services_s3)
+add_executable(put_limit put_limit.cc)  # Of bench/s3 --compare.
+target_link_libraries(put_limit PRIVATE sandstore_services_s3_protocol sandstore_runtime_disk)
 
 get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
 foreach(target ${targets})

@@ -23,6 +23,7 @@ CODED_BYTES = 1 << 20  # Sandstore's buckets for this size use 2+1 erasure codin
 SIZES = {"4k": 4 << 10, "64k": 64 << 10, "1m": CODED_BYTES}
 SECTOR_BYTES = 512
 LOAD_GRACE_S = 120
+LIMIT_S = 3
 
 
 @dataclass(frozen=True)
@@ -87,6 +88,15 @@ def synced_bytes(folder: str) -> int:
     return int(counters.read_text().split()[6]) * SECTOR_BYTES if counters.exists() else 0
 
 
+def limit_per_s(work: Work, folder: str, seconds: int) -> float:
+    """The rate of bench/put_limit, which only hashes, sends and syncs the bytes."""
+    words = [folder, "coded" if work.object_bytes == CODED_BYTES else "replicas", work.object_bytes, seconds]
+    os.sync()
+    output = subprocess.check_output([f"{harness.BINARY_DIR}/bench/put_limit", *map(str, words)],
+                                     timeout=seconds + LOAD_GRACE_S)
+    return float(json.loads(output)["per_s"])
+
+
 def prepare(work: Work, systems: list[System], cluster: harness.Cluster) -> None:
     """Creates the buckets, with the objects to GET, or with a few as a warm-up for PUT."""
     for system in systems:
@@ -128,8 +138,9 @@ def measure(work: Work, systems: list[System], cluster: harness.Cluster, rounds:
     peer = 1 if is_put and work.object_bytes == CODED_BYTES else medians.index(max(medians[1:]), 1)
     turns.record(systems[peer].name, rates[0], rates[peer])
     costs = [f"{statistics.median(costs_us):,.0f}", amplification] if is_put else ["-", "-"]
+    limits = [limit_per_s(work, cluster.folder, min(seconds, LIMIT_S)) for _ in range(rounds if is_put else 0)]
     return [str(work), *(f"{median:,.0f}" for median in medians), turns.ratio(rates[0], rates[peer]),
-            systems[peer].name, *costs]
+            systems[peer].name, *costs, turns.spread(limits) if limits else "-"]
 
 
 def compare(only: list[str] | None, only_peers: list[str] | None, is_uncached: bool, rounds: int, seconds: int) -> None:
@@ -144,8 +155,9 @@ def compare(only: list[str] | None, only_peers: list[str] | None, is_uncached: b
         systems = [System("Sandstore", [node.s3_port for node in nodes]),
                    *(System(name, start(stack, Path(cluster.folder))) for name, (_, start) in peers.items())]
         print(f"| {CLIENTS} clients | {' | '.join(f'{system.name} ops/s' for system in systems)} "
-              "| ratio: median (range) | against | Sandstore's CPU µs per request | Sandstore's disk bytes per byte |")
-        print(f"|---|{'---:|' * len(systems)}---:|---|---:|---:|", flush=True)
+              "| ratio: median (range) | against | Sandstore's CPU µs per request | Sandstore's disk bytes per byte "
+              "| limit, ops/s |")
+        print(f"|---|{'---:|' * len(systems)}---:|---|---:|---:|---:|", flush=True)
         for work in [replace(work, get_keys=UNCACHED_GET_KEYS) for work in WORKS] if is_uncached else WORKS:
             if only is None or work.name in only:
                 prepare(work, systems, cluster)
