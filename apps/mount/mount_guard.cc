@@ -1,10 +1,13 @@
 #include "apps/mount/mount_guard.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <linux/openat2.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -15,6 +18,9 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <memory>
+#include <string_view>
+#include <vector>
 
 #include "apps/mount/mount_point.h"
 
@@ -24,6 +30,7 @@ namespace {
 constexpr mode_t kGuardedPermissions = S_IWUSR | S_IWGRP | S_IWOTH;
 // The value is the directory's write permissions before the guard. Before Linux 6.6, tmpfs has only the second name.
 constexpr std::array kGuardAttributes = {"user.sandstore.guard", "trusted.sandstore.guard"};
+constexpr size_t kGuardedDirectoriesMax = 256;
 
 // A copy of the parent's mount has none of the mounts on its directories.
 int open_below_mount(const std::filesystem::path& directory) {
@@ -32,6 +39,22 @@ int open_below_mount(const std::filesystem::path& directory) {
     const int descriptor = openat(parent, directory.filename().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     close(parent);
     return descriptor;
+}
+
+// Appends the subdirectories of `directory` to `tree`, except mount points, until `tree` is full.
+void open_subdirectories(int directory, std::vector<FileDescriptor>* tree) {
+    const int copy = fcntl(directory, F_DUPFD_CLOEXEC, 0);
+    const std::unique_ptr<DIR, int (*)(DIR*)> listing(fdopendir(copy), closedir);
+    if (!listing) return static_cast<void>(close(copy));
+    rewinddir(listing.get());
+    const open_how how{.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_NO_XDEV | RESOLVE_NO_SYMLINKS};
+    while (const dirent* entry = readdir(listing.get())) {
+        const std::string_view name = entry->d_name;
+        if (tree->size() == kGuardedDirectoriesMax) return;
+        if (name == "." || name == ".." || (entry->d_type != DT_DIR && entry->d_type != DT_UNKNOWN)) continue;
+        FileDescriptor found(static_cast<int>(syscall(SYS_openat2, directory, entry->d_name, &how, sizeof(how))));
+        if (found.open()) tree->push_back(std::move(found));
+    }
 }
 
 }  // namespace
@@ -57,7 +80,20 @@ bool MountGuard::set_immutable(bool is_immutable) const {
     return ioctl(descriptor(), FS_IOC_SETFLAGS, &flags) == 0;
 }
 
-bool MountGuard::place() const {
+// Breadth first, and only below directories for which `change` succeeds. A guarded directory keeps its entries, so
+// lifting finds the directories that placing found.
+bool MountGuard::change_tree(bool (MountGuard::*change)() const) const {
+    if (!(this->*change)()) return false;
+    std::vector<FileDescriptor> tree;
+    open_subdirectories(descriptor(), &tree);
+    for (size_t next = 0; next < tree.size(); ++next) {
+        const MountGuard subdirectory(std::move(tree[next]));
+        if ((subdirectory.*change)()) open_subdirectories(subdirectory.descriptor(), &tree);
+    }
+    return true;
+}
+
+bool MountGuard::place_here() const {
     struct stat status {};
     if (descriptor() < 0 || fstat(descriptor(), &status) != 0) return false;
     const mode_t permissions = status.st_mode & kGuardedPermissions;
@@ -73,7 +109,7 @@ bool MountGuard::place() const {
     return false;
 }
 
-bool MountGuard::lift() const {
+bool MountGuard::lift_here() const {
     struct stat status {};
     if (descriptor() < 0 || fstat(descriptor(), &status) != 0) return false;
     for (const char* name : kGuardAttributes) {

@@ -3,6 +3,7 @@
 // A guarded directory is immutable (chattr +i) or, if this process may not do that, has no write permissions. An
 // extended attribute records the guard, so that any later process can lift it, and an administrator's own settings
 // stay. A directory on a file system that is not local, or has no extended attributes, is not guarded.
+// Up to 256 subdirectories that the mount hides are guarded with it.
 #pragma once
 
 #include <string>
@@ -20,10 +21,15 @@ class MountGuard {
 
     int descriptor() const { return directory_.number(); }  // -1: the object does nothing.
 
-    bool place() const;  // Returns whether the directory is guarded afterwards. A guard outlasts the object.
-    bool lift() const;   // Returns whether it had a guard, and has none now.
+    // Returns whether the directory is guarded afterwards. A guard outlasts the object.
+    bool place() const { return change_tree(&MountGuard::place_here); }
+    // Returns whether it had a guard, and has none now.
+    bool lift() const { return change_tree(&MountGuard::lift_here); }
 
  private:
+    bool change_tree(bool (MountGuard::*change)() const) const;
+    bool place_here() const;
+    bool lift_here() const;
     bool set_immutable(bool is_immutable) const;
 
     FileDescriptor directory_;

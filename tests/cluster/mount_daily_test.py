@@ -33,7 +33,7 @@ class OneNode(MountTest):
         self.point = Path(self.nodes.folder, "point")
         self.point.mkdir()
         self.nodes.put("/file", b"text")
-        self.addCleanup(run, ["chattr", "-i", self.point])
+        self.addCleanup(run, ["chattr", "-R", "-i", self.point])
 
     def start_mount(self, *options, prefix=()):
         process = spawn([*prefix, SANDSTORE, "mount", "-f", self.nodes.servers(), self.point, *options],
@@ -98,6 +98,21 @@ class DailyUse(OneNode):
             stray.touch()
             stray.unlink()
         self.assertEqual(os.listxattr(self.point), [])
+
+    def test_hidden_subdirectories_are_guarded_too(self):
+        hidden = self.point / "data" / "logs"
+        hidden.mkdir(parents=True)
+        outside = self.point.parent / "outside"
+        outside.mkdir()
+        (self.point / "link").symlink_to(outside)
+        self.stop(self.start_mount())
+        for directory in (hidden, hidden.parent):
+            self.assertRaises(PermissionError, (directory / "stray").touch)
+        (outside / "file").touch()
+        checked(SANDSTORE, "umount", self.point)
+        hidden.rmdir()
+        hidden.parent.rmdir()
+        (self.point / "link").unlink()
 
     def test_permissions_guard_it_where_it_cannot_be_immutable(self):
         self.point.chmod(0o775)
