@@ -71,14 +71,16 @@ class LocalExtraction {
         return output.end == ReaderOutput::End::kDone ? std::optional(std::move(output.bytes)) : std::nullopt;
     }
 
-    // Whether the PDF has scanned pages or attachments, or that is unknown.
+    // Whether the PDF has scanned pages, attachments or an XFA form, or that is unknown.
     bool may_have_more(const Payload& pdf, const PdfPages& pages) const {
         if (pages.is_mostly_empty()) return true;
         if (pages.may_have_scans()) {
             const std::optional<std::string> images = listing_of(poppler_.list_images, pdf);
             if (!images || pages.has_scans(*images)) return true;
         }
-        return !listing_of(poppler_.list_attachments, pdf).value_or("").starts_with("0 ");
+        if (!listing_of(poppler_.list_attachments, pdf).value_or("").starts_with("0 ")) return true;
+        const std::optional<std::string> facts = listing_of(poppler_.describe, pdf);
+        return !facts || facts->find("  XFA\n") != std::string::npos;  // The row "Form:".
     }
 
     void add_pdf(const Payload& pdf, bool is_attached) {

@@ -32,7 +32,8 @@ std::vector<std::string> installed_command(const std::string& name, std::vector<
 
 Poppler Poppler::find() {
     return {installed_command("pdftotext", {"-q", "-enc", "UTF-8", "-", "-"}),
-            installed_command("pdfimages", {"-list", "fd://0"}), installed_command("pdfdetach", {"-list", "fd://0"})};
+            installed_command("pdfimages", {"-list", "fd://0"}), installed_command("pdfdetach", {"-list", "fd://0"}),
+            installed_command("pdfinfo", {"fd://0"})};
 }
 
 PdfPages::PdfPages(std::string_view text) {

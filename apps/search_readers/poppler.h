@@ -14,6 +14,7 @@ struct Poppler {
     std::vector<std::string> text;
     std::vector<std::string> list_images;
     std::vector<std::string> list_attachments;
+    std::vector<std::string> describe;
 };
 
 // The amount of text on each page of a PDF.

@@ -324,13 +324,14 @@ class FileText(ClusterTest):
                  "ocr.pdf": (pdf((full[0], 8)), "text"), "scan.pdf": (pdf(full, full, ("", 3)), "partial"),
                  "stamped.pdf": (pdf(("Scanned with a phone", 8)), "partial"),
                  "outlines.pdf": (pdf(full, ("", 0), ("", 0)), "partial"),
+                 "form.pdf": (pdf(("Please wait", 0), catalog="/AcroForm<</Fields[]/XFA 4 0 R>>"), "partial"),
                  "portfolio.pdf": (pdf(full, catalog=attached), "partial")}
         self.attach({name: content for name, (content, _) in files.items()})
         self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()})
-        self.assertRegex(self.do("index", "status"), r"DOCUMENTS +UNREAD .*\n.* 7 +4 ")
+        self.assertRegex(self.do("index", "status"), r"DOCUMENTS +UNREAD .*\n.* 8 +5 ")
         self.do("index", "attach", "/", "--wait")
         self.assertEqual(len(self.hits("word")), 6)
-        self.assertIn("search: 4 files were not fully read", self.notices)
+        self.assertIn("search: 5 files were not fully read", self.notices)
 
     def test_a_bad_document_is_reported_and_costs_only_itself(self):
         nested = mail("a", "b")
@@ -377,7 +378,7 @@ class FileText(ClusterTest):
         self.use_programs(pdftotext='read -r line; case $line in *wait) echo early; exec /bin/sleep 600;;\n'
                                     '*scan) printf "cover\\f\\f\\f"; exit;; esac\n'
                                     'read -r file; read -r text <"$file" && echo "$text"; echo x >"$file"; echo tried',
-                          pdfdetach="echo 0 embedded files")
+                          pdfdetach="echo 0 embedded files", pdfinfo="echo Form: none")
         self.attach({})
         node = self.nodes.nodes[0]
         private = pathlib.Path(node.data_dir).with_name("private")
