@@ -32,6 +32,7 @@ constexpr Belonging kFlags[] = {
     {"voters", "REPLICATOR", "raft"},
     {"copies", "REPLICATOR", "raft"},
     {"chunk_dirs", "CHUNK_STORE", "disk"},
+    {"direct_writes", "CHUNK_STORE", "disk"},
     {"placement", "REPLICATOR", "raft"},
     {"chunk_memory", "CHUNK_STORE", "memory"},
     {"tls", "TLS", "on"},
