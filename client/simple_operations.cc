@@ -75,15 +75,24 @@ class QueryOperation final : public Operation {
         if (query_.has_with_changes() && query_.with_changes().session_id() != kChangeFeedSession)
             query_.mutable_with_changes()->set_session_id(session);
         if (query_.has_test_lock()) query_.mutable_test_lock()->set_session_id(session);
-        // The session shows that a lease on this content is the caller's.
-        if (query_.read_extents().content() != 0 && !work.mutations.session().ticket().empty()) {
+        // The session shows that a lease is the caller's.
+        if ((query_.read_extents().content() != 0 || query_.has_read_lease()) &&
+            !work.mutations.session().ticket().empty()) {
             query_.set_session_id(session);
             query_.set_ticket(work.mutations.session().ticket());
         }
-        call_reader(0, std::move(query_), work);
+        may_drop_lease_ = query_.has_read_lease() && !query_.ticket().empty();
+        call_reader(0, may_drop_lease_ ? pb::Query(query_) : std::move(query_), work);
     }
 
     void on_call_ended(CallEnd end, Work& work) override {
+        // The session's ticket is no longer valid, but the query needs it only for the lease.
+        if (end.status.code() == pb::STATUS_SESSION_EXPIRED && std::exchange(may_drop_lease_, false)) {
+            query_.clear_read_lease();
+            query_.clear_session_id();
+            query_.clear_ticket();
+            return call_reader(0, std::move(query_), work);
+        }
         if (end.status.message() == kUnknownQueryAtLevel0) {
             end.status.set_message(std::string(kNotAtLevel0));
         } else if (end.reply->has_query_result()) {
@@ -97,6 +106,7 @@ class QueryOperation final : public Operation {
 
  private:
     pb::Query query_;
+    bool may_drop_lease_ = false;
 };
 
 class AllocateOperation final : public Operation {

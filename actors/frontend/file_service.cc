@@ -88,11 +88,14 @@ void FileService::receive(Message message, Context& context) {
         case pb::Envelope::kRoleChanged:
             return on_role_changed(message->role_changed(), context);
         case pb::Envelope::kUnfinishedWork:
+            if (message->unfinished_work().has_applied())
+                return on_applied_changes(message->unfinished_work().applied(), context);
             return on_unfinished_work(message->unfinished_work(), context);
         case pb::Envelope::kGroupLimits:
             return admission_.set_limits(message->group_limits());
         case pb::Envelope::kTimerFired:
             if (message->timer_fired().timer_id() == stall_check_) return check_stalled_commits(context);
+            if (message->timer_fired().timer_id() == lease_timer_) return tend_leases(true, context);
             return on_timer_fired(context);
         case pb::Envelope::kPeerView:
             return on_peer_view(message->peer_view());
@@ -157,6 +160,8 @@ void FileService::on_role_changed(const pb::RoleChanged& role, Context& context)
     if (role.role() != pb::RoleChanged::LEADER || role.term() <= allocation_term_) return;
     allocation_term_ = role.term();
     next_number_ = 1;
+    leases_.begin_term(role.term());
+    elected_us_ = std::max<uint64_t>(context.now_us(), 1);
     members_changed();
 }
 
@@ -203,7 +208,8 @@ bool FileService::admit(const Origin& origin, bool leader_only, Context& context
         refuse(origin, not_leader(role_.leader_id()), context);
     } else if (asker.deadline_us != 0 && asker.deadline_us <= context.now_us()) {
         refuse(origin, pb::STATUS_DEADLINE_EXCEEDED, "the deadline expired before the request was processed", context);
-    } else if (pending_.size() + waiting_.size() + recoveries_.size() >= settings_.requests_max()) {
+    } else if (pending_.size() + waiting_.size() + recoveries_.size() + held_.size() + idle_watches_.size() >=
+               settings_.requests_max()) {
         refuse(origin, pb::STATUS_RESOURCE_EXHAUSTED, "the node has too many requests in flight; try again later",
                context);
     } else {
@@ -322,6 +328,11 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
     pb::Propose propose;
     propose.set_on_full_disk(may_go_on_full_disk(mutation, from_node));
     const bool earlier_chunks = names_earlier_chunks(mutation);
+    Pending pending;
+    pending.session = mutation.session_id();
+    pending.operation = mutation.operation_case();
+    pending.leaves = mutation.keep_files().leave();
+    if (has_mounts_) pending.scope = scope_of(mutation);
     pb::Command made;
     *made.mutable_mutation() = std::move(mutation);
     const Admission::Claim claim = admission_.add_limits(usable_level(), &made);
@@ -330,7 +341,6 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
         admission_.release(claim);
         return refuse(origin, pb::STATUS_INVALID_ARGUMENT, "the mutation is too large; split it", context);
     }
-    Pending pending;
     pending.origin = origin;
     pending.origin.earlier_chunks = earlier_chunks;
     pending.claim = claim;
@@ -405,6 +415,7 @@ void FileService::on_query(Message message, Context& context) {
     // Not for clients: rights that were taken from them would still count.
     if (pending.query.stale() && !message->from_node().starts_with('~'))
         return on_stale_query(std::move(pending), context);
+    if (pending.query.has_read_lease()) take_lease_request(&pending, context);
     pb::ReadIndex read;
     read.set_leader_only(!pending.query.any_node());
     ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);
@@ -480,7 +491,7 @@ void FileService::on_propose_reply(Message message, Context& context) {
     const bool is_news = (pending.origin.earlier_chunks || reply->mutation_result().raises_copies()) &&
                          !planted("earlier-chunks-not-counted");
     if (is_news && code == pb::STATUS_OK) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));
-    answer(pending.origin, code, std::move(reply), context);
+    answer_mutation(pending, outcome.index(), std::move(reply), context);
 }
 
 void FileService::on_read_index_reply(const Message& message, Context& context) {
@@ -494,7 +505,7 @@ void FileService::on_read_index_reply(const Message& message, Context& context) 
     // What others change is told as soon as there is something. Of rows the state machine knows when that is.
     const uint64_t watched = pending.query.watch_changes().after_index();
     // An index beyond the log dates from before a forced recovery: the state machine reports that at once.
-    const bool waits = watched != 0 && watched == outcome.index();
+    const bool waits = watched != 0 && watched == outcome.index() && !pending.has_news;
     pending.query.set_minimum_index(outcome.index() + (waits ? 1 : 0));
     // A keepalive must not wait behind a large delete. This leader has applied every entry that was acknowledged, and
     // none of the others can expire a lease that is renewed in time (actors/keyspace/lease_renewals.h).
@@ -511,6 +522,11 @@ void FileService::on_query_result(Message message, Context& context) {
     Pending pending;
     if (!take_pending(message, &pending)) return;
     if (pending.origin.kind == Kind::kClock) return on_clock(message->query_result(), context);
+    if (pending.origin.kind == Kind::kMountList) {
+        if (pending.term == role_.term() && message->query_result().status().code() == pb::STATUS_OK)
+            leases_.set_mounts(message->query_result());
+        return tend_leases(false, context);
+    }
     if (pending.origin.kind == Kind::kInlineRead)
         return answer_inline_read(message->query_result(), pending.origin, context);
     if (pending.origin.kind == Kind::kAudit) return answer_audit(message->mutable_query_result(), pending, context);
@@ -584,6 +600,8 @@ void FileService::refuse(const Origin& origin, pb::Status status, Context& conte
             return on_housekeeping_ended(status, context);
         case Kind::kClock:
             return on_clock_failed(status, context);
+        case Kind::kMountList:  // The leases of earlier terms run out instead.
+            return;
     }
     answer(origin, code, std::move(reply), context);
 }

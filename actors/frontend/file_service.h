@@ -15,7 +15,8 @@
 // queries are left to Raft to refuse. On the leader it keeps the cluster's clock going (its own wall clock sets it in a
 // cluster that has none yet, and never else), and proposes commands of its own for what only commands bring on: chunks
 // that are to be collected, holds that have expired. A query that any node may answer is answered here, too, once this
-// node's state has reached the leader's read index.
+// node's state has reached the leader's read index. The leader grants read leases to mounts, and holds back responses
+// until their recalls have ended (read_leases.h).
 #pragma once
 
 #include <cstdint>
@@ -23,9 +24,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/frontend/admission.h"
+#include "actors/frontend/read_leases.h"
 #include "actors/frontend/row_heartbeats.h"
 #include "actors/keyspace/lease_renewals.h"
 #include "actors/placement/chunk_nodes.h"
@@ -54,7 +57,7 @@ class FileService final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
-    enum class Kind { kMutation, kQuery, kAllocation, kAudit, kHousekeeping, kClock, kInlineRead };
+    enum class Kind { kMutation, kQuery, kAllocation, kAudit, kHousekeeping, kClock, kInlineRead, kMountList };
 
     // All that was acknowledged before this time is at or below this index.
     struct Confirmed {
@@ -79,6 +82,22 @@ class FileService final : public Actor {
         bool confirms = false;           // A stale query that waits for Raft;
         std::optional<Confirmed> as_of;  // and as of when it is answered.
         Admission::Claim claim;
+        // For read leases:
+        uint64_t session = 0;     // The mutation's, or that of the mount whose query asks for a lease.
+        uint64_t term = 0;        // In which that query arrived.
+        bool has_news = false;    // Its mount has yet to learn its epoch, so a watch does not wait.
+        uint64_t skipped_us = 0;  // Since when a watch has had changes, but none for its mount.
+        RequestScope scope;       // Of a mutation.
+        pb::Mutation::OperationCase operation = pb::Mutation::OPERATION_NOT_SET;
+        bool leaves = false;  // KeepFiles.leave.
+    };
+
+    // A response that waits for recalls of read leases.
+    struct HeldReply {
+        Origin origin;
+        pb::StatusCode code = pb::STATUS_OK;
+        Message reply;
+        ReadLeases::RecallIds recalls;
     };
 
     void on_start_files(const pb::StartFiles& start, Context& context);
@@ -119,7 +138,7 @@ class FileService final : public Actor {
     pb::Status status_for_client(const pb::Status& status) const;
     uint64_t time_left_us(const ReplyTo& asker, const Context& context) const;
 
-    void answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context);
+    void answer_query(pb::QueryResult* result, Payload payload, Pending& pending, Context& context);
     void answer_audit(pb::QueryResult* result, const Pending& pending, Context& context);
     void fill_addresses(pb::ChunkPlace* place) const;
 
@@ -144,6 +163,14 @@ class FileService final : public Actor {
     bool names_earlier_chunks(const pb::Mutation& mutation) const;
     bool waits_for_grant(const pb::Conflict& conflict, const Origin& origin, Context& context);
     void members_changed() { earlier_ = {allocation_term_, next_number_}; }
+    // Read leases: file_service_leases.cc.
+    void on_applied_changes(const pb::AppliedChanges& applied, Context& context);
+    void take_lease_request(Pending* pending, Context& context);
+    bool skips_watch(pb::QueryResult* result, Pending& pending, Context& context);
+    void answer_mutation(const Pending& pending, uint64_t index, Message reply, Context& context);
+    void answer_after(ReadLeases::RecallIds recalls, const Origin& origin, pb::StatusCode code, Message reply,
+                      Context& context);
+    void tend_leases(bool is_due, Context& context);
     // The cluster clock: file_service_clock.cc.
     uint64_t cluster_clock_us(const Context& context) const;
     void note_clock(uint64_t clock_us, const Context& context);
@@ -200,6 +227,14 @@ class FileService final : public Actor {
     RowHeartbeats heartbeats_;
     keyspace::LeaseRenewals renewals_;         // Of the term caught_up_term_.
     std::map<RequestId, Message> recoveries_;  // Of groups, and new tables: until the Balancer has chosen nodes.
+
+    ReadLeases leases_;
+    bool has_mounts_ = false;       // The state machine has reported changes for them.
+    bool has_new_changes_ = false;  // Since the lease timer last fired.
+    uint64_t elected_us_ = 0;       // Not 0: the leases of earlier terms have yet to be awaited.
+    std::vector<HeldReply> held_;
+    std::vector<Pending> idle_watches_;
+    TimerId lease_timer_ = 0;
 
     std::optional<RequestMetrics> metrics_;  // From the start on.
     Gauge* in_flight_ = nullptr;             // Likewise.

@@ -116,9 +116,10 @@ bool FileService::waits_for_grant(const pb::Conflict& conflict, const Origin& or
     return true;
 }
 
-void FileService::answer_query(pb::QueryResult* result, Payload payload, const Pending& pending, Context& context) {
+void FileService::answer_query(pb::QueryResult* result, Payload payload, Pending& pending, Context& context) {
     if (result->has_conflict() && waits_for_grant(result->conflict(), pending.origin, context)) return;
     result->clear_conflict();
+    if (pending.session != 0 && skips_watch(result, pending, context)) return;
     if (pending.query.read_rows().with_heartbeats() && result->has_rows() &&
         usable_level() >= feature::kRowHeartbeats) {
         if (!is_leader()) return refuse(pending.origin, not_leader(role_.leader_id()), context);
@@ -164,7 +165,10 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, const P
         }
     }
     const pb::StatusCode code = result->status().code();
-    answer(pending.origin, code, message_of(std::move(*result), std::move(payload)), context);
+    ReadLeases::RecallIds recalls;
+    if (leases_.has_recalls())
+        recalls = leases_.blocking(scope_of(pending.query, *result), 0, result->has_read_lease() ? pending.session : 0);
+    answer_after(std::move(recalls), pending.origin, code, message_of(std::move(*result), std::move(payload)), context);
 }
 
 void FileService::answer_audit(pb::QueryResult* result, const Pending& pending, Context& context) {

@@ -29,7 +29,6 @@ struct Delegation {
 
     Phase phase = Phase::kHeld;
     uint64_t until_us = 0;    // The mount relies on it until then, which is well before the cluster ends it.
-    uint64_t number = 0;      // Rises with each grant.
     uint32_t caller_uid = 0;  // The files that this caller creates
     uint32_t caller_gid = 0;
     uint32_t owner_uid = 0;  // get this owner.

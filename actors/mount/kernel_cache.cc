@@ -3,18 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/fs/lease_key.h"
 #include "actors/fs/limits.h"
 
 namespace sandstore {
-
-namespace {
-
-void fill_change(const EntryName& name, pb::Changes::Change* change) {
-    change->set_inode(name.first);
-    change->set_name(name.second);
-}
-
-}  // namespace
 
 KernelCache::KernelCache() {
     traits_.set_root_inode(kRootInode);
@@ -28,20 +20,7 @@ void KernelCache::set_traits(const pb::KernelTraits& traits) {
         root.is_open = true;
         root.type = pb::FILE_TYPE_DIRECTORY;
     }
-    if (traits.names() > traits_.names()) {
-        restricted_since_us_ = UINT64_MAX;
-        if (!entries_.empty()) enqueue(Invalidation::Kind::kAllEntries, {0, ""});
-    }
     traits_ = traits;
-}
-
-bool KernelCache::has_directory_entries() const {
-    return std::ranges::any_of(
-        entries_, [this](const auto& entry) { return nodes_.at(entry.second).type == pb::FILE_TYPE_DIRECTORY; });
-}
-
-pb::NameCaching KernelCache::names_at(uint64_t time_us) const {
-    return time_us >= restricted_since_us_ ? traits_.names() : pb::NAME_CACHING_ALL;
 }
 
 // --- What the kernel is given ----------------------------------------------------------------------------------------
@@ -72,17 +51,12 @@ void KernelCache::add_attributes(const pb::Attributes& attributes, bool is_curre
     const auto found = nodes_.find(attributes.inode());
     if (found == nodes_.end()) return;
     Node& node = found->second;
-    node.size = attributes.size();
     node.type = attributes.type();
     node.mode = attributes.mode();
     node.uid = attributes.uid();
     node.gid = attributes.gid();
     node.is_stale = !is_current;
     if (is_current) node.is_plain = !attributes.extended();
-}
-
-void KernelCache::note_emptied(uint64_t inode) {
-    if (const auto found = nodes_.find(inode); found != nodes_.end()) found->second.size = 0;
 }
 
 void KernelCache::set_open(uint64_t inode, bool is_open) {
@@ -102,7 +76,6 @@ void KernelCache::erase_if_unused(uint64_t inode) {
     if (node.lookups > 0 || node.is_open) return;
     for (const Entries::iterator& entry : node.entries) entries_.erase(entry);
     nodes_.erase(inode);
-    marks_.erase(inode);
 }
 
 void KernelCache::remove_entry(const EntryName& name) {
@@ -123,6 +96,12 @@ void KernelCache::exchange_entries(const EntryName& one, const EntryName& other)
     const uint64_t inode = inode_at(other);
     move_entry(one, other);
     if (inode != 0) link(one, inode);
+}
+
+InodeFilter KernelCache::known_inodes() const {
+    InodeFilter filter;
+    for (const auto& [inode, node] : nodes_) filter.add(inode);
+    return filter;
 }
 
 uint64_t KernelCache::inode_at(const EntryName& name) const {
@@ -199,58 +178,25 @@ void KernelCache::invalidate_inode(uint64_t inode) {
     node.invalidation = queued_;
 }
 
-// Whether the inode is a symbolic link, or may have one below it. The target of a link can be anywhere.
-bool KernelCache::may_lead_elsewhere(uint64_t inode) const {
-    std::vector<uint64_t> below = {inode};
-    for (size_t i = 0; i < below.size(); ++i) {
-        if (nodes_.at(below[i]).type == pb::FILE_TYPE_SYMBOLIC_LINK) return true;
-        for (auto at = entries_.lower_bound({below[i], ""}); at != entries_.end() && at->first.first == below[i];
-             ++at) {
-            if (below.size() >= kDescendantsMax) return true;
-            below.push_back(at->second);
-        }
-    }
-    return false;
-}
-
-void KernelCache::invalidate(Entries::iterator entry, Invalidation::Kind kind) {
-    Node& node = nodes_.at(entry->second);
-    enqueue(kind, entry->first);
-    marks_[may_lead_elsewhere(entry->second) ? kAnyPath : entry->second] = {queued_, UINT64_MAX};
-    std::erase(node.entries, entry);
-    entries_.erase(entry);
-}
-
 uint64_t KernelCache::invalidate_entry(const EntryName& name) {
     const auto found = entries_.find(name);
     if (found == entries_.end()) return 0;
     const uint64_t inode = found->second;
     const bool is_directory = nodes_.at(inode).type == pb::FILE_TYPE_DIRECTORY;
-    invalidate(found, is_directory ? Invalidation::Kind::kExpire : Invalidation::Kind::kDrop);
+    // Dropping the entry of a directory would break getcwd(3), and detach the mounts below it.
+    if (!is_directory) enqueue(Invalidation::Kind::kDrop, name);
+    remove_entry(name);
     return is_directory ? inode : 0;
-}
-
-void KernelCache::distrust_entry(const EntryName& name) {
-    enqueue(Invalidation::Kind::kExpire, name);
-    marks_[kAnyPath] = {queued_, UINT64_MAX};
-}
-
-void KernelCache::invalidate_entries_in(uint64_t directory) {
-    auto at = entries_.lower_bound({directory, ""});
-    while (at != entries_.end() && at->first.first == directory) {
-        const Entries::iterator entry = at++;
-        if (must_keep(entry->first)) {
-            distrust_entry(entry->first);
-        } else {
-            invalidate(entry, Invalidation::Kind::kExpire);
-        }
-    }
 }
 
 bool KernelCache::invalidate_entries_of(uint64_t inode) {
     const auto found = nodes_.find(inode);
     if (found == nodes_.end() || found->second.entries.empty()) return false;
-    while (!found->second.entries.empty()) invalidate(found->second.entries.back(), Invalidation::Kind::kDrop);
+    while (!found->second.entries.empty()) {
+        const EntryName name = found->second.entries.back()->first;
+        enqueue(Invalidation::Kind::kDrop, name);
+        remove_entry(name);
+    }
     return true;
 }
 
@@ -261,7 +207,6 @@ void KernelCache::invalidate_everything() {
     }
     enqueue(Invalidation::Kind::kEverything, {0, ""});
     everything_ = queued_;
-    marks_[kAnyPath] = {queued_, UINT64_MAX};
 }
 
 void KernelCache::look_up(std::string path) {
@@ -272,33 +217,11 @@ void KernelCache::drop_entry(const EntryName& name) {
     if (!entries_.contains(name)) enqueue(Invalidation::Kind::kDrop, name);
 }
 
-bool KernelCache::must_keep(const EntryName& name) const {
-    const uint64_t inode = traits_.cannot_expire() ? inode_at(name) : 0;
-    return inode != 0 && nodes_.at(inode).type == pb::FILE_TYPE_DIRECTORY;
-}
-
-void KernelCache::add_expired(const EntryName& name, pb::ForgetCached* batch) {
-    if (must_keep(name)) {
-        doubts_.push_back({name, inode_at(name)});
-    } else {
-        fill_change(name, batch->add_expired());
-    }
-}
-
-std::vector<KernelCache::Doubt> KernelCache::take_doubts(size_t count_max) {
-    const auto first = doubts_.end() - static_cast<std::ptrdiff_t>(std::min(count_max, doubts_.size()));
-    std::vector<Doubt> taken(first, doubts_.end());
-    doubts_.erase(first, doubts_.end());
-    return taken;
-}
-
 // Returns false if the batch is full before the last inode.
 bool KernelCache::add_all_from(Invalidation* pass, pb::ForgetCached* batch) {
     for (auto at = nodes_.lower_bound(pass->name.first); at != nodes_.end(); ++at) {
         pass->name.first = at->first;
-        if (batch->changes_size() + batch->expired_size() + std::ssize(doubts_) >= kInvalidationsPerBatch) return false;
-        for (const Entries::iterator& entry : at->second.entries) add_expired(entry->first, batch);
-        if (pass->kind == Invalidation::Kind::kAllEntries) continue;
+        if (batch->changes_size() >= kInvalidationsPerBatch) return false;
         at->second.is_stale = true;
         at->second.is_plain = false;
         batch->add_changes()->set_inode(at->first);
@@ -316,14 +239,10 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
             case Invalidation::Kind::kDrop:
                 fill_change(next.name, batch.add_changes());
                 break;
-            case Invalidation::Kind::kExpire:
-                add_expired(next.name, &batch);
-                break;
             case Invalidation::Kind::kLookUp:
                 batch.add_look_up(next.name.second);
                 break;
             case Invalidation::Kind::kEverything:
-            case Invalidation::Kind::kAllEntries:
                 if (!add_all_from(&next, &batch)) return batch;
                 break;
         }
@@ -333,17 +252,9 @@ std::optional<pb::ForgetCached> KernelCache::take_batch() {
     return batch;
 }
 
-void KernelCache::acknowledge_batch(uint64_t now_us, uint64_t oldest_call_us) {
+void KernelCache::acknowledge_batch() {
     is_batch_out_ = false;
     completed_ = sent_;
-    std::erase_if(marks_, [oldest_call_us](const auto& mark) { return mark.second.until_us <= oldest_call_us; });
-    if (!holds_marks_) start_mark_timers(now_us);
-}
-
-void KernelCache::start_mark_timers(uint64_t now_us) {
-    for (auto& [inode, mark] : marks_) {
-        if (mark.invalidation <= completed_) mark.until_us = std::min(mark.until_us, now_us + kPathWalkUs);
-    }
 }
 
 bool KernelCache::is_being_invalidated(uint64_t inode) const {
@@ -361,14 +272,12 @@ bool KernelCache::has_stale_attributes(uint64_t inode) const {
 void KernelCache::save(SavedState* state) const {
     *state->mutable_traits() = traits_;
     state->set_invalidations(completed_);
-    state->set_restricted_since_us(restricted_since_us_);
     for (const auto& [inode, node] : nodes_) {
         SavedState::Node& saved = *state->add_nodes();
         saved.set_inode(inode);
         saved.set_lookups(node.lookups);
         for (const Entries::iterator& entry : node.entries) save_value(entry->first, saved.add_entries());
         save_value(node.last_name, saved.mutable_last_name());
-        saved.set_size(node.size);
         saved.set_type(node.type);
         saved.set_mode(node.mode);
         saved.set_uid(node.uid);
@@ -377,20 +286,17 @@ void KernelCache::save(SavedState* state) const {
         saved.set_is_stale(node.is_stale);
         saved.set_is_plain(node.is_plain);
     }
-    save_walks(state);
 }
 
 void KernelCache::restore(const SavedState& state) {
     traits_ = state.traits();
     queued_ = sent_ = completed_ = state.invalidations();
-    restricted_since_us_ = state.restricted_since_us();
     nodes_.clear();
     for (const SavedState::Node& saved : state.nodes()) {
         Node& node = nodes_[saved.inode()];
         node.lookups = saved.lookups();
         for (const SavedState::Name& name : saved.entries()) link(restored(name), saved.inode());
         node.last_name = restored(saved.last_name());
-        node.size = saved.size();
         node.type = saved.type();
         node.mode = saved.mode();
         node.uid = saved.uid();
@@ -399,7 +305,6 @@ void KernelCache::restore(const SavedState& state) {
         node.is_stale = saved.is_stale();
         node.is_plain = saved.is_plain();
     }
-    restore_walks(state);
 }
 
 }  // namespace sandstore

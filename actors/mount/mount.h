@@ -1,12 +1,14 @@
 // The state of a MountActor. Each part owns its fields, and uses the others through their public functions.
 #pragma once
 
+#include "actors/mount/kernel_cache.h"
 #include "actors/mount/kernel_sizes.h"
 #include "actors/mount/mount_attributes.h"
 #include "actors/mount/mount_calls.h"
 #include "actors/mount/mount_delegations.h"
 #include "actors/mount/mount_files.h"
 #include "actors/mount/mount_handover.h"
+#include "actors/mount/mount_leases.h"
 #include "actors/mount/mount_listing.h"
 #include "actors/mount/mount_locks.h"
 #include "actors/mount/mount_lookups.h"
@@ -25,6 +27,7 @@ struct Mount {
 
     MountRequests requests{*this};
     MountCalls calls{*this};
+    MountLeases leases{*this};
     MountLookups lookups{*this};
     MountAttributes attributes{*this};
     MountFiles files{*this};

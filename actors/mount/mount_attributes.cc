@@ -94,7 +94,6 @@ std::vector<EntryName> entries_changed_by(const pb::Mutation& mutation) {
 // --- Changes of names and attributes --------------------------------------------------------------------------------
 
 void MountAttributes::change(const Call& call, pb::Mutation mutation, Context& context) {
-    mount_.kernel.end_walk(call.thread);
     if (mutation.has_set_attributes() && put_off(call, mutation.set_attributes(), context)) return;
     // A file that lost its content after a successful close must not replace another file.
     if (mount_.settings.async_close() && mutation.has_rename() &&
@@ -252,7 +251,7 @@ void MountAttributes::on_changed(const Call& call, const pb::Mutation& mutation,
         may_set_owner_ = may_set_owner_ || (result.has_attributes() && before->uid() != result.attributes().uid() &&
                                             mutation.set_attributes().has_uid());
     }
-    if (mutation.has_rename()) note_rename(call, mutation.rename(), result.attributes().inode(), context);
+    if (mutation.has_rename()) note_rename(mutation.rename());
     if (mutation.has_remove_file() || mutation.has_remove_directory()) note_unlinked(entries.front());
     if (result.has_directory()) note_own_change(result.directory(), call.known, context);
     for (const EntryName& name : entries) {
@@ -268,20 +267,11 @@ void MountAttributes::on_changed(const Call& call, const pb::Mutation& mutation,
     if (changes_content(mutation) && result.has_attributes()) note_resized(mutation, result.attributes());
 }
 
-// The kernel moves the entry that it has cached, which may not be the one that the cluster has moved.
-void MountAttributes::note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context) {
+void MountAttributes::note_rename(const pb::Rename& rename) {
     const EntryName from = name_of(rename.from());
     const EntryName to = name_of(rename.to());
-    const bool is_as_cached = mount_.kernel.inode_at(from) == inode && mount_.changes.is_unchanged(to, call.known);
     if (const uint64_t replaced = mount_.kernel.inode_at(to); replaced != 0) note_own_change(replaced);
-    if (rename.exchange()) {
-        mount_.kernel.exchange_entries(from, to);
-        mount_.kernel.distrust_entry(from);
-    } else {
-        mount_.kernel.move_entry(from, to);
-    }
-    if (!is_as_cached) mount_.kernel.distrust_entry(to);
-    mount_.watch.send_invalidations(context);
+    rename.exchange() ? mount_.kernel.exchange_entries(from, to) : mount_.kernel.move_entry(from, to);
 }
 
 void MountAttributes::note_unlinked(const EntryName& name) {
@@ -368,11 +358,11 @@ bool MountAttributes::put_off(const Call& call, const pb::SetAttributes& set, Co
     if (set.has_modify_time_us()) file->then->clear_modify_time_rest_ns();
     file->then->MergeFrom(set);
     mount_.writes.note_dirty(inode, context);
-    return foretell(call, inode, context);
+    return foretell(call, inode, nullptr, context);
 }
 
 // Answers with the attributes that the file will have when it is stored. Returns false if they are not known.
-bool MountAttributes::foretell(const Call& call, uint64_t inode, Context& context) {
+bool MountAttributes::foretell(const Call& call, uint64_t inode, const EntryName* name, Context& context) {
     const File& file = mount_.files.at(inode);
     const pb::Attributes* cached = cached_attributes(inode, context);
     const auto has_attributes = [](const auto& store) { return store.second.request.has_then(); };
@@ -385,8 +375,8 @@ bool MountAttributes::foretell(const Call& call, uint64_t inode, Context& contex
     }
     pb::KernelReply reply;
     file.add_unstored_bytes(&(*reply.mutable_attributes() = attributes));
-    if (mount_.sizes.must_hold(reply.attributes())) {
-        mount_.lookups.answer_attributes(call, attributes, nullptr, context);
+    if (name != nullptr || mount_.sizes.must_hold(reply.attributes())) {
+        mount_.lookups.answer_attributes(call, attributes, name, context);
     } else {
         mount_.sizes.note_attributes(reply.attributes());
         mount_.calls.answer(call, std::move(reply), context);

@@ -23,7 +23,8 @@ class MountAttributes : public MountPart {
     void note_own_change(uint64_t inode);
     void cache_attributes(const pb::Attributes& attributes, Context& context);
     const pb::Attributes* cached_attributes(uint64_t inode, const Context& context) const;
-    bool foretell(const Call& call, uint64_t inode, Context& context);
+    // `name`: the reply also gives the kernel this entry.
+    bool foretell(const Call& call, uint64_t inode, const EntryName* name, Context& context);
 
     void predict_new_entry(uint64_t inode, const Context& context);  // In this directory's cached attributes.
     void forget(uint64_t inode) { attributes_.erase(inode); }
@@ -39,7 +40,7 @@ class MountAttributes : public MountPart {
     };
 
     void on_changed(const Call& call, const pb::Mutation& mutation, const Message& reply, Context& context);
-    void note_rename(const Call& call, const pb::Rename& rename, uint64_t inode, Context& context);
+    void note_rename(const pb::Rename& rename);
     void note_kernel_size(const pb::Mutation& mutation, const Message& reply, Context& context);
     void mark_move(const Call& call, pb::Mutation* mutation);
     void note_unlinked(const EntryName& name);

@@ -48,7 +48,7 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     pb::KernelCall& request = *message->mutable_kernel_call();
     if (request.has_interrupt()) return interrupt(request.interrupt().call(), context);
     if (request.has_release_inodes()) return mount_.lookups.release_inodes(request.release_inodes(), context);
-    if (request.has_traits()) return mount_.watch.set_traits(request.traits(), context);
+    if (request.has_traits()) return mount_.kernel.set_traits(request.traits());
     const Call call{request.call(),   reply_to(message),        request.uid(),    request.gid(),
                     request.umask(),  request.thread(),         request.handle(), mount_.changes.now(),
                     context.now_us(), request.operation_case(), request.is_own()};
@@ -107,7 +107,6 @@ void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& contex
     if (calls_.erase(call.number) == 0) return;
     stalled_.erase(call.number);
     interrupted_.erase(call.number);
-    if (is_walk_step(call)) mount_.kernel.note_answer(call.since_us, context.now_us());
     if (finding_.erase(call.number) > 0) mount_.registration.acknowledge_removals(context);
     if (metrics_) {
         const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);
@@ -116,7 +115,6 @@ void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& contex
         unstored_bytes_->set(static_cast<double>(mount_.writes.unstored_bytes()));
     }
     if (bytes.pieces().size() > kReplyPiecesMax && !planted("fragmented-read-unanswered")) bytes = bytes.flat();
-    reply.set_names(mount_.kernel.traits().names());
     context.reply(call.asker, message_of(std::move(reply), std::move(bytes)));
 }
 
@@ -160,11 +158,6 @@ void MountCalls::interrupt(uint64_t call, Context& context) {
     if (found == calls_.end() || mount_.locks.cancel_wait(call, context)) return;
     interrupted_.insert(call);
     if (only_looks(found->second.kind)) stall(found->second, context);
-}
-
-uint64_t MountCalls::oldest_walk_us(const Context& context) const {
-    const auto oldest = std::ranges::find_if(calls_, [](const auto& call) { return is_walk_step(call.second); });
-    return oldest == calls_.end() ? context.now_us() : oldest->second.since_us;
 }
 
 }  // namespace sandstore

@@ -35,8 +35,6 @@ class MountCalls : public MountPart {
     // The call may give the kernel an inode.
     void note_finding(const Call& call) { finding_.insert(call.number); }
     bool is_finding_before(uint64_t number) const { return !finding_.empty() && *finding_.begin() < number; }
-    // When the oldest unanswered lookup or open arrived; the present if there is none.
-    uint64_t oldest_walk_us(const Context& context) const;
 
  private:
     void check_stalled(Context& context);

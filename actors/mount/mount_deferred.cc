@@ -81,16 +81,12 @@ bool MountDelegations::open_deferred(const Call& call, const pb::OpenFile& reque
     File* file = mount_.files.find_file(request.inode());
     const pb::Attributes* attributes = mount_.attributes.cached_attributes(request.inode(), context);
     if (file == nullptr || !file->deferred || file->deferred->attempts > 0 || attributes == nullptr ||
-        request.truncate() || !knows_path_to(file->deferred->name.first, context)) {
+        request.truncate() || held_delegation(file->deferred->name.first, context) == nullptr) {
         return false;
     }
-    if (mount_.kernel.must_repeat_open(call.thread, *attributes, call.since_us)) {
-        mount_.calls.answer(call, make_status(pb::STATUS_ESTALE), context);
-    } else {
-        file->deferred->is_reopened = file->deferred->is_closed;
-        mount_.files.finish_open(call, mount_.files.make_handle(request.inode(), request, context), *attributes,
-                                 std::nullopt, context);
-    }
+    file->deferred->is_reopened = file->deferred->is_closed;
+    mount_.files.finish_open(call, mount_.files.make_handle(request.inode(), request, context), *attributes,
+                             std::nullopt, context);
     return true;
 }
 
@@ -101,6 +97,7 @@ void MountDelegations::note_deferred_name(const EntryName& name, uint64_t inode,
     delegation.deferred.emplace(name.second, inode);
     mount_.changes.add(name, By::kThisMount);
     mount_.changes.add(name.first, By::kThisMount);
+    mount_.leases.note_deferred(name);
     if (added != 0) mount_.attributes.predict_new_entry(name.first, context);
 }
 
@@ -138,7 +135,6 @@ bool MountDelegations::rename_deferred(const Call& call, const pb::Rename& renam
     mount_.files.at(inode).deferred->name = to;
     mount_.changes.add(from, By::kThisMount);
     note_deferred_name(to, inode, 0, context);
-    mount_.kernel.end_walk(call.thread);
     mount_.kernel.move_entry(from, to);
     mount_.calls.answer(call, pb::Status(), context);
     return true;

@@ -56,7 +56,6 @@ void MountDelegations::take_delegation(const Call& call, const pb::Mutation& mut
     const pb::DelegationGrant& grant = result.delegation();
     if (grant.directory() == 0 || delegations_.contains(grant.directory())) return;
     Delegation& delegation = delegations_[grant.directory()];
-    delegation.number = ++delegations_granted_;
     delegation.caller_uid = call.uid;
     delegation.caller_gid = call.gid;
     delegation.owner_uid = result.attributes().uid();
@@ -91,16 +90,16 @@ void MountDelegations::disown_directory(uint64_t directory) {
     end_delegation(directory);
 }
 
-// The kernel may have followed a stale path. Once the mount has caught up with the changes before the grant, only a
-// symbolic link can have been replaced without a recall.
-bool MountDelegations::knows_path_to(uint64_t directory, const Context& context) {
-    const Delegation* delegation = held_delegation(directory, context);
-    return delegation != nullptr && delegation->number <= delegations_caught_up_ && followed_links_.empty();
+bool MountDelegations::is_known_missing(const EntryName& name, const Context& context) {
+    const Delegation* delegation = held_delegation(name.first, context);
+    return delegation != nullptr && name.second.size() <= kNameBytesMax && !delegation->may_have(name.second);
 }
 
-bool MountDelegations::is_known_missing(const EntryName& name, const Context& context) {
-    return knows_path_to(name.first, context) && name.second.size() <= kNameBytesMax &&
-           !delegations_.at(name.first).may_have(name.second);
+uint64_t MountDelegations::deferred_at(const EntryName& name, const Context& context) {
+    const Delegation* delegation = held_delegation(name.first, context);
+    if (delegation == nullptr) return 0;
+    const auto found = delegation->deferred.find(name.second);
+    return found == delegation->deferred.end() ? 0 : found->second;
 }
 
 void MountDelegations::tend_delegations(Context& context) {
@@ -160,7 +159,6 @@ pb::Status MountDelegations::take_directory_error(uint64_t directory) {
 
 void MountDelegations::save(SavedState* state) const {
     state->set_holder(holder_);
-    state->mutable_followed_links()->Add(followed_links_.begin(), followed_links_.end());
     for (const auto& [directory, status] : directory_errors_) {
         SavedState::InodeError& saved = *state->add_directory_errors();
         saved.set_inode(directory);
@@ -170,7 +168,6 @@ void MountDelegations::save(SavedState* state) const {
 
 void MountDelegations::restore(const SavedState& state) {
     holder_ = state.holder();
-    followed_links_.insert(state.followed_links().begin(), state.followed_links().end());
     for (const SavedState::InodeError& saved : state.directory_errors())
         directory_errors_[saved.inode()] = saved.error().status();
 }

@@ -22,6 +22,7 @@ class MountDelegations : public MountPart {
     void end_all_delegations();
     void disown_directory(uint64_t directory);
     bool is_known_missing(const EntryName& name, const Context& context);
+    uint64_t deferred_at(const EntryName& name, const Context& context);  // The file's inode, or 0.
     void add_returned(pb::KeepFiles* request) const;
     void on_returned(const pb::KeepFiles& request, const pb::Status& status);
     bool create_deferred(const Call& call, const pb::OpenFile& request, Context& context);
@@ -36,10 +37,6 @@ class MountDelegations : public MountPart {
     bool has_deferred_files(uint64_t directory) const;
     void note_name(const EntryName& name);  // It may exist from now on.
     pb::Status take_directory_error(uint64_t directory);
-    uint64_t grant_count() const { return delegations_granted_; }
-    void note_caught_up(uint64_t grants) { delegations_caught_up_ = std::max(delegations_caught_up_, grants); }
-    void note_link(uint64_t inode) { followed_links_.insert(inode); }
-    void forget_link(uint64_t inode) { followed_links_.erase(inode); }
     void forget_inode_numbers() { inode_numbers_.clear(); }
 
     bool is_idle() const { return delegations_.empty(); }
@@ -51,7 +48,6 @@ class MountDelegations : public MountPart {
     bool wants_inode_numbers(const Context& context);
     void renew_delegation(const pb::DelegationGrant& grant, uint64_t asked_us, const Context& context);
     void end_delegation(uint64_t directory);
-    bool knows_path_to(uint64_t directory, const Context& context);
     void tend_delegations(Context& context);
     bool rename_deferred(const Call& call, const pb::Rename& rename, Context& context);
     void note_deferred_name(const EntryName& name, uint64_t inode, uint64_t added, const Context& context);
@@ -63,9 +59,6 @@ class MountDelegations : public MountPart {
     uint64_t holder_ = 0;  // DelegationRequest.holder; 0 until the first request.
     std::map<uint64_t, Delegation> delegations_;
     std::set<uint64_t> own_directories_;  // Created by this mount, and not known to be used by others.
-    std::set<uint64_t> followed_links_;   // The symbolic links whose targets the kernel has cached.
-    uint64_t delegations_granted_ = 0;
-    uint64_t delegations_caught_up_ = 0;  // The changes that preceded this many grants are known.
     bool is_tending_delegations_ = false;
     std::deque<uint64_t> inode_numbers_;  // Reserved and unused.
     uint64_t inode_numbers_us_ = 0;       // When the last of them arrived.

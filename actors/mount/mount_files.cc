@@ -115,7 +115,7 @@ void MountFiles::open(const Call& call, const pb::OpenFile& request, Context& co
     const auto stored = [this, call, handle, found, inode = request.inode()](Context& turn) {
         if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
         mount_.calls.stall(call, turn);
-        mount_.lookups.stat(call, at_inode(inode), found, turn);
+        mount_.lookups.find(call, at_inode(inode), found, turn);
     };
     mount_.writes.after_stored(request.inode(), call, stored, context);
 }
@@ -130,11 +130,8 @@ void MountFiles::on_open_stat(const Call& call, uint64_t handle, const pb::OpenF
         status = {};
     }
     if (status.code() != pb::STATUS_OK || mount_.calls.has_ended(call)) return fail_open(call, handle, status, context);
-    const bool is_refused = attributes.links() == 0 && planted("replaced-file-stale");
-    if (is_refused || (mount_.settings.remember_ms() > 0 && !planted("stale-path-used") &&
-                       mount_.kernel.must_repeat_open(call.thread, attributes, call.since_us))) {
+    if (attributes.links() == 0 && planted("replaced-file-stale"))
         return fail_open(call, handle, make_status(pb::STATUS_ESTALE), context);
-    }
     if (request.directory()) {
         pb::KernelReply opened;
         opened.set_handle(next_handle_++);
@@ -167,7 +164,6 @@ void MountFiles::truncate_opened(const Call& call, uint64_t handle, const std::o
         const pb::Status status = status_of_answer(reply);
         if (status.code() != pb::STATUS_OK) return fail_open(call, handle, status, turn);
         Handle& opened = handles_.at(handle);
-        mount_.kernel.note_emptied(opened.inode);
         opened.errors_synced = opened.errors_at_open = files_.at(opened.inode).error.count;
         finish_open(call, handle, reply->mutation_result().attributes(), name, turn);
     };
@@ -216,7 +212,7 @@ void MountFiles::open_existing(const Call& call, const pb::OpenFile& request, Co
         // For another user's file the kernel has further rules, such as fs.protected_regular.
         const std::optional<bool> allowed = mode_allows(asked, request, attributes);
         if (allowed != true || asked.uid != attributes.uid()) {
-            const bool is_last_attempt = mount_.kernel.note_create_conflict(asked.thread, name);
+            const bool is_last_attempt = note_create_conflict(asked.thread, name.second);
             if (!allowed || !is_last_attempt) return mount_.calls.answer(asked, make_status(pb::STATUS_ESTALE), turn);
             if (!*allowed) return mount_.calls.answer(asked, make_status(pb::STATUS_EACCES), turn);
         }
@@ -227,11 +223,20 @@ void MountFiles::open_existing(const Call& call, const pb::OpenFile& request, Co
     mount_.lookups.stat(call, request.create().at(), found, context);
 }
 
+// Returns true if the thread's last attempt has met this name too, so that the kernel is repeating the system call.
+bool MountFiles::note_create_conflict(uint32_t thread, const std::string& name) {
+    constexpr size_t kConflictsMax = 4096;
+    if (const auto earlier = create_conflicts_.extract(thread); earlier && earlier.mapped() == name) return true;
+    if (create_conflicts_.size() >= kConflictsMax) create_conflicts_.clear();
+    create_conflicts_[thread] = name;
+    return false;
+}
+
 // `name`: the reply also gives the kernel this entry.
 void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attributes& attributes,
                              const std::optional<EntryName>& name, Context& context) {
     const uint64_t inode = attributes.inode();
-    mount_.kernel.end_walk(call.thread);
+    create_conflicts_.erase(call.thread);
     File& file = files_.at(inode);
     file.notes_read = !mount_.settings.no_access_times() && !mount_.settings.read_only() &&
                       needs_access_time(attributes, context.wall_us());
@@ -279,6 +284,11 @@ void MountFiles::close(const Call& call, const pb::CloseFile& request, Context& 
 
 void MountFiles::save(SavedState* state) const {
     state->set_next_handle(next_handle_);
+    for (const auto& [thread, name] : create_conflicts_) {
+        SavedState::Walk& saved = *state->add_walks();
+        saved.set_thread(thread);
+        saved.set_name(name);
+    }
     for (const auto& [inode, file] : files_) {
         SANDSTORE_CHECK(file.is_clean() && !file.deferred, inode);
         SavedState::File& saved = *state->add_files();
@@ -311,6 +321,7 @@ void MountFiles::save(SavedState* state) const {
 
 void MountFiles::restore(const SavedState& state, const Context& context) {
     next_handle_ = state.next_handle();
+    for (const SavedState::Walk& saved : state.walks()) create_conflicts_[saved.thread()] = saved.name();
     for (const SavedState::File& saved : state.files()) {
         File& file = files_[saved.inode()];
         file.stored_size = saved.stored_size();

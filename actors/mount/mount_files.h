@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <ranges>
+#include <string>
 
 #include "actors/mount/mount_part.h"
 
@@ -34,6 +35,7 @@ class MountFiles : public MountPart {
                       Context& context);
     void create(const Call& call, const pb::OpenFile& request, Context& context);
     void open_existing(const Call& call, const pb::OpenFile& request, Context& context);
+    bool note_create_conflict(uint32_t thread, const std::string& name);
     void truncate_opened(const Call& call, uint64_t handle, const std::optional<EntryName>& name, Context& context);
     void fail_open(const Call& call, uint64_t handle, const pb::Status& status, Context& context);
     void drop_handle(uint64_t handle, Context& context);
@@ -41,6 +43,7 @@ class MountFiles : public MountPart {
     std::map<uint64_t, File> files_;
     std::map<uint64_t, Handle> handles_;
     uint64_t next_handle_ = 1;
+    std::map<uint32_t, std::string> create_conflicts_;  // By thread.
 };
 
 }  // namespace sandstore

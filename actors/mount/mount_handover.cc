@@ -8,7 +8,7 @@
 namespace sandstore {
 
 void MountHandover::pause(Context& context) {
-    if (!std::exchange(is_paused_, true)) mount_.kernel.hold_marks(context.now_us());
+    is_paused_ = true;
     mount_.delegations.end_all_delegations();
     mount_.writes.store_everything(context);
     mount_.watch.send_invalidations(context);
@@ -16,7 +16,6 @@ void MountHandover::pause(Context& context) {
 
 void MountHandover::resume(Context& context) {
     is_paused_ = false;
-    mount_.kernel.release_marks(context.now_us());
     if (std::exchange(is_restored_, false)) mount_.registration.resume(context);
 }
 

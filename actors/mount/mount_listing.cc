@@ -67,28 +67,25 @@ void MountListing::fetch_page(const Call& call, const pb::ListEntries& request, 
     wanted.mutable_at()->set_inode(listings_.at(request.handle()).inode);
     wanted.set_after(after);
     wanted.set_limit(kEntriesPerPage);
-    const auto fetched = [this, call, request, after](Message reply, Context& turn) {
-        if (mount_.calls.has_ended(call)) return;
+    const auto fetched = [this, request, after](const Call& asked, const Message& reply, Context& turn) {
+        if (mount_.calls.has_ended(asked)) return;
         Listing& listing = listings_.at(request.handle());
         const pb::Status status = status_of_answer(reply);
         const bool is_removed = status.code() == pb::STATUS_ESTALE;  // Such a directory is empty.
-        if (status.code() != pb::STATUS_OK && !is_removed) return mount_.calls.answer(call, status, turn);
-        pb::QueryResult& result = *reply->mutable_query_result();
-        listing.page.clear();
-        for (pb::DirectoryEntry& entry : *result.mutable_entries()) {
-            cookies_.add(listing.inode, entry.name());
-            listing.page.push_back(std::move(entry));
-        }
+        if (status.code() != pb::STATUS_OK && !is_removed) return mount_.calls.answer(asked, status, turn);
+        const pb::QueryResult& result = reply->query_result();
+        listing.page.assign(result.entries().begin(), result.entries().end());
+        for (const pb::DirectoryEntry& entry : listing.page) cookies_.add(listing.inode, entry.name());
         listing.page_after = after;
         listing.has_page = true;
         listing.is_last_page = !result.more() || listing.page.empty();
-        listing.page_known = call.known;
+        listing.page_known = asked.known;
         listing.page_until_us = turn.now_us() + mount_.settings.remember_ms() * 1000;
         pb::ListEntries again = request;
         again.set_rewind(false);
-        list(call, again, turn);
+        list(asked, again, turn);
     };
-    mount_.requests.ask(message_of(std::move(query)), fetched, context);
+    mount_.lookups.answer_or_ask(call, std::move(query), fetched, context);
 }
 
 void MountListing::give_entries(const Call& call, const pb::ListEntries& request, Listing& listing, size_t first,

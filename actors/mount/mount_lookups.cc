@@ -5,9 +5,18 @@
 #include "actors/fs/move_names.h"
 #include "actors/mount/mount.h"
 #include "runtime/message_of.h"
-#include "runtime/planted.h"
 
 namespace sandstore {
+
+namespace {
+
+pb::Query stat_query(const pb::At& at) {
+    pb::Query query;
+    *query.mutable_stat()->mutable_at() = at;
+    return query;
+}
+
+}  // namespace
 
 void MountLookups::question(const Call& call, pb::Query query, Context& context) {
     if (query.get_extended_attribute().name() == kFlushAttribute)
@@ -18,7 +27,6 @@ void MountLookups::question(const Call& call, pb::Query query, Context& context)
         if (at.path() == "." || at.path() == "..") return look_up_handle(call, at.inode(), at.path() == "..", context);
         return at.path().empty() ? get_attributes(call, at, context) : look_up(call, at, context);
     }
-    if (query.has_read_link()) mount_.delegations.note_link(query.read_link().at().inode());
     const auto answered = [this, call, query](Message result, Context& turn) {
         pb::KernelReply reply;
         *reply.mutable_status() = status_of_answer(result);
@@ -32,15 +40,19 @@ void MountLookups::question(const Call& call, pb::Query query, Context& context)
 // The kernel asks for attributes after each change that it makes, and for extended ones with every write.
 bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, Context& context) {
     if (query.has_stat()) {
-        const uint64_t inode = query.stat().at().inode();
-        if (!query.stat().at().path().empty()) return false;
+        const EntryName name = name_of(query.stat().at());
+        const bool is_lookup = !name.second.empty();
+        const uint64_t inode = is_lookup ? mount_.delegations.deferred_at(name, context) : name.first;
         if (const File* file = mount_.files.find_file(inode); file != nullptr && !file->is_clean()) {
             // The commit sets the change time, which a reader would take for a concurrent change.
-            if (file->deferred && file->deferred->is_reopened) return false;
+            if (!is_lookup && file->deferred && file->deferred->is_reopened) return false;
             // Storing bytes sets the modification time, unless one goes along with them.
             const bool is_known = (file->then && file->then->has_modify_time_us()) || file->written_end == 0;
-            return is_known && mount_.attributes.foretell(call, inode, context);
+            // The kernel does not cache these attributes, and so asks again if a program wants them.
+            return (is_known || is_lookup) &&
+                   mount_.attributes.foretell(call, inode, is_lookup ? &name : nullptr, context);
         }
+        if (is_lookup) return false;
         const pb::Attributes* cached = mount_.attributes.cached_attributes(inode, context);
         if (cached != nullptr) answer_attributes(call, *cached, nullptr, context);
         return cached != nullptr;
@@ -63,57 +75,65 @@ bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, 
     return true;
 }
 
-void MountLookups::stat(const Call& call, const pb::At& at, ThenStat then, Context& context) {
-    pb::Query query;
-    *query.mutable_stat()->mutable_at() = at;
-    query.mutable_with_changes()->set_after_index(mount_.watch.seen_index());
+void MountLookups::ask(const Call& call, pb::Query query, ThenStat then, Context& context) {
     Call sent = call;
     sent.known = mount_.changes.now();
-    const auto answered = [this, sent, after_index = mount_.watch.seen_index(),
-                           granted = mount_.delegations.grant_count(),
-                           then = std::move(then)](const Message& reply, Context& turn) {
+    const auto answered = [this, sent, then = std::move(then)](const Message& reply, Context& turn) {
         Call current = sent;
-        const bool is_ignored = sent.kind == pb::KernelCall::kOpen && planted("open-without-catching-up");
-        if (reply->query_result().has_changes() && !is_ignored) {
-            const pb::Changes& changes = reply->query_result().changes();
-            mount_.watch.hear(after_index, changes, turn);
-            mount_.delegations.note_caught_up(granted);
-            if (changes.index() >= mount_.watch.seen_index()) current.known.remote = mount_.changes.now().remote;
-        }
+        const pb::QueryResult& result = reply->query_result();
+        if (result.has_changes() && result.changes().index() >= mount_.watch.seen_index())
+            current.known.remote = mount_.changes.now().remote;
         then(current, reply, turn);
     };
-    mount_.requests.ask(message_of(std::move(query)), answered, context);
+    mount_.leases.ask(std::move(query), answered, context);
 }
 
-// The kernel is never told to cache that a name is missing: only the cluster knows that it still is.
+void MountLookups::answer_or_ask(const Call& call, pb::Query query, ThenStat then, Context& context) {
+    std::optional<pb::QueryResult> leased = mount_.leases.answer(query, context);
+    if (!leased) return ask(call, std::move(query), std::move(then), context);
+    Call current = call;
+    current.known = mount_.changes.now();
+    then(current, message_of(std::move(*leased)), context);
+}
+
+void MountLookups::stat(const Call& call, const pb::At& at, ThenStat then, Context& context) {
+    ask(call, stat_query(at), std::move(then), context);
+}
+
+void MountLookups::find(const Call& call, const pb::At& at, ThenStat then, Context& context) {
+    answer_or_ask(call, stat_query(at), std::move(then), context);
+}
+
 void MountLookups::look_up(const Call& call, const pb::At& at, Context& context) {
-    const bool had_entry = mount_.kernel.inode_at(name_of(at)) != 0;
-    if (mount_.delegations.is_known_missing(name_of(at), context))
-        return answer_missing(call, name_of(at), had_entry, context);
+    if (mount_.delegations.is_known_missing(name_of(at), context)) return answer_missing(call, name_of(at), context);
     mount_.calls.note_finding(call);
-    const auto found = [this, had_entry, name = name_of(at)](const Call& asked, const Message& reply, Context& turn) {
+    const auto found = [this, name = name_of(at)](const Call& asked, const Message& reply, Context& turn) {
         if (mount_.calls.has_ended(asked)) return;
         const pb::Status status = status_of_answer(reply);
-        const bool is_in_view = (name.first & kViewInode) != 0;
-        if (status.code() == pb::STATUS_ENOENT || (status.code() == pb::STATUS_ESTALE && !is_in_view)) {
-            return answer_missing(asked, name, had_entry, turn);
-        }
+        if (status.code() == pb::STATUS_ENOENT || status.code() == pb::STATUS_ESTALE)
+            return answer_missing(asked, name, turn);
         if (status.code() != pb::STATUS_OK) return mount_.calls.answer(asked, status, turn);
         const pb::Attributes& attributes = reply->query_result().attributes();
-        mount_.kernel.note_lookup(asked.thread, name, attributes);
+        keep_if_delegated(asked, attributes, turn);
         if (!mount_.writes.is_dirty(attributes.inode())) return answer_attributes(asked, attributes, &name, turn);
-        const auto again = [this, asked, name, attributes](const Call& later, const Message& fresh, Context& last) {
+        const auto again = [this, name](const Call& later, const Message& fresh, Context& last) {
             const bool is_fresh = status_of_answer(fresh).code() == pb::STATUS_OK;
             if (!is_fresh) return mount_.calls.answer(later, status_of_answer(fresh), last);
-            const bool is_same_name = mount_.changes.is_unchanged(name, asked.known);
-            answer_attributes(is_same_name ? later : asked, fresh->query_result().attributes(), &name, last);
+            answer_attributes(later, fresh->query_result().attributes(), &name, last);
         };
         const auto stored = [this, asked, again, inode = attributes.inode()](Context& later) {
-            if (!mount_.calls.has_ended(asked)) stat(asked, at_inode(inode), again, later);
+            if (!mount_.calls.has_ended(asked)) find(asked, at_inode(inode), again, later);
         };
         mount_.writes.after_stored(attributes.inode(), asked, stored, turn);
     };
-    stat(call, at, found, context);
+    find(call, at, found, context);
+}
+
+// The attributes of a delegated directory are predicted from these.
+void MountLookups::keep_if_delegated(const Call& call, const pb::Attributes& attributes, Context& context) {
+    if (mount_.delegations.is_delegated(attributes.inode()) &&
+        mount_.changes.is_unchanged(attributes.inode(), call.known))
+        mount_.attributes.cache_attributes(attributes, context);
 }
 
 // The kernel resolves a file handle whose inode it has not cached, and then finds the way up from a directory.
@@ -121,8 +141,7 @@ void MountLookups::look_up_handle(const Call& call, uint64_t inode, bool wants_p
     // The inodes below /.buckets have a meaning only in this process.
     if (inode >= kViewInode) return mount_.calls.answer(call, make_status(pb::STATUS_ESTALE), context);
     mount_.calls.note_finding(call);
-    pb::Query query;
-    *query.mutable_stat()->mutable_at() = at_inode(inode);
+    pb::Query query = stat_query(at_inode(inode));
     query.mutable_stat()->set_handle_root(mount_.kernel.traits().root_inode());
     const auto found = [this, call, wants_parent](const Message& reply, Context& turn) {
         const pb::QueryResult& result = reply->query_result();
@@ -135,26 +154,20 @@ void MountLookups::look_up_handle(const Call& call, uint64_t inode, bool wants_p
         const EntryName nameless;
         answer_attributes(call, result.attributes(), &nameless, turn);
     };
-    const auto stored = [this, query, found](Context& turn) { mount_.requests.ask(message_of(query), found, turn); };
+    const auto stored = [this, query, found](Context& turn) { mount_.leases.ask(query, found, turn); };
     mount_.writes.after_stored(inode, call, stored, context);
 }
 
-void MountLookups::answer_missing(const Call& call, const EntryName& name, bool had_entry, Context& context) {
+void MountLookups::answer_missing(const Call& call, const EntryName& name, Context& context) {
     if (mount_.changes.is_unchanged(name, call.known)) mount_.kernel.remove_entry(name);
-    const bool repeats = mount_.settings.remember_ms() > 0 && !planted("stale-path-used") &&
-                         mount_.kernel.must_repeat_failed_lookup(call.thread, name, had_entry, call.since_us);
-    pb::KernelReply missing;
-    *missing.mutable_status() = make_status(repeats ? pb::STATUS_ESTALE : pb::STATUS_ENOENT);
-    if (planted("missing-name-cached")) missing.set_remember_ms(mount_.settings.remember_ms());
-    mount_.calls.answer(call, std::move(missing), context);
+    mount_.calls.answer(call, make_status(pb::STATUS_ENOENT), context);
 }
 
 void MountLookups::get_attributes(const Call& call, const pb::At& at, Context& context) {
     const auto found = [this, inode = at.inode()](const Call& asked, const Message& reply, Context& turn) {
         const pb::Status status = status_of_answer(reply);
         if (status.code() == pb::STATUS_OK) {
-            if (mount_.delegations.is_delegated(inode) && mount_.changes.is_unchanged(inode, asked.known))
-                mount_.attributes.cache_attributes(reply->query_result().attributes(), turn);
+            keep_if_delegated(asked, reply->query_result().attributes(), turn);
             return answer_attributes(asked, reply->query_result().attributes(), nullptr, turn);
         }
         // A removed directory can still be open, or be a working directory.
@@ -174,7 +187,7 @@ void MountLookups::get_attributes(const Call& call, const pb::At& at, Context& c
         if (cached != nullptr && !mount_.writes.is_dirty(at.inode())) {
             return answer_attributes(later, *cached, nullptr, turn);
         }
-        stat(later, at, found, turn);
+        find(later, at, found, turn);
     };
     mount_.writes.after_stored(at.inode(), call, stored, context);
 }
@@ -187,8 +200,7 @@ void MountLookups::give_attributes(const Call& call, const pb::Attributes& attri
         file->add_unstored_bytes(&given);
         is_current = is_current && file->is_clean();
     }
-    const bool is_cacheable = is_current && (name == nullptr || mount_.changes.is_unchanged(*name, call.known));
-    if (is_cacheable || planted("overtaken-reply-cached")) reply->set_remember_ms(mount_.settings.remember_ms());
+    if (is_current) reply->set_remember_ms(mount_.settings.remember_ms());
     if (name != nullptr) {
         mount_.kernel.add_entry(*name, given, is_current);
     } else {

@@ -9,10 +9,6 @@ bool is_temporary(const pb::Status& status) {
            status.code() == pb::STATUS_RESOURCE_EXHAUSTED || status.code() == pb::STATUS_SESSION_EXPIRED;
 }
 
-bool is_walk_step(const MountCall& call) {
-    return call.kind == pb::KernelCall::kQuestion || call.kind == pb::KernelCall::kOpen;
-}
-
 pb::At at_inode(uint64_t inode) {
     pb::At at;
     at.set_inode(inode);

@@ -53,8 +53,6 @@ class MountPart {
 pb::Status status_of_answer(const Message& reply);
 // Whether a request that failed with this status may succeed if it is sent again.
 bool is_temporary(const pb::Status& status);
-// Whether the call may be part of a path walk.
-bool is_walk_step(const MountCall& call);
 pb::At at_inode(uint64_t inode);
 EntryName name_of(const pb::At& at);
 uint64_t inode_changed_by(const pb::Mutation& mutation);  // 0: it changes only names.

@@ -42,6 +42,7 @@ void MountRegistration::check(const pb::Changes& changes, Context& context) {
 
 void MountRegistration::add_removals(const pb::Changes& changes, Context& context) {
     if (changes.removed().empty()) return;
+    for (const uint64_t inode : changes.removed()) mount_.leases.forget(inode);
     removals_.push_back(
         {changes.index(), mount_.calls.next_number(), {changes.removed().begin(), changes.removed().end()}});
     acknowledge_removals(context);
@@ -187,7 +188,6 @@ void MountRegistration::release_if_unused(uint64_t inode, Context& context) {
     if (mount_.kernel.knows(inode)) return;
     mount_.attributes.forget(inode);
     mount_.sizes.forget(inode);
-    mount_.delegations.forget_link(inode);
     if (kept_.erase(inode) == 0) return;
     to_keep_.erase(inode);
     to_release_.insert(inode);

@@ -35,6 +35,7 @@ class MountRegistration : public MountPart {
     void begin_fenced() { ++fenced_stores_; }
     void end_fenced() { --fenced_stores_; }
     bool is_registered() const { return is_registered_; }
+    bool is_described() const { return is_described_; }
     bool is_leaving() const { return leaving_; }
     uint64_t epoch() const { return registration_; }
 

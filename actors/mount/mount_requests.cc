@@ -13,6 +13,7 @@ void MountRequests::ask(Message request, Then then, Context& context, uint64_t t
         if (request->has_mutation()) request->mutable_mutation()->mutable_delegation()->set_holder(holder);
         if (request->has_query()) request->mutable_query()->set_holder(holder);
     }
+    if (!is_for_view) then = mount_.leases.follow(request, std::move(then));
     const RequestId id =
         context.ask({pb::ACTOR_CLIENT, is_for_view ? kViewAddress.instance : 0}, std::move(request), until_us);
     pending_.emplace(id, std::move(then));

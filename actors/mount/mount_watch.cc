@@ -29,10 +29,13 @@ void MountWatch::watch(Context& context) {
         is_asking_ = false;
         const pb::StatusCode code = status_of_answer(reply).code();
         const bool is_quiet = code == pb::STATUS_OK || code == pb::STATUS_DEADLINE_EXCEEDED;
+        if (code == pb::STATUS_OK && mount_.leases.take_urgency()) return watch(turn);
         mount_.requests.after(
             is_quiet ? kWatchPauseUs : 4 * kRetryUs, [this](Context& later) { watch(later); }, turn);
     };
-    ask_for_changes(seen_index_, kWatchUs, heard, context);
+    pb::Query query;
+    query.mutable_watch_changes();
+    mount_.leases.ask(std::move(query), heard, context, kWatchUs);
 }
 
 void MountWatch::ask_for_changes(uint64_t after_index, uint64_t timeout_us, Then then, Context& context) {
@@ -60,7 +63,7 @@ void MountWatch::hear(uint64_t after_index, const pb::Changes& changes, Context&
     for (const pb::Changes::Change& change : changes.changes()) {
         if (change.concealed()) {
             mount_.changes.add(EntryName(change.inode(), ""), By::kOthers);
-            mount_.kernel.invalidate_entries_in(change.inode());
+            mount_.leases.forget(EntryName(change.inode(), ""));
         } else if (change.name().empty()) {
             invalidate(change.inode(), context);
         } else {
@@ -77,6 +80,7 @@ void MountWatch::hear(uint64_t after_index, const pb::Changes& changes, Context&
 
 void MountWatch::invalidate(uint64_t inode, Context& context) {
     mount_.changes.add(inode, By::kOthers);
+    mount_.leases.forget(inode);
     mount_.attributes.forget(inode);
     mount_.kernel.invalidate_inode(inode);
     File* file = mount_.files.find_file(inode);
@@ -88,14 +92,17 @@ void MountWatch::invalidate(uint64_t inode, Context& context) {
 void MountWatch::invalidate(const EntryName& name, Context& context) {
     mount_.changes.add(name, By::kOthers);
     mount_.delegations.disown_directory(name.first);
+    mount_.leases.forget(name);
     const uint64_t directory = mount_.kernel.invalidate_entry(name);
     if (directory == 0) return;
+    mount_.leases.forget_tree(directory);  // If it was removed, what was in it is not reported.
     moved_.emplace_back(directory, name);
     if (moved_.size() == 1) find_moved_directory(context);
 }
 
 void MountWatch::invalidate_everything(Context& context) {
     mount_.changes.add_everything();
+    mount_.leases.forget_all();
     mount_.attributes.forget_all();
     mount_.delegations.end_all_delegations();
     mount_.kernel.invalidate_everything();
@@ -108,40 +115,12 @@ void MountWatch::invalidate_everything(Context& context) {
 void MountWatch::send_invalidations(Context& context) {
     std::optional<pb::ForgetCached> batch = mount_.kernel.take_batch();
     if (!batch) return;
-    const auto done = [this](const Message&, Context& turn) { resolve_doubts(turn); };
+    const auto done = [this](const Message&, Context& turn) { end_batch(turn); };
     mount_.requests.ask_kernel(std::move(*batch), done, context, kNoTimeoutUs);
 }
 
-void MountWatch::resolve_doubts(Context& context) {
-    const std::vector<KernelCache::Doubt> doubts = mount_.kernel.take_doubts(kDoubtsInParallel);
-    if (doubts.empty()) return end_batch(context);
-    const auto left = std::make_shared<size_t>(doubts.size());
-    const Next resolved = [this, left](Context& turn) {
-        if (--*left == 0) resolve_doubts(turn);
-    };
-    for (const KernelCache::Doubt& doubt : doubts) resolve_doubt(doubt, resolved, context);
-}
-
-void MountWatch::resolve_doubt(const KernelCache::Doubt& doubt, const Next& next, Context& context) {
-    pb::Query query;
-    pb::At& at = *query.mutable_stat()->mutable_at();
-    at.set_inode(doubt.name.first);
-    at.set_path(doubt.name.second);
-    at.set_no_follow(true);
-    const auto found = [this, doubt, next](const Message& reply, Context& turn) {
-        if (mount_.kernel.inode_at(doubt.name) != doubt.inode) return next(turn);
-        if (is_temporary(status_of_answer(reply))) {
-            const auto again = [this, doubt, next](Context& later) { resolve_doubt(doubt, next, later); };
-            return mount_.requests.after(kRetryUs, again, turn);
-        }
-        if (reply->query_result().attributes().inode() != doubt.inode) invalidate(doubt.name, turn);
-        next(turn);
-    };
-    mount_.requests.ask(message_of(std::move(query)), found, context);
-}
-
 void MountWatch::end_batch(Context& context) {
-    mount_.kernel.acknowledge_batch(context.now_us(), mount_.calls.oldest_walk_us(context));
+    mount_.kernel.acknowledge_batch();
     send_invalidations(context);
     while (!after_invalidated_.empty() && after_invalidated_.front().first <= mount_.kernel.completed()) {
         const Next next = std::move(after_invalidated_.front().second);
@@ -184,26 +163,6 @@ void MountWatch::follow_moved_directory(const std::optional<std::string>& root_p
         find_moved_directory(turn);
     };
     mount_.requests.ask(path_query(moved_.front().first), found, context);
-}
-
-void MountWatch::set_traits(const pb::KernelTraits& traits, Context& context) {
-    const bool caches_less = traits.names() > mount_.kernel.traits().names();
-    mount_.kernel.set_traits(traits);
-    if (!caches_less) return;
-    if (traits.names() == pb::NAME_CACHING_NONE) {
-        context.warn("A caller is outside this process's PID namespace; names are no longer cached");
-    } else {
-        context.warn(
-            "Cannot read /proc/PID/syscall of a caller; the names of directories and symbolic links are no longer "
-            "cached");
-    }
-    // Entries that cannot be expired stay in use until they time out.
-    const bool some_stay = traits.cannot_expire() && mount_.kernel.has_directory_entries();
-    const auto expired = [this, some_stay, names = traits.names()](Context& turn) {
-        if (names != mount_.kernel.traits().names()) return;
-        mount_.kernel.set_restricted_since(turn.now_us() + (some_stay ? mount_.settings.remember_ms() * 1000 : 0));
-    };
-    after_invalidated(expired, context);
 }
 
 // --- Handover --------------------------------------------------------------------------------------------------------

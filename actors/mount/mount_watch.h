@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 
-#include "actors/mount/kernel_cache.h"
 #include "actors/mount/mount_part.h"
 
 namespace sandstore {
@@ -14,7 +13,6 @@ class MountWatch : public MountPart {
  public:
     static constexpr uint64_t kWatchUs = 10'000'000;   // How long one query for changes may wait.
     static constexpr uint64_t kWatchPauseUs = 20'000;  // From its answer to the next query.
-    static constexpr size_t kDoubtsInParallel = 32;
 
     using MountPart::MountPart;
 
@@ -23,13 +21,12 @@ class MountWatch : public MountPart {
     void ask_for_changes(uint64_t after_index, uint64_t timeout_us, Then then, Context& context);
     void hear(uint64_t after_index, const pb::Changes& changes, Context& context);
     // The one path by which cached state is dropped: the kernel's pages, attributes and entries, this actor's
-    // attributes and read-ahead, and the client library's extents. send_invalidations() must follow.
+    // leases, attributes and read-ahead, and the client library's extents. send_invalidations() must follow.
     void invalidate(uint64_t inode, Context& context);
     void invalidate(const EntryName& name, Context& context);
     void invalidate_everything(Context& context);
     void send_invalidations(Context& context);
     void after_invalidated(Next next, Context& context);
-    void set_traits(const pb::KernelTraits& traits, Context& context);
 
     uint64_t seen_index() const { return seen_index_; }
     uint32_t feature_level() const { return feature_level_; }
@@ -40,8 +37,6 @@ class MountWatch : public MountPart {
     void restore(const SavedState& state);
 
  private:
-    void resolve_doubts(Context& context);
-    void resolve_doubt(const KernelCache::Doubt& doubt, const Next& next, Context& context);
     void end_batch(Context& context);
     void find_moved_directory(Context& context);
     // `root_path`: of the mounted directory, without a final slash; nothing if it is unknown.

@@ -457,7 +457,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
     if (auto conflict = GrantConflicts(namespace_, grants_, query.holder()).of(query, outcome.code)) {
         *result->mutable_conflict() = std::move(*conflict);
     }
-    if (query.has_stat() && query.has_with_changes()) {
+    if ((query.has_stat() || query.has_list_directory()) && query.has_with_changes()) {
         namespace_.watch_changes(query.with_changes(), applied_index_, result);
     }
     if (result->has_changes()) fill_recalled(query.holder(), result->mutable_changes());

@@ -83,6 +83,11 @@ Outcome evict_mount(uint64_t session, Namespace* files, GrantTable* grants) {
 
 void list_mounts(const pb::ListMounts& query, const Namespace& files, const GrantTable& grants, uint64_t clock_us,
                  pb::QueryResult* result) {
+    if (query.only_ids()) {
+        for (auto at = grants.all(GrantTable::kMount).begin(); at.valid(); at.next())
+            result->add_mounts()->set_id(at.key());
+        return;
+    }
     bool is_full = false;
     for (auto at = files.open_files().clients().upper_bound(query.after()); at.valid(); at.next()) {
         if (is_full) return result->set_more(true);

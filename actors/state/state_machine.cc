@@ -163,6 +163,7 @@ void StateMachine::apply_some(uint64_t* work, Context& context) {
     if (batch_->may_refuse && before != nullptr && state_->is_unfinished())
         keep_state_before_last_entry(*before, steps);
     note_growth(context);
+    tell_changes(context);
     if (is_at_end) end_batch(context);
     if (!apply_wait_.miss.is_damaged || avoid_damage(context)) return;
     is_stuck_ = true;
@@ -186,7 +187,7 @@ void StateMachine::apply_entry(const Record& record, Context& context) {
     state_->note_changes(noting);
     std::string result = state_->apply(record.index, command.flat_view(), record.term);
     applied_at_us_ = context.now_us();
-    if (noting) changes_.add(record.index, state_->author(), state_->take_changes());
+    if (noting) note_changes(record.index);
     if (batch_->want_results) {
         pb::ApplyResult* added = batch_->applied.add_results();
         added->set_index(record.index);
@@ -200,7 +201,28 @@ void StateMachine::go_on_with_entry() {
     const bool noting = state_->is_watched() || applied_at_us_ < feed_until_us_;
     state_->note_changes(noting);
     state_->go_on();
-    if (noting) changes_.add(state_->applied_index(), state_->author(), state_->take_changes());
+    if (noting) note_changes(state_->applied_index());
+}
+
+void StateMachine::note_changes(uint64_t index) {
+    std::vector<StateChange> changes = state_->take_changes();
+    pb::AppliedChanges::Entry& entry = *applied_changes_.add_entries();
+    entry.set_index(index);
+    entry.set_session_id(state_->author());
+    for (const StateChange& change : changes) {
+        pb::Changes::Change& added = *entry.add_changes();
+        added.set_inode(change.inode);
+        if (!change.name.empty()) added.set_name(change.name);
+    }
+    changes_.add(index, state_->author(), std::move(changes));
+}
+
+// Also without changes: a new leader learns from it that there are mounts.
+void StateMachine::tell_changes(Context& context) {
+    if (applied_changes_.entries().empty() && !state_->is_watched()) return;
+    pb::UnfinishedWork work;
+    work.mutable_applied()->Swap(&applied_changes_);
+    context.send({pb::ACTOR_FILES, context.self().instance}, message_of(std::move(work)));
 }
 
 void StateMachine::repeat(const std::optional<Record>& step) {

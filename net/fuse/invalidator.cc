@@ -16,21 +16,6 @@
 
 namespace sandstore {
 
-namespace {
-
-// Kernels before 6.2 cannot expire an entry, and drop it instead (KernelTraits.cannot_expire).
-void expire_entry(fuse_session* session, uint64_t directory, const std::string& name) {
-#if FUSE_VERSION < FUSE_MAKE_VERSION(3, 15)
-    const int result =
-        fuse_lowlevel_notify_expire_entry(session, directory, name.data(), name.size(), FUSE_LL_EXPIRE_ONLY);
-#else
-    const int result = fuse_lowlevel_notify_expire_entry(session, directory, name.data(), name.size());
-#endif
-    if (result == -ENOSYS) fuse_lowlevel_notify_inval_entry(session, directory, name.data(), name.size());
-}
-
-}  // namespace
-
 Invalidator::Invalidator(event_base* base, fuse_session* session, std::string directory, uint64_t root_inode)
     : session_(session),
       directory_(std::move(directory)),
@@ -92,10 +77,6 @@ void Invalidator::carry_out(const pb::ForgetCached& request) {
     const auto node_of = [this](const pb::Changes::Change& change) -> fuse_ino_t {
         return change.inode() == root_inode_ ? FUSE_ROOT_ID : change.inode();
     };
-    for (const pb::Changes::Change& change : request.expired()) {
-        if (is_skipping_) return;
-        expire_entry(session_, node_of(change), change.name());
-    }
     for (const pb::Changes::Change& change : request.changes()) {
         if (is_skipping_) return;
         if (change.name().empty()) {

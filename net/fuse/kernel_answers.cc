@@ -61,11 +61,6 @@ struct stat stat_of(const pb::Attributes& attributes) {
     return stat;
 }
 
-bool may_cache_name(pb::NameCaching names, pb::FileType type) {
-    const bool leads_on = type == pb::FILE_TYPE_DIRECTORY || type == pb::FILE_TYPE_SYMBOLIC_LINK;
-    return names == pb::NAME_CACHING_ALL || (names == pb::NAME_CACHING_FILES && !leads_on);
-}
-
 fuse_entry_param entry_of(fuse_req_t request, const pb::Attributes& attributes, const pb::KernelReply& reply) {
     fuse_entry_param entry{};
     const KernelDoor& door = *static_cast<KernelDoor*>(fuse_req_userdata(request));
@@ -74,7 +69,7 @@ fuse_entry_param entry_of(fuse_req_t request, const pb::Attributes& attributes, 
     entry.generation = is_root ? 0 : door.generation();
     entry.attr = stat_of(attributes);
     entry.attr_timeout = seconds_of(reply.remember_ms());
-    if (may_cache_name(reply.names(), attributes.type())) entry.entry_timeout = entry.attr_timeout;
+    // No entry_timeout: a name that the kernel has cached would outlast the read lease of a paused mount.
     return entry;
 }
 

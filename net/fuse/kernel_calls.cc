@@ -33,12 +33,6 @@ pb::KernelCall call_of(fuse_req_t request) {
     return call;
 }
 
-pb::KernelCall walking_call_of(fuse_req_t request) {
-    pb::KernelCall call = call_of(request);
-    door_of(request).identify(call.thread());
-    return call;
-}
-
 // Of what makes something: the directory's access list may count instead of the umask.
 pb::KernelCall making_call_of(fuse_req_t request) {
     pb::KernelCall call = call_of(request);
@@ -83,16 +77,9 @@ void reply_nothing(fuse_req_t request, const Message&) {
 // --- Names and attributes --------------------------------------------------------------------------------------------
 
 void lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
-    pb::KernelCall call = walking_call_of(request);
+    pb::KernelCall call = call_of(request);
     fill_at(request, parent, name, call.mutable_question()->mutable_stat()->mutable_at());
-    const uint64_t number = door_of(request).ask(std::move(call), {}, [request](const Message& answer) {
-        int error = error_of(answer);
-        // The name is missing, but the path to its directory may be stale.
-        if (error == ESTALE && !repeats_path_walk(fuse_req_ctx(request)->pid)) error = ENOENT;
-        if (error == 0) return reply_entry(request, answer);
-        fuse_reply_err(request, error);
-    });
-    let_interrupt(request, number);
+    ask(request, std::move(call), reply_entry);
 }
 
 void forget_multi(fuse_req_t request, size_t count, fuse_forget_data* forgotten) {
@@ -233,7 +220,7 @@ void fill_open(int flags, pb::OpenFile* open) {
 }
 
 void open(fuse_req_t request, fuse_ino_t inode, fuse_file_info* info) {
-    pb::KernelCall call = walking_call_of(request);
+    pb::KernelCall call = call_of(request);
     call.mutable_open()->set_inode(inode);
     fill_open(info->flags, call.mutable_open());
     ask(request, std::move(call),
@@ -362,7 +349,7 @@ void lseek(fuse_req_t request, fuse_ino_t, off_t offset, int whence, fuse_file_i
 // --- Directories -----------------------------------------------------------------------------------------------------
 
 void opendir(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
-    pb::KernelCall call = walking_call_of(request);
+    pb::KernelCall call = call_of(request);
     call.mutable_open()->set_inode(door_of(request).inode_of(inode));
     call.mutable_open()->set_directory(true);
     ask(request, std::move(call), reply_open);
@@ -489,10 +476,7 @@ void init(void* door, fuse_conn_info* connection) {
     connection->max_background = 64;
     connection->congestion_threshold = 48;
     connection->time_gran = 1;
-    // Before Linux 5.10, /proc/PID/syscall may block while the thread is in execve(2), which waits for this process.
-    constexpr unsigned kProtocolOfLinux510 = 32;
-    static_cast<KernelDoor*>(door)->begin((connection->capable & FUSE_CAP_EXPIRE_ONLY) != 0,
-                                          connection->proto_minor >= kProtocolOfLinux510);
+    static_cast<KernelDoor*>(door)->begin();
 }
 
 fuse_lowlevel_ops make_operations() {

@@ -16,7 +16,6 @@
 
 #include <unistd.h>
 #include "net/fuse/kernel_calls.h"
-#include "net/fuse/system_calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 
@@ -25,7 +24,6 @@ namespace sandstore {
 namespace {
 
 constexpr int kCallsPerTurn = 32;
-constexpr size_t kIdentifiedMax = 1024;
 constexpr uint64_t kForEverUs = uint64_t{365} * 24 * 3600 * 1'000'000;
 
 // Of the file system that is visible there; 0 if that is unknown. Unlike glibc's statx(), the system call never falls
@@ -134,28 +132,9 @@ uint64_t KernelDoor::inode_of(uint64_t node) const {
     return node == FUSE_ROOT_ID ? options_.root_inode : node;
 }
 
-void KernelDoor::begin(bool can_expire, bool may_inspect) {
-    may_inspect_ = may_inspect;
+void KernelDoor::begin() {
     traits_.set_root_inode(options_.root_inode);
     traits_.set_page_bytes(static_cast<uint32_t>(getpagesize()));
-    traits_.set_cannot_expire(!can_expire);
-    send_traits();
-}
-
-void KernelDoor::identify(uint32_t thread) {
-    const pb::NameCaching names = thread == 0 ? pb::NAME_CACHING_NONE : pb::NAME_CACHING_FILES;
-    if (names <= traits_.names() || identified_.contains(thread) || steps_->has_thread(static_cast<pid_t>(thread)))
-        return;
-    if (may_inspect_ && shows_system_call(static_cast<pid_t>(thread))) {
-        if (identified_.size() >= kIdentifiedMax) identified_.clear();
-        identified_.insert(thread);
-        return;
-    }
-    traits_.set_names(names);
-    send_traits();
-}
-
-void KernelDoor::send_traits() {
     pb::KernelCall call;
     *call.mutable_traits() = traits_;
     tell(std::move(call));

@@ -12,7 +12,6 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
 #include "messages/handover.pb.h"
@@ -85,17 +84,11 @@ class KernelDoor final : public Port {
     uint64_t inode_of(uint64_t node) const;  // The kernel calls the mounted directory 1, whatever its inode.
     uint32_t generation() const { return options_.generation; }
     const std::string& handover_address() const { return options_.handover_address; }
-    // Tells the MountActor what the kernel can do. `may_inspect`: reading /proc/PID/syscall of a caller cannot
-    // deadlock.
-    void begin(bool can_expire, bool may_inspect);
-    // Call before passing on a step of a path walk. Permanently reduces name caching if the thread, or its system
-    // call, is unknown: the kernel shares cached names among all callers.
-    void identify(uint32_t thread);
+    void begin();  // Sends the KernelTraits to the MountActor.
     // Where the next append to each inode is expected. Only a hint: it saves asking the kernel about most appends.
     std::unordered_map<uint64_t, uint64_t>& append_offsets() { return append_offsets_; }
 
  private:
-    void send_traits();
     void show_owner(pb::KernelReply* reply) const;
     static void on_readable(int, short, void* self);
     void process(char* request, size_t bytes);
@@ -115,8 +108,6 @@ class KernelDoor final : public Port {
     std::unique_ptr<InodeSteps> steps_;
     std::unordered_map<uint64_t, uint64_t> append_offsets_;
     pb::KernelTraits traits_;
-    bool may_inspect_ = false;
-    std::unordered_set<uint32_t> identified_;  // Threads.
     bool is_unmounting_ = false;
     bool is_detaching_ = false;
     bool has_dropped_pages_ = false;

@@ -53,38 +53,6 @@ SystemCall system_call_of(pid_t thread) {
 
 }  // namespace
 
-bool shows_system_call(pid_t thread) {
-    return is_in_proc(thread) &&
-           std::ifstream(str_cat("/proc/", thread, "/syscall")).peek() != std::ifstream::traits_type::eof();
-}
-
-bool repeats_path_walk(pid_t thread) {
-    switch (system_call_of(thread).number) {
-#ifdef SYS_open
-        case SYS_open:
-        case SYS_creat:
-        case SYS_stat:
-        case SYS_lstat:
-        case SYS_access:
-        case SYS_readlink:
-#endif
-        case SYS_openat:
-        case SYS_openat2:
-        case SYS_newfstatat:
-        case SYS_statx:
-        case SYS_faccessat:
-        case SYS_faccessat2:
-        case SYS_execve:
-        case SYS_execveat:
-        case SYS_chdir:
-        case SYS_readlinkat:
-        case SYS_truncate:
-            return true;
-        default:
-            return false;
-    }
-}
-
 bool overrides_append(pid_t thread) {
     const SystemCall call = system_call_of(thread);
     return call.number == SYS_pwritev2 && (call.arguments.back() & kNoAppendFlag) != 0;

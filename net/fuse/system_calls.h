@@ -6,13 +6,6 @@
 
 namespace sandstore {
 
-// Returns whether /proc shows the thread's system call. Does not wait for the thread to sleep.
-bool shows_system_call(pid_t thread);
-
-// Returns true if the thread is in a system call that walks its path again when a lookup fails with ESTALE. Calls that
-// create a name, such as mkdir(2), return that error to the program instead.
-bool repeats_path_walk(pid_t thread);
-
 // Returns true if the thread is in pwritev2(2) with RWF_NOAPPEND.
 bool overrides_append(pid_t thread);
 

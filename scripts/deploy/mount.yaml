@@ -10,7 +10,6 @@ services:
     user: "0:0"
     command: ["mount", "node-1:8080,node-2:8080,node-3:8080", "/mnt/sandstore", "-f", "-o", "allow_other"]
     devices: ["/dev/fuse"]
-    # With `pid: host` and SYS_PTRACE the mount can also cache names (docs/guides/mount.md, "Containers").
     cap_add: ["SYS_ADMIN"]
     security_opt: ["apparmor:unconfined"]
     volumes:

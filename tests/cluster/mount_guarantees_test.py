@@ -13,11 +13,10 @@ import struct
 import subprocess
 import threading
 import unittest
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 # isort: split
-from harness import SANDSTORE, clean_environment, free_port, main, run, spawn, wait_until
+from harness import SANDSTORE, clean_environment, main, run, spawn, wait_until
 from mount_test import MountTest
 
 MIB = 1 << 20
@@ -47,9 +46,8 @@ class Guarantees(MountTest):
         self.nodes = self.cluster().start()
         self.nodes.await_ready()
         os.chmod(self.nodes.folder, 0o755)
-        self.port = free_port()
         self.one = self.mount(self.nodes, "one", "--timeout=60s")
-        self.two = self.mount(self.nodes, "two", "--timeout=60s", f"--http-listen=127.0.0.1:{self.port}")
+        self.two = self.mount(self.nodes, "two", "--timeout=60s")
 
     def check_all(self, *checks):
         for check in checks:
@@ -281,8 +279,6 @@ class Guarantees(MountTest):
             self.assertEqual(get(missing), b"")
             path = change(turn)
             put(path, content)
-            if turn % 3 == 0:  # This call is not repeated after ESTALE, so it must not get that.
-                os.mkdir(f"{two}/made.{turn}")
             with open(path.replace(one, two), "rb") as file:
                 self.assertEqual((os.fstat(file.fileno()).st_size, file.read()), (len(content), content), change)
 
@@ -387,8 +383,8 @@ class Guarantees(MountTest):
         os.close(os.open(two, os.O_RDONLY))
 
         def questions():
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics") as answer:
-                return int(re.search(rb'_count\{api="mount",op="question",code="ok"\} (\d+)', answer.read())[1])
+            metrics = self.nodes.await_leader().get("/metrics")[1]
+            return int(re.search(rb'_count\{api="files",op="stat",code="ok"\} (\d+)', metrics)[1])
 
         before = questions()
         self.assertEqual(run(["du", "-s", two]).returncode, 0)

@@ -1,10 +1,11 @@
-"""A mount beside other clients: readers of a file whose size changes, file handles, clones, and eviction."""
+"""A mount beside other clients: readers of a file whose size changes, file handles, clones, leases and eviction."""
 import ctypes
 import errno
 import fcntl
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import threading
@@ -243,6 +244,45 @@ class Sharing(MountTest):
         put(f"{self.two}/file", b"later")
         self.assertRaisesRegex(OSError, "busy", os.unlink, path)
         self.assertEqual(get(path), b"later")
+
+    def queries(self):
+        metrics = self.nodes.nodes[0].get("/metrics")[1]
+        counts = re.findall(rb'_count\{api="files",op="(?:stat|list_directory)",code="\w+"\} (\d+)', metrics)
+        return sum(map(int, counts))
+
+    def test_an_unchanged_tree_is_read_without_queries_in_a_container(self):
+        os.makedirs(f"{self.one}/a/b/c")
+        for number in range(50):
+            put(f"{self.one}/a/b/c/{number}", b"content")
+        top = f"{self.contained_mount()}/a/b/c"
+
+        def queries_to_read():
+            before = self.queries()
+            self.assertEqual([get(f"{top}/{name}") for name in os.listdir(top)], [b"content"] * 50)
+            self.assertFalse(os.path.exists(f"{top}/missing"))
+            return self.queries() - before
+        self.assertGreater(queries_to_read(), 0)
+        wait_until("the leases cover the tree", lambda: queries_to_read() <= 1)
+
+    def test_a_stopped_reader_sees_what_changed_meanwhile(self):
+        wait_until("both are described", lambda: set(self.mounts()) == {self.one, self.two})
+        reader = self.mounts()[self.two]["pid"]
+        self.addCleanup(os.kill, reader, signal.SIGCONT)
+        os.mkdir(f"{self.one}/d")
+        for name in "linked", "removed":
+            put(f"{self.one}/d/{name}", b"old")
+        os.link(f"{self.one}/d/linked", f"{self.one}/link")
+
+        def seen():
+            return {name: get(f"{self.two}/d/{name}") for name in os.listdir(f"{self.two}/d")}
+        for _ in range(3):
+            self.assertEqual(seen(), {"linked": b"old", "removed": b"old"})
+        os.kill(reader, signal.SIGSTOP)
+        put(f"{self.one}/link", b"new")
+        os.unlink(f"{self.one}/d/removed")
+        self.nodes.put("/d/added", b"new")
+        os.kill(reader, signal.SIGCONT)
+        self.assertEqual(seen(), {"linked": b"new", "added": b"new"})
 
     def mounts(self):
         listed = self.nodes.sandstore("cluster", "mounts", "--json").stdout

@@ -69,6 +69,10 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::resized_under_readers,
                                               &MountRun::moved_under_writer,
                                               &MountRun::evicted_holder,
+                                              &MountRun::leased_tree,
+                                              &MountRun::leased_tree,
+                                              &MountRun::leased_across_terms,
+                                              &MountRun::revealed_change,
                                               &MountRun::fragmented_file};
     try {
         for (int i = 0; i < scenarios; ++i) {
@@ -86,7 +90,7 @@ std::string MountRun::run(int scenarios, Scenario only) {
 
 // One node at a time, so that the others continue.
 void MountRun::disturb() {
-    if (random_.below(4) != 0) return;
+    if (!disturbs_ || random_.below(4) != 0) return;
     for (const std::string& id : cluster_.ids()) cluster_.start(id);
     cluster_.runtime().run_for(2 * kSecond);
     const std::string& id = cluster_.ids()[random_.below(3)];

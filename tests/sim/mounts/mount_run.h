@@ -23,6 +23,8 @@ class MountRun {
     // Each returns the first violation, or an empty string.
     std::string run(int scenarios, Scenario only = nullptr);
     std::string run_with_handovers(int scenarios);
+    std::string run_without_faults(Scenario scenario);
+    std::string run_below_the_lease_level(int scenarios);
     std::string run_overload();  // More dirty files than the client library takes requests.
 
     // The scenarios. Each throws MountViolation.
@@ -48,6 +50,12 @@ class MountRun {
     void resized_under_readers();  // This and the next two are in mount_run_others.cc.
     void moved_under_writer();
     void evicted_holder();
+    void leased_tree();  // The rest is in mount_run_leases.cc.
+    void leased_across_terms();
+    void revealed_change();
+    void unchanged_tree();  // The last three need run_without_faults().
+    void silent_reader();
+    void changing_directory();
 
  private:
     using File = SimKernel::File;
@@ -64,8 +72,15 @@ class MountRun {
     std::string stored(const std::string& path);
     void mutate(pb::Mutation mutation, const std::string& what);  // Without a mount.
     void set_quota(const std::string& directory, uint64_t bytes);
+    std::string new_leased_tree();
+    void expect_tree(SimKernel& kernel, const std::string& top);
+    void change_leased_tree(const std::string& top, bool is_linked);
+    void change_object(const std::string& top, const std::string& key, bool removes);
+    void write_by_path(const std::string& path, const std::string& content);
+    uint64_t time_to_write(const std::string& path);
 
     const bool async_close_;
+    bool disturbs_ = true;
     RandomStream random_;
     std::unique_ptr<SimKernel> one_;  // The two change places between scenarios.
     std::unique_ptr<SimKernel> two_;

@@ -41,6 +41,25 @@ TEST(SimMounts, keep_their_guarantees_across_handovers) {
     }
 }
 
+TEST(SimMounts, leases_keep_close_to_open) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
+        EXPECT_EQ(MountRun(seed, seed % 2 == 0).run(kScenariosPerSeed, &MountRun::leased_tree), "") << "seed " << seed;
+    }
+    EXPECT_EQ(MountRun(first).run_below_the_lease_level(5), "");
+}
+
+TEST(SimMounts, leases_cost_readers_and_writers_little_unless_a_bug_is_injected) {
+    for (const auto scenario : {&MountRun::unchanged_tree, &MountRun::silent_reader, &MountRun::changing_directory})
+        EXPECT_EQ(MountRun(1).run_without_faults(scenario), "");
+    planted_fault = "deaf-holder-renewed";
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::silent_reader), "a silent reader delayed writers twice");
+    planted_fault = "contended-key-leased";
+    EXPECT_EQ(MountRun(1).run_without_faults(&MountRun::changing_directory),
+              "a directory that keeps changing was leased");
+    planted_fault.clear();
+}
+
 TEST(SimMounts, async_close_loses_no_update_under_a_lock_file) {
     EXPECT_EQ(MountRun(1, true).run(kScenariosPerSeed, &MountRun::paused_lock_holder), "");
 }
@@ -89,7 +108,11 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
     {"open-without-catching-up", &MountRun::close_to_open, "close-to-open: the size"},
     {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},
-    {"stale-path-used", &MountRun::close_to_open, "close-to-open"},
+    {"lease-not-recalled", &MountRun::leased_tree, "close-to-open"},
+    {"lease-outlives-pause", &MountRun::leased_tree, "close-to-open"},
+    {"own-change-not-applied", &MountRun::leased_tree, "close-to-open"},
+    {"new-leader-ignores-leases", &MountRun::leased_across_terms, "close-to-open"},
+    {"recalled-change-revealed", &MountRun::revealed_change, "close-to-open: opening"},
     {"overtaken-reply-cached", &MountRun::slow_lookup, "should be missing"},
     {"create-opens-existing-file", &MountRun::created_while_opening, "private file"},
     {"replaced-file-stale", &MountRun::replaced_while_opening, "opening a replaced file"},

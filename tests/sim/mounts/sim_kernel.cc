@@ -114,15 +114,14 @@ uint64_t SimKernel::until(const pb::KernelReply& reply) {
 
 // --- Entries and attributes ------------------------------------------------------------------------------------------
 
-void SimKernel::set_entry(const Name& name, const Entry& entry) {
-    if (entry.inode != 0) ++inodes_.at(entry.inode).references;
+void SimKernel::set_entry(const Name& name, uint64_t inode) {
+    ++inodes_.at(inode).references;
     drop_entry(name);
-    entries_[name] = entry;
+    entries_[name] = inode;
 }
 
 void SimKernel::drop_entry(const Name& name) {
-    const auto dropped = entries_.extract(name);
-    if (dropped && dropped.mapped().inode != 0) unreference(dropped.mapped().inode);
+    if (const auto dropped = entries_.extract(name)) unreference(dropped.mapped());
 }
 
 void SimKernel::take_entry(const Name& name, const pb::KernelReply& reply, uint64_t version) {
@@ -130,9 +129,9 @@ void SimKernel::take_entry(const Name& name, const pb::KernelReply& reply, uint6
     Inode& inode = inodes_[number];
     ++inode.lookups;
     adopt(reply, version, nullptr);
-    set_entry(name, {number, until(reply)});
+    set_entry(name, number);
     if (reply.attributes().type() != pb::FILE_TYPE_DIRECTORY) return;
-    const auto is_alias = [&](const auto& entry) { return entry.second.inode == number && entry.first != name; };
+    const auto is_alias = [&](const auto& entry) { return entry.second == number && entry.first != name; };
     if (const auto old = std::ranges::find_if(entries_, is_alias); old != entries_.end()) drop_entry(Name(old->first));
 }
 
@@ -169,14 +168,9 @@ pb::StatusCode SimKernel::refresh_attributes(uint64_t inode, uint64_t* size) {
 // --- Path walks ------------------------------------------------------------------------------------------------------
 
 // Sets `inode` to 0 if the name is missing.
-pb::StatusCode SimKernel::look_up(const Name& name, bool revalidate, uint64_t* inode) {
-    const auto cached = entries_.find(name);
-    if (cached != entries_.end() && !revalidate && cached->second.until_us > cluster_.runtime().now_us()) {
-        *inode = cached->second.inode;
-        return pb::STATUS_OK;
-    }
+pb::StatusCode SimKernel::look_up(const Name& name, uint64_t* inode) {
     const uint64_t version = version_;
-    const bool was_positive = cached != entries_.end() && cached->second.inode != 0;
+    const bool was_positive = entries_.contains(name);
     pb::KernelCall request;
     fill_at(name, request.mutable_question()->mutable_stat()->mutable_at());
     const Message reply = call(std::move(request));
@@ -187,14 +181,12 @@ pb::StatusCode SimKernel::look_up(const Name& name, bool revalidate, uint64_t* i
         return code;
     }
     drop_entry(name);
-    if (was_positive) return look_up(name, revalidate, inode);  // A failed revalidation is followed by a lookup.
-    if (code != pb::STATUS_ENOENT) return code;
-    set_entry(name, {0, until(reply->kernel_reply())});
-    return pb::STATUS_OK;
+    if (was_positive) return look_up(name, inode);  // A failed revalidation is followed by a lookup.
+    return code == pb::STATUS_ENOENT ? pb::STATUS_OK : code;
 }
 
 // On success the caller holds a reference to the directory, and one to the inode if there is one.
-SimKernel::Walked SimKernel::walk(const std::string& path, bool revalidate) {
+SimKernel::Walked SimKernel::walk(const std::string& path) {
     Walked walked{pb::STATUS_OK, {kKernelRoot, ""}, kKernelRoot};
     inodes_.at(kKernelRoot).references += 2;
     for (size_t begin = 0; begin < path.size();) {
@@ -204,7 +196,7 @@ SimKernel::Walked SimKernel::walk(const std::string& path, bool revalidate) {
         walked.name = {walked.inode, path.substr(begin, end - begin)};
         begin = end + 1;
         pb::StatusCode code = refresh_attributes(walked.name.first);
-        if (code == pb::STATUS_OK) code = look_up(walked.name, revalidate, &walked.inode);
+        if (code == pb::STATUS_OK) code = look_up(walked.name, &walked.inode);
         if (code != pb::STATUS_OK) {
             unreference(walked.name.first);
             return {code, {}, 0};
@@ -214,18 +206,17 @@ SimKernel::Walked SimKernel::walk(const std::string& path, bool revalidate) {
     return walked;
 }
 
-pb::StatusCode SimKernel::with_retry(const std::function<pb::StatusCode(bool revalidate)>& attempt) {
+pb::StatusCode SimKernel::with_retry(const std::function<pb::StatusCode()>& attempt) {
     const uint32_t outer = std::exchange(thread_, 10 * ++depth_ + static_cast<uint32_t>(random_.below(2)));
-    pb::StatusCode code = attempt(false);
-    if (code == pb::STATUS_ESTALE) code = attempt(true);
+    pb::StatusCode code = attempt();
+    if (code == pb::STATUS_ESTALE) code = attempt();
     --depth_;
     thread_ = outer;
     return code;
 }
 
-SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode,
-                                    bool revalidate) {
-    const Walked walked = walk(path, revalidate);
+SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode) {
+    const Walked walked = walk(path);
     File file{walked.error, walked.inode, 0, flags};
     if (file.error != pb::STATUS_OK) return file;
     if (before_open) std::function<void()>{before_open}();
@@ -280,13 +271,13 @@ SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uin
 
 SimKernel::File SimKernel::open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode) {
     File file;
-    with_retry([&](bool revalidate) { return (file = try_open(path, flags, uid, mode, revalidate)).error; });
+    with_retry([&] { return (file = try_open(path, flags, uid, mode)).error; });
     return file;
 }
 
 pb::StatusCode SimKernel::make_directory(const std::string& path, uint32_t mode) {
-    return with_retry([&](bool /*revalidate*/) {
-        const Walked walked = walk(path, true);
+    return with_retry([&] {
+        const Walked walked = walk(path);
         if (walked.error != pb::STATUS_OK) return walked.error;
         pb::KernelCall request;
         fill_at(walked.name, request.mutable_change()->mutable_make_directory()->mutable_at());
@@ -299,9 +290,33 @@ pb::StatusCode SimKernel::make_directory(const std::string& path, uint32_t mode)
     });
 }
 
+std::set<std::string> SimKernel::list(const std::string& path) {
+    const auto must_call = [this](pb::KernelCall request) {
+        const Message reply = call(std::move(request));
+        if (code_of_kernel_reply(reply) != pb::STATUS_OK) throw MountViolation("a listing has failed");
+        return reply->kernel_reply();
+    };
+    const Walked walked = walk(path);
+    if (walked.inode == 0) throw MountViolation("close-to-open: a directory is missing");
+    pb::KernelCall request;
+    request.mutable_open()->set_inode(walked.inode);
+    request.mutable_open()->set_directory(true);
+    const uint64_t handle = must_call(request).handle();
+    request.mutable_list()->set_handle(handle);
+    request.mutable_list()->set_rewind(true);
+    const pb::KernelReply listed = must_call(request);
+    std::set<std::string> names;
+    for (const pb::DirectoryEntry& entry : listed.entries()) names.insert(entry.name());
+    request.mutable_close()->set_handle(handle);
+    must_call(request);
+    unreference(walked.inode);
+    unreference(walked.name.first);
+    return names;
+}
+
 pb::StatusCode SimKernel::remove(const std::string& path) {
-    return with_retry([&](bool /*revalidate*/) {
-        const Walked walked = walk(path, true);
+    return with_retry([&] {
+        const Walked walked = walk(path);
         if (walked.error != pb::STATUS_OK) return walked.error;
         pb::KernelCall request;
         fill_at(walked.name, request.mutable_change()->mutable_remove_file()->mutable_at());
@@ -314,10 +329,10 @@ pb::StatusCode SimKernel::remove(const std::string& path) {
 }
 
 pb::StatusCode SimKernel::rename(const std::string& from, const std::string& to) {
-    return with_retry([&](bool /*revalidate*/) {
-        const Walked source = walk(from, true);
+    return with_retry([&] {
+        const Walked source = walk(from);
         if (source.error != pb::STATUS_OK) return source.error;
-        const Walked target = walk(to, true);
+        const Walked target = walk(to);
         pb::StatusCode code = source.inode == 0 ? pb::STATUS_ENOENT : target.error;
         if (code == pb::STATUS_OK) {
             pb::KernelCall request;
@@ -326,8 +341,7 @@ pb::StatusCode SimKernel::rename(const std::string& from, const std::string& to)
             code = code_of_kernel_reply(call(std::move(request)));
         }
         if (code == pb::STATUS_OK) {
-            const auto moved = entries_.find(source.name);
-            set_entry(target.name, {source.inode, moved == entries_.end() ? 0 : moved->second.until_us});
+            set_entry(target.name, source.inode);
             drop_entry(source.name);
             invalidate_attributes(source.inode);
         }
@@ -502,11 +516,6 @@ void SimKernel::invalidate_next() {
         if (is_first_try) invalidate_attributes(change.inode());  // Before it waits for the pages.
         if (!found->second.dirty.empty()) laundering_ = begin_writeback(change.inode(), *found->second.dirty.begin());
         if (!found->second.reading.empty() || (laundering_ && !laundering_->reply)) return wait();
-    }
-    for (const pb::Changes::Change& change : request.expired()) {
-        if (const auto entry = entries_.find({change.inode(), change.name()}); entry != entries_.end()) {
-            entry->second.until_us = 0;
-        }
     }
     for (const pb::Changes::Change& change : request.changes()) {
         invalidate_attributes(change.inode());

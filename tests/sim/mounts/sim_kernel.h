@@ -1,6 +1,6 @@
-// A model of Linux's FUSE client above one simulated mount: it caches pages, attributes, and positive and negative
-// directory entries as the replies allow, checks permissions with what it has cached, repeats a path walk once after
-// ESTALE, and carries out invalidations after a random delay.
+// A model of Linux's FUSE client above one simulated mount: it caches pages and attributes as the replies allow, looks
+// every name up at each use, checks permissions with what it has cached, repeats a system call once after ESTALE, and
+// carries out invalidations after a random delay.
 //
 // System calls block and run the simulation until they are answered. They do not overlap, except where a hook runs
 // others in the middle of one, and for the threads of start_readers(). As on Linux, a short read is padded with zeros,
@@ -69,6 +69,7 @@ class SimKernel final : public Port {
     pb::StatusCode write(const File& file, uint64_t offset, const std::string& bytes);
     void write_mapped(const File& file, uint64_t offset, char byte);  // Only dirties the page.
     pb::StatusCode make_directory(const std::string& path, uint32_t mode = 0755);
+    std::set<std::string> list(const std::string& path);  // Throws MountViolation if it fails.
     pb::StatusCode remove(const std::string& path);
     pb::StatusCode rename(const std::string& from, const std::string& to);
 
@@ -93,10 +94,6 @@ class SimKernel final : public Port {
 
  private:
     using Name = std::pair<uint64_t, std::string>;
-    struct Entry {
-        uint64_t inode = 0;  // 0: negative.
-        uint64_t until_us = 0;
-    };
     struct Inode {
         pb::Attributes attributes;
         uint64_t attributes_until_us = 0;
@@ -131,16 +128,16 @@ class SimKernel final : public Port {
     Pending begin(pb::KernelCall call, Payload bytes = {}, Done done = nullptr);
     Message call(pb::KernelCall request, Payload bytes = {});
     uint64_t until(const pb::KernelReply& reply);
-    void set_entry(const Name& name, const Entry& entry);
+    void set_entry(const Name& name, uint64_t inode);
     void drop_entry(const Name& name);
     void take_entry(const Name& name, const pb::KernelReply& reply, uint64_t version = UINT64_MAX);
     void unreference(uint64_t inode);
     void invalidate_attributes(uint64_t inode);
     pb::StatusCode refresh_attributes(uint64_t inode, uint64_t* size = nullptr);
-    pb::StatusCode look_up(const Name& name, bool revalidate, uint64_t* inode);
-    Walked walk(const std::string& path, bool revalidate);
-    pb::StatusCode with_retry(const std::function<pb::StatusCode(bool revalidate)>& attempt);
-    File try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode, bool revalidate);
+    pb::StatusCode look_up(const Name& name, uint64_t* inode);
+    Walked walk(const std::string& path);
+    pb::StatusCode with_retry(const std::function<pb::StatusCode()>& attempt);
+    File try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode);
     pb::StatusCode fill_page(const File& file, uint64_t page);
     Pending begin_writeback(uint64_t inode, uint64_t page);
     void write_back(uint64_t inode);
@@ -155,7 +152,7 @@ class SimKernel final : public Port {
     uint64_t next_call_ = 1;
     uint32_t thread_ = 0;
     uint32_t depth_ = 0;
-    std::map<Name, Entry> entries_;
+    std::map<Name, uint64_t> entries_;
     std::map<uint64_t, Inode> inodes_;
     std::deque<Message> invalidations_;
     Pending laundering_;

@@ -644,52 +644,5 @@ TEST_F(MountReadTest, what_was_read_ahead_for_an_earlier_open_is_not_used) {
     EXPECT_EQ(kit_.take_answer(waiting).payload.to_string(), "5678");
 }
 
-class MountTraitsTest : public MountTest {
- protected:
-    void tell(bool cannot_expire, pb::NameCaching names) {
-        pb::KernelCall request;
-        request.mutable_traits()->set_root_inode(1);
-        request.mutable_traits()->set_cannot_expire(cannot_expire);
-        request.mutable_traits()->set_names(names);
-        kit_.deliver(message_of(std::move(request)), pb::PORT_KERNEL);
-    }
-    pb::KernelReply look_up_directory(const std::string& name, uint64_t inode) {
-        pb::KernelCall request;
-        request.mutable_question()->mutable_stat()->mutable_at()->set_inode(1);
-        request.mutable_question()->mutable_stat()->mutable_at()->set_path(name);
-        const uint64_t id = call(request);
-        pb::Attributes directory = attributes(inode);
-        directory.set_type(pb::FILE_TYPE_DIRECTORY);
-        answer_stat(directory);
-        return reply(id);
-    }
-};
-
-TEST_F(MountTraitsTest, a_kernel_that_cannot_expire_entries_drops_only_directories_that_have_changed) {
-    tell(true, pb::NAME_CACHING_ALL);
-    look_up_directory("same", 5);
-    look_up_directory("replaced", 6);
-    pb::Changes gap;
-    gap.set_lost(true);
-    hear_next(200, gap);
-    const Message reset = kit_.take(Body::kForgetCached);
-    EXPECT_EQ(reset->forget_cached().expired_size(), 0);
-    kit_.answer(reset, message_of(pb::StatusReply()));
-    answer_stat(attributes(5));
-    answer_stat(attributes(7));
-    const Message dropped = kit_.take(Body::kForgetCached);
-    ASSERT_EQ(dropped->forget_cached().expired_size(), 1);
-    EXPECT_EQ(dropped->forget_cached().expired(0).name(), "replaced");
-}
-
-TEST_F(MountTraitsTest, an_unknown_caller_ends_the_caching_of_names) {
-    EXPECT_EQ(look_up_directory("d", 5).names(), pb::NAME_CACHING_ALL);
-    tell(false, pb::NAME_CACHING_NONE);
-    const Message expired = kit_.take(Body::kForgetCached);
-    EXPECT_EQ(expired->forget_cached().expired_size(), 1);
-    EXPECT_EQ(expired->forget_cached().changes_size(), 0);
-    EXPECT_EQ(look_up_directory("d", 5).names(), pb::NAME_CACHING_NONE);
-}
-
 }  // namespace
 }  // namespace sandstore

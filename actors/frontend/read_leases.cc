@@ -1,0 +1,316 @@
+#include "actors/frontend/read_leases.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/fs/limits.h"
+#include "runtime/planted.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr size_t kLeaseHoldersMax = 1024;
+constexpr uint64_t kHolderSilenceUs = 60'000'000;
+constexpr uint64_t kPermissionsKnownUs = 1'000'000;  // Longer than a node caches users and policies.
+constexpr size_t kContendedKeysMax = 100'000;
+constexpr size_t kLastChangesMax = 4096;
+constexpr size_t kOwnChangesMax = 64;    // Of one entry. After more, the mount drops its leases.
+constexpr size_t kOwnEntriesMax = 4096;  // Of one holder.
+constexpr int kEpochBitsPerTerm = 24;
+constexpr uint64_t kUnlistedMounts = 0;  // As a session: those that set_mounts() has yet to name.
+
+}  // namespace
+
+// --- Terms -----------------------------------------------------------------------------------------------------------
+
+void ReadLeases::begin_term(uint64_t term) {
+    next_epoch_ = (term << kEpochBitsPerTerm) + 1;
+    holders_.clear();
+    key_count_ = 0;
+    earlier_recall_ = 0;
+}
+
+void ReadLeases::await_earlier_leases(uint64_t until_us) {
+    if (planted("new-leader-ignores-leases")) return;
+    earlier_recall_ = next_recall_++;
+    recalls_[earlier_recall_] = {0, until_us, {}, {kUnlistedMounts}};
+}
+
+void ReadLeases::set_mounts(const pb::QueryResult& list) {
+    const auto recall = recalls_.find(std::exchange(earlier_recall_, 0));
+    if (recall == recalls_.end()) return;
+    for (const pb::MountStatus& mount : list.mounts()) {
+        const auto holder = holders_.find(mount.id());
+        if (holder == holders_.end() || !holder->second.knows_epoch) recall->second.sessions.insert(mount.id());
+    }
+    acknowledge(kUnlistedMounts, 0);
+}
+
+void ReadLeases::recall_all(uint64_t now_us) {
+    paused_until_us_ = now_us + kPermissionsKnownUs;
+    Recall recall;
+    for (auto& [session, holder] : holders_) {
+        if (holder.keys.empty()) continue;
+        begin_epoch(holder);
+        if (holder.until_us <= now_us) continue;
+        recall.until_us = std::max(recall.until_us, holder.until_us);
+        recall.sessions.insert(session);
+    }
+    if (!recall.sessions.empty()) recalls_[next_recall_++] = std::move(recall);
+}
+
+// --- Holders ---------------------------------------------------------------------------------------------------------
+
+void ReadLeases::clear_keys(Holder& holder) {
+    key_count_ -= holder.keys.size();
+    holder.keys.clear();
+}
+
+void ReadLeases::begin_epoch(Holder& holder) {
+    clear_keys(holder);
+    holder.epoch = next_epoch_++;
+    holder.knows_epoch = false;
+}
+
+bool ReadLeases::take_request(uint64_t session, const pb::ReadLeaseRequest& request, uint64_t after_index,
+                              uint64_t now_us) {
+    if (!holders_.contains(session)) {
+        if (holders_.size() >= kLeaseHoldersMax) return true;
+        begin_epoch(holders_[session]);
+    }
+    Holder& holder = holders_.at(session);
+    holder.asked_us = now_us;
+    if (request.epoch() != holder.epoch) return false;
+    holder.knows_epoch = true;
+    holder.heard_index = std::max(holder.heard_index, std::min(after_index, applied_index_));
+    acknowledge(session, holder.heard_index);
+    if (request.generation() > holder.generation) {
+        clear_keys(holder);
+        holder.generation = request.generation();
+        holder.cached = {};
+        holder.is_declared = false;
+    }
+    if (request.generation() == holder.generation && request.has_cached()) {
+        holder.cached.add_all(request.cached());
+        holder.is_declared = true;
+    }
+    return true;
+}
+
+void ReadLeases::acknowledge(uint64_t session, uint64_t index) {
+    for (auto at = recalls_.begin(); at != recalls_.end();) {
+        Recall& recall = at->second;
+        if (recall.index <= index) recall.sessions.erase(session);
+        at = recall.sessions.empty() ? recalls_.erase(at) : std::next(at);
+    }
+}
+
+void ReadLeases::remove_holder(uint64_t session) {
+    acknowledge(session, UINT64_MAX);
+    if (auto holder = holders_.extract(session)) clear_keys(holder.mapped());
+}
+
+bool ReadLeases::is_awaited(uint64_t session) const {
+    return std::ranges::any_of(recalls_, [&](const auto& recall) { return recall.second.sessions.contains(session); });
+}
+
+void ReadLeases::expire(uint64_t now_us) {
+    std::erase_if(recalls_, [now_us](const auto& recall) { return recall.second.until_us <= now_us; });
+    if (now_us < swept_us_ + kContendedUs) return;
+    swept_us_ = now_us;
+    std::erase_if(contended_, [now_us](const auto& key) { return key.second.last_us + kContendedUs <= now_us; });
+    for (auto at = holders_.begin(); at != holders_.end();) {
+        const auto& [session, holder] = *at++;
+        if (holder.asked_us + kHolderSilenceUs <= now_us) remove_holder(session);
+    }
+}
+
+// --- Changes ---------------------------------------------------------------------------------------------------------
+
+void ReadLeases::apply(const pb::AppliedChanges& applied, uint64_t now_us) {
+    expire(now_us);
+    if (last_changes_.size() > kLastChangesMax) {
+        last_changes_.clear();
+        last_changes_after_ = applied_index_;
+    }
+    for (const pb::AppliedChanges::Entry& entry : applied.entries()) {
+        applied_index_ = entry.index();
+        if (!holders_.empty()) apply_entry(entry, now_us);
+    }
+}
+
+void ReadLeases::apply_entry(const pb::AppliedChanges::Entry& entry, uint64_t now_us) {
+    std::set<LeaseKey> keys;
+    for (const pb::Changes::Change& change : entry.changes()) {
+        keys.insert(lease_key_of(change));
+        if (!change.name().empty()) keys.insert(listing_key(change.inode()));
+    }
+    Recall recall{entry.index(), 0, {}, {}};
+    for (const LeaseKey& key : keys) {
+        last_changes_[key] = entry.index();
+        // A new name changes only the size and times of its directory, which no path depends on.
+        if (key.second.empty() && keys.contains(listing_key(key.first))) continue;
+        bool is_recalled = false;
+        for (auto& [session, holder] : holders_) {
+            if (session == entry.session_id() || !holder.cached.may_contain(key.first) || holder.keys.erase(key) == 0)
+                continue;
+            --key_count_;
+            is_recalled = true;
+            if (holder.until_us <= now_us) continue;  // The response that renews its leases also reports this change.
+            holder.recalled_index = entry.index();
+            recall.until_us = std::max(recall.until_us, holder.until_us);
+            recall.sessions.insert(session);
+        }
+        note_change(key, entry.session_id(), is_recalled, now_us);
+    }
+    if (const auto author = holders_.find(entry.session_id()); author != holders_.end()) {
+        auto& own_changes = author->second.own_changes;
+        if (own_changes.size() >= kOwnEntriesMax) own_changes.erase(own_changes.begin());
+        std::vector<LeaseKey>& changed = own_changes[entry.index()];
+        for (auto key = keys.begin(); key != keys.end() && changed.size() <= kOwnChangesMax; ++key)
+            changed.push_back(*key);
+    }
+    if (recall.sessions.empty() || planted("lease-not-recalled")) return;
+    for (const LeaseKey& key : keys) recall.inodes.insert(key.first);
+    recalls_[next_recall_++] = std::move(recall);
+}
+
+void ReadLeases::note_change(const LeaseKey& key, uint64_t session, bool is_recalled, uint64_t now_us) {
+    if (is_recalled && contended_.size() < kContendedKeysMax) contended_[key] = {session, now_us, now_us};
+    const auto found = contended_.find(key);
+    if (found == contended_.end()) return;
+    Contention& contention = found->second;
+    if (std::exchange(contention.session, session) != session) contention.other_us = contention.last_us;
+    contention.last_us = now_us;
+}
+
+ReadLeases::RecallIds ReadLeases::blocking(const RequestScope& scope, uint64_t index, uint64_t reader) const {
+    RecallIds found;
+    for (const auto& entry : recalls_) {
+        const Recall& recall = entry.second;
+        if (reader != 0 && recall.sessions.size() == 1 && recall.sessions.contains(reader)) continue;
+        const auto is_changed = [&recall](uint64_t inode) { return recall.inodes.contains(inode); };
+        const bool is_revealed = scope.is_everything || std::ranges::any_of(scope.inodes, is_changed);
+        if (recall.index == 0 ? !scope.is_empty()
+                              : recall.index == index || (is_revealed && !planted("recalled-change-revealed")))
+            found.push_back(entry.first);
+    }
+    return found;
+}
+
+bool ReadLeases::has_any(const RecallIds& recalls) const {
+    return std::ranges::any_of(recalls, [this](uint64_t id) { return recalls_.contains(id); });
+}
+
+// --- Grants ----------------------------------------------------------------------------------------------------------
+
+// A mount whose leases have run out needs no recall, so its keys make room for those of an active one.
+bool ReadLeases::has_room(const Holder& holder, uint64_t now_us) {
+    for (auto at = holders_.begin(); at != holders_.end() && key_count_ >= kKeysMax; ++at) {
+        Holder& other = at->second;
+        if (&other != &holder && other.until_us <= now_us && !other.keys.empty()) begin_epoch(other);
+    }
+    return holder.keys.size() < kKeysPerHolderMax && key_count_ < kKeysMax;
+}
+
+void ReadLeases::lease(uint64_t session, Holder& holder, const LeaseKey& key, pb::ReadLeaseGrant* grant,
+                       uint64_t now_us) {
+    holder.cached.add(key.first);
+    if (!grant->granted() || holder.keys.contains(key)) return;
+    const auto found = contended_.find(key);
+    const bool is_contended =
+        found != contended_.end() && !planted("contended-key-leased") &&
+        now_us < (found->second.session == session ? found->second.other_us : found->second.last_us) + kContendedUs;
+    if (!is_contended && !grant->full()) grant->set_full(!has_room(holder, now_us));
+    if (is_contended || grant->full()) return fill_change(key, grant->add_refused());
+    holder.keys.insert(key);
+    ++key_count_;
+}
+
+void ReadLeases::begin_grant(uint64_t session, const Holder& holder, pb::ReadLeaseGrant* grant) const {
+    grant->set_epoch(holder.epoch);
+    grant->set_generation(holder.generation);
+    grant->set_filtered(holder.is_declared);
+    grant->set_awaited(is_awaited(session));
+}
+
+void ReadLeases::lease_answer(uint64_t session, Holder& holder, const pb::Query& query, pb::QueryResult* result,
+                              uint64_t now_us) {
+    pb::ReadLeaseGrant* grant = result->mutable_read_lease();
+    const auto add = [&](const LeaseKey& key) { lease(session, holder, key, grant, now_us); };
+    const pb::At& at = query.has_stat() ? query.stat().at() : query.list_directory().at();
+    if (at.path().size() > kNameBytesMax) grant->set_granted(false);
+    if (result->status().code() == pb::STATUS_ENOENT) return add(listing_key(at.inode()));
+    add({result->attributes().inode(), ""});
+    if (!at.path().empty()) add({at.inode(), at.path()});
+    if (query.has_list_directory()) add(listing_key(at.inode()));
+    for (const pb::DirectoryEntry& entry : result->entries()) {
+        add({at.inode(), entry.name()});
+        add({entry.attributes().inode(), ""});
+    }
+}
+
+bool ReadLeases::grant(uint64_t session, const pb::Query& query, pb::QueryResult* result, uint64_t now_us) {
+    const auto found = holders_.find(session);
+    if (found == holders_.end() || !result->has_changes()) return true;
+    Holder& holder = found->second;
+    pb::ReadLeaseGrant* grant = result->mutable_read_lease();
+    begin_grant(session, holder, grant);
+    pb::Changes& changes = *result->mutable_changes();
+    const bool is_current =
+        query.read_lease().epoch() == holder.epoch && query.read_lease().generation() == holder.generation;
+    const pb::StatusCode code = result->status().code();
+    if ((query.has_stat() || query.has_list_directory()) && (code == pb::STATUS_OK || code == pb::STATUS_ENOENT)) {
+        grant->set_granted(is_current && !changes.unregistered() && changes.index() >= applied_index_ &&
+                           now_us >= paused_until_us_);
+        lease_answer(session, holder, query, result, now_us);
+        // A mount whose requests arrive, but not their responses, must delay writers only once.
+        if (grant->granted() && (holder.heard_index >= holder.recalled_index || planted("deaf-holder-renewed"))) {
+            holder.until_us = now_us + kLeaseUs;
+            grant->set_duration_us(kLeaseUs);
+        }
+    }
+    // The result of an unanswered mutation may give the mount a new inode.
+    if (is_current && holder.is_declared && holder.own_changes.empty()) {
+        auto& all = *changes.mutable_changes();
+        const auto is_unknown = [&holder](const auto& change) { return !holder.cached.may_contain(change.inode()); };
+        all.erase(std::remove_if(all.begin(), all.end(), is_unknown), all.end());
+    }
+    if (!query.has_watch_changes()) return true;
+    const bool has_waited = std::exchange(holder.awaits_lock, !changes.waiting().empty());
+    return !is_current || !holder.is_declared || grant->awaited() || has_waited || holder.awaits_lock ||
+           changes.lost() || changes.unregistered() || !changes.changes().empty() || !changes.removed().empty() ||
+           !changes.recalled().empty();
+}
+
+// The mount keeps its leases on what it changes itself, and gets those on the result.
+void ReadLeases::grant(uint64_t session, uint64_t index, pb::MutationResult* result, uint64_t now_us) {
+    const auto found = holders_.find(session);
+    if (found == holders_.end()) return;
+    Holder& holder = found->second;
+    pb::ReadLeaseGrant* grant = result->mutable_read_lease();
+    begin_grant(session, holder, grant);
+    holder.awaits_lock = holder.awaits_lock || result->waiting() != 0;
+    auto own = holder.own_changes.extract(index);
+    holder.own_changes.erase(holder.own_changes.begin(), holder.own_changes.upper_bound(index));
+    // The repetition of a mutation has changed nothing, and its result is old.
+    std::vector<LeaseKey> keys = own ? std::move(own.mapped()) : std::vector<LeaseKey>();
+    if (keys.size() > kOwnChangesMax || index <= last_changes_after_) keys.clear();
+    grant->set_granted(!keys.empty() && holder.knows_epoch && now_us >= paused_until_us_);
+    for (const LeaseKey& key : keys) {
+        if (key != listing_key(key.first)) fill_change(key, grant->add_changed());
+    }
+    if (result->has_attributes()) keys.emplace_back(result->attributes().inode(), "");
+    for (const LeaseKey& key : keys) {
+        const auto last = last_changes_.find(key);
+        if (last != last_changes_.end() && last->second > index) {
+            holder.cached.add(key.first);
+            fill_change(key, grant->add_refused());
+        } else if (key != listing_key(key.first)) {
+            lease(session, holder, key, grant, now_us);
+        }
+    }
+}
+
+}  // namespace sandstore

@@ -1,0 +1,10 @@
+// The feature levels of mounts. runtime/features.h explains the levels and this folder.
+#pragma once
+
+#include "runtime/features.h"
+
+namespace sandstore::feature {
+
+inline constexpr Level kReadLeases = 15;  // Every leader waits for the read leases that its predecessor has granted.
+
+}  // namespace sandstore::feature

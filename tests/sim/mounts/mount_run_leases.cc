@@ -1,0 +1,262 @@
+// Scenarios for read leases: a mount that answers from its cache, while others change the tree and faults last.
+#include <memory>
+#include <set>
+#include <utility>
+
+#include "runtime/features.h"
+#include "runtime/message_of.h"
+#include "runtime/text.h"
+#include "tests/sim/mounts/mount_run.h"
+#include "tests/sim/mounts/requirements.h"
+#include "tests/sim/runs/time_units.h"
+
+namespace sandstore {
+
+namespace {
+
+constexpr uint64_t kWriterDelayMaxUs = 1'100'000;  // One lease, and the request itself.
+constexpr uint64_t kUndelayedUs = 200'000;
+
+}  // namespace
+
+// --- Tools -----------------------------------------------------------------------------------------------------------
+
+// Has the files "a" and "b". "a" has a second name outside the directory.
+std::string MountRun::new_leased_tree() {
+    std::string top = new_name();
+    require_ok(one_->make_directory(top), "mkdir");
+    for (const char* name : {"/a", "/b"}) put(*one_, top + name, files_[top + name] = random_text());
+    pb::Mutation link;
+    link.mutable_link_file()->mutable_from()->set_path(top + "/a");
+    link.mutable_link_file()->mutable_to()->set_path(top + "-link");
+    mutate(std::move(link), "link");
+    cluster_.runtime().run_for(3 * kSecond);
+    for (int pass = 0; pass < 3; ++pass) expect_tree(*two_, top);
+    return top;
+}
+
+void MountRun::expect_tree(SimKernel& kernel, const std::string& top) {
+    std::set<std::string> names;
+    for (const char* name : {"a", "b", "c"}) {
+        const std::string path = str_cat(top, "/", name);
+        if (random_.below(2) == 0) expect_at_open(kernel, path);
+        if (files_.contains(path)) names.insert(name);
+    }
+    require(kernel.list(top) == names, "close-to-open: a listing is old");
+    for (const char* name : {"/a", "/b", "/c"}) expect_at_open(kernel, top + name);
+}
+
+void MountRun::write_by_path(const std::string& path, const std::string& content) {
+    pb::ClientWrite write;
+    write.mutable_at()->set_path(path);
+    write.set_create(true);
+    write.set_truncate(true);
+    require_ok(cluster_.call("client-3", message_of(write, Payload(content)))->client_write_reply().status().code(),
+               "write");
+}
+
+// As the S3 gateway of the leader's node does, in a directory bucket. A put leaves the file empty.
+void MountRun::change_object(const std::string& top, const std::string& key, bool removes) {
+    const auto send = [this](const pb::Mutation& mutation) {
+        for (int attempt = 0; attempt < 100; ++attempt, cluster_.runtime().run_for(kSecond / 5)) {
+            if (cluster_.leader().empty()) continue;
+            const auto reply = std::make_shared<Message>();
+            cluster_.runtime()
+                .node(cluster_.leader())
+                ->ask(pb::ACTOR_FILES, message_of(mutation), 3 * kSecond,
+                      [reply](Message answer) { *reply = std::move(answer); });
+            cluster_.runtime().run_until([&] { return (*reply)->body_case() != 0; }, 4 * kSecond);
+            const pb::MutationResult& result = (*reply)->mutation_result();
+            if ((*reply)->has_mutation_result() && result.status().code() == pb::STATUS_OK) return result;
+        }
+        throw MountViolation("a gateway's mutation has failed");
+    };
+    pb::Query query;
+    query.mutable_stat()->mutable_at()->set_path(top);
+    const pb::Attributes bucket = cluster_.call("client-3", message_of(query))->query_result().attributes();
+    pb::Mutation mutation;
+    mutation.mutable_open_session();
+    mutation.set_session_id(send(mutation).session_id());
+    mutation.set_sequence(1);
+    pb::ChangeFileObject& change = *mutation.mutable_change_file_object();
+    change.mutable_directory()->set_inode(bucket.inode());
+    change.mutable_directory()->set_birth_time_us(bucket.birth_time_us());
+    change.mutable_change()->set_key(key);
+    removes ? static_cast<void>(change.mutable_change()->mutable_remove())
+            : static_cast<void>(change.mutable_change()->mutable_put());
+    send(mutation);
+}
+
+// A client without a mount sends what one of any release does. Only the first change keeps the hard link.
+void MountRun::change_leased_tree(const std::string& top, bool is_linked) {
+    const std::string name(1, static_cast<char>('a' + random_.below(3)));
+    const std::string path = str_cat(top, "/", name);
+    const std::string text = random_text();
+    const uint64_t kind = random_.below(is_linked ? 7 : 6);
+    if (kind == 6) return write_by_path(top + "-link", files_[top + "/a"] = text);
+    if (kind == 0) return write_by_path(path, files_[path] = text);
+    if (kind == 1) return put(*one_, path, files_[path] = text);
+    if (kind == 2) {
+        put(*one_, top + "-new", files_[path] = text);
+        return require_ok(one_->rename(top + "-new", path), "rename");
+    }
+    if (kind == 3 && files_.erase(path) > 0) return change_object(top, name, true);
+    if (kind <= 4) {
+        files_[path] = "";
+        return change_object(top, name, false);
+    }
+    require_ok(one_->rename(top, new_name()), "rename");
+    require_ok(one_->make_directory(top), "mkdir");
+    std::erase_if(files_, [&top](const auto& file) { return file.first.starts_with(top + "/"); });
+}
+
+// --- Scenarios -------------------------------------------------------------------------------------------------------
+
+void MountRun::leased_tree() {
+    SimRuntime& runtime = cluster_.runtime();
+    const std::string top = new_leased_tree();
+    for (int round = 0; round < 3; ++round) {
+        runtime.set_clock_rate(two_->id(), static_cast<int64_t>(random_.below(3)) * 150'000 - 150'000);
+        runtime.run_for(random_.below(2) * 1'500'000);
+        expect_tree(*two_, top);
+        const uint64_t fault = random_.below(5);
+        if (fault == 1) runtime.pause_node(two_->id());
+        if (fault >= 2) cut_off(*two_, fault == 2);
+        const std::string leader = cluster_.leader();
+        if (random_.below(3) == 0 && !leader.empty() && cluster_.can_spare(leader)) {
+            cluster_.kill(leader);
+            cluster_.start(leader);
+        }
+        change_leased_tree(top, round == 0);
+        if (random_.below(3) == 0) runtime.jump_wall_clock(two_->id(), -static_cast<int64_t>(random_.below(kSecond)));
+        if (fault == 1) runtime.resume_node(two_->id());
+        cluster_.network().heal();
+        expect_tree(*two_, top);
+        expect_tree(*one_, top);
+    }
+    runtime.set_clock_rate(two_->id(), 0);
+}
+
+// The leader hands over at once, while a mount that hears nothing has just renewed its leases.
+void MountRun::leased_across_terms() {
+    const std::string top = new_leased_tree();
+    const std::string leader = cluster_.leader();
+    cluster_.runtime().run_for(kSecond);
+    expect_tree(*two_, top);
+    cut_off(*two_, true);
+    if (!leader.empty() && cluster_.can_spare(leader)) {
+        pb::TransferLeadership transfer;
+        transfer.set_node_id(cluster_.ids()[cluster_.ids()[0] == leader ? 1 : 0]);
+        cluster_.runtime().node(leader)->ask(pb::ACTOR_RAFT, message_of(transfer), kSecond, [](const Message&) {});
+        cluster_.runtime().run_for(20'000);
+    }
+    write_by_path(top + "/a", files_[top + "/a"] = "new");
+    cluster_.network().heal();
+    expect_tree(*two_, top);
+}
+
+// One client finds the directory that another one is still waiting for, and closes a file in it.
+void MountRun::revealed_change() {
+    const std::string top = new_leased_tree();
+    const std::string path = top + "/directory/file";
+    expect_at_open(*two_, path);
+    cut_off(*two_, true);
+    pb::Mutation mutation;
+    mutation.mutable_make_directory()->mutable_at()->set_path(top + "/directory");
+    mutation.mutable_make_directory()->set_mode(0755);
+    const auto is_made = std::make_shared<bool>();
+    cluster_.ask("client-3", message_of(mutation), 30 * kSecond, [is_made](const Message&) { *is_made = true; });
+    cluster_.runtime().run_for(50'000);
+    const File file = one_->open(path, kCreateToWrite);
+    if (file.error == pb::STATUS_OK) require_ok(one_->close(file), "close");
+    cluster_.network().heal();
+    if (file.error == pb::STATUS_OK) files_[path] = "";
+    expect_at_open(*two_, path);
+    cluster_.runtime().run_until([is_made] { return *is_made; }, 30 * kSecond);
+}
+
+// --- Costs, without faults of the nodes ------------------------------------------------------------------------------
+
+uint64_t MountRun::time_to_write(const std::string& path) {
+    const uint64_t began_us = cluster_.runtime().now_us();
+    write_by_path(path, files_[path] = random_text());
+    return cluster_.runtime().now_us() - began_us;
+}
+
+void MountRun::unchanged_tree() {
+    const std::string top = new_leased_tree();
+    int queries = 0;
+    int changes = 0;
+    cluster_.network().on_send = [&](const std::string& from, const std::string& to, const Message& message) {
+        if (from == two_->id() && message->has_query() && !message->query().has_watch_changes()) ++queries;
+        if (to == two_->id()) changes += message->query_result().changes().changes_size();
+    };
+    const std::string elsewhere = new_name();
+    require_ok(one_->make_directory(elsewhere), "mkdir");
+    cluster_.runtime().run_for(3 * kSecond);
+    expect_tree(*two_, top);
+    queries = changes = 0;
+    for (int pass = 0; pass < 10; ++pass) {
+        put(*one_, str_cat(elsewhere, "/", pass), "unrelated");
+        expect_tree(*two_, top);
+    }
+    cluster_.runtime().run_for(3 * kSecond);
+    cluster_.network().on_send = nullptr;
+    require(queries <= 1, str_cat("reading an unchanged tree took ", queries, " queries"));
+    require(changes == 0, "a mount heard of files that it has not cached");
+}
+
+// Its requests may still arrive, and ask for the leases to be renewed.
+void MountRun::silent_reader() {
+    const std::string top = new_leased_tree();
+    Message request;
+    cluster_.network().on_send = [&](const std::string& from, const std::string&, const Message& message) {
+        if (from == two_->id() && message->query().has_stat()) request = message.clone();
+    };
+    cluster_.runtime().run_for(kSecond);
+    expect_tree(*two_, top);
+    cluster_.network().on_send = nullptr;
+    cut_off(*two_, false);
+    require(time_to_write(top + "/a") <= kWriterDelayMaxUs, "a silent reader delayed a writer for too long");
+    cluster_.network().deliver_later(two_->id(), cluster_.leader(), std::move(request), 1);
+    cluster_.runtime().run_for(10'000);
+    require(time_to_write(top + "/b") <= kUndelayedUs, "a silent reader delayed writers twice");
+    cluster_.network().heal();
+    expect_tree(*two_, top);
+}
+
+void MountRun::changing_directory() {
+    const std::string top = new_leased_tree();
+    for (int round = 0; round < 5; ++round) {
+        time_to_write(str_cat(top, "/", round));
+        two_->list(top);
+    }
+    cluster_.runtime().pause_node(two_->id());
+    require(time_to_write(top + "/last") <= kUndelayedUs, "a directory that keeps changing was leased");
+    cluster_.runtime().resume_node(two_->id());
+}
+
+std::string MountRun::run_without_faults(Scenario scenario) {
+    disturbs_ = false;
+    return run(2, scenario);
+}
+
+// The mounts are told of a level at which a leader would not wait for leases.
+std::string MountRun::run_below_the_lease_level(int scenarios) {
+    bool has_asked = false;
+    const auto lower = [&](const std::string&, const std::string&, Message& message) {
+        if (message->query_result().has_changes())
+            message->mutable_query_result()->mutable_changes()->set_feature_level(feature::kMountRegistry);
+        has_asked = has_asked || message->query().has_read_lease();
+        return false;
+    };
+    cluster_.network().take_over = lower;
+    put(*one_, new_name(), "wakes both mounts");
+    cluster_.runtime().run_for(15 * kSecond);
+    has_asked = false;
+    const std::string violation = run(scenarios, &MountRun::leased_tree);
+    cluster_.network().take_over = nullptr;
+    return has_asked ? "a mount asked an older cluster for a lease" : violation;
+}
+
+}  // namespace sandstore
