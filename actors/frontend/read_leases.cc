@@ -296,8 +296,9 @@ void ReadLeases::grant(uint64_t session, uint64_t index, pb::MutationResult* res
     holder.own_changes.erase(holder.own_changes.begin(), holder.own_changes.upper_bound(index));
     // The repetition of a mutation has changed nothing, and its result is old.
     std::vector<LeaseKey> keys = own ? std::move(own.mapped()) : std::vector<LeaseKey>();
-    if (keys.size() > kOwnChangesMax || index <= last_changes_after_) keys.clear();
-    grant->set_granted(!keys.empty() && holder.knows_epoch && now_us >= paused_until_us_);
+    if (keys.size() > kOwnChangesMax) keys.clear();
+    grant->set_granted(!keys.empty() && index > last_changes_after_ && holder.knows_epoch &&
+                       now_us >= paused_until_us_);
     for (const LeaseKey& key : keys) {
         if (key != listing_key(key.first)) fill_change(key, grant->add_changed());
     }

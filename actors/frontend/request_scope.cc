@@ -43,7 +43,7 @@ RequestScope scope_of(const pb::Mutation& mutation) {
 
 RequestScope scope_of(const pb::Query& query, const pb::QueryResult& result) {
     if (query.stale()) return {};
-    if (query.has_read_file_objects()) return {true, {}};
+    if (query.has_read_file_objects() || !result.journal().records().empty()) return {true, {}};
     RequestScope scope = places_of(query);
     if (scope.is_empty()) return scope;
     scope.inodes.push_back(result.attributes().inode());

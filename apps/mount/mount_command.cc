@@ -39,7 +39,7 @@ DEFINE_bool(mount_takeover, false,
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(
     cache_time, "60s",
-    "how long directory entries and attributes are cached, unless another client changes them; 0: no caching");
+    "how long the kernel caches attributes, unless another client changes them; 0: no caching, also of names");
 DEFINE_string(cache_write, "64MiB", "size of the write-back cache; writers block when it is full");
 DEFINE_string(cache_read, "8MiB", "largest read-ahead for sequential reads; 0: no read-ahead");
 DEFINE_bool(async_close, false,
