@@ -360,7 +360,10 @@ void MountRun::silent_holder() {
     const File seen = two_->open(directory + "/kept", 0);
     if (seen.error == pb::STATUS_OK) two_->close(seen);
     if (is_paused) cluster_.runtime().resume_node(one_->id());
-    const File later = one_->open(directory + "/later", 0);
+    // A walk from the root would catch up before it came to the directory.
+    const uint64_t root = std::exchange(one_->working_directory, kept.directory);
+    const File later = one_->open("later", 0);
+    one_->working_directory = root;
     require(later.error != pb::STATUS_ENOENT, "a mount answered from an expired delegation");
     cluster_.network().heal();
     if (later.error == pb::STATUS_OK) one_->close(later);

@@ -187,9 +187,10 @@ void MountRun::unchanged_tree() {
     const std::string top = new_leased_tree();
     int queries = 0;
     int changes = 0;
-    cluster_.network().on_send = [&](const std::string& from, const std::string& to, const Message& message) {
+    cluster_.network().take_over = [&](const std::string& from, const std::string& to, const Message& message) {
         if (from == two_->id() && message->has_query() && !message->query().has_watch_changes()) ++queries;
         if (to == two_->id()) changes += message->query_result().changes().changes_size();
+        return false;
     };
     const std::string elsewhere = new_name();
     require_ok(one_->make_directory(elsewhere), "mkdir");
@@ -201,7 +202,7 @@ void MountRun::unchanged_tree() {
         expect_tree(*two_, top);
     }
     cluster_.runtime().run_for(3 * kSecond);
-    cluster_.network().on_send = nullptr;
+    cluster_.network().take_over = nullptr;
     require(queries <= 1, str_cat("reading an unchanged tree took ", queries, " queries"));
     require(changes == 0, "a mount heard of files that it has not cached");
 }
@@ -210,12 +211,13 @@ void MountRun::unchanged_tree() {
 void MountRun::silent_reader() {
     const std::string top = new_leased_tree();
     Message request;
-    cluster_.network().on_send = [&](const std::string& from, const std::string&, const Message& message) {
+    cluster_.network().take_over = [&](const std::string& from, const std::string&, const Message& message) {
         if (from == two_->id() && message->query().has_stat()) request = message.clone();
+        return false;
     };
     cluster_.runtime().run_for(kSecond);
     expect_tree(*two_, top);
-    cluster_.network().on_send = nullptr;
+    cluster_.network().take_over = nullptr;
     cut_off(*two_, false);
     require(time_to_write(top + "/a") <= kWriterDelayMaxUs, "a silent reader delayed a writer for too long");
     cluster_.network().deliver_later(two_->id(), cluster_.leader(), std::move(request), 1);

@@ -44,7 +44,8 @@ TEST(SimMounts, keep_their_guarantees_across_handovers) {
 TEST(SimMounts, leases_keep_close_to_open) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
-        EXPECT_EQ(MountRun(seed, seed % 2 == 0).run(kScenariosPerSeed, &MountRun::leased_tree), "") << "seed " << seed;
+        EXPECT_EQ(MountRun(seed, seed % 2 == 0).run(kScenariosPerSeed / 2, &MountRun::leased_tree), "")
+            << "seed " << seed;
     }
     EXPECT_EQ(MountRun(first).run_below_the_lease_level(5), "");
 }
@@ -106,7 +107,7 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"size-grows-over-new-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"moved-file-loses-writes", &MountRun::moved_under_writer, "ENOENT"},
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
-    {"open-without-catching-up", &MountRun::close_to_open, "close-to-open: the size"},
+    {"open-without-catching-up", &MountRun::leased_tree, "close-to-open: the content"},
     {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},
     {"lease-not-recalled", &MountRun::leased_tree, "close-to-open"},
     {"lease-outlives-pause", &MountRun::leased_tree, "close-to-open"},

@@ -187,8 +187,8 @@ pb::StatusCode SimKernel::look_up(const Name& name, uint64_t* inode) {
 
 // On success the caller holds a reference to the directory, and one to the inode if there is one.
 SimKernel::Walked SimKernel::walk(const std::string& path) {
-    Walked walked{pb::STATUS_OK, {kKernelRoot, ""}, kKernelRoot};
-    inodes_.at(kKernelRoot).references += 2;
+    Walked walked{pb::STATUS_OK, {working_directory, ""}, working_directory};
+    inodes_.at(working_directory).references += 2;
     for (size_t begin = 0; begin < path.size();) {
         const size_t end = std::min(path.find('/', begin), path.size());
         unreference(walked.name.first);
@@ -217,7 +217,7 @@ pb::StatusCode SimKernel::with_retry(const std::function<pb::StatusCode()>& atte
 
 SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode) {
     const Walked walked = walk(path);
-    File file{walked.error, walked.inode, 0, flags};
+    File file{walked.error, walked.inode, 0, flags, walked.name.first};
     if (file.error != pb::STATUS_OK) return file;
     if (before_open) std::function<void()>{before_open}();
     pb::KernelCall request;

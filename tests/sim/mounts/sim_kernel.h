@@ -42,6 +42,7 @@ class SimKernel final : public Port {
         uint64_t inode = 0;
         uint64_t handle = 0;
         unsigned flags = 0;
+        uint64_t directory = 0;  // In which it was found.
     };
     struct Bytes {
         pb::StatusCode error = pb::STATUS_OK;
@@ -57,7 +58,6 @@ class SimKernel final : public Port {
     const std::string& id() const { return id_; }
     void handle(Message message) override;
 
-    // Paths are relative to the root.
     File open(const std::string& path, unsigned flags, uint32_t uid = 0, uint32_t mode = 0644);
     pb::StatusCode close(const File& file);
     pb::StatusCode close_duplicate(const File& file);  // As a child process does.
@@ -89,6 +89,7 @@ class SimKernel final : public Port {
     void enable_handovers() { hands_over_ = true; }
     uint64_t handovers() const { return handovers_; }
 
+    uint64_t working_directory = 1;  // Paths begin here. It must stay cached.
     // Runs between the path walk of an open and its request to the mount, in each attempt.
     std::function<void()> before_open;
 
