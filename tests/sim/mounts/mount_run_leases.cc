@@ -14,7 +14,7 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kWriterDelayMaxUs = 1'100'000;  // One lease, and the request itself.
+constexpr uint64_t kWriterDelayMaxUs = 2'000'000;  // One lease, and the simulated client's short attempts.
 constexpr uint64_t kUndelayedUs = 200'000;
 
 }  // namespace
@@ -150,7 +150,7 @@ void MountRun::leased_across_terms() {
         cluster_.runtime().node(leader)->ask(pb::ACTOR_RAFT, message_of(transfer), kSecond, [](const Message&) {});
         cluster_.runtime().run_for(20'000);
     }
-    write_by_path(top + "/a", files_[top + "/a"] = "new");
+    write_by_path(top + "/a", files_[top + "/a"] = std::string(files_[top + "/a"].size(), 'N'));
     cluster_.network().heal();
     expect_tree(*two_, top);
 }

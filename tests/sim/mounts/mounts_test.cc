@@ -107,7 +107,7 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"size-grows-over-new-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"moved-file-loses-writes", &MountRun::moved_under_writer, "ENOENT"},
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
-    {"open-without-catching-up", &MountRun::leased_tree, "close-to-open: the content"},
+    {"open-without-catching-up", &MountRun::leased_across_terms, "close-to-open: the content"},
     {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},
     {"lease-not-recalled", &MountRun::leased_tree, "close-to-open"},
     {"lease-outlives-pause", &MountRun::leased_tree, "close-to-open"},
