@@ -649,10 +649,9 @@ void WriteOperation::on_committed(CallEnd end, Work& work) {
         return fail(mutation_status(end), work);
     }
     const pb::MutationResult& result = end.reply->mutation_result();
-    // What is known by the same name may be of the file that had it before: seed 50004651.
     if (write_.at().path().empty()) {
         work.extents.note_change(result.attributes().inode(), work.context.now_us());
-    } else {
+    } else {  // Extents that are cached under this name may be those of the file that had it before.
         work.extents.note_change(work.context.now_us());
     }
     pb::ClientWriteReply reply;

@@ -163,7 +163,7 @@ class FileService final : public Actor {
     bool names_earlier_chunks(const pb::Mutation& mutation) const;
     bool waits_for_grant(const pb::Conflict& conflict, const Origin& origin, Context& context);
     void members_changed() { earlier_ = {allocation_term_, next_number_}; }
-    // Read leases: file_service_leases.cc.
+    // Read leases: file_service_reads.cc.
     void on_applied_changes(const pb::AppliedChanges& applied, Context& context);
     void take_lease_request(Pending* pending, Context& context);
     bool skips_watch(pb::QueryResult* result, Pending& pending, Context& context);

@@ -37,14 +37,14 @@ class ReadLeases {
     void recall_all(uint64_t now_us);
 
     // --- Holders, by their sessions
-    // Takes the acknowledgement in a query that has just arrived. Returns false if the mount has yet to learn its epoch.
+    // Takes the acknowledgement in a new query. Returns false if the mount has yet to learn its epoch.
     bool take_request(uint64_t session, const pb::ReadLeaseRequest& request, uint64_t after_index, uint64_t now_us);
     void remove_holder(uint64_t session);
     bool is_awaited(uint64_t session) const;
 
     // --- Changes and responses
     void apply(const pb::AppliedChanges& applied, uint64_t now_us);
-    // Adds the grant, and removes the changes that do not concern the mount. The query's read index must be of this term.
+    // Adds the grant, and removes the changes that do not concern the mount. Needs a read index of this term.
     // Returns false if the result has no news for the mount.
     bool grant(uint64_t session, const pb::Query& query, pb::QueryResult* result, uint64_t now_us);
     void grant(uint64_t session, uint64_t index, pb::MutationResult* result, uint64_t now_us);

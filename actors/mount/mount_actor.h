@@ -13,10 +13,11 @@
 //       ForgetCached (a request) to the FUSE adapter
 //
 // Persists nothing. Writes are answered before they are stored, and are retried until the cluster accepts or refuses
-// them. A refusal is reported to every open file description, as Linux reports writeback errors. An open or lookup
-// that no read lease covers, and every lock grant, first catches up with what other clients have changed, which gives
-// close-to-open consistency; other changes arrive through a watch. Removed files stay while the kernel knows them, and locks are held, as long as the
-// client renews its registration (KeepFiles). Changes that rely on a lock are refused once it has ended.
+// them. A refusal is reported to every open file description, as Linux reports writeback errors. An open or lookup that
+// no read lease covers, and every lock grant, first catches up with what other clients have changed, which gives
+// close-to-open consistency; other changes arrive through a watch. Removed files stay while the kernel knows them, and
+// locks are held, as long as the client renews its registration (KeepFiles). Changes that rely on a lock are refused
+// once it has ended.
 //
 // mount.h lists the parts that do the work.
 #pragma once
