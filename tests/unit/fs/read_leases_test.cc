@@ -1,0 +1,66 @@
+// The limits of the leader's lease table. Its recalls are tested in the simulator (tests/sim/mounts).
+#include "actors/frontend/read_leases.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <map>
+
+namespace sandstore {
+namespace {
+
+class ReadLeasesTest : public testing::Test {
+ protected:
+    // As a mount does, it adopts the epoch of the response.
+    pb::ReadLeaseGrant stat(uint64_t session, uint64_t inode, uint64_t generation = 1) {
+        pb::Query query;
+        query.mutable_stat()->mutable_at()->set_inode(inode);
+        query.mutable_read_lease()->set_epoch(epochs_[session]);
+        query.mutable_read_lease()->set_generation(generation);
+        leases_.take_request(session, query.read_lease(), 0, now_us_);
+        pb::QueryResult result;
+        result.mutable_attributes()->set_inode(inode);
+        result.mutable_changes();
+        leases_.grant(session, query, &result, now_us_);
+        epochs_[session] = result.read_lease().epoch();
+        return result.read_lease();
+    }
+    void fill(uint64_t session) {
+        EXPECT_FALSE(stat(session, 1).granted());
+        for (uint64_t inode = 1; inode <= ReadLeases::kKeysPerHolderMax; ++inode) stat(session, inode);
+    }
+
+    ReadLeases leases_;
+    std::map<uint64_t, uint64_t> epochs_;
+    uint64_t now_us_ = 1;
+};
+
+TEST_F(ReadLeasesTest, a_full_mount_starts_over_and_an_idle_one_makes_room) {
+    constexpr uint64_t kMounts = ReadLeases::kKeysMax / ReadLeases::kKeysPerHolderMax;
+    constexpr uint64_t kOtherInode = ReadLeases::kKeysMax;
+    for (uint64_t session = 1; session <= kMounts; ++session) fill(session);
+    EXPECT_EQ(stat(kMounts, kOtherInode).refused_size(), 1);
+    stat(9, 1);
+    EXPECT_TRUE(stat(9, 1).full());
+    now_us_ += ReadLeases::kLeaseUs;
+    EXPECT_FALSE(stat(9, 1).full());
+    EXPECT_FALSE(stat(1, 1).granted());
+    EXPECT_TRUE(stat(kMounts, kOtherInode).full());
+    EXPECT_FALSE(stat(kMounts, kOtherInode, 2).full());
+}
+
+TEST_F(ReadLeasesTest, a_change_of_permissions_blocks_responses_until_the_mounts_have_dropped_everything) {
+    stat(1, 5);
+    EXPECT_EQ(stat(1, 5).duration_us(), ReadLeases::kLeaseUs);
+    leases_.recall_all(now_us_);
+    const ReadLeases::RecallIds recalls = leases_.blocking({false, {6}}, 0, 0);
+    EXPECT_FALSE(stat(1, 5).granted());
+    EXPECT_TRUE(leases_.has_any(recalls));
+    EXPECT_FALSE(stat(1, 5, 2).granted());
+    EXPECT_FALSE(leases_.has_any(recalls));
+    now_us_ += ReadLeases::kLeaseUs;
+    EXPECT_TRUE(stat(1, 5, 2).granted());
+}
+
+}  // namespace
+}  // namespace sandstore
