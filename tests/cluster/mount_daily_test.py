@@ -77,7 +77,8 @@ class DailyUse(OneNode):
                 before = self.total(requests)
                 for _ in range(100):
                     file.write(b"x")
-                    self.assertEqual((os.getxattr(here, "user.tag"), os.listxattr(here)), (value, ["user.tag"]))
+                    self.assertEqual(os.getxattr(file.fileno(), "user.tag"), value)
+                    self.assertEqual(os.listxattr(file.fileno()), ["user.tag"])
                 self.assertIn(self.total(requests) - before, range(1, 100))
         os.removexattr(there, "user.tag")
         wait_until("the removal shows", lambda: not os.listxattr(here))
