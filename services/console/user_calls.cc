@@ -14,7 +14,7 @@ constexpr std::string_view kHintedActions =
     "search:ManageCluster iam:GetUser iam:PutUser iam:DeleteUser iam:GetGroup iam:PutGroup iam:DeleteGroup "
     "iam:GetPolicy iam:PutPolicy iam:DeletePolicy iam:GetAccessKey iam:PutAccessKey iam:DeleteAccessKey iam:GetLimit "
     "iam:PutLimit iam:DeleteLimit s3:PutBucketVersioning iam:GetProvider iam:PutProvider iam:DeleteProvider "
-    "cluster:ListMounts cluster:EvictMount cluster:Internal";
+    "cluster:ListMounts cluster:EvictMount cluster:Internal cluster:ListRequests";
 
 // A pattern such as "photos/*" names only objects, so a bucket name is tried for each pattern without a slash.
 bool may_create_some_bucket(const Call& call, const Account& account) {

@@ -32,7 +32,10 @@ class Buckets(ConsoleTest):
         self.visit("grace", "buckets/origin/")
         page.click("Replication", "Add rule")
         page.fill({"Name": "offsite", "Target": f"http://{store.node.flags['s3-listen']}/mirror",
-                   "Target access key": ROOT_KEY[0], "Target secret key": "wrong"})
+                   "Target access key": ROOT_KEY[0], "Target secret key": "wrong", "Folder": "typo"})
+        page.click("Add")
+        page.sees("has no objects", ".problem")
+        page.fill({"Folder": ""})
         page.click("Add")
         page.sees("cannot list", ".problem")
         page.fill({"Target secret key": ROOT_KEY[1]})
@@ -40,9 +43,13 @@ class Buckets(ConsoleTest):
         page.sees("Not replicated")
         wait_until("the objects arrive", lambda: replicas() == len(names))
 
+        second = {"kind": "replication", "action": "add", "name": "second", "source": "s3://private",
+                  "url": rule()["target"], "access_key": ROOT_KEY[0], "secret": ROOT_KEY[1]}
+        self.assertEqual(store.request("PUT", "/api/feeds", second)[0], 409)
+
         page.click("Edit rule offsite", "Replicate deletes")
         self.assertEqual(page.value("Target secret key"), "")
-        page.fill({"Delay of deletes (seconds)": "86400"})
+        page.fill({"Delay of deletes": "24h"})
         self.feeds("replication", "set", "offsite", bandwidth=1 << 20)
         page.click("Save")
         page.sees("someone else has changed this rule")
@@ -74,7 +81,7 @@ class Buckets(ConsoleTest):
         self.visit("ada", "buckets/team/ada/")
         self.assert_lacks("Replication", "Notifications")
         page.go("buckets/team/?view=replication")
-        page.sees("Permission denied", "h1")
+        page.sees("the role admin", "[role=alert]")
 
     def test_editing_a_notification_rule_keeps_the_rest(self):
         page, store, url = self.page, self.store, "/api/buckets/noisy?notification"
@@ -99,7 +106,11 @@ class Buckets(ConsoleTest):
         put(unusual)
         page.click("Add rule")
         page.fill({"Prefix": "<b>"})
-        page.click("Save", "Edit rule 1")
+        page.click("Save", "Add rule")
+        page.fill({"Prefix": "<b>"})
+        page.click("Save")
+        page.sees("already has this rule", ".problem")
+        page.click("Cancel", "Edit rule 1")
         before = store.ok("GET", url)
         page.click("Objects are deleted", "Save")
         page.sees("Objects are deleted", "tbody tr:first-child")
@@ -121,7 +132,8 @@ class Buckets(ConsoleTest):
         page, store, url = self.page, self.store, "/api/buckets/site"
         store.ok("PUT", url)
         denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/own/*"}
-        store.ok("PUT", f"{url}?policy", {"Version": "2012-10-17", "Statement": denial})
+        before = [denial, {**denial, "Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::site"}]
+        store.ok("PUT", f"{url}?policy", {"Version": "2012-10-17", "Statement": before})
         self.visit("grace", "buckets/site/?view=settings")
         page.click("Turn on website")
         store.ok("PUT", f"{url}?website", "<WebsiteConfiguration><IndexDocument><Suffix>other.html</Suffix>"
@@ -131,14 +143,14 @@ class Buckets(ConsoleTest):
         self.assertIn("other.html", page.value("Current website"))
         page.click("Save")
         page.sees(MARKUP, "dd")
-        page.sees("Are refused", "dd")
-        self.assertIn(b"false", store.ok("GET", f"{url}?policyStatus"))
+        page.sees("Nothing, so visitors", "dd")
+        self.assertEqual(json.loads(store.ok("GET", f"{url}?policy"))["Statement"], before)
         page.click("Make public")
         page.sees("lets anyone read every object")
         self.assertEqual(page.focused(), "Cancel")
         page.click("Save")
-        page.sees("The policy grants access to everyone")
-        self.assertEqual(json.loads(store.ok("GET", f"{url}?policy"))["Statement"][0], denial)
+        page.sees("arn:aws:s3:::site/*", "dd")
+        self.assertEqual(json.loads(store.ok("GET", f"{url}?policy"))["Statement"][:2], before)
         page.click("Turn off website", "Turn off")
         page.sees("Turn on")
         self.assertEqual(store.request("GET", f"{url}?website")[0], 404)

@@ -36,6 +36,8 @@ PAGES = {
     "own-keys": ["account"],
     "nodes": ["nodes"],
     "mounts": ["mounts"],
+    "requests": ["requests"],
+    "usage": ["usage"],
     "search": ["search?q=quartz"],
     "indices": ["search/indices"],
     "query": ["search/query"],

@@ -1,14 +1,50 @@
-"""Backups, mounts, join tokens, providers and the expiry of keys."""
+"""Requests, usage, backups, mounts, join tokens, providers and the expiry of keys."""
 import datetime
 import fcntl
 import json
+import re
 import unittest
 
-from browser_kit import MARKUP, ConsoleTest, wait_until
+from browser_kit import MARKUP, ConsoleTest, quote, wait_until
 from mount_test import can_mount, unmount
 
 
 class Operations(ConsoleTest):
+    def test_requests_are_followed_and_name_the_missing_permission(self):
+        page, store = self.page, self.store
+        self.visit("ray", "requests")
+        page.sees("cluster:ListRequests", "[role=alert]")
+        self.assertNotIn("Requests", page.texts("#navigation a"))
+        self.visit("grace", "requests?min_ms=soon")
+        page.sees("min_ms", ".notice")
+        page.fill({"At least (ms)": "", "User": "ada", "Path contains": "followed"})
+        page.click("Filter")
+        page.sees("No matching requests")
+        denied = f"/api/buckets/private/object?key={quote('followed' + MARKUP)}"
+        self.assertEqual(store.request("GET", denied, key=store.keys["ada"])[0], 403)
+        page.sees("lacks s3:GetObject", "td")
+        page.click(next(name for name in page.controls() if name.startswith("Details")))
+        page.sees(f"arn:aws:s3:::private/followed{MARKUP}", "dd")
+        page.click("Close", "Also successful requests, from now on", "Filter")
+        page.sees("lacks s3:GetObject", "td")
+        wait_until("a successful request is shown", lambda: (
+            store.ok("PUT", "/api/buckets/team/object?key=ada/followed", "", key=store.keys["ada"]),
+            "PutObject" in page.texts("td .name"))[1])
+        versions = store.ok("GET", "/api/buckets/team?versions&prefix=ada/followed").decode()
+        for version in re.findall("<VersionId>(.*?)<", versions):
+            store.ok("DELETE", f"/api/buckets/team/object?key=ada/followed&versionId={version}")
+
+    def test_usage_shows_a_nearly_full_quota_and_errors(self):
+        store = self.store
+        store.ok("PUT", "/api/buckets/measured")
+        store.ok("PUT", "/api/buckets/measured?quota", "<BucketQuota><MaxBytes>1000</MaxBytes></BucketQuota>")
+        store.put_object("measured", "large", bytes(950))
+        self.assertEqual(store.request("GET", "/api/buckets/measured/object?key=missing")[0], 404)
+        self.visit("ray", "usage")
+        self.page.sees("950 B of 1000 B 95 %", "td")
+        [row] = [each for each in self.page.texts("tr") if "measured" in each]
+        self.assertIn("1 client error", row)
+
     def test_the_overview_shows_the_last_good_backup(self):
         self.visit("ray", "overview")
         self.page.sees("sandstore backup create", ".tile")
@@ -60,10 +96,10 @@ class Operations(ConsoleTest):
         page.sees(MARKUP, "td")
         self.assertNotIn("hidden", page.texts("main")[0])
         page.click("Edit idp")
-        page.fill({"Name on the login page": "Company"})
+        page.fill({"Name on the login page": "Company", "Lifetime of sessions and temporary keys": "8h"})
         page.click("Save")
         page.announces('Saved the provider "idp".')
-        self.assertEqual(json.loads(store.ok("GET", url)), {**before, "display_name": "Company"})
+        self.assertEqual(json.loads(store.ok("GET", url)), {**before, "display_name": "Company", "lifetime": 28800})
 
     def test_keys_show_their_expiry(self):
         page, store = self.page, self.store
@@ -73,9 +109,10 @@ class Operations(ConsoleTest):
         self.visit("grace", "access/keys?filter=temp")
         page.sees("expired", ".badge")
         page.click(f"Edit {key}")
-        page.fill({"Expires": "soon"})
-        page.click("Save")
-        page.sees("expected a date", ".problem")
+        for wrong, problem in ("soon", "expected a date"), ("2021-01-31", "is in the past"):
+            page.fill({"Expires": wrong})
+            page.click("Save")
+            page.sees(problem, ".problem")
         soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=5)
         page.fill({"Expires": soon.strftime("%Y-%m-%dT%H:%M:%SZ")})
         page.click("Save")

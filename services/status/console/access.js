@@ -1,10 +1,10 @@
 // Users, groups, access keys, policies, rate limits and identity providers. One table describes each kind of record
 // and its fields.
-import { expiryOf, showNewKey } from "./account.js";
+import { EXPIRY_COLUMN, expiryMs, keyBadges, showNewKey } from "./account.js";
 import { ApiError, call, callJson, get, loadSession, may, orNull } from "./api.js";
 import { guardedSave, notDeleted } from "./conflict.js";
 import { h } from "./dom.js";
-import { exactSize, parseSize } from "./format.js";
+import { exactDuration, exactSize, parseDuration, parseSize } from "./format.js";
 import { checkbox, confirmed, dialog, field, input, parseJson, select, textarea } from "./forms.js";
 import { managesOwners, prepareExports } from "./owners.js";
 import { filterBox, pageOf } from "./paging.js";
@@ -58,6 +58,12 @@ const editor = (control, parse) => ({
 const EDITORS = {
   role: (value) => editor(select([["", "none"], "reader", "operator", "admin"], value), String),
   text: (value) => editor(input(value), String),
+  expiry: (value) =>
+    editor(input(value), (text) => {
+      if (text === value || !(expiryMs(text) <= Date.now())) return text;
+      throw new Error(`${text} is in the past. To stop the key now, choose Disabled.`);
+    }),
+  seconds: (value) => editor(input(value && exactDuration(value * 1000)), (text) => parseDuration(text) / 1000),
   number: (value) => editor(input(String(value ?? ""), { type: "number", min: 0 }), Number),
   size: (value) => editor(input(value === undefined ? "" : exactSize(value)), parseSize),
   names: (value) => editor(input(value?.join(", ")), (text) => text.split(/[\s,]+/).filter(Boolean)),
@@ -126,7 +132,7 @@ const KINDS = {
     permission: "AccessKey",
     symbol: "key",
     onDelete: "Programs, sessions and links that use this key stop working.",
-    column: { title: "Expires", cell: ({ expires }) => expiryOf({ expires }) },
+    column: EXPIRY_COLUMN,
     fields: [
       {
         name: "user",
@@ -137,8 +143,8 @@ const KINDS = {
       {
         name: "expires",
         label: "Expires",
-        edit: EDITORS.text,
-        hint: "In UTC, such as 2030-01-31 or 2030-01-31T12:00:00Z. Empty: never.",
+        edit: EDITORS.expiry,
+        hint: "In UTC, such as 2030-01-31T12:00:00Z. A date alone means the start of that day. Empty: never.",
       },
       { name: "disabled", label: "Disabled", edit: EDITORS.flag },
     ],
@@ -184,7 +190,11 @@ const KINDS = {
       title: "Issuer",
       cell: (record) => [
         summary(record.issuer ?? record.discovery_url),
-        h("small", "name", `For ${[record.client_id ?? [], record.audiences ?? []].flat().join(", ")}`),
+        h(
+          "small",
+          "name",
+          `Client ID or audience: ${[record.client_id ?? [], record.audiences ?? []].flat().join(", ")}`,
+        ),
       ],
       style: "wide-only",
     },
@@ -197,7 +207,12 @@ const KINDS = {
         isColumn: true,
         hint: "One per line, such as groups=/eng => group:engineers. Removing a rule ends its sessions.",
       },
-      { name: "lifetime", label: "Lifetime of sessions and temporary keys (seconds)", edit: EDITORS.number },
+      {
+        name: "lifetime",
+        label: "Lifetime of sessions and temporary keys",
+        edit: EDITORS.seconds,
+        hint: "Such as 8h.",
+      },
       { name: "disabled", label: "Disabled", edit: EDITORS.flag, hint: "Ends all sessions through it, also your own." },
     ],
   },
@@ -330,8 +345,7 @@ async function recordsView(route, collection) {
           cell: (record) => [
             named(symbol, record.login ? `${record.login} (${record.name})` : record.name),
             " ",
-            record.disabled && badge("disabled", "warn"),
-            record.policy && badge("restricted"),
+            collection === "keys" ? keyBadges(record) : record.disabled && badge("disabled", "warn"),
           ],
         },
         ...(column ? [column] : []),
@@ -340,7 +354,7 @@ async function recordsView(route, collection) {
           .map(({ name, label }) => ({
             title: label,
             cell: (/** @type {AccessRecord} */ record) => summary(record[name]),
-            style: name === "user" ? "" : "wide-only",
+            style: name === "user" ? "roomy" : "wide-only",
           })),
         { title: "Actions", cell: (record) => recordActions(collection, record), style: "tools" },
       ],

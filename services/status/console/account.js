@@ -14,16 +14,27 @@ const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 /** @typedef {{name: string, disabled?: boolean, expires?: string, policy?: object}} Key */
 
-/** When the key stops working. The server reads a time without a zone as UTC. @param {Pick<Key, "expires">} key */
-export function expiryOf({ expires }) {
-  if (!expires) return h("span", "soft", "Never");
-  const atMs = Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires);
-  const leftMs = atMs - Date.now();
+/** The server reads a time without a zone as UTC. @param {string} expires */
+export const expiryMs = (expires) => Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires);
+
+/** @param {Key} key */
+export function keyBadges({ disabled, expires, policy }) {
+  const leftMs = expires ? expiryMs(expires) - Date.now() : Infinity;
   return [
-    `${time(atMs) || expires} `,
-    leftMs <= 0 ? badge("expired", "bad") : leftMs < EXPIRY_WARNING_MS && badge(`in ${duration(leftMs)}`, "warn"),
+    disabled && badge("disabled", "warn"),
+    policy && badge("restricted"),
+    leftMs <= 0
+      ? badge("expired", "bad")
+      : leftMs < EXPIRY_WARNING_MS && badge(`expires in ${duration(leftMs)}`, "warn"),
   ];
 }
+
+/** @type {import("./widgets.js").Column<Key>} */
+export const EXPIRY_COLUMN = {
+  title: "Expires",
+  cell: ({ expires }) => (expires ? time(expiryMs(expires)) || expires : h("span", "soft", "Never")),
+  style: "wide-only",
+};
 
 /** @param {NewKey} key */
 const newKeyFields = ({ name, secret }) => [
@@ -84,15 +95,14 @@ async function keysView(signal) {
       [
         {
           title: "Access key",
-          cell: ({ name, disabled, policy }) => [
-            named("key", name),
+          cell: (key) => [
+            named("key", key.name),
             " ",
-            isInUse(name) && badge("this session", "good"),
-            disabled && badge("disabled", "warn"),
-            policy && badge("restricted"),
+            isInUse(key.name) && badge("this session", "good"),
+            keyBadges(key),
           ],
         },
-        { title: "Expires", cell: expiryOf },
+        EXPIRY_COLUMN,
         {
           title: "Actions",
           style: "tools",

@@ -53,6 +53,11 @@ export class ApiError extends Error {
   }
 }
 
+/** The server's refusal would name only the permission cluster:Internal. @param {string} what */
+export function demandAdministrator(what) {
+  if (!may("cluster:Internal")) throw new ApiError(403, `Only users with the role admin can see ${what}.`);
+}
+
 /** @param {unknown} error @param {number[]} statuses @returns {error is ApiError & {status: number, body: {}}} */
 export const hasStatus = (error, ...statuses) => error instanceof ApiError && statuses.includes(error.status);
 

@@ -65,6 +65,7 @@ const ICONS = {
   nodes: "M3 3.5h14v5H3zM3 11.5h14v5H3zM6 6h1M6 14h1",
   mount: "M3 4h14v9H3zM7 16.5h6M10 13v3.5",
   list: "M3 5h1M7 5h10M3 10h1M7 10h10M3 15h1M7 15h10",
+  chart: "M3 17h14M5.5 14v-4M10 14V4M14.5 14V7.5",
   pulse: "M2 10h4l2.5-6 3 12 2.5-6h4",
   download: "M10 3v10M6 9l4 4 4-4M4 17h12",
   share: "M8 12l4-4M9 6l1.5-1.5a3.5 3.5 0 0 1 5 5L14 11M11 14l-1.5 1.5a3.5 3.5 0 0 1-5-5L6 9",

@@ -32,6 +32,21 @@ export function parseSize(text) {
 /** A text from which parseSize() returns exactly `bytes`. @param {number} bytes */
 export const exactSize = (bytes) => (parseSize(size(bytes)) === bytes ? size(bytes) : String(bytes));
 
+const DURATION_UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+
+/** The milliseconds in a text such as "24h". Throws without a unit. @param {string} text */
+export function parseDuration(text) {
+  const [, amount, unit] = /^(\d+(?:\.\d+)?) *(ms|[smhd])$/.exec(text.trim()) ?? [];
+  if (!unit) throw new Error(`"${text}" is not a duration. Use a form such as 10s, 30m, 8h or 7d.`);
+  return Math.round(Number(amount) * DURATION_UNITS_MS[/** @type {keyof typeof DURATION_UNITS_MS} */ (unit)]);
+}
+
+/** A text from which parseDuration() returns exactly `ms`. @param {number} ms */
+export function exactDuration(ms) {
+  const [unit, unitMs] = Object.entries(DURATION_UNITS_MS).find(([, each]) => ms % each === 0) ?? ["ms", 1];
+  return `${ms / unitMs}${unit}`;
+}
+
 /** @param {number | undefined} ms Unix time. */
 export const time = (ms) => (ms ? dates.format(ms) : "");
 

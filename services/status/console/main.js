@@ -10,10 +10,12 @@ import { forgetEdits, hasOpenWork, loginDialog, loginPage } from "./login.js";
 import { mountsPage } from "./mounts.js";
 import { nodesPage } from "./nodes.js";
 import { overviewPage } from "./overview.js";
+import { requestsPage } from "./requests.js";
 import { currentRoute, href, redirect, refresh, startRouter } from "./router.js";
 import { searchPage } from "./search.js";
 import { tablesPage } from "./tables.js";
 import { cancelUploads } from "./uploads.js";
+import { usagePage } from "./usage.js";
 import { blank, button, failure, heading, link } from "./widgets.js";
 /** @import { Area } from "./api.js" */
 /** @import { IconName } from "./dom.js" */
@@ -33,6 +35,8 @@ const SECTIONS = [
   { name: "account", title: "My keys", symbol: "key", area: "own_keys", page: accountPage },
   { name: "nodes", title: "Nodes", symbol: "nodes", area: "cluster", page: nodesPage },
   { name: "mounts", title: "Mounts", symbol: "mount", action: "cluster:ListMounts", page: mountsPage },
+  { name: "requests", title: "Requests", symbol: "list", action: "cluster:ListRequests", page: requestsPage },
+  { name: "usage", title: "Usage", symbol: "chart", action: "cluster:GetGroups", page: usagePage },
 ];
 const THEMES = ["system", "light", "dark"];
 const LOADING_DELAY_MS = 200;

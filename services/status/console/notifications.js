@@ -69,7 +69,7 @@ function ruleEditor(rule, webhooks) {
         textTag("Id", textIn(rule, "Id")),
         textTag("Queue", webhook.value === before.webhook ? before.arn : `arn:minio:sqs::${webhook.value}:webhook`),
         ...events.map((event) => textTag("Event", event)),
-        tag("Filter", tag("S3Key", ...conditions)),
+        conditions.join("") && tag("Filter", tag("S3Key", ...conditions)),
       );
     },
   };
@@ -99,7 +99,7 @@ async function rulesCard({ name, actions }, webhooks, signal) {
       rules.map((rule, i) => ({ rule, label: `rule ${i + 1}`, ...partsOf(rule) })),
       [
         {
-          title: "Webhook",
+          title: "Webhook and keys",
           cell: ({ webhook, prefix, suffix }) => [
             h("span", "name", webhook),
             h("small", "name", prefix || suffix ? printable(`${prefix}*${suffix}`) : "Any key"),
@@ -129,14 +129,15 @@ async function define(old) {
   const name = nameInput();
   const url = input("", { required: true, placeholder: "https://HOST/PATH" });
   const token = secretInput();
-  const ca = caField("Optional.");
+  const ifEmpty = old ? "Empty removes the current one." : "Optional.";
+  const ca = caField(ifEmpty);
   const fields = () => ({ url: url.value.trim(), secret: token.value, ca: ca.control.value });
   await dialog({
     title: old ? `Replace the webhook "${old.name}"` : "Add webhook",
     body: [
       old ? h("p", "notice", "This replaces the URL, token and CA certificate, for all buckets.") : field("Name", name),
       field("URL", url),
-      field("Token", token, "Optional. It is sent in the Authorization header, and never shown again."),
+      field("Token", token, `Sent in the Authorization header, and never shown again. ${ifEmpty}`),
       ca.element,
     ],
     submit: old ? "Replace" : "Add",

@@ -1,12 +1,24 @@
 // The rules that replicate a bucket to a second site. Only administrators can see them.
-import { isAborted, messageOf } from "./api.js";
+import { demandAdministrator, isAborted, messageOf } from "./api.js";
 import { guardedSave } from "./conflict.js";
 import { fill, h } from "./dom.js";
 import { caField, callFeeds, changeFeed, createFeed, feedBadge, feedError, nameInput, secretInput } from "./feeds.js";
-import { count, duration, exactSize, number, parseSize, sentence, size, time } from "./format.js";
+import {
+  count,
+  duration,
+  exactDuration,
+  exactSize,
+  number,
+  parseDuration,
+  parseSize,
+  sentence,
+  size,
+  time,
+} from "./format.js";
 import { checkbox, confirmed, dialog, field, input } from "./forms.js";
-import { printable } from "./names.js";
+import { bytesOf, printable } from "./names.js";
 import { refresh } from "./router.js";
+import { bucketUrl, callXml } from "./s3.js";
 import { actions, badge, blank, button, card, facts, table, toast } from "./widgets.js";
 
 /**
@@ -53,13 +65,13 @@ function settingsEditor(rule) {
   const ca = caField(rule ? "Empty keeps the current setting." : "Optional.");
   const bandwidth = input(before.bandwidth ? exactSize(before.bandwidth) : "");
   const deletes = checkbox(before.delete);
-  const delay = input(String(before.delete_delay_ms / 1000), { type: "number", min: 1, step: "any", required: true });
+  const delay = input(exactDuration(before.delete_delay_ms), { required: true });
   const limit = input(String(before.delete_limit || ""), { type: "number", min: 1 });
   const options = h(
     "div",
     "stack",
     h("p", "notice", "From now on, deleting an object here also deletes its replica. A mass deletion is held."),
-    field("Delay of deletes (seconds)", delay, "A day (86400) gives you time to notice a mistake."),
+    field("Delay of deletes", delay, "A delay such as 24h gives you time to notice a mistake."),
     field("Deletes per hour without confirmation", limit, "Empty: derived from the size of the source."),
   );
   const showOptions = () => (options.hidden = delay.disabled = limit.disabled = !deletes.checked);
@@ -83,10 +95,15 @@ function settingsEditor(rule) {
       /** @type {Partial<Settings>} */
       const settings = { bandwidth: parseSize(bandwidth.value || "0"), delete: deletes.checked };
       if (deletes.checked) {
-        settings.delete_delay_ms = Math.round(Number(delay.value) * 1000);
+        settings.delete_delay_ms = parseDuration(delay.value);
         settings.delete_limit = Number(limit.value);
       }
-      const texts = { access_key: key.value, secret: secret.value, region: region.value, ca: ca.control.value };
+      const texts = {
+        access_key: key.value.trim(),
+        secret: secret.value.trim(),
+        region: region.value.trim(),
+        ca: ca.control.value,
+      };
       return Object.fromEntries([
         ...Object.entries(settings).filter(([name, value]) => value !== before[/** @type {keyof Settings} */ (name)]),
         ...Object.entries(texts).filter(([, value]) => value),
@@ -102,6 +119,17 @@ async function add(bucket) {
   const url = input("", { required: true, placeholder: "https://HOST/BUCKET" });
   const { body, changes } = settingsEditor();
   const source = () => `s3://${bucket.name}${folder.value && `/${folder.value}`}`;
+  let checkedFolder = "";
+  const action = async () => {
+    if (folder.value && folder.value !== checkedFolder) {
+      const prefix = bytesOf(folder.value.replace(/\/?$/, "/"));
+      const listing = await callXml("GET", bucketUrl(bucket.name, { prefix, "max-keys": 1, "encoding-type": "url" }));
+      checkedFolder = folder.value;
+      if (!listing.querySelector("Contents"))
+        throw new Error(`The folder "${folder.value}" has no objects. Correct it, or choose Add again.`);
+    }
+    await createFeed(KIND, name.value, { source: source(), url: url.value.trim(), ...changes() });
+  };
   await dialog({
     title: "Add replication rule",
     body: [
@@ -111,7 +139,7 @@ async function add(bucket) {
       body,
     ],
     submit: "Add",
-    action: () => createFeed(KIND, name.value, { source: source(), url: url.value.trim(), ...changes() }),
+    action,
   });
   await refresh();
 }
@@ -266,6 +294,7 @@ function ruleCard(rule) {
 
 /** @param {import("./s3.js").Bucket} bucket @param {AbortSignal} signal */
 export async function replicationView(bucket, signal) {
+  demandAdministrator("replication rules");
   /** @type {Rule[]} */
   const all = await callFeeds({ kind: KIND, action: "list" }, signal);
   const roots = [`s3://${bucket.name}/`];

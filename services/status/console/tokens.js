@@ -1,5 +1,5 @@
 // Join tokens. Their secrets are not stored in a readable form, and only `sandstore token create` prints one.
-import { call, get } from "./api.js";
+import { call, demandAdministrator, get } from "./api.js";
 import { h } from "./dom.js";
 import { time } from "./format.js";
 import { confirmed } from "./forms.js";
@@ -14,6 +14,7 @@ const revoke = (id) =>
 
 /** @param {AbortSignal} signal */
 export async function tokensView(signal) {
+  demandAdministrator("join tokens");
   /** @type {{id: string, expires: string}[]} */
   const tokens = await get("/access/tokens", signal);
   return h(

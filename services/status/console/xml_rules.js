@@ -24,6 +24,7 @@ export async function loadRules(url, root, whenEmpty, signal) {
     const rules = rulesIn(current).map(xmlOf);
     const position = old ? rules.indexOf(xmlOf(old)) : rules.length;
     if (position < 0) throw new Error("Not saved: someone else has changed this rule. Cancel to see it.");
+    if (rules.some((each, i) => each === xml && i !== position)) throw new Error("The bucket already has this rule.");
     rules[position] = xml;
     const method = rules.join("") ? "PUT" : whenEmpty;
     await call(method, url, { headers: ifStill(current), body: method === "PUT" ? tag(root, ...rules) : undefined });
