@@ -131,6 +131,7 @@ class Buckets(ConsoleTest):
     def test_a_website_is_public_only_after_a_second_step(self):
         page, store, url = self.page, self.store, "/api/buckets/site"
         store.ok("PUT", url)
+        self.addCleanup(store.ok, "DELETE", url)  # Every user's list has a public bucket.
         denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/own/*"}
         before = [denial, {**denial, "Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::site"}]
         store.ok("PUT", f"{url}?policy", {"Version": "2012-10-17", "Statement": before})
