@@ -33,6 +33,19 @@ std::string directory_of_reload(const Environment& environment) {
     return "";
 }
 
+// The parser skips a line that assigns nothing, so a typo would reset its setting to the default.
+std::string problem_with_settings_file(const std::string& path) {
+    std::ifstream file(path);
+    int number = 0;
+    for (std::string line; std::getline(file, line);) {
+        ++number;
+        const size_t first = line.find_first_not_of(" \t\r\xEF\xBB\xBF");  // With a byte order mark.
+        if (first == std::string::npos || line[first] == '#' || line[first] == ';') continue;
+        if (line.find('=') == std::string::npos) return str_cat(path, ":", number, ": expected NAME=value");
+    }
+    return "";
+}
+
 }  // namespace
 
 SettingsReload::SettingsReload(Environment environment, Parse parse)
@@ -65,6 +78,8 @@ SettingsReload::Outcome SettingsReload::reload_with(const Environment& environme
         outcome.error = str_cat(path, " is not a regular file, and cannot be read again");
         return outcome;
     }
+    outcome.error = problem_with_settings_file(values_.at("settings_file"));
+    if (!outcome.error.empty()) return outcome;
     const FlagValues wanted = preview_flags([&] {
         try {
             ParsedCommandLine parsed = parse_(environment);

@@ -142,6 +142,8 @@ class Reload(FilesTest):
         for bad, why in ("copies: many", ":3: bad value"), ("log-levle: info", ":3: unknown key"), ("[", ":"):
             self.write(f"log-level: error\nstate-memory: 5MiB\n{bad}\n")
             self.reload(node, f"Settings not reloaded error=.*node.yaml{why}")
+        self.write("# A comment\nSANDSTORE_CODE_AFTER 4h\n", "node.env")
+        self.reload(node, "Settings not reloaded error=.*node.env:2: expected NAME=value")
         os.remove(settings)
         self.reload(node, "Settings not reloaded error=.*cannot read .*node.env")
         os.mkfifo(settings)
