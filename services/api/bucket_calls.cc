@@ -91,8 +91,7 @@ Answer get_usage(Call& call) {
         if (name == "limit") limit = static_cast<uint32_t>(s3::number_argument(name, value, 1, kUsagePageMax));
     }
     s3::Buckets& buckets = call.api.store.buckets();
-    s3::Reading stale{pb::CONSISTENCY_ONE};  // A linearizable read would wake the group.
-    const std::vector<s3::BucketPointer> page = co_await buckets.list_page("", after, limit, &stale);
+    const std::vector<s3::BucketPointer> page = co_await buckets.list_page("", after, limit, nullptr);
     const s3::ClusterTraffic traffic = co_await s3::read_cluster_traffic(call.router);
     if (traffic.leader.empty()) s3::fail(s3::kUnavailable, "the cluster has no leader, or it runs an earlier release");
     const std::vector<s3::ReportedUsage> found = co_await s3::read_reported_usage(call.router, traffic.leader, page);
@@ -103,7 +102,7 @@ Answer get_usage(Call& call) {
     json["next"] = Json::nullValue;
     if (page.empty()) co_return json;
     const std::string& last = page.back()->settings.name();
-    const std::vector<s3::BucketPointer> more = co_await buckets.list_page("", last, 1, &stale);
+    const std::vector<s3::BucketPointer> more = co_await buckets.list_page("", last, 1, nullptr);
     if (!more.empty()) json["next"] = last;
     co_return json;
 }

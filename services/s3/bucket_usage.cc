@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <functional>
+#include <memory>
 #include <tuple>
 #include <utility>
 
+#include "actors/objects/object_keys.h"
 #include "actors/objects/object_quota.h"
 #include "runtime/metrics.h"
 
@@ -22,6 +24,35 @@ double quota_fill(const ReportedUsage& usage) {
     };
     if (!usage.used) return 0;
     return std::max(part(usage.used->bytes(), usage.bytes_max), part(usage.used->objects(), usage.objects_max));
+}
+
+// As Buckets::list_page(), perhaps without policies. Even a stale read wakes the group, so a node that has a replica
+// asks its state machine directly.
+Task<std::vector<BucketPointer>> peek_at_buckets(ObjectStore& store, std::string after, uint32_t limit) {
+    Router& router = store.router();
+    const cluster::Location found = co_await router.locate(kBucketsTable, cluster::GroupClient::Order::kRead);
+    std::vector<BucketPointer> page;
+    if (!found.group) co_return page;
+    if (!found.group->is_local()) {
+        Reading stale{pb::CONSISTENCY_ONE};
+        page = co_await store.buckets().list_page("", after, limit, &stale);
+        co_return page;
+    }
+    Message query;
+    query->mutable_query()->mutable_read_rows()->mutable_range()->set_from(after + '\0');
+    query->mutable_query()->mutable_read_rows()->set_limit(limit);
+    const Message reply =
+        co_await router.ask_node("", pb::ACTOR_STATE_MACHINE, found.group->record().id(), std::move(query));
+    demand(status_of(reply));
+    for (const pb::TableRow& row : reply->query_result().rows().rows()) {
+        auto bucket = std::make_shared<Bucket>();
+        // The mark of a restore is not a bucket.
+        if (!bucket->settings.ParseFromString(row.value()) || bucket->settings.name() != row.key())
+            bucket->settings.set_deleted(true);
+        bucket->settings.set_name(row.key());
+        page.emplace_back(std::move(bucket));
+    }
+    co_return page;
 }
 
 }  // namespace
@@ -96,10 +127,8 @@ Task<> BucketMetrics::keep_reading() {
 Task<> BucketMetrics::read_next_buckets() {
     Router& router = store_.router();
     for (size_t left = kBucketsPerUsageRound; left > 0;) {
-        Reading stale{pb::CONSISTENCY_ONE};  // A linearizable read would wake the group.
         const uint64_t listed_us = router.now_us();
-        const std::vector<BucketPointer> page =
-            co_await store_.buckets().list_page("", after_, static_cast<uint32_t>(left), &stale);
+        const std::vector<BucketPointer> page = co_await peek_at_buckets(store_, after_, static_cast<uint32_t>(left));
         traffic_.keep_listed(after_, page, listed_us);
         std::vector<ReportedUsage> found;
         if (is_leader()) found = co_await read_reported_usage(router, "", page);

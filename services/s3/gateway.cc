@@ -108,7 +108,10 @@ Task<> Gateway::serve_call(HttpExchange& exchange, const WebsiteOptions* sites) 
     const bool is_gone = has_deleted || (failure && failure->code == kNoSuchBucket && !call.bucket);
     const std::string& name = call.bucket ? call.bucket->settings.name() : call.request.bucket;
     if (is_gone) traffic_.forget(name);
-    traffic_.count(name, is_gone ? nullptr : call.bucket.get(), call.code(), call.received_bytes(), call.sent_bytes());
+    // A look at the usage must not make an idle bucket seem used.
+    if (failure || call.operation != "GetBucketQuota")
+        traffic_.count(name, is_gone ? nullptr : call.bucket.get(), call.code(), call.received_bytes(),
+                       call.sent_bytes());
     measure(call, dispatcher_.now_us() - since_us);
 }
 
