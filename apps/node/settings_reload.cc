@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "apps/common/files.h"
+#include "apps/common/settings_file.h"
 #include "apps/terminal/units.h"
 #include "runtime/flag_environment.h"
+#include "runtime/input_text.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -35,12 +37,13 @@ std::string directory_of_reload(const Environment& environment) {
 
 // The parser skips a line that assigns nothing, so a typo would reset its setting to the default.
 std::string problem_with_settings_file(const std::string& path) {
-    std::ifstream file(path);
+    std::string error;  // The parser reports it.
+    std::istringstream file(read_settings_text(path, &error).value_or(""));
     int number = 0;
-    for (std::string line; std::getline(file, line);) {
+    for (std::string raw; std::getline(file, raw);) {
         ++number;
-        const size_t first = line.find_first_not_of(" \t\r\xEF\xBB\xBF");  // With a byte order mark.
-        if (first == std::string::npos || line[first] == '#' || line[first] == ';') continue;
+        const std::string_view line = trim_blanks(raw);
+        if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
         if (line.find('=') == std::string::npos) return str_cat(path, ":", number, ": expected NAME=value");
     }
     return "";

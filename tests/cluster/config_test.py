@@ -144,6 +144,9 @@ class Reload(FilesTest):
             self.reload(node, f"Settings not reloaded error=.*node.yaml{why}")
         self.write("# A comment\nSANDSTORE_CODE_AFTER 4h\n", "node.env")
         self.reload(node, "Settings not reloaded error=.*node.env:2: expected NAME=value")
+        with open(settings, "w", encoding="utf-16", newline="\r\n") as file:
+            file.write("# A comment\nSANDSTORE_CODE_AFTER=4h\nSANDSTORE_LOG_LEVEL debug\n")
+        self.reload(node, "Settings not reloaded error=.*node.env:3: expected NAME=value")
         os.remove(settings)
         self.reload(node, "Settings not reloaded error=.*cannot read .*node.env")
         os.mkfifo(settings)
