@@ -126,6 +126,16 @@ class TwoSites(S3Test):
         self.a.await_feed("offsite", state="stopped")
         self.assertIn("f", self.b.keys("photos"))
 
+    def test_two_rules_cannot_share_a_target_under_two_addresses(self):
+        def add(name, target):
+            flags = [flag.replace("127.0.0.1", "localhost") for flag in self.b.as_target(target)]
+            return self.a.attempt("replicate", "add", name, "s3://photos/2026", *flags)
+        self.add()
+        for target in "photos", "photos/2026":
+            self.assertIn("the rule offsite already replicates", str(add("second", target).stderr))
+        self.b.s3.put("other")
+        self.assertEqual(add("second", "other").returncode, 0)
+
     def test_a_restored_source_erases_nothing(self):
         self.write(self.a, old=b"1")
         self.add("--delete")

@@ -44,6 +44,7 @@ class RuleCommand {
         const bool has_new_access =
             request_.isMember("secret") || request_.isMember("access_key") || request_.isMember("region");
         if (begins || action_ == "resume" || has_new_access) co_await check_target();
+        if (is_new) demand_unshared_target(all);
         if (begins) co_await begin_generation();
         write_state(rule_, &stored_.json);
         co_await save();
@@ -111,6 +112,18 @@ class RuleCommand {
         rule_.url = origin;
         rule_.target_bucket = s3::take_until(&rest, "/");
         rule_.target_prefix = str_cat(rest, rest.empty() ? "" : "/");
+    }
+
+    // A Sandstore target names itself first in `places`, whichever of its addresses a rule uses.
+    void demand_unshared_target(const Documents& all) const {
+        const std::string own = rule_.places.substr(0, rule_.places.find(','));
+        for (const auto& [name, definition] : all) {
+            const auto other = read_state<ReplicationRule>(definition.json);
+            const std::string taken = other.places.substr(0, other.places.find(','));
+            if (!own.empty() && !taken.empty() && (own.starts_with(taken) || taken.starts_with(own)))
+                cluster::fail(kFeedConflict, str_cat("the rule ", name, " already replicates ", other.source, " to ",
+                                                     other.target, "/, which overlaps this target"));
+        }
     }
 
     Task<> check_target() {
