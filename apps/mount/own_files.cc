@@ -50,6 +50,7 @@ std::string separate_own_files(const MountSettings& settings, bool is_live) {
     const auto is_output = [](int number) { return number == STDOUT_FILENO || number == STDERR_FILENO; };
     if (settings.log.to_stdout && std::ranges::any_of(inherited, is_output)) return refusal("this command's output");
     const FileDescriptor null(open("/dev/null", O_RDWR | O_CLOEXEC));
+    if (null.number() < 0) return inherited.empty() ? "" : str_cat("cannot open /dev/null: ", std::strerror(errno));
     for (const int number : inherited) {
         if (dup2(null.number(), number) < 0) return str_cat("cannot close an inherited file: ", std::strerror(errno));
     }
