@@ -67,6 +67,7 @@ struct AlignedBytes {
 struct Loopback {
     Loopback() {
         const FileDescriptor listener(socket(AF_INET, SOCK_STREAM, 0));
+        SANDSTORE_CHECK(listener.number() >= 0 && sender.number() >= 0, "errno=", errno);
         sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
         auto* generic = reinterpret_cast<sockaddr*>(&address);
         socklen_t size = sizeof(address);
