@@ -12,6 +12,9 @@ namespace sandstore::feed {
 namespace {
 
 constexpr size_t kRuleGenerationBytes = 6;
+constexpr uint32_t kConfirmedRowsReadMax = 100;  // As many as a rule's report counts exactly.
+constexpr uint64_t kStoredClockWaitUs = 5'000'000;
+constexpr uint64_t kStoredClockPollUs = 100'000;
 
 class RuleCommand {
  public:
@@ -64,8 +67,9 @@ class RuleCommand {
         // A client that keeps asking must not keep the rule scanning.
         if (action_ == "verify" && requests.scan > progress.finished_request.value_or(0)) co_return response;
         if (action_ == "confirm") {
-            requests.confirmed_us = progress.deletes.clock_us;
-            response["confirmed"] = progress.deletes.pending;
+            const Confirmation confirmation = co_await confirm_pending(progress);
+            requests.confirmed_us = confirmation.noted_before_us;
+            response["confirmed"] = confirmation.deletes;
         } else {
             requests.scan = std::max(requests.scan, progress.finished_request.value_or(0)) + 1;
             if (action_ == "prune") requests.prune = requests.scan;
@@ -76,6 +80,32 @@ class RuleCommand {
     }
 
  private:
+    struct Confirmation {
+        uint64_t noted_before_us = 0;
+        uint64_t deletes = 0;
+    };
+
+    // A rule's report counts rows that are newer than the stored clock. They are confirmed only once that clock has
+    // passed them: after a crash, a confirmation ahead of it would cover deletes that nobody has seen.
+    Task<Confirmation> confirm_pending(RuleProgress progress) {
+        const Confirmation stored{progress.deletes.clock_us, progress.deletes.pending};
+        const Documents rows = co_await site_.list_page(delete_rows_of(name_, rule_), "", kConfirmedRowsReadMax);
+        if (rows.size() == kConfirmedRowsReadMax) co_return stored;
+        Confirmation listed{stored.noted_before_us, rows.size()};
+        for (const auto& row : rows) {
+            const uint64_t noted_us = read_state<PendingDelete>(row.second.json).noted_us;
+            listed.noted_before_us = std::max(listed.noted_before_us, noted_us + 1);
+        }
+        const uint64_t until_us = site_.router.now_us() + kStoredClockWaitUs;
+        while (progress.deletes.clock_us < listed.noted_before_us) {
+            if (site_.router.now_us() >= until_us) co_return stored;
+            co_await site_.router.sleep(kStoredClockPollUs);
+            const Document lease = co_await site_.get(str_cat(kLeaseRows, kReplication, "/", name_));
+            progress = progress_in(lease, rule_);
+        }
+        co_return listed;
+    }
+
     void take_settings() {
         rule_.access_key = request_.get("access_key", rule_.access_key).asString();
         rule_.region = request_.get("region", rule_.region).asString();
