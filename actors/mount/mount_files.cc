@@ -285,7 +285,7 @@ void MountFiles::close(const Call& call, const pb::CloseFile& request, Context& 
 void MountFiles::save(SavedState* state) const {
     state->set_next_handle(next_handle_);
     for (const auto& [thread, name] : create_conflicts_) {
-        SavedState::Walk& saved = *state->add_walks();
+        SavedState::CreateConflict& saved = *state->add_create_conflicts();
         saved.set_thread(thread);
         saved.set_name(name);
     }
@@ -321,7 +321,7 @@ void MountFiles::save(SavedState* state) const {
 
 void MountFiles::restore(const SavedState& state, const Context& context) {
     next_handle_ = state.next_handle();
-    for (const SavedState::Walk& saved : state.walks()) create_conflicts_[saved.thread()] = saved.name();
+    for (const auto& saved : state.create_conflicts()) create_conflicts_[saved.thread()] = saved.name();
     for (const SavedState::File& saved : state.files()) {
         File& file = files_[saved.inode()];
         file.stored_size = saved.stored_size();
