@@ -1,6 +1,7 @@
 #include "actors/mount/mount_reads.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/mount/mount.h"
 #include "runtime/message_of.h"
@@ -29,6 +30,7 @@ void MountReads::read(const Call& call, const pb::ReadFile& request, Context& co
 void MountReads::read_on(File& file, uint64_t inode, File::Read read, Context& context) {
     const uint64_t before = file.ahead.bytes();
     const bool goes_on = file.ahead.goes_on(read.offset, read.length, mount_.settings.ahead_bytes());
+    pass_credit(file, read);
     const bool has_room = ahead_bytes_ < kAheadBytesMax && mount_.settings.ahead_bytes() > 0;
     if (!goes_on || !has_room || file.is_damaged) {
         ahead_bytes_ += file.ahead.bytes() - before;
@@ -42,6 +44,17 @@ void MountReads::read_on(File& file, uint64_t inode, File::Read read, Context& c
     ahead_bytes_ += file.ahead.bytes() - before;
     if (bytes) return answer_read(inode, read, std::move(*bytes), context);
     file.reads.push_back(std::move(read));
+}
+
+// Programs such as cp and tar read one whole file after another, so the next file starts with the previous one's
+// read-ahead. Its first read does not use that yet, since a program may only want the header.
+void MountReads::pass_credit(File& file, const File::Read& read) {
+    if (file.stored_size < ReadAhead::kBlockBytes) return;
+    if (read.offset == 0) {
+        file.ahead.credit(std::exchange(credit_bytes_, 0));
+    } else if (read.offset + read.length >= file.stored_size && file.ahead.earned_bytes() >= ReadAhead::kBlockBytes) {
+        credit_bytes_ = file.ahead.earned_bytes();
+    }
 }
 
 Message MountReads::read_request(uint64_t inode, uint64_t offset, uint64_t length, const Context& context) const {

@@ -18,6 +18,7 @@ class MountReads : public MountPart {
 
  private:
     void read_on(File& file, uint64_t inode, File::Read read, Context& context);
+    void pass_credit(File& file, const File::Read& read);
     void read_directly(uint64_t inode, const File::Read& read, Context& context);
     void read_block(uint64_t inode, uint64_t offset, Context& context);
     void on_block(uint64_t inode, uint64_t offset, uint64_t generation, Message reply, Context& context);
@@ -26,6 +27,7 @@ class MountReads : public MountPart {
     void note_read(uint64_t inode, Context& context);
 
     uint64_t ahead_bytes_ = 0;
+    uint64_t credit_bytes_ = 0;  // Earned in the last file that was read to its end, and not passed on yet.
 };
 
 }  // namespace sandstore

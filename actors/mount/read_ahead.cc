@@ -18,6 +18,10 @@ bool ReadAhead::goes_on(uint64_t offset, uint64_t length, uint64_t ahead_bytes_m
     return has_earned;
 }
 
+void ReadAhead::credit(uint64_t bytes) {
+    earned_bytes_ = std::min(earned_bytes_ + bytes, kEarnedBytesMax);
+}
+
 std::vector<uint64_t> ReadAhead::wanted(uint64_t offset, uint64_t length, uint64_t ahead_bytes) {
     std::vector<uint64_t> asked;
     for (uint64_t at = begin_of(offset); at < offset + length + ahead_bytes; at += kBlockBytes) {

@@ -21,6 +21,7 @@ class ReadAhead {
     bool goes_on(uint64_t offset, uint64_t length, uint64_t ahead_bytes_max = kBlockBytes);
     // How much has been read in that sequence, and so may be read ahead. forget() resets it.
     uint64_t earned_bytes() const { return earned_bytes_; }
+    void credit(uint64_t bytes);  // Adds what was earned in another file.
 
     // Blocks that are to be read now, so that this range and what follows it are there: their offsets. They count as
     // asked for from here on.

@@ -622,6 +622,32 @@ TEST_F(MountReadTest, a_read_that_a_truncation_cuts_short_waits_until_the_kernel
     EXPECT_EQ(code(cut), pb::STATUS_OK);
 }
 
+TEST_F(MountReadTest, a_file_that_was_read_to_its_end_earns_read_ahead_for_the_next_one_only) {
+    constexpr uint64_t kFileBytes = 4 * ReadAhead::kBlockBytes;
+    constexpr uint64_t kReadBytes = 128 << 10;
+    // Returns the bytes that the mount requests for reading the beginning of a file.
+    const auto fetched_for = [this](uint64_t inode, uint64_t bytes) {
+        pb::KernelCall request;
+        request.mutable_open()->set_inode(inode);
+        const uint64_t opened = call(request);
+        answer_stat(attributes(inode, kFileBytes));
+        request.mutable_read()->set_handle(reply(opened).handle());
+        request.mutable_read()->set_length(kReadBytes);
+        for (uint64_t offset = 0; offset < bytes; offset += kReadBytes) {
+            request.mutable_read()->set_offset(offset);
+            call(request);
+        }
+        uint64_t fetched = 0;
+        while (kit_.has(Body::kClientRead)) fetched += kit_.take(Body::kClientRead)->client_read().length();
+        return fetched;
+    };
+    fetched_for(5, kFileBytes);
+    EXPECT_GT(fetched_for(6, 2 * kReadBytes), kFileBytes);
+    EXPECT_EQ(fetched_for(7, 2 * kReadBytes), 2 * kReadBytes);
+    fetched_for(8, kFileBytes);
+    EXPECT_EQ(fetched_for(9, kReadBytes), kReadBytes);
+}
+
 TEST_F(MountReadTest, what_was_read_ahead_for_an_earlier_open_is_not_used) {
     const auto read_ahead = [this](uint64_t handle) {
         pb::KernelCall earning;
