@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -269,7 +270,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         root->count = 2;
         root->children()[0] = root_;
         root->children()[1] = made.node;
-        root->keys()[1] = std::move(made.key);
+        root->edit_keys()[1] = std::move(made.key);
         recount(root);
         root_ = root;
         return true;
@@ -356,10 +357,13 @@ class CowMap : CowNodes<Key, Value, Tally> {
     }
     template <typename Sought>
     static size_t child_index(const Inner* inner, const Sought& key) {
-        const auto end = inner->keys().begin() + inner->count;
-        return static_cast<size_t>(std::upper_bound(inner->keys().begin() + 1, end, key, Less()) -
-                                   inner->keys().begin()) -
-               1;
+        const std::span<const Key> keys(inner->keys().data() + 1, inner->count - size_t{1});
+        if constexpr (Nodes::kHasByteKeys) {
+            static_assert(std::is_same_v<Less, std::less<std::string_view>>);
+            return inner->prefixes().upper_bound(keys, key);
+        } else {
+            return static_cast<size_t>(std::upper_bound(keys.begin(), keys.end(), key, Less()) - keys.begin());
+        }
     }
 
     template <typename Choose>
@@ -453,9 +457,9 @@ class CowMap : CowNodes<Key, Value, Tally> {
         ++leaf->count;
     }
     static void put(Inner* inner, size_t at, Sibling* child) {
-        open_gap(inner->keys(), at, inner->count);
+        open_gap(inner->edit_keys(), at, inner->count);
         open_gap(inner->children(), at, inner->count);
-        inner->keys()[at] = std::move(child->key);
+        inner->edit_keys()[at] = std::move(child->key);
         inner->children()[at] = child->node;
         ++inner->count;
     }
@@ -501,7 +505,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         }
         made->node = right;
         made->key = inner->keys()[kept];
-        move_over(inner->keys(), kept, kChildren, right->keys(), 0);
+        move_over(inner->edit_keys(), kept, kChildren, right->edit_keys(), 0);
         move_over(inner->children(), kept, kChildren, right->children(), 0);
         right->count = static_cast<uint16_t>(kChildren - kept);
         inner->count = static_cast<uint16_t>(kept);
@@ -523,7 +527,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         unshare(&inner->children()[at]);
         if (at + 1 < inner->count && goes_to_the_next(inner->children()[at], inner->children()[at + 1], *key)) {
             unshare(&inner->children()[at + 1]);
-            inner->keys()[at + 1] = separator(as_leaf(inner->children()[at]), *key);
+            inner->edit_keys()[at + 1] = separator(as_leaf(inner->children()[at]), *key);
             put(as_leaf(inner->children()[at + 1]), 0, key, value);
             add(inner, one);
             return true;
@@ -614,14 +618,14 @@ class CowMap : CowNodes<Key, Value, Tally> {
                 part = std::exchange(rest, nullptr);
             }
             if (part != nullptr) {
-                taken->keys()[taken->count] = inner->keys()[i];
+                taken->edit_keys()[taken->count] = inner->keys()[i];
                 taken->children()[taken->count++] = part;
             }
             if (rest == nullptr) continue;
-            if (kept < i) inner->keys()[kept] = std::move(inner->keys()[i]);
+            if (kept < i) inner->edit_keys()[kept] = std::move(inner->edit_keys()[i]);
             inner->children()[kept++] = rest;
         }
-        std::fill(inner->keys().begin() + kept, inner->keys().begin() + inner->count, Key{});
+        std::fill(inner->edit_keys().begin() + kept, inner->edit_keys().begin() + inner->count, Key{});
         inner->count = static_cast<uint16_t>(kept);
         recount(inner);
         recount(taken);
@@ -663,7 +667,7 @@ class CowMap : CowNodes<Key, Value, Tally> {
         *root = nullptr;
     }
     static void remove_child(Inner* inner, size_t at) {
-        close_gap(inner->keys(), at, inner->count);
+        close_gap(inner->edit_keys(), at, inner->count);
         close_gap(inner->children(), at, inner->count);
         --inner->count;
     }
@@ -683,8 +687,8 @@ class CowMap : CowNodes<Key, Value, Tally> {
             move_over(as_leaf(from)->keys(), 0, from->count, as_leaf(into)->keys(), into->count);
             move_over(as_leaf(from)->values(), 0, from->count, as_leaf(into)->values(), into->count);
         } else {
-            as_inner(from)->keys()[0] = inner->keys()[at + 1];
-            move_over(as_inner(from)->keys(), 0, from->count, as_inner(into)->keys(), into->count);
+            as_inner(from)->edit_keys()[0] = inner->keys()[at + 1];
+            move_over(as_inner(from)->edit_keys(), 0, from->count, as_inner(into)->edit_keys(), into->count);
             move_over(as_inner(from)->children(), 0, from->count, as_inner(into)->children(), into->count);
         }
         into->count = static_cast<uint16_t>(into->count + from->count);

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <array>
 #include <string>
+#include <type_traits>
 
+#include "actors/state/key_prefixes.h"
 #include "actors/state/page_codec.h"
 
 namespace sandstore {
@@ -43,9 +45,14 @@ struct CowNodes {
         std::array<Key, kLeafEntries> keys;
         std::array<Value, kLeafEntries> values;
     };
+    static constexpr bool kHasByteKeys = requires(const Key& key) { key.shortest_above(key); };
+    struct NoPrefixes {
+        void invalidate() {}
+    };
     struct InnerBody {
         std::array<Key, kChildren> keys;  // keys[i]: nothing below children[i] is less; keys[0] is not used.
         std::array<Node*, kChildren> children;
+        [[no_unique_address]] std::conditional_t<kHasByteKeys, KeyPrefixes<kChildren>, NoPrefixes> prefixes;
     };
     struct Leaf : Node {
         explicit Leaf(LeafBody* entries = new LeafBody) : Node{{.is_leaf = true, .body = entries}, {}} {}
@@ -54,7 +61,12 @@ struct CowNodes {
     };
     struct Inner : Node {
         explicit Inner(InnerBody* entries = new InnerBody) : Node{{.body = entries}, {}} {}
-        auto& keys() const { return static_cast<InnerBody*>(this->body)->keys; }
+        const auto& keys() const { return static_cast<InnerBody*>(this->body)->keys; }
+        auto& edit_keys() {
+            prefixes().invalidate();
+            return static_cast<InnerBody*>(this->body)->keys;
+        }
+        auto& prefixes() const { return static_cast<InnerBody*>(this->body)->prefixes; }
         auto& children() const { return static_cast<InnerBody*>(this->body)->children; }
     };
 
@@ -120,7 +132,7 @@ struct CowNodes {
                 archive(static_cast<Leaf*>(node)->keys()[i], static_cast<Leaf*>(node)->values()[i]);
                 continue;
             }
-            if (i > 0) archive(static_cast<Inner*>(node)->keys()[i]);
+            if (i > 0) archive(static_cast<InnerBody*>(node->body)->keys[i]);  // A new body has no prefixes yet.
             persist_node(&static_cast<Inner*>(node)->children()[i], archive);
         }
     }
@@ -187,7 +199,7 @@ struct CowNodes {
             Inner* copy = new Inner;
             copy->count = shared->count;
             copy->totals = shared->totals;
-            std::copy_n(as_inner(shared)->keys().begin() + 1, shared->count - 1, copy->keys().begin() + 1);
+            std::copy_n(as_inner(shared)->keys().begin() + 1, shared->count - 1, copy->edit_keys().begin() + 1);
             std::copy_n(as_inner(shared)->children().begin(), shared->count, copy->children().begin());
             for (size_t i = 0; i < copy->count; ++i) ++copy->children()[i]->references;
             *slot = copy;
