@@ -37,13 +37,13 @@ void VolumeStore::begin_volume(Volume& volume, Context& context) {
     call.write(file, 0, Payload(encode_volume_header(volume)));
     call.sync(file);
     writing_apart_ = true;
-    writes_in_flight_++;
+    small_.in_flight++;
     volume.in_flight.insert(volume.end);
     disk_.ask(
         std::move(call),
         [this, number](DiskOutcome& outcome, Context& now) {
             writing_apart_ = false;
-            writes_in_flight_--;
+            small_.in_flight--;
             Volume& begun = volumes_.at(number);
             begun.in_flight.clear();
             if (outcome.ok()) {
@@ -82,7 +82,7 @@ void VolumeStore::put_in_room(const Room& room, ChunkHead head, Stored stored, C
     put.head = std::move(head);
     put.stored = std::move(stored);
     put.room = room;
-    queue_.push_back(std::move(put));
+    lane_for(put).queue.push_back(std::move(put));
     start_writes(context);
 }
 
@@ -106,16 +106,17 @@ void VolumeStore::give_up_room(const Room& room) {
 }
 
 // All that wait for the same volume, one behind the other in the queue.
-void VolumeStore::write_rooms(Context& context) {
-    const uint32_t number = queue_.front().room->volume;
+void VolumeStore::write_rooms(WriteLane& lane, Context& context) {
+    std::deque<Put>& queue = lane.queue;
+    const uint32_t number = queue.front().room->volume;
     const Volume& volume = volumes_.at(number);
     const std::string file = volume_file(number);
     DiskCall call;
     std::vector<Put> puts;
-    while (!queue_.empty() && queue_.front().room && queue_.front().room->volume == number &&
+    while (!queue.empty() && queue.front().room && queue.front().room->volume == number &&
            puts.size() < kGroupChunksMax) {
-        const Put& put = puts.emplace_back(std::move(queue_.front()));
-        queue_.pop_front();
+        const Put& put = puts.emplace_back(std::move(queue.front()));
+        queue.pop_front();
         const uint64_t begin = put.room->begin;
         call.write(file, begin, {});
         add_record(volume, begin, put, &call);
@@ -124,7 +125,7 @@ void VolumeStore::write_rooms(Context& context) {
         }
     }
     call.sync(file);
-    writes_in_flight_++;
+    lane.in_flight++;
     context.metrics()
         .counter("sandstore_chunk_write_requests_total", "Disk requests that stored one or several chunks.")
         .add();
@@ -137,7 +138,7 @@ void VolumeStore::write_rooms(Context& context) {
 }
 
 void VolumeStore::end_rooms(std::vector<Put> puts, DiskOutcome& outcome, Context& context) {
-    writes_in_flight_--;
+    lane_for(puts.front()).in_flight--;
     const uint32_t number = puts.front().room->volume;
     pb::Status status = outcome.status(str_cat("store chunk ", to_string(puts.front().head.key)));
     // The disk may still write there.

@@ -70,44 +70,50 @@ void VolumeStore::put(ChunkHead head, Payload data, Stored stored, Context& cont
     put.head = std::move(head);
     put.data = std::move(data);
     put.stored = std::move(stored);
-    queue_.push_back(std::move(put));
+    lane_for(put).queue.push_back(std::move(put));
     written_meanwhile_ = true;
     start_writes(context);
 }
 
+// The limit shrinks with small volumes, so that the simulator uses both lanes.
+VolumeStore::WriteLane& VolumeStore::lane_for(const Put& put) {
+    constexpr uint64_t kBulkShareOfVolume = 64;
+    return put.is_bulk() || put.head.length >= options_.volume_bytes / kBulkShareOfVolume ? bulk_ : small_;
+}
+
 void VolumeStore::start_writes(Context& context) {
-    while (!queue_.empty() && writes_in_flight_ < kWritesMax && !writing_apart_) {
-        if (wrote_bulk_last_) std::ranges::stable_partition(queue_, [](const Put& put) { return !put.is_bulk(); });
-        wrote_bulk_last_ = queue_.front().is_bulk();
-        if (queue_.front().room) {
-            write_rooms(context);
-        } else {
-            write_group(next_group(context), context);
+    for (WriteLane* lane : {&bulk_, &small_}) {  // A small group that writes zeros would hold back the bulk lane.
+        while (!lane->queue.empty() && lane->in_flight < lane->in_flight_max && !writing_apart_) {
+            if (lane->queue.front().room) {
+                write_rooms(*lane, context);
+            } else {
+                write_group(next_group(lane->queue, context), context);
+            }
         }
     }
 }
 
 // Of the same volume, one behind the other.
-VolumeStore::Group VolumeStore::next_group(Context& context) {
+VolumeStore::Group VolumeStore::next_group(std::deque<Put>& queue, Context& context) {
     Group group;
-    Volume& volume = volume_for(queue_.front().head.length, context);
+    Volume& volume = volume_for(queue.front().head.length, context);
     group.volume = volume.number;
     group.begin = group.end = volume.end;
-    while (!queue_.empty() && group.puts.size() < kGroupChunksMax) {
-        const Put& next = queue_.front();
+    while (!queue.empty() && group.puts.size() < kGroupChunksMax) {
+        const Put& next = queue.front();
         const uint64_t end = group.end + volume.bytes_of(next.head.length);
         const bool fits = end - group.begin <= kGroupBytesMax && end <= options_.volume_bytes && !next.alone;
-        if (!group.puts.empty() && (!fits || next.room || next.is_bulk() != group.puts.front().is_bulk())) break;
+        if (!group.puts.empty() && (!fits || next.room)) break;
         const bool alone = next.alone;
         group.end = end;
-        group.puts.push_back(std::move(queue_.front()));
-        queue_.pop_front();
+        group.puts.push_back(std::move(queue.front()));
+        queue.pop_front();
         if (alone) break;
     }
     volume.end = group.end;
     volume.in_flight.insert(group.begin);
     const uint64_t ahead = std::min(kZeroedAheadBytes, options_.volume_bytes / 8);
-    const bool is_concurrent = group.puts.size() > 1 || writes_in_flight_ > 0;
+    const bool is_concurrent = group.puts.size() > 1 || small_.in_flight + bulk_.in_flight > 0;
     if (is_concurrent && group.end - group.begin >= group.puts.size() * kStreamedChunkBytes)
         volume.busy_to = group.end + ahead;
     // One that failed before is tried with nothing beside it.
@@ -188,7 +194,7 @@ void VolumeStore::write_group(Group group, Context& context) {
     writing_apart_ = writing_apart_ || group.apart;
     if (group.zeroed_to > group.end) call.zero(file, group.end, group.zeroed_to - group.end);
     if (!planted("chunk-group-not-synced")) call.sync(file);
-    writes_in_flight_++;
+    lane_for(group.puts.front()).in_flight++;
     context.metrics()
         .counter("sandstore_chunk_write_requests_total", "Disk requests that stored one or several chunks.")
         .add();
@@ -201,7 +207,7 @@ void VolumeStore::write_group(Group group, Context& context) {
 }
 
 void VolumeStore::end_group(Group& group, DiskOutcome& outcome, Context& context) {
-    writes_in_flight_--;
+    lane_for(group.puts.front()).in_flight--;
     if (group.apart) writing_apart_ = false;
     const auto found = volumes_.find(group.volume);
     SANDSTORE_CHECK(found != volumes_.end(), "volume=", group.volume);
@@ -256,7 +262,7 @@ void VolumeStore::fail_group(Group& group, DiskOutcome& outcome, Context& contex
                      {{"chunks", group.puts.size()}, {"reason", status.message()}});
         for (auto put = group.puts.rbegin(); put != group.puts.rend(); ++put) {
             put->alone = true;
-            queue_.push_front(std::move(*put));
+            lane_for(*put).queue.push_front(std::move(*put));
         }
         return;
     }

@@ -32,10 +32,12 @@ namespace sandstore {
 
 class VolumeStore {
  public:
-    static constexpr uint32_t kWritesMax = 2;                // Groups in flight.
-    static constexpr size_t kGroupChunksMax = 256;           // Chunks in one,
+    // Groups in flight. Small chunks that arrive during a write share the next one, with its sync and wake-ups.
+    static constexpr uint32_t kSmallWritesMax = 1;
+    static constexpr uint32_t kBulkWritesMax = 2;
+    static constexpr size_t kGroupChunksMax = 256;           // Chunks in a group,
     static constexpr uint64_t kGroupBytesMax = 1024 * 1024;  // and their bytes; a larger chunk goes alone.
-    // Chunks of this size bypass the page cache, and after each group of them all smaller chunks that wait go first.
+    // Chunks of this size bypass the page cache, and have a lane of their own, so that smaller ones never queue behind.
     static constexpr uint64_t kBulkChunkBytes = 256 * 1024;
     // Small groups are written into room that was filled with zeros before: a sync that has no new blocks to tell of
     // takes a fraction of the time.
@@ -119,7 +121,7 @@ class VolumeStore {
     uint64_t garbage_bytes_max() const;  // What compaction may leave while the disk has space.
     uint64_t unencrypted_bytes() const;  // That are yet to be: of volumes that are not, with their garbage.
     uint64_t moved_bytes() const { return moved_bytes_; }  // By vacuum.
-    bool idle() const { return queue_.empty() && writes_in_flight_ == 0; }
+    bool idle() const { return small_.idle() && bulk_.idle(); }
 
  private:
     struct Volume : VolumeHeader {
@@ -169,6 +171,13 @@ class VolumeStore {
         bool alone = false;                  // Its group failed: written by itself, so that only the guilty one fails.
         std::optional<Room> room;            // Where its data stands already: only what goes around it is written.
     };
+    struct WriteLane {
+        bool idle() const { return queue.empty() && in_flight == 0; }
+
+        uint32_t in_flight_max = 0;
+        uint32_t in_flight = 0;  // Disk requests.
+        std::deque<Put> queue;
+    };
     struct Group {
         uint32_t volume = 0;
         uint64_t begin = 0;
@@ -190,7 +199,8 @@ class VolumeStore {
 
     // --- volume_store.cc
     void start_writes(Context& context);
-    Group next_group(Context& context);
+    WriteLane& lane_for(const Put& put);
+    Group next_group(std::deque<Put>& queue, Context& context);
     Volume& volume_for(uint64_t chunk_length, Context& context);
     void write_group(Group group, Context& context);
     void end_group(Group& group, DiskOutcome& outcome, Context& context);
@@ -203,7 +213,7 @@ class VolumeStore {
 
     // --- volume_room.cc
     void begin_volume(Volume& volume, Context& context);
-    void write_rooms(Context& context);
+    void write_rooms(WriteLane& lane, Context& context);
     void end_rooms(std::vector<Put> puts, DiskOutcome& outcome, Context& context);
     void give_up_room(const Room& room);
 
@@ -260,9 +270,8 @@ class VolumeStore {
     bool garbage_came_ = false;   // Since a volume to be rewritten was looked for last.
     std::set<uint32_t> emptied_;  // Volumes that may have no chunks any more.
     uint64_t moved_bytes_ = 0;
-    std::deque<Put> queue_;
-    bool wrote_bulk_last_ = false;
-    uint32_t writes_in_flight_ = 0;
+    WriteLane small_{.in_flight_max = kSmallWritesMax};
+    WriteLane bulk_{.in_flight_max = kBulkWritesMax};
     bool writing_apart_ = false;  // A group in flight makes room, where nobody may write meanwhile.
 
     std::deque<VolumeLoader::Files> to_load_;

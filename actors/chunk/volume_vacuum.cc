@@ -202,7 +202,7 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
         };
         vacuum.storing++;
         vacuum.moving.insert(entry.key);
-        queue_.push_back(std::move(put));
+        lane_for(put).queue.push_back(std::move(put));
     }
     start_writes(context);
     on_vacuum_stored(context);

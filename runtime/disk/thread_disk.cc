@@ -124,7 +124,9 @@ void ThreadDisk::handle(Message message) {
         lock.unlock();
         if (!wake || handed_over_++ > 0) return;
         event_active(hand_over_event_, EV_TIMEOUT, 0);
-        return host_.hurry();  // A follower, for one, need not apply an entry before it writes the next one.
+        // A follower need not apply an entry before it writes the next one. Chunks gain more from sharing a turn.
+        if (self_.actor != pb::PORT_CHUNK_DISK) host_.hurry();
+        return;
     }
     lock.unlock();
     refused_.add();

@@ -183,7 +183,7 @@ TEST_F(ChunkPartsTest, several_chunks_that_end_together_share_a_sync) {
         ends.push_back(send_put(end_of({3, number}, sample_bytes(kLength, number)), "", {"node-2", pb::ACTOR_CHUNKS}));
     }
     run_disk();
-    EXPECT_LE(disk.syncs, VolumeStore::kWritesMax + 1);
+    EXPECT_LE(disk.syncs, VolumeStore::kBulkWritesMax + 1);
     for (const uint64_t id : ends) EXPECT_EQ(put_answer(id).status().code(), pb::STATUS_OK);
     disk.cut_power(MemoryDisk::Unsynced::kLost);
     start();

@@ -305,11 +305,11 @@ class ChunkGroupTest : public ChunkServiceTest {
     // Fills the disk's slots, then lets `count` small puts pile up behind them.
     void pile_up(uint64_t count) {
         store({9, 9}, "x");  // The room behind it has been made.
-        for (uint64_t number = 1; number <= VolumeStore::kWritesMax + count; number++) {
+        for (uint64_t number = 1; number <= VolumeStore::kSmallWritesMax + count; number++) {
             const std::string data = sample_bytes(4096, number);
             ids.push_back(send_put(put_of({1, number}, data), data, client_));
         }
-        for (uint32_t i = 0; i < VolumeStore::kWritesMax; i++) first.push_back(kit->take(Body::kDiskRequest));
+        for (uint32_t i = 0; i < VolumeStore::kSmallWritesMax; i++) first.push_back(kit->take(Body::kDiskRequest));
         EXPECT_FALSE(kit->has(Body::kDiskRequest));
         answer_disk(first[0]);
     }
@@ -326,7 +326,7 @@ TEST_F(ChunkGroupTest, small_puts_that_wait_share_one_write_and_one_sync) {
     EXPECT_EQ(group->disk_request().operations(0).write().length(), 10 * record_bytes(4096));
     EXPECT_TRUE(group->disk_request().operations(1).has_sync());
     answer_disk(group);
-    for (uint64_t number = VolumeStore::kWritesMax + 1; number <= VolumeStore::kWritesMax + 10; number++) {
+    for (uint64_t number = VolumeStore::kSmallWritesMax + 1; number <= VolumeStore::kSmallWritesMax + 10; number++) {
         EXPECT_EQ(code(number), pb::STATUS_OK);
         EXPECT_EQ(get({1, number}, 0, 5000).payload.to_string(), sample_bytes(4096, number));
     }
@@ -346,19 +346,27 @@ TEST_F(ChunkGroupTest, small_chunks_overtake_large_ones_without_starving_them) {
     start();
     store({9, 9}, "x");
     uint64_t number = 0;
-    const auto put = [&](const std::string& data) { send_put(put_of({1, ++number}, data), data, client_); };
+    const auto put = [&](const std::string& data) { return send_put(put_of({1, ++number}, data), data, client_); };
     const std::string large = sample_bytes(VolumeStore::kGroupBytesMax);
     for (int i = 0; i < 6; ++i) put(large);
-    std::string order;
-    for (int i = 0; i < 8; ++i) {
-        put("small");
-        const Message group = kit->take(Body::kDiskRequest);
-        const bool is_large = group.payload.size() >= large.size();
+    const auto take = [&](bool is_large) {
+        Message group = kit->take(Body::kDiskRequest);
+        EXPECT_EQ(group.payload.size() >= large.size(), is_large);
         EXPECT_EQ(group->disk_request().operations(0).write().uncached(), is_large);
-        order += is_large ? 'L' : 's';
-        answer_disk(group);
-    }
-    EXPECT_EQ(order, "LLsLsLsL");
+        return group;
+    };
+    const Message first_large = take(true);
+    take(true);
+    const uint64_t small = put("small");
+    ASSERT_TRUE(kit->has(Body::kDiskRequest)) << "no large write has ended";
+    answer_disk(take(false));
+    EXPECT_EQ(put_answer(small).status().code(), pb::STATUS_OK);
+
+    for (int i = 0; i < 8; ++i) put("small");
+    take(false);
+    EXPECT_FALSE(kit->has(Body::kDiskRequest));
+    answer_disk(first_large);
+    take(true);
 }
 
 TEST_F(ChunkGroupTest, when_a_group_fails_each_is_tried_alone) {
@@ -366,11 +374,10 @@ TEST_F(ChunkGroupTest, when_a_group_fails_each_is_tried_alone) {
     // The group fails, and then the first of them.
     disk.fail_next({.operation = pb::DiskOperation::kWrite, .error = ENOSPC, .times = 2});
     run_disk();
-    answer_disk(first[1]);
     std::map<pb::StatusCode, int> codes;
-    for (uint64_t number = 1; number <= VolumeStore::kWritesMax + 5; number++) codes[code(number)]++;
+    for (uint64_t number = 1; number <= VolumeStore::kSmallWritesMax + 5; number++) codes[code(number)]++;
     EXPECT_EQ(codes[pb::STATUS_ENOSPC], 1);
-    EXPECT_EQ(codes[pb::STATUS_OK], static_cast<int>(VolumeStore::kWritesMax) + 4);
+    EXPECT_EQ(codes[pb::STATUS_OK], static_cast<int>(VolumeStore::kSmallWritesMax) + 4);
 }
 
 TEST_F(ChunkGroupTest, room_that_cannot_be_made_in_advance_is_not_needed) {

@@ -495,7 +495,8 @@ TEST_F(VacuumTest, what_is_read_meanwhile_is_read_where_it_is_then) {
 }
 
 TEST_F(VacuumTest, a_copy_that_comes_too_late_does_not_take_the_one_that_was_stored_since_with_it) {
-    store_some(1, 105, 8'000);
+    constexpr uint64_t kBytes = 17'000;  // Two writes of such chunks can be in flight.
+    store_some(1, 52, kBytes);
     // Carries requests out up to one that does this; that one is held.
     const auto run_up_to = [&](auto does_it) {
         while (std::optional<Message> asked = kit->try_take(Body::kDiskRequest)) {
@@ -507,24 +508,24 @@ TEST_F(VacuumTest, a_copy_that_comes_too_late_does_not_take_the_one_that_was_sto
         return Message();
     };
     pb::ChunkDelete most;
-    for (uint64_t number = 1; number <= 100; number++) {
-        if (number != 60) *most.add_ids() = id_of({1, number});
+    for (uint64_t number = 1; number <= 49; number++) {
+        if (number != 30) *most.add_ids() = id_of({1, number});
     }
     kit->request(message_of(most), repairer_);
     const Message reading =
-        run_up_to([](const pb::DiskOperation& operation) { return operation.read().length() > 8'000; });
+        run_up_to([](const pb::DiskOperation& operation) { return operation.read().length() > kBytes; });
     store({1, 121}, "x");  // Begins the next volume.
     answer_disk(reading);
     const Message moving =
         run_up_to([](const pb::DiskOperation& operation) { return operation.write().file().ends_with(".volume"); });
     pb::ChunkDelete one;
-    *one.add_ids() = id_of({1, 60});
+    *one.add_ids() = id_of({1, 30});
     kit->request(message_of(one), repairer_);
-    store({1, 60}, sample_bytes(8'000, 60));
+    store({1, 30}, sample_bytes(kBytes, 30));
     answer_disk(moving);
     run_disk();
     for (int restarts = 0; restarts < 3; restarts++) {
-        EXPECT_EQ(get({1, 60}, 0, 8'000).payload.to_string(), sample_bytes(8'000, 60));
+        EXPECT_EQ(get({1, 30}, 0, kBytes).payload.to_string(), sample_bytes(kBytes, 30));
         stop();
         start();
     }
