@@ -474,7 +474,12 @@ void Run::believe_health() {
     if (schedule_.setting("acknowledge") == 2) cluster_.runtime().run_for(kCountedUs);
     std::string unready;
     std::vector<std::string> may_go;
-    for (uint64_t waited_us = 0; waited_us < kConvergenceLimitUs; waited_us += kStatusEveryUs) {
+    // A probation doubles with each outage, so it can outlast the usual limit. It must still end.
+    constexpr uint64_t kProbationMaxUs = uint64_t{16} * 60'000'000;
+    const auto limit_us = [&] {
+        return kConvergenceLimitUs + (unready.find("on probation") == std::string::npos ? 0 : kProbationMaxUs);
+    };
+    for (uint64_t waited_us = 0; waited_us < limit_us(); waited_us += kStatusEveryUs) {
         const pb::ClusterStatus status = ask_status();
         const std::vector<std::string> members = cluster_.homes();
         unready = status.nodes().empty() ? "no status" : "";
