@@ -358,12 +358,8 @@ class CowMap : CowNodes<Key, Value, Tally> {
     template <typename Sought>
     static size_t child_index(const Inner* inner, const Sought& key) {
         const std::span<const Key> keys(inner->keys().data() + 1, inner->count - size_t{1});
-        if constexpr (Nodes::kHasByteKeys) {
-            static_assert(std::is_same_v<Less, std::less<std::string_view>>);
-            return inner->prefixes().upper_bound(keys, key);
-        } else {
-            return static_cast<size_t>(std::upper_bound(keys.begin(), keys.end(), key, Less()) - keys.begin());
-        }
+        if constexpr (Nodes::kHasByteKeys) return inner->prefixes().upper_bound(keys, key);
+        return static_cast<size_t>(std::upper_bound(keys.begin(), keys.end(), key, Less()) - keys.begin());
     }
 
     template <typename Choose>

@@ -45,6 +45,7 @@ struct CowNodes {
         std::array<Key, kLeafEntries> keys;
         std::array<Value, kLeafEntries> values;
     };
+    // Such keys are ordered as strings are, whatever the map's comparison.
     static constexpr bool kHasByteKeys = requires(const Key& key) { key.shortest_above(key); };
     struct NoPrefixes {
         void invalidate() {}
