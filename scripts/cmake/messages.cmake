@@ -12,11 +12,24 @@ target_link_libraries(sandstore_messages PUBLIC protobuf::libprotobuf)
 protobuf_generate(TARGET sandstore_messages LANGUAGE cpp IMPORT_DIRS ${PROJECT_SOURCE_DIR} PROTOC_OUT_DIR ${generated})
 get_target_property(headers sandstore_messages SOURCES)
 list(FILTER headers INCLUDE REGEX "\\.pb\\.h$")
-add_custom_target(sandstore_message_headers DEPENDS ${headers})  # For the linter, which needs no objects.
+add_custom_target(sandstore_message_headers DEPENDS ${headers})
 
-# sandstore_message_unit(<unit> <name>...): compiles the generated sources of these messages/<name>.proto as one unit.
-# Each of them defines the same two file-local names.
-function(sandstore_message_unit unit)
+# The headers without the objects, which are themselves compiled with the precompiled headers.
+add_library(sandstore_message_interface INTERFACE)
+target_include_directories(sandstore_message_interface INTERFACE ${PROJECT_SOURCE_DIR})
+target_include_directories(sandstore_message_interface SYSTEM INTERFACE ${generated})
+target_compile_features(sandstore_message_interface INTERFACE cxx_std_20)
+target_link_libraries(sandstore_message_interface INTERFACE protobuf::libprotobuf)
+add_dependencies(sandstore_message_interface sandstore_message_headers)
+
+add_library(sandstore_messages_cold OBJECT)
+target_compile_options(sandstore_messages_cold PRIVATE ${SANDSTORE_COLD_OPTIONS})
+target_link_libraries(sandstore_messages_cold PRIVATE sandstore_message_interface)
+target_sources(sandstore_messages PRIVATE $<TARGET_OBJECTS:sandstore_messages_cold>)
+
+# sandstore_message_unit(<target> <unit> <name>...): compiles the generated sources of these messages/<name>.proto as
+# one unit. Each of them defines the same two file-local names.
+function(sandstore_message_unit target unit)
     set(text)
     foreach(name ${ARGN})
         string(APPEND text "#define schemas schemas_${name}\n#define file_default_instances instances_${name}\n"
@@ -24,21 +37,22 @@ function(sandstore_message_unit unit)
         set_source_files_properties(${generated}/messages/${name}.pb.cc PROPERTIES HEADER_FILE_ONLY ON)
     endforeach()
     file(CONFIGURE OUTPUT ${generated}/${unit}.cc CONTENT "${text}")
-    target_sources(sandstore_messages PRIVATE ${generated}/${unit}.cc)
+    target_sources(${target} PRIVATE ${generated}/${unit}.cc)
 endfunction()
 
 block()
     list(TRANSFORM protos REPLACE "^.*/(.+)\\.proto$" "\\1" OUTPUT_VARIABLE hot)
     set(cold access backup cluster)
     set(large envelope fs)
-    list(REMOVE_ITEM hot ${cold} ${large} etcd_wire handover)  # Only the etcd gateway and the mount link these two.
-    sandstore_message_unit(messages_hot_1 ${hot})
-    sandstore_message_unit(messages_hot_2 ${large})
-    sandstore_message_unit(messages_cold ${cold})
+    set(alone etcd_wire handover)  # Only the etcd gateway and the mount link these.
+    list(REMOVE_ITEM hot ${cold} ${large} ${alone})
+    sandstore_message_unit(sandstore_messages messages_hot_1 ${hot})
+    sandstore_message_unit(sandstore_messages messages_hot_2 ${large})
+    sandstore_message_unit(sandstore_messages_cold messages_cold ${cold})
+    foreach(name ${alone})
+        sandstore_message_unit(sandstore_messages_cold messages_${name} ${name})
+    endforeach()
 endblock()
-set_source_files_properties(${generated}/messages_cold.cc ${generated}/messages/etcd_wire.pb.cc
-                            ${generated}/messages/handover.pb.cc PROPERTIES COMPILE_OPTIONS "${SANDSTORE_COLD_OPTIONS}")
-set_target_properties(sandstore_messages PROPERTIES DISABLE_PRECOMPILE_HEADERS ON
-                      SANDSTORE_HOT_TARGET sandstore_messages)
+set_target_properties(sandstore_messages PROPERTIES SANDSTORE_HOT_TARGET sandstore_messages)
 
 add_compile_options(${SANDSTORE_WARNINGS})  # For all targets from here on.

@@ -40,7 +40,7 @@ endfunction()
 # the same ones for the header and its users.
 function(sandstore_precompile_headers name)
     cmake_parse_arguments(ARG "" "" "HEADERS;COLD;DEFINE" ${ARGN})
-    set(contents HEADERS ${SANDSTORE_COMMON_HEADERS} ${ARG_HEADERS} LINK sandstore_messages jsoncpp_lib gflags
+    set(contents HEADERS ${SANDSTORE_COMMON_HEADERS} ${ARG_HEADERS} LINK sandstore_message_interface jsoncpp_lib gflags
         DEFINE ${ARG_DEFINE})
     get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
     sandstore_header_target(${name} ${contents})
