@@ -28,7 +28,8 @@ RUN set -- "PROFILE=$PROFILE" "COMMUNICATOR=$COMMUNICATOR" "DISCOVERY=$DISCOVERY
     && echo "-DSANDSTORE_BUILD=$BUILD" >>/compilation \
     && if [ "$BUILD" = full ]; then echo CXX=g++; else \
         echo CXX=clang++-16 && /source/scripts/build-profile --selection "$@" | sed -n 's/.*TLS=on.*/ONLY_TLS=on/p'; \
-    fi >/environment
+    fi >/environment \
+    && if [ "$PROFILE" = lean ]; then echo SMALL=on >>/environment; fi
 
 # --- Inputs: what changes least comes first, so that a changed source compiles and does nothing more ------------------
 FROM --platform=${BUILDPLATFORM:-linux} debian:bookworm-slim AS configured

@@ -74,7 +74,7 @@ class Dockerfile(unittest.TestCase):
         for profile in ("", "static", "minimal"):
             self.assertEqual(self.select(BUILD="full", PROFILE=profile, CHUNK_STORE="memory"), full)
         for build in ("default", "full"):
-            self.assertEqual(self.select(BUILD=build, PROFILE="lean"), ["-DSANDSTORE_PROFILE=lean", *full])
+            self.assertEqual(self.select(BUILD=build, PROFILE="lean"), ["-DSANDSTORE_PROFILE=lean", *full, "SMALL=on"])
 
     def test_compose_compiles_as_make_run_does_and_a_release_optimizes_everything(self):
         self.assertIn("ARG BUILD=full", instructions())
