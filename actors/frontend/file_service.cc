@@ -16,6 +16,7 @@
 #include "actors/state/state_hasher.h"
 #include "actors/table/table_check.h"
 #include "runtime/check.h"
+#include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
 #include "runtime/planted.h"
@@ -579,6 +580,7 @@ void FileService::answer(const Origin& origin, pb::StatusCode code, Message repl
 
 void FileService::refuse(const Origin& origin, pb::Status status, Context& context) {
     const pb::StatusCode code = status.code();
+    if (code == pb::STATUS_NOT_LEADER && status.leader_id().empty()) redirect_if_removed(&status);
     Message reply;
     switch (origin.kind) {
         case Kind::kMutation:
@@ -622,6 +624,18 @@ pb::Status FileService::not_leader(std::string_view leader_id) const {
     status.set_leader_id(std::string(leader_id));
     status.set_leader_address(std::string(nodes_.address_of(leader_id)));
     return status;
+}
+
+// A removed node never hears of a leader again, and its clients may know no other address, as behind a Kubernetes
+// Service. It names each voter in turn, because one may be down. After a restart it names none: the addresses of an old
+// member list may belong to another cluster.
+void FileService::redirect_if_removed(pb::Status* status) {
+    const auto& voters = configuration_.voters();
+    if (!has_files() || voters.empty() || members_of(configuration_).contains(settings_.node_id())) return;
+    status->set_message("this node is no longer a member of the cluster");
+    if (!knew_leader_) return;
+    next_redirect_ = (next_redirect_ + 1) % voters.size();
+    status->set_leader_address(std::string(nodes_.address_of(voters[next_redirect_])));
 }
 
 pb::Status FileService::status_for_client(const pb::Status& status) const {

@@ -135,6 +135,7 @@ class FileService final : public Actor {
     void refuse(const Origin& origin, pb::Status status, Context& context);
     void refuse(const Origin& origin, pb::StatusCode code, std::string_view why, Context& context);
     pb::Status not_leader(std::string_view leader_id) const;
+    void redirect_if_removed(pb::Status* status);
     pb::Status status_for_client(const pb::Status& status) const;
     uint64_t time_left_us(const ReplyTo& asker, const Context& context) const;
 
@@ -203,6 +204,7 @@ class FileService final : public Actor {
     bool role_known_ = false;
     pb::RoleChanged role_;
     bool knew_leader_ = false;  // At any time since the start.
+    int next_redirect_ = 0;     // An index into the voters.
     std::optional<Confirmed> confirmed_;
     std::optional<Confirmed> reached_;        // The last one that was seen to be applied.
     uint32_t feature_level_ = 1;              // Of the log.

@@ -80,6 +80,28 @@ class ScaleDown(ClusterTest):
         await_voters(5)
         self.assertEqual(cluster.cat("/file"), content)
 
+    def test_clients_that_know_only_a_removed_node_reach_the_cluster(self):
+        cluster = self.cluster(size=0)
+        pods = [Node(cluster, f"set-{number}", voters="3", **{"repair-interval": "500ms"}) for number in range(4)]
+        cluster.nodes = pods[:3]
+        for pod in pods:
+            pod.flags["peers"] = cluster.peers()
+        cluster.nodes = pods
+        cluster.start()
+        for pod in pods:
+            wait_until(f"{pod.node_id} is ready", pod.ready)
+        self.assertEqual(cluster.status()["configuration"]["hosts"], ["set-3"])
+        cluster.sandstore("cluster", "scale-down", "set=2", "--shrink", timeout=4 * PATIENCE_S, check=True)
+
+        for pod in pods[2:]:
+            wait_until(f"{pod.node_id} knows no leader",
+                       lambda pod=pod: b"[-] leader" in pod.get("/readyz?verbose=1")[1])
+            only, content = f"--servers={pod.address}", os.urandom(20_000)
+            cluster.sandstore("fs", "put", "-", f"/{pod.node_id}", only, input=content, check=True)
+            self.assertEqual(cluster.sandstore("fs", "cat", f"/{pod.node_id}", only).stdout, content)
+            cluster.sandstore("kv", "put", "last", pod.node_id, only, check=True)
+            self.assertEqual(cluster.sandstore("kv", "get", "last", only).stdout.decode().strip(), pod.node_id)
+
     def test_any_node_may_be_stopped_once_a_restarted_leader_has_passed_the_rollout_check(self):
         cluster = self.cluster(**{"repair-interval": "10s"}).start()
         leader = cluster.await_ready()

@@ -252,6 +252,21 @@ TEST_F(FileServiceTest, a_follower_names_the_leader_without_asking_raft) {
     EXPECT_EQ(refusal(mkdir("/d")).leader_id(), "");
 }
 
+TEST_F(FileServiceTest, a_removed_node_names_each_voter_in_turn_unless_it_has_restarted) {
+    pb::ConfigurationChanged removal;
+    for (const char* id : {"node-2", "node-3"}) removal.mutable_configuration()->add_voters(id);
+    kit_.deliver(message_of(removal), pb::ACTOR_RAFT);
+    role(pb::RoleChanged::FOLLOWER, 3, "");
+    EXPECT_EQ(refusal(mkdir("/d")).message(), "this node is no longer a member of the cluster");
+    EXPECT_EQ(refusal(mkdir("/d")).leader_address(), "");
+
+    role(pb::RoleChanged::FOLLOWER, 3, "node-2");
+    role(pb::RoleChanged::FOLLOWER, 3, "");
+    const std::set<std::string> named{refusal(mkdir("/d")).leader_address(), refusal(allocate(1)).leader_address()};
+    EXPECT_EQ(named, (std::set<std::string>{"node-2:8080", "node-3:8080"}));
+    EXPECT_EQ(refusal(mkdir("/d")).leader_id(), "");
+}
+
 TEST_F(FileServiceTest, a_leader_unknown_to_discovery_is_named_without_an_address) {
     role(pb::RoleChanged::FOLLOWER, 3, "node-9");
     EXPECT_EQ(refusal(mkdir("/d")).leader_id(), "node-9");
