@@ -82,6 +82,13 @@ void Inbound::on_hello(Message message) {
     owner_.on_inbound_hello(*this);
 }
 
+bool Inbound::postpone_hello(uint64_t delay_us) {
+    if (postponed_hello_) return false;
+    postponed_hello_ = std::make_unique<LoopTimer>(net_.base, [this] { owner_.on_inbound_hello(*this); });
+    postponed_hello_->start_us(delay_us);
+    return true;
+}
+
 std::string Inbound::transcript(Prover prover) const {
     return transcript_of(prover, hello_, challenge_, connection_->binding());
 }

@@ -36,6 +36,8 @@ class Inbound : private ConnectionOwner {
     Connection::SendResult send(Message& message);
     // With a challenge, the proof is awaited. The connection may be gone when this returns.
     void answer_hello(pb::HelloReply reply);
+    // Reports the hello to the owner again after `delay_us`. Returns false, and does nothing, if it has done so before.
+    bool postpone_hello(uint64_t delay_us);
 
     uint64_t number() const { return number_; }
     bool greeted() const { return greeted_; }          // A hello was accepted.
@@ -75,6 +77,7 @@ class Inbound : private ConnectionOwner {
     pb::HelloReply challenge_;
     bool awaits_answer_ = false;  // To its hello.
     LoopTimer hello_timer_;
+    std::unique_ptr<LoopTimer> postponed_hello_;
     std::unique_ptr<ReplyMemory> reply_memory_;  // Of a client that waits for the memory budget.
     std::shared_ptr<Connection> connection_;
 };

@@ -129,6 +129,9 @@ pb::Status Transport::admit(const pb::Hello& hello) {
 
 void Transport::on_inbound_hello(Inbound& inbound) {
     const pb::Hello& hello = inbound.hello();
+    const bool yields =
+        hello.kind() == pb::Hello::CLIENT && options_.prefers_other_servers && options_.prefers_other_servers();
+    if (yields && inbound.postpone_hello(options_.postpone_hello_us)) return;
     pb::HelloReply reply = answer_hello(hello, names_);
     reply.set_takes_probes(options_.has_peer_monitor);
     reply.set_takes_request_link(options_.takes_request_link);

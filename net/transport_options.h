@@ -34,6 +34,10 @@ struct TransportOptions {
     // Of a client that any of these servers can send to the leader. If its first connection is slow to come up, the
     // next server is dialed too (RFC 8305), and the waiting requests are redirected to whichever responds first.
     std::vector<std::string> equal_servers = {};
+    // Of a node. While this returns true, the node answers the hello of a CLIENT late, so that another of the client's
+    // servers responds first. The delay must exceed the head start that clients give their first server.
+    std::function<bool()> prefers_other_servers = nullptr;
+    uint64_t postpone_hello_us = 80'000;
 
     // What a program calls itself where it is nobody's peer: CLIENT or OPERATOR.
     pb::Hello::Kind client_kind = pb::Hello::CLIENT;

@@ -57,6 +57,7 @@
 #include "runtime/library_log.h"
 #include "runtime/loop_scheduler.h"
 #include "runtime/message_of.h"
+#include "runtime/node_condition.h"
 #include "runtime/process_metrics.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
@@ -482,6 +483,9 @@ std::string Node::listen() {
     transport_options.has_peer_monitor = true;
     transport_options.takes_request_link = descriptors.connections >= kConnectionsKept;
     transport_options.gate = gates.frames;
+    transport_options.prefers_other_servers = [&dispatcher] {
+        return stalls_clients(dispatcher.peers().view().condition());
+    };
     parts_->transport = &runtime.own_port(
         {pb::PORT_TRANSPORT}, std::make_unique<Transport>(runtime.base(), dispatcher, std::move(transport_options)));
     if (const std::string problem = parts_->transport->listen(options_.listen); !problem.empty()) {

@@ -53,6 +53,62 @@ TEST(ClientConnection, asks_and_is_answered_before_the_node_has_started) {
     EXPECT_EQ(reply.payload.to_string(), "answer bytes");
 }
 
+TransportOptions preferring_others(uint64_t delay_us, size_t* asked) {
+    TransportOptions options = TestNode::short_options();
+    options.prefers_other_servers = [asked] { return ++*asked > 0; };
+    options.postpone_hello_us = delay_us;
+    return options;
+}
+
+TEST(ClientConnection, a_server_that_prefers_others_loses_a_client_whose_hello_it_got_first) {
+    TestLoop loop;
+    size_t asked = 0;
+    TestNode first(loop, preferring_others(3'600'000'000, &asked)), second(loop);
+    ASSERT_EQ(first.listen(), "");
+    ASSERT_EQ(second.listen(), "");
+    TransportOptions options = TestNode::short_options();
+    options.equal_servers = {first.address(), second.address()};
+    TestNode client(loop, std::move(options));
+    client.send("@" + first.address(), pb::ACTOR_FILES, message_of(pb::Query()), 21);
+
+    ASSERT_TRUE(loop.until([&] { return asked > 0 && client.host.find_reply(21) != nullptr; }));
+    const pb::RequestFailed& redirect = client.host.find_reply(21)->message->request_failed();
+    EXPECT_TRUE(redirect.not_sent());
+    EXPECT_EQ(redirect.status().leader_address(), second.address());
+    EXPECT_EQ(first.host.count(Body::kQuery), 0u);
+}
+
+TEST(ClientConnection, a_server_that_prefers_others_serves_a_client_that_has_no_other) {
+    size_t asked = 0;
+    ServerAndClient pair(TestNode::short_options(), preferring_others(1'000, &asked));
+    pair.ask(21);
+    pair.answer(1);
+    EXPECT_TRUE(pair.loop.until([&] { return pair.client.host.find(Body::kChunkPutReply) != nullptr; }));
+    EXPECT_EQ(asked, 2u) << "before and after the one delay";
+}
+
+TEST(ClientConnection, a_server_that_prefers_others_does_not_delay_operators) {
+    size_t asked = 0;
+    ServerAndClient pair(TransportOptions::of_client(pb::Hello::OPERATOR), preferring_others(3'600'000'000, &asked));
+    pair.ask(21);
+    pair.answer(1);
+    EXPECT_EQ(asked, 0u);
+}
+
+TEST(ClientConnection, a_client_may_leave_while_its_hello_is_postponed) {
+    TestLoop loop;
+    size_t asked = 0;
+    TestNode server(loop, preferring_others(3'600'000'000, &asked));
+    ASSERT_EQ(server.listen(), "");
+    {
+        RawSocket client(server.transport->port());
+        client.send(client_hello_bytes());
+        ASSERT_TRUE(loop.until([&] { return asked > 0; }));
+        EXPECT_EQ(client.received(), "");
+    }
+    EXPECT_TRUE(loop.until([&] { return server.transport->inbound_connections() == 0; }));
+}
+
 TEST(ClientConnection, many_clients_each_get_their_own_answer) {
     TestLoop loop;
     TestNode server(loop);
