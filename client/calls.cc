@@ -12,8 +12,9 @@ namespace sandstore {
 namespace {
 
 constexpr unsigned kRedirectsInARow = 2;
-constexpr size_t kHedgesMax = 2;       // In flight. Under overload every read is slow, and more would add to it.
-constexpr unsigned kFullDisksMax = 3;  // Answers that a disk is full, before a mutation of unknown outcome ends.
+constexpr unsigned kCarefulGuesses = 5;  // Of the leader, among healthy nodes. They outlast a handover.
+constexpr size_t kHedgesMax = 2;         // In flight. Under overload every read is slow, and more would add to it.
+constexpr unsigned kFullDisksMax = 3;    // Answers that a disk is full, before a mutation of unknown outcome ends.
 
 }  // namespace
 
@@ -85,6 +86,10 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
     if (now_us >= call.request.until_us) return pause(id, call, 0, context);
     switch (call.request.target) {
         case CallRequest::Target::kLeader:
+            if (call.failures <= kCarefulGuesses) {
+                finder_.pass_over(
+                    [&](const std::string& server) { return rank_of(server, now_us) == PeerTable::Rank::kImpaired; });
+            }
             call.server = finder_.current();
             break;
         case CallRequest::Target::kAnyServer:

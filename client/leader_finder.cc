@@ -47,6 +47,14 @@ bool LeaderFinder::learn(const std::string& address, size_t* index) {
     return true;
 }
 
+void LeaderFinder::pass_over(const std::function<bool(const std::string& server)>& is_avoided) {
+    for (size_t step = 0; step < servers_.size() && !leader_known_; ++step) {
+        if (is_avoided(server(current_ + step))) continue;
+        current_ = (current_ + step) % servers_.size();
+        return;
+    }
+}
+
 void LeaderFinder::answered(std::string_view server) {
     heard_anybody_ = true;
     if (last_failure_.starts_with(server)) refusal_until_us_ = 0;

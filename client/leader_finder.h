@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -26,6 +27,9 @@ class LeaderFinder {
     const std::string& current() const { return servers_[current_]; }
     size_t current_index() const { return current_; }
     bool leader_known() const { return leader_known_; }
+
+    // Unless the leader is known, moves the guess to the next server that is not avoided, if there is one.
+    void pass_over(const std::function<bool(const std::string& server)>& is_avoided);
 
     // `server` answered.
     void answered(std::string_view server);

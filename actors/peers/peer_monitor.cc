@@ -168,7 +168,8 @@ void PeerMonitor::send_probes(const std::string& only, Context& context) {
     pb::PeerProbe probe = describe_self(context);
     probe.set_sent_us(context.now_us());
     for (const auto& [node, peer] : peers_) {
-        if (peer.is_silent || peer.unanswered_rounds > kRecentRounds) probe.add_wanted()->set_node_id(node);
+        if (peer.is_silent || peer.unanswered_rounds > kRecentRounds || peer.has_poor_link())
+            probe.add_wanted()->set_node_id(node);
     }
     uint64_t turn = rounds_;
     for (const auto& [node, peer] : peers_) {
@@ -205,6 +206,7 @@ void PeerMonitor::on_probe(const std::string& node, const pb::PeerProbe& probe, 
         pb::PeerProbe::Sighting& seen = *reply.add_wanted() = wanted;
         seen.set_is_recent(other->second.unanswered_rounds <= kRecentRounds);
         *seen.mutable_condition() = other->second.condition;
+        seen.set_probation(other->second.verdict);
     }
     context.send(Address(node, pb::ACTOR_PEERS), message_of(std::move(reply), padding_if(probe.over_bulk())));
     // The first probe may have arrived before the peer could respond, and the clocks must be compared before any write.
@@ -263,6 +265,14 @@ const pb::PeerProbe::Sighting* PeerMonitor::sighting(const std::string& via, con
     const auto& seen = relay->second.reply.wanted();
     const auto found = std::ranges::find(seen, node, &pb::PeerProbe::Sighting::node_id);
     return found == seen.end() ? nullptr : &*found;
+}
+
+// The node's own condition may be many seconds old, because it travels over the links in question.
+bool PeerMonitor::has_better_link_elsewhere(const std::string& node) const {
+    return !stalls_clients(peers_.at(node).condition) && std::ranges::any_of(peers_, [&](const auto& other) {
+        const pb::PeerProbe::Sighting* seen = sighting(other.first, node);
+        return seen != nullptr && seen->probation() <= pb::PROBATION_CRASHES;
+    });
 }
 
 void PeerMonitor::choose_route(const std::string& node, Peer& peer, Context& context) {
@@ -340,8 +350,8 @@ void PeerMonitor::publish(bool is_due, Context& context) {
     pb::PeerView for_groups;
     *for_groups.mutable_condition() = condition_;
     for (const pb::PeerView::Peer& peer : view.peers()) {
-        if (stalls_clients(peer.condition())) continue;  // Another leader's link to it would be no better.
-        if (peer.route() == pb::PeerView::RELAYED || peer.poor_link()) *for_groups.add_peers() = peer;
+        const bool is_bad = peer.route() == pb::PeerView::RELAYED || peer.poor_link();
+        if (is_bad && has_better_link_elsewhere(peer.id())) *for_groups.add_peers() = peer;
     }
     const bool unseats = is_impaired(condition_) || !for_groups.peers().empty();
     if (std::exchange(has_unseated_leaders_, unseats) != unseats || (unseats && is_due))

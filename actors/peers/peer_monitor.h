@@ -82,6 +82,7 @@ class PeerMonitor final : public Actor {
     void judge_clocks(const Context& context);
     void choose_route(const std::string& node, Peer& peer, Context& context);
     const pb::PeerProbe::Sighting* sighting(const std::string& via, const std::string& node) const;
+    bool has_better_link_elsewhere(const std::string& node) const;
     pb::PeerView make_view() const;
     void publish(bool is_due, Context& context);
 

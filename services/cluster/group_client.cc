@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint64_t kAttemptTimeoutUs = 2'000'000;
 constexpr int kRedirectsMax = 2;              // Without a pause between them.
+constexpr int kCarefulGuesses = 5;            // Of the leader, among healthy nodes. They outlast a handover.
 constexpr uint64_t kSlowAttemptUs = 150'000;  // After this time, the replicas are asked whether the leader has changed.
 constexpr uint64_t kProbeTimeoutUs = 1'000'000;
 constexpr uint64_t kReplicaAvoidedUs = 5'000'000;
@@ -127,7 +128,7 @@ Task<Message> GroupClient::deliver(const Message& request, Retries& retries) {
     const bool is_write = request->mutation().session_id() != 0;
     const LocalAddress files{pb::ACTOR_FILES, record_.id()};
     const uint64_t began_us = world_.dispatcher.now_us();
-    for (int redirects = 0;;) {
+    for (int redirects = 0, guesses = 0;;) {
         if (retries.guard) co_await retries.guard();
         if (is_dropped) co_return request_failed(pb::STATUS_ESTALE, "the table was dropped");
         const uint64_t allowance_us = request->has_mutation() ? world_.dispatcher.peers().write_allowance_us() : 0;
@@ -153,7 +154,12 @@ Task<Message> GroupClient::deliver(const Message& request, Retries& retries) {
         if (is_redirected && ++redirects <= kRedirectsMax) continue;
         redirects = 0;
         if (!is_overloaded) look_up_();
-        if (!is_overloaded && leader_ == node) try_next_replica();
+        if (!is_overloaded && leader_ == node) {
+            const bool is_careful = ++guesses <= kCarefulGuesses;
+            try_next_replica();
+            const bool is_impaired = world_.dispatcher.peers().rank_for_chunks(leader_) == PeerTable::Rank::kImpaired;
+            if (is_careful && is_impaired) try_next_replica();
+        }
         co_await retries.backoff.pause(uint64_t{status.retry_after_ms()} * 1000);
     }
 }

@@ -189,6 +189,49 @@ class HeldFault {
         require(is_ready(victim_) && is_ready(others_[0]), "an end of the link is blamed");
     }
 
+    // A congested node is silent for one peer after the other, and is too far behind to learn of their verdicts.
+    void links_fail_in_turn() {
+        cluster_.network().take_over = [this](const std::string&, const std::string& to, Message& message) {
+            if (to == victim_ && message->has_peer_probe()) message->mutable_peer_probe()->clear_probation();
+            return false;
+        };
+        uint64_t term = 0;
+        for (size_t turn = 0; turn < 12; ++turn) {
+            if (turn == 6) term = cluster_.core_of(others_[0])->term();
+            cluster_.network().block(victim_, others_[turn % 2]);
+            cluster_.runtime().run_for(4 * kSecondUs);
+            cluster_.network().heal();
+            cluster_.runtime().run_for(kSecondUs);
+        }
+        require(cluster_.leader() != victim_, "the bad node leads");
+        require(cluster_.core_of(others_[0])->term() == term, "the leader follows the link that works for a moment");
+    }
+
+    // During a handover, the old leader refuses requests before it knows its successor.
+    void leader_sought_beside_a_bad_node() {
+        cluster_.network().slow_down(victim_, others_[0], 400'000);
+        cluster_.network().slow_down(victim_, others_[1], 400'000);
+        work_for(30 * kSecondUs);
+        std::map<uint32_t, size_t> results;  // By group.
+        std::set<uint32_t> misled;
+        cluster_.network().take_over = [&](const std::string& from, const std::string& to, Message& message) {
+            const bool is_request = message->has_query() || message->has_mutation() || message->has_allocate_chunks();
+            if (is_request && to == victim_) misled.insert(message->to_instance());
+            const bool is_result = message->has_query_result() || message->has_allocate_chunks_reply();
+            if (is_result && from != victim_ && to != victim_ && ++results[message->from_instance()] % 3 == 0)
+                *message->mutable_request_failed()->mutable_status() = make_status(pb::STATUS_NOT_LEADER, "handover");
+            return false;
+        };
+        for (size_t turn = 0; turn < 60; ++turn) {
+            worlds_.finish(put(others_[turn % 2], "new", kSizes[turn % 3]));
+            worlds_.finish(get(others_[turn % 2], "new", kSizes[turn % 3]));
+        }
+        cluster_.network().take_over = nullptr;
+        require(misled.empty(), "the bad node is asked in the groups " + testing::PrintToString(misled));
+        require(std::ranges::any_of(results, [](const auto& group) { return group.second >= 3; }),
+                "nothing is refused");
+    }
+
     void crash_loop() {
         stores_.erase(victim_);
         for (int crashes = 1; crashes <= 4; ++crashes) {
@@ -495,6 +538,14 @@ TEST(SimPartialFaults, a_probation_ends_when_the_node_is_needed) {
 
 TEST(SimPartialFaults, a_slow_link_blames_neither_end) {
     hold(&HeldFault::one_slow_link);
+}
+
+TEST(SimPartialFaults, leaders_stay_if_no_node_has_a_good_link_to_a_peer) {
+    hold(&HeldFault::links_fail_in_turn);
+}
+
+TEST(SimPartialFaults, the_search_for_a_leader_passes_over_a_bad_node) {
+    hold(&HeldFault::leader_sought_beside_a_bad_node);
 }
 
 TEST(SimPartialFaults, a_crash_loop_is_named) {
