@@ -632,7 +632,7 @@ pb::Status FileService::not_leader(std::string_view leader_id) const {
 void FileService::redirect_if_removed(pb::Status* status) {
     const auto& voters = configuration_.voters();
     if (!has_files() || voters.empty() || members_of(configuration_).contains(settings_.node_id())) return;
-    status->set_message("this node is no longer a member of the cluster");
+    status->set_message("this node is not a member of the cluster");
     if (!knew_leader_) return;
     next_redirect_ = (next_redirect_ + 1) % voters.size();
     status->set_leader_address(std::string(nodes_.address_of(voters[next_redirect_])));

@@ -29,7 +29,7 @@ TEST_F(FileServiceTest, a_removed_node_names_each_voter_in_turn_unless_it_has_re
     for (const char* id : {"node-2", "node-3"}) removal.mutable_configuration()->add_voters(id);
     kit_.deliver(message_of(removal), pb::ACTOR_RAFT);
     role(pb::RoleChanged::FOLLOWER, 3, "");
-    EXPECT_EQ(refusal(mkdir("/d")).message(), "this node is no longer a member of the cluster");
+    EXPECT_EQ(refusal(mkdir("/d")).message(), "this node is not a member of the cluster");
     EXPECT_EQ(refusal(mkdir("/d")).leader_address(), "");
 
     role(pb::RoleChanged::FOLLOWER, 3, "node-2");
