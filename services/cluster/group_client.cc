@@ -229,7 +229,9 @@ std::vector<std::string> GroupClient::data_replicas(Order order) {
     std::vector<std::pair<uint64_t, const std::string*>> ranked;
     for (Replica& replica : data_replicas_) {
         const bool is_down = world_.is_down(replica.node);
-        if (is_down) replica.avoided_until_us = now_us + kReplicaAvoidedUs;  // It will need a moment to start.
+        // It will need a moment to start. A restart may be too quick for any request to see the node down.
+        if (is_down || world_.dispatcher.peers().peer(replica.node).condition().stopping())
+            replica.avoided_until_us = now_us + kReplicaAvoidedUs;
         const PeerTable::Rank health = world_.dispatcher.peers().rank_for_replicas(replica.node);
         const bool is_preferred =
             order == Order::kWrite && replica.node == leader_ && health < PeerTable::Rank::kImpaired;

@@ -94,6 +94,23 @@ class HeldFault {
         require(cluster_.leader() != victim_, "a stopping node still leads");
     }
 
+    // No request happens to see the node down. Its replicas open a second or two after it has connected again.
+    void quick_restart() {
+        const auto is_asked_last = [this](const std::string& gateway) {
+            cluster::Router& router = stores_.at(gateway).router();
+            return worlds_.finish(router.locate(bucket_->table(), cluster::GroupClient::Order::kRead)).nodes.back() ==
+                   victim_;
+        };
+        cluster_.runtime().node(victim_)->send(pb::ACTOR_PEERS, message_of(pb::Drain()));
+        cluster_.runtime().run_for(3 * kSecondUs);
+        require(std::ranges::all_of(others_, is_asked_last), "a stopping node is preferred");
+        stores_.erase(victim_);
+        cluster_.kill(victim_);
+        cluster_.start(victim_);
+        cluster_.runtime().run_for(2 * kSecondUs);
+        require(std::ranges::all_of(others_, is_asked_last), "a node that has just restarted is preferred");
+    }
+
     // In the end only the wrong clock and one other are left. First one of their nodes restarts, and then both.
     void wrong_clock() {
         cluster_.runtime().jump_wall_clock(victim_, seed_ % 4 < 2 ? kMonthUs : -kMonthUs);
@@ -502,6 +519,10 @@ TEST(SimHeldFaults, no_request_waits_for_a_hung_disk) {
 
 TEST(SimHeldFaults, a_stopping_node_serves_and_gives_up_its_leadership) {
     hold(&HeldFault::stopping);
+}
+
+TEST(SimHeldFaults, a_restarted_node_is_read_from_last_while_it_starts) {
+    hold(&HeldFault::quick_restart);
 }
 
 TEST(SimHeldFaults, one_clock_does_not_move_the_time) {
