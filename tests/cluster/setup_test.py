@@ -251,10 +251,10 @@ class Certificates(SetupTest):
         wait_until("the members are recorded", lambda: "third=" in (first.etc / "node/members").read_text())
         first.kill()
         third.kill()
-        self.shorten(third, 0)
-        self.shorten(second, 20)
         at_second = f"{token.split('@')[0]}@{second.address('http-listen')}"
         self.assert_fails(self.host("late").set_up("join", at_second), "cannot reach a majority")
+        self.shorten(third, 0)
+        self.shorten(second, 20)
         wait_until("a node without a majority renews", lambda: "Renewed the TLS certificate" in second.log())
         self.assertEqual(self.served(second), (second.etc / "node/second.crt").read_text())
         third.serve().ok("kv", "put", "key", "value")
