@@ -101,10 +101,10 @@ TEST(ClientConnection, a_client_may_leave_while_its_hello_is_postponed) {
     TestNode server(loop, preferring_others(3'600'000'000, &asked));
     ASSERT_EQ(server.listen(), "");
     {
-        RawSocket client(server.transport->port());
-        client.send(client_hello_bytes());
+        TestNode client(loop);
+        client.send("@" + server.address(), pb::ACTOR_CHUNKS, message_of(pb::ChunkGet()), 21);
         ASSERT_TRUE(loop.until([&] { return asked > 0; }));
-        EXPECT_EQ(client.received(), "");
+        EXPECT_EQ(server.transport->inbound_connections(), 1u);
     }
     EXPECT_TRUE(loop.until([&] { return server.transport->inbound_connections() == 0; }));
 }
