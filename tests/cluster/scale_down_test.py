@@ -4,7 +4,9 @@ import json
 import os
 import shutil
 
+from etcd_kit import b64
 from harness import PATIENCE_S, ClusterTest, Node, main, wait_until
+from interfaces_kit import Clients, start_with_all_interfaces
 
 
 class ScaleDown(ClusterTest):
@@ -101,6 +103,39 @@ class ScaleDown(ClusterTest):
             self.assertEqual(cluster.sandstore("fs", "cat", f"/{pod.node_id}", only).stdout, content)
             cluster.sandstore("kv", "put", "last", pod.node_id, only, check=True)
             self.assertEqual(cluster.sandstore("kv", "get", "last", only).stdout.decode().strip(), pod.node_id)
+
+    def test_the_http_apis_of_a_removed_node_serve_current_data_and_permissions(self):
+        def write(clients, value):
+            clients.s3.put("live/key", value.encode())
+            clients.etcd.put("key", value)
+            clients.search.load("live", {1: {"text": value}})
+            clients.search.load(value, {1: {}})
+
+        cluster = start_with_all_interfaces(self.cluster(size=4, **{"repair-interval": "500ms"}))
+        member, removed = (self.enterContext(Clients(node)) for node in cluster.nodes[::3])
+        removed.search.await_ready()
+        removed.etcd.await_healthy()
+        removed.s3.put("live")
+        write(removed, "old")
+        public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::live/*"}
+        removed.s3.ok("PUT", "live", {"policy": ""}, json.dumps({"Statement": [public]}).encode())
+        self.assertEqual(removed.s3.send("GET", "/live/key").body, b"old")
+        watch = self.enterContext(removed.etcd.watch({"create_request": {"key": b64("key")}}))
+        watch.next()
+
+        cluster.sandstore("cluster", "remove", "node-4", timeout=4 * PATIENCE_S, check=True)
+        wait_until("node-4 knows that it is removed",
+                   lambda: b"removed from the cluster" in cluster.nodes[3].get("/readyz?verbose=1")[1])
+        write(member, "new")
+        member.s3.ok("DELETE", "live", {"policy": ""})
+        member.search.ok("DELETE", "/old")
+
+        self.assertEqual(removed.s3.ok("GET", "live/key").body, b"new")
+        self.assertEqual(removed.s3.send("GET", "/live/key").status, 403)
+        self.assertEqual(removed.etcd.ok("kv/range", {"key": b64("key")})["kvs"][0]["value"], b64("new"))
+        self.assertEqual(watch.next()["events"][0]["kv"]["value"], b64("new"))
+        self.assertEqual(removed.search.ok("GET", "/live/_search")["hits"]["hits"][0]["_source"], {"text": "new"})
+        self.assertEqual(removed.search.ok("GET", "/_cat/indices?h=index&s=index").split(), ["live", "new"])
 
     def test_any_node_may_be_stopped_once_a_restarted_leader_has_passed_the_rollout_check(self):
         cluster = self.cluster(**{"repair-interval": "10s"}).start()
