@@ -14,6 +14,17 @@ get_target_property(headers sandstore_messages SOURCES)
 list(FILTER headers INCLUDE REGEX "\\.pb\\.h$")
 add_custom_target(sandstore_message_headers DEPENDS ${headers})
 
+# For every class whose constructor has a body in a precompiled header, clang loads all its members in every unit. For
+# the messages that takes half a second per unit. It skips templates, so their two inline constructors become templates,
+# which overload resolution chooses in the same places.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    set(constructor [[inline \w+\(\) : \w+\(nullptr\) \{\}|\w+\(\w+&& from\) noexcept]])
+    foreach(header ${headers})
+        add_custom_command(OUTPUT ${header} APPEND
+                           COMMAND sed -E -i "s/^  (${constructor})$/  template <int = 0> \\1/" ${header})
+    endforeach()
+endif()
+
 # The headers without the objects, which are themselves compiled with the precompiled headers.
 add_library(sandstore_message_interface INTERFACE)
 target_include_directories(sandstore_message_interface INTERFACE ${PROJECT_SOURCE_DIR})
