@@ -1,5 +1,7 @@
 #include "services/objects/bucket_view.h"
 
+#include <algorithm>
+
 #include "actors/state/state_hasher.h"
 #include "runtime/message_of.h"
 #include "services/objects/blobs.h"
@@ -208,11 +210,15 @@ Task<> BucketView::list_objects(const Found& directory, const pb::ListDirectory&
     list.set_delimiter("/");
     list.set_limit(wanted.limit() == 0 ? kEntriesMax : std::min(wanted.limit(), kEntriesMax));
     while (result->entries().empty() && !page.next().empty()) {
-        page = co_await store_.list(directory.bucket, page.next(), list);
+        const std::string first_row = page.next();
+        page = co_await store_.list(directory.bucket, first_row, list);
         for (const pb::ObjectEntry& entry : page.entries()) {
             const std::string key = entry.key().substr(0, entry.key().size() - entry.is_prefix());
             if (!is_file_name(key.substr(prefix.size()))) continue;
-            if (entry.is_prefix()) {
+            // An object hides the directory of its name. It sorts first, so it is in this page or an earlier one.
+            if (entry.is_prefix() && std::ranges::binary_search(page.entries(), key, {}, &pb::ObjectEntry::key))
+                continue;
+            if (entry.is_prefix() && row_of(key) < first_row) {
                 const pb::ObjectsRead file = co_await store_.get(*directory.bucket, key, kCurrentVersion, false);
                 if (file.has_object() && !file.object().marker()) continue;
             }

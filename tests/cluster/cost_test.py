@@ -471,6 +471,25 @@ class CostTest(harness.ClusterTest):
         for stale in ({"if_none_match": '"old"'}, {"if_range": '"old"', "range": "bytes=-7"}):
             self.assertEqual(client.get("data/long", version, **stale).body[border:], sources[2] + sources[0])
 
+    def test_listing_a_bucket_as_files_takes_no_request_per_directory(self):
+        node = MeasuredNode(self.cluster(size=1))
+        self.addCleanup(node.close)
+        bucket(True)(node)
+        batches("put", "files/{}")(node, range(700))
+        batches("put", "folders/{}/x")(node, range(700))
+        batches("put", "folders/{}")(node, range(5))
+        batches("delete", "folders/{}")(node, range(5))  # A delete marker hides no directory.
+        for key in ("both/{}", "both/{}.x", "both/{}/x"):  # A page can end between an object and the prefix it hides.
+            batches("put", key)(node, range(700))
+
+        names = [f"{i:05}" for i in range(700)]
+        self.assertEqual(node.command("fs", "ls", "/.buckets/data/both").split(),
+                         [name + suffix for name in names for suffix in ("", ".x")])
+        self.assertEqual(node.command("fs", "ls", "/.buckets/data/folders").replace("/", "").split(), names)
+        files = least_work(node, command("fs", "ls", "/.buckets/data/files"))["messages"]
+        self.assertWithin({"messages": files + SLACK["messages"]}, node,
+                          command("fs", "ls", "/.buckets/data/folders"), ())
+
     def test_lifecycle_resumes_when_a_lock_ends_in_an_unchanged_bucket(self):
         node = MeasuredNode(self.cluster(size=1, **FLAGS))
         self.addCleanup(node.close)
