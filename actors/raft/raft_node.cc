@@ -424,6 +424,8 @@ void RaftNode::carry_out(Context& context) {
         changed.set_storage(effects.new_storage);
         context.send(pb::ACTOR_BOOTSTRAP, message_of(std::move(changed)));
     }
+    if (effects.role_changed && !core_->transferring_to().empty())
+        context.info("Transferring leadership", {{"to", core_->transferring_to()}});
     if (effects.role_changed) announce_role(context);
     if (effects.configuration_changed) announce_configuration(context);
     announce_condition(context);

@@ -113,7 +113,6 @@ void RaftNode::on_transfer_leadership(const Message& message, Context& context) 
         fill_status(code_of(outcome), problem.empty() ? "not the leader" : problem, reply.mutable_status());
         return context.reply(reply_to(message), message_of(std::move(reply)));
     }
-    context.info("Transferring leadership", {{"to", core_->transferring_to()}});
     transfer_askers_.push_back(reply_to(message));
     carry_out(context);
 }

@@ -130,7 +130,7 @@ RaftCore::RequestOutcome RaftCore::transfer_leadership(RaftInput input, std::str
     if (!is_leader()) return RequestOutcome::kNotLeader;
     stir();
     std::string chosen(target);
-    if (chosen.empty()) chosen = best_successor();
+    if (chosen.empty()) chosen = transfer_target_.empty() ? best_successor() : transfer_target_;
     if (chosen.empty()) {
         *problem = "no other voter is available to become leader";
         return RequestOutcome::kNotNow;

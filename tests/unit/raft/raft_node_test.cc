@@ -342,6 +342,19 @@ TEST_F(RaftNodeTest, a_transfer_is_answered_when_another_leads_and_proposals_mea
     EXPECT_EQ(kit.take_answer(asked)->status_reply().status().code(), pb::STATUS_OK);
 }
 
+TEST_F(RaftNodeTest, a_transfer_that_nobody_requested_is_logged_too) {
+    lead();
+    Message view;
+    view->mutable_peer_view()->mutable_condition()->set_stopping(true);
+    kit.deliver(std::move(view), pb::ACTOR_PEERS);
+    for (int beat = 0; beat < 100 && !kit.has(Body::kTimeoutNow); beat++) {
+        acknowledge("node-2", 2);
+        kit.advance(50'000);
+    }
+    ASSERT_TRUE(kit.has(Body::kTimeoutNow));
+    EXPECT_TRUE(kit.logged("Transferring leadership to=node-2"));
+}
+
 TEST_F(RaftNodeTest, a_full_disk_refuses_proposals_until_there_is_room) {
     lead();
     acknowledge("node-2", 2);

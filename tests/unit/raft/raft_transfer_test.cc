@@ -37,6 +37,18 @@ TEST_F(Transfer, without_a_target_the_best_one_is_chosen) {
     EXPECT_TRUE(leads(second, 50'000));
 }
 
+// A stopping node exits as soon as this request is refused.
+TEST_F(Transfer, a_request_without_a_target_joins_the_transfer_under_way) {
+    cluster.filter = [&](const std::string&, const std::string& to, const Message& message) {
+        return !(to == first && message->has_append_entries());
+    };
+    ASSERT_TRUE(cluster.propose(leader, "x"));
+    cluster.run_for(20'000);
+    ASSERT_TRUE(cluster.transfer(leader, first));
+    EXPECT_TRUE(cluster.transfer(leader, ""));
+    EXPECT_EQ(core(leader).transferring_to(), first);
+}
+
 // Heartbeats pass, but no entries: no transfer can finish, and no follower starts an election.
 class Congested : public Transfer {
  protected:
