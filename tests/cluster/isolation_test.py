@@ -52,12 +52,14 @@ class Isolation(unittest.TestCase):
 
     def test_programs_and_scripts_get_only_the_settings_of_tests(self):
         self.caller.update(dict.fromkeys(SETTINGS, self.address), SANDSTORE_OBJECT_SEEDS="7",
+                           SANDSTORE_RELEASE_584177C6="/prebuilt",
                            XDG_STATE_HOME=str(self.home), XDG_CONFIG_HOME=str(self.home))
         for seen in map(json.loads, (self.output(*self.suite, sys.executable, "-c", REPORT),
                                      self.output(*self.suite, self.script(REPORT)),
                                      self.output(sys.executable, self.script(f"import harness{REPORT}")))):
             self.assertEqual([name for name in seen if seen[name] in (self.address, str(self.home))], [])
             self.assertEqual((seen["SANDSTORE_OBJECT_SEEDS"], seen["XDG_CACHE_HOME"]), ("7", f"{self.home}/.cache"))
+            self.assertEqual(seen.get("SANDSTORE_RELEASE_584177C6"), "/prebuilt")
             self.assertFalse(os.path.exists(seen["HOME"]))
         self.assertEqual(os.listdir(self.home), [".config"])
 

@@ -33,7 +33,7 @@ SAVED = "ENVIRONMENT_OUTSIDE_TESTS"
 TEST_VARIABLES = re.compile(r""".*_IMAGE | SANDSTORE_(
     (TEST|POSIX)_.* | .*SEEDS? | (BINARY|SOURCE)_DIR | (ETCD|IDENTITY|S3|SEARCH)_CLIENTS | (OPERATOR|STORM)_FROM
     | RECORD_(FIXTURE|TRACES) | SEARCH_(CASES|ROUNDS) | COMMIT | QUERY_ANSWERS | S3_MODEL | SCREENSHOTS
-    | REPLICATION_FROM | SIM_LOG | STORE_RUNS | TERRAFORM_PLUGINS)""", re.VERBOSE)
+    | RELEASE_[0-9A-F]+ | REPLICATION_FROM | SIM_LOG | STORE_RUNS | TERRAFORM_PLUGINS)""", re.VERBOSE)
 # Interpreters, build tools and container engines still find these in the tests' home directory.
 TOOL_PATHS = (".asdf .ccache .config/ccache .config/git .config/go .config/mise .docker .gitconfig .kube .local/lib "
               ".local/share/mise .m2 .pyenv .tool-versions go").split()
