@@ -103,6 +103,7 @@ void Calls::attempt(uint64_t id, Call& call, Context& context) {
     call.waiting = false;
     const uint64_t timeout_us = std::min(attempt_timeout_us(call), call.request.until_us - now_us);
     Message message = call.request.message.clone();
+    if (call.request.actor == pb::ACTOR_FILES && settings_.peers.empty()) message->set_known_voters(voters_digest_);
     const Address door(destination_of(call.server), call.request.actor,
                        call.request.actor == pb::ACTOR_FILES ? settings_.group : 0);
     const RequestId request = context.ask(door, std::move(message), timeout_us);
@@ -201,13 +202,9 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
     use_own_addresses(reply);
     const pb::Status status = status_of_reply(reply);
     if (call.hedge_timer != 0) context.cancel_timer(std::exchange(call.hedge_timer, 0));
-    if (call.request.actor == pb::ACTOR_FILES && status.code() == pb::STATUS_OK && settings_.peers.empty()) {
-        avoided_.clear();
-        for (const pb::Member& node : reply->advice().avoid()) avoided_.insert(node.address());
-    }
     const bool from_runtime = reply->body_case() == pb::Envelope::kRequestFailed;
     if (call.request.actor == pb::ACTOR_FILES && !from_runtime && settings_.peers.empty())
-        advised_allowance_us_ = reply->advice().write_allowance_us();
+        follow_advice(reply->advice(), status.code());
     // A limit says when. Going elsewhere, or beginning anew, would only use up more of it.
     if (status.code() == pb::STATUS_RESOURCE_EXHAUSTED && status.retry_after_ms() != 0) {
         call.last_error = str_cat(call.server, ": ", status.message());
@@ -234,6 +231,19 @@ std::optional<CallEnd> Calls::on_reply(Message reply, Context& context) {
     CallEnd end{call.request.owner, status, std::move(reply), call.outcome_unknown};
     calls_.erase(id);
     return end;
+}
+
+void Calls::follow_advice(const pb::NodeAdvice& advice, pb::StatusCode code) {
+    advised_allowance_us_ = advice.write_allowance_us();
+    if (code == pb::STATUS_OK) {
+        avoided_.clear();
+        for (const pb::Member& node : advice.avoid()) avoided_.insert(node.address());
+    }
+    if (advice.voters_digest() == 0) return;
+    voters_digest_ = advice.voters_digest();
+    std::vector<std::string> voters;
+    for (const pb::Member& node : advice.voters()) voters.push_back(node.address());
+    finder_.set_voters(std::move(voters));
 }
 
 // What the answer of one attempt means for the call, and for the choice of the next server.

@@ -103,6 +103,7 @@ class Calls {
     void use_own_addresses(Message& reply) const;
     const std::string& any_server(Call& call, uint64_t now_us) const;
     void pause(uint64_t id, Call& call, uint64_t delay_us, Context& context);
+    void follow_advice(const pb::NodeAdvice& advice, pb::StatusCode code);
     Next judge(Call& call, const pb::Status& status, bool from_runtime, Context& context);
     CallEnd end_out_of_time(uint64_t id);
 
@@ -115,6 +116,7 @@ class Calls {
     PeerTable peers_;
     std::set<std::string> avoided_;      // Addresses, as the leader has advised.
     uint64_t advised_allowance_us_ = 0;  // See NodeAdvice.
+    uint32_t voters_digest_ = 1;         // See Envelope.known_voters.
     uint64_t next_call_ = 1;
     size_t next_in_turn_ = 0;
     std::string session_error_;

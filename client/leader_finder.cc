@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 #include "client/settings.h"
 
@@ -34,7 +35,18 @@ void LeaderFinder::set_servers(const std::vector<std::string>& servers, uint64_t
     leader_known_ = false;
     size_t ignored = 0;
     for (const std::string& server : servers) learn(server, &ignored);
+    configured_count_ = servers_.size();
     current_ = servers_.empty() ? 0 : random % servers_.size();
+}
+
+void LeaderFinder::set_voters(std::vector<std::string> voters) {
+    voters_ = std::move(voters);
+    if (voters_.empty()) return;  // The sole voter may be a learned server.
+    for (size_t i = servers_.size(); i-- > configured_count_;) {
+        if (i == current_ || std::ranges::count(voters_, servers_[i]) > 0) continue;
+        servers_.erase(servers_.begin() + static_cast<std::ptrdiff_t>(i));
+        if (i < current_) --current_;
+    }
 }
 
 bool LeaderFinder::learn(const std::string& address, size_t* index) {
@@ -64,6 +76,7 @@ void LeaderFinder::answered(std::string_view server) {
 
 void LeaderFinder::confirmed(std::string_view server) {
     answered(server);
+    misses_ = 0;
     if (servers_[current_] == server) leader_known_ = true;
 }
 
@@ -104,6 +117,9 @@ bool LeaderFinder::distrusted(std::string_view server, uint64_t now_us) const {
 
 void LeaderFinder::move_on(uint64_t now_us) {
     leader_known_ = false;
+    if (size_t ignored = 0; ++misses_ >= servers_.size()) {
+        for (const std::string& voter : voters_) learn(voter, &ignored);
+    }
     for (size_t step = 1; step <= servers_.size(); ++step) {
         const size_t next = (current_ + step) % servers_.size();
         if (distrusted(servers_[next], now_us)) continue;

@@ -19,6 +19,9 @@ class LeaderFinder {
 
     // Duplicates and addresses that are not host:port are left out. `random` chooses the first server to try.
     void set_servers(const std::vector<std::string>& servers, uint64_t random);
+    // Sets the addresses that are tried once every server has failed or refused in a row. They are not used earlier,
+    // because the client may be unable to reach them. Forgets other learned servers, except for the current one.
+    void set_voters(std::vector<std::string> voters);
     bool empty() const { return servers_.empty(); }
     size_t size() const { return servers_.size(); }
     const std::string& server(size_t i) const { return servers_[i % servers_.size()]; }
@@ -52,7 +55,10 @@ class LeaderFinder {
     void move_on(uint64_t now_us);
     bool learn(const std::string& address, size_t* index);
 
-    std::vector<std::string> servers_;
+    std::vector<std::string> servers_;  // The configured ones, then the learned ones.
+    size_t configured_count_ = 0;
+    std::vector<std::string> voters_;
+    size_t misses_ = 0;  // Servers that were given up since a leader last responded.
     std::map<std::string, uint64_t, std::less<>> distrusted_until_us_;
     size_t current_ = 0;
     bool leader_known_ = false;

@@ -21,7 +21,7 @@ inline constexpr uint64_t kGetsInParallel = 8;
 // Requests that the actor works on at once, and the bytes waiting in its writes; beyond: RESOURCE_EXHAUSTED.
 inline constexpr uint64_t kOperationsMax = 4096;
 inline constexpr uint64_t kWriteBytesInFlightMax = 1ull << 30;
-// Servers remembered, the configured ones and those learned from hints together.
+// Servers remembered, the configured ones and those learned from the cluster together.
 inline constexpr uint64_t kServersMax = 64;
 // Largest offset of a file's byte (off_t is signed).
 inline constexpr uint64_t kFileOffsetMax = INT64_MAX;

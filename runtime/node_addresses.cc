@@ -43,7 +43,9 @@ bool is_machine_local(std::string_view address) {
 
 void visit_node_addresses(pb::Envelope* response, const NodeAddressVisitor& visit) {
     if (response->has_advice()) {
-        for (pb::Member& node : *response->mutable_advice()->mutable_avoid()) visit(node.id(), node.mutable_address());
+        pb::NodeAdvice& advice = *response->mutable_advice();
+        for (pb::Member& node : *advice.mutable_avoid()) visit(node.id(), node.mutable_address());
+        for (pb::Member& node : *advice.mutable_voters()) visit(node.id(), node.mutable_address());
     }
     if (response->has_mutation_result()) {
         visit_leader_hint(response->mutable_mutation_result(), visit);

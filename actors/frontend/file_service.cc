@@ -16,6 +16,7 @@
 #include "actors/state/state_hasher.h"
 #include "actors/table/table_check.h"
 #include "runtime/check.h"
+#include "runtime/crc32c.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
@@ -181,10 +182,15 @@ void FileService::on_peer_view(const pb::PeerView& view) {
 }
 
 FileService::Origin FileService::origin_of(const Message& request, const Context& context) {
+    Origin origin{Kind::kAllocation, kAllocateOperation, reply_to(request), context.now_us(), request->known_voters()};
     if (request->has_mutation()) {
-        return {Kind::kMutation, operation_of(request->mutation()), reply_to(request), context.now_us()};
+        origin.kind = Kind::kMutation;
+        origin.operation = operation_of(request->mutation());
+    } else if (request->has_query()) {
+        origin.kind = Kind::kQuery;
+        origin.operation = operation_of(request->query());
     }
-    return {Kind::kAllocation, kAllocateOperation, reply_to(request), context.now_us()};
+    return origin;
 }
 
 uint32_t FileService::usable_level() const {
@@ -385,7 +391,7 @@ bool FileService::names_earlier_chunks(const pb::Mutation& mutation) const {
 }
 
 void FileService::on_query(Message message, Context& context) {
-    const Origin origin{Kind::kQuery, operation_of(message->query()), reply_to(message), context.now_us()};
+    const Origin origin = origin_of(message, context);
     if (Outcome outcome = check(message->query()); !outcome.ok()) {
         return refuse(origin, status_of(outcome), context);
     }
@@ -575,7 +581,25 @@ void FileService::answer(const Origin& origin, pb::StatusCode code, Message repl
     if (metrics_) metrics_->observe(origin.operation, code, context.now_us() - origin.since_us);
     if ((!advice_.avoid().empty() && code == pb::STATUS_OK) || advice_.write_allowance_us() > 0)
         *reply->mutable_advice() = advice_;
+    // A node that cannot serve may have an outdated member list.
+    if (origin.known_voters != 0 && code != pb::STATUS_NOT_LEADER && code != pb::STATUS_UNAVAILABLE)
+        advise_voters(origin.known_voters, &reply.envelope());
     context.reply(origin.asker, std::move(reply));
+}
+
+void FileService::advise_voters(uint32_t known_digest, pb::Envelope* reply) const {
+    uint32_t digest = 0;
+    for (const std::string& id : configuration_.voters()) digest = crc32c(nodes_.address_of(id), digest);
+    digest |= 2;  // Clients send 0 and 1 for other purposes.
+    if (digest == known_digest) return;
+    reply->mutable_advice()->set_voters_digest(digest);
+    // The client has reached this node, perhaps through address translation. Another name for it would be no help.
+    if (configuration_.voters_size() == 1 && configuration_.voters(0) == settings_.node_id()) return;
+    for (const std::string& id : configuration_.voters()) {
+        pb::Member& voter = *reply->mutable_advice()->add_voters();
+        voter.set_id(id);
+        voter.set_address(std::string(nodes_.address_of(id)));
+    }
 }
 
 void FileService::refuse(const Origin& origin, pb::Status status, Context& context) {

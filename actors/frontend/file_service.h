@@ -71,6 +71,7 @@ class FileService final : public Actor {
         size_t operation = 0;  // As operation_of() counts.
         ReplyTo asker;
         uint64_t since_us = 0;
+        uint32_t known_voters = 0;    // See Envelope.
         bool earlier_chunks = false;  // It names some that were placed before members last came, went or changed.
     };
 
@@ -132,6 +133,7 @@ class FileService final : public Actor {
     bool take_pending(const Message& answer, Pending* pending);
 
     void answer(const Origin& origin, pb::StatusCode code, Message reply, Context& context);
+    void advise_voters(uint32_t known_digest, pb::Envelope* reply) const;
     void refuse(const Origin& origin, pb::Status status, Context& context);
     void refuse(const Origin& origin, pb::StatusCode code, std::string_view why, Context& context);
     pb::Status not_leader(std::string_view leader_id) const;

@@ -81,6 +81,40 @@ TEST(LeaderFinder, late_news_about_a_server_no_longer_asked_changes_nothing) {
     EXPECT_EQ(finder.current(), "b:1");
 }
 
+TEST(LeaderFinder, voters_are_tried_only_after_every_server_has_failed_or_refused_in_a_row) {
+    LeaderFinder finder = three();
+    finder.set_voters({"c:1", "d:1"});
+    finder.failed("a:1", kNow);
+    finder.refused("b:1", kNow);
+    finder.confirmed("c:1");
+    finder.failed("c:1", kNow);
+    finder.redirected("b:1", "", kNow);
+    EXPECT_EQ(finder.size(), 3u);
+    finder.failed(finder.current(), kNow);
+    ASSERT_EQ(finder.size(), 4u);
+    EXPECT_EQ(finder.server(3), "d:1");
+}
+
+TEST(LeaderFinder, former_voters_are_forgotten_unless_they_were_configured) {
+    LeaderFinder finder = three();
+    for (int i = 0; i < 1000; ++i) {
+        const std::string leader = "h" + std::to_string(i) + ":1";
+        ASSERT_TRUE(finder.redirected(finder.current(), leader, kNow));
+        finder.set_voters({leader, "other:1"});
+        ASSERT_EQ(finder.current(), leader);
+    }
+    EXPECT_EQ(finder.size(), 4u);
+    EXPECT_EQ(finder.server(0), "a:1");
+}
+
+TEST(LeaderFinder, a_sole_voter_that_a_hint_named_is_kept) {
+    LeaderFinder finder = three();
+    finder.redirected("a:1", "d:1", kNow);
+    finder.refused("d:1", kNow);
+    finder.set_voters({});
+    EXPECT_EQ(finder.server(3), "d:1");
+}
+
 TEST(LeaderFinder, an_answer_ends_distrust) {
     LeaderFinder finder = three();
     finder.failed("b:1", kNow);
