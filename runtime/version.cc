@@ -2,6 +2,8 @@
 
 #include <cstdio>
 
+#include "runtime/text.h"
+
 namespace sandstore {
 
 std::string version_number() {
@@ -14,7 +16,7 @@ std::string version_commit() {
 
 std::string version_text() {
     const std::string commit = version_commit();
-    return commit.empty() ? version_number() : version_number() + " (" + commit + ")";
+    return commit.empty() ? version_number() : str_cat(version_number(), " (", commit, ")");
 }
 
 std::string build_optimization() {
