@@ -16,6 +16,7 @@
 
 #include "search/base/document.h"
 #include "search/store/file_cursor.h"
+#include "search/store/live_docs.h"
 #include "search/store/paged_file.h"
 #include "search/store/source_dictionary.h"
 

@@ -1,6 +1,7 @@
 #include "services/feed/jobs/unsent_data.h"
 
 #include "runtime/async/scope_exit.h"
+#include "runtime/planted.h"
 #include "services/feed/jobs/replication_rule.h"
 
 namespace sandstore::feed {
