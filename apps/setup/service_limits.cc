@@ -15,6 +15,7 @@
 #include "apps/setup/setup_commands.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
+#include "services/crypto/certificates.h"
 
 namespace sandstore {
 namespace {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "messages/chunk.pb.h"
+#include "messages/client.pb.h"
 #include "messages/mount.pb.h"
 #include "runtime/sim/sim_runtime.h"
 #include "runtime/trace/trace_writer.h"
