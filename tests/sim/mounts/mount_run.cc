@@ -80,7 +80,7 @@ std::string MountRun::run(int scenarios, Scenario only) {
             if (random_.below(2) == 0) std::swap(one_, two_);
             (this->*(only != nullptr ? only : kScenarios.at(random_.below(kScenarios.size()))))();
         }
-    } catch (const MountViolation& violation) {
+    } catch (const std::exception& violation) {
         return violation.what();
     }
     return "";
@@ -617,7 +617,7 @@ std::string MountRun::run_overload() {
         cluster_.runtime().run_for(2 * kSecond);
         for (const File& file : files) require_ok(one_->close(file), "close under overload");
         require(stored(str_cat("file-", names_)) == "line", "a write was lost under overload");
-    } catch (const MountViolation& violation) {
+    } catch (const std::exception& violation) {
         return violation.what();
     }
     return "";

@@ -395,11 +395,13 @@ SimKernel::Bytes SimKernel::read_direct(const File& file, uint64_t offset, uint6
     return {code_of_kernel_reply(reply), reply.payload.to_string()};
 }
 
-// An invalidation waits for the page that is being read.
+// An invalidation waits for the page that is being read. If it drops the page before the reader wakes up, the reader
+// asks again, as in Linux.
 pb::StatusCode SimKernel::fill_page(const File& file, uint64_t page) {
-    Inode& inode = inodes_.at(file.inode);
-    if (inode.pages.contains(page)) return pb::STATUS_OK;
-    return wait_for([&](Done done) { begin_fill(file, page, std::move(done)); }).status().code();
+    pb::StatusCode code = pb::STATUS_OK;
+    while (code == pb::STATUS_OK && !inodes_.at(file.inode).pages.contains(page))
+        code = wait_for([&](Done done) { begin_fill(file, page, std::move(done)); }).status().code();
+    return code;
 }
 
 SimKernel::Bytes SimKernel::read(const File& file) {
