@@ -179,7 +179,8 @@ class HeldFault {
         work_for(30 * kSecondUs);
         fault_->heal();
         cluster_.start(leader);
-        cluster_.runtime().run_for(5 * kSecondUs);
+        // Nodes remember a slow sync for eight election timeouts, and meanwhile wait longer after a split vote.
+        cluster_.runtime().run_for(15 * kSecondUs);
         expect_failover(2 * kSecondUs);
     }
 
