@@ -74,6 +74,15 @@ void PeerMonitor::receive(Message message, Context& context) {
 
 // --- Inputs
 
+// The next process can be heard of before the end of the old connection, or without one.
+void PeerMonitor::Peer::set_condition(const pb::NodeCondition& next) {
+    if (condition.stopping() && !next.stopping()) {
+        score = {};
+        reply.Clear();  // The old connection's end is then not counted as a crash.
+    }
+    condition = next;
+}
+
 void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
     Peer& peer = peers_[up.node_id()];
     if (peer.route == pb::PeerView::DIRECT) peer.route = pb::PeerView::DOWN;  // A new process is always announced.
@@ -83,7 +92,7 @@ void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
     peer.is_silent = peer.route == pb::PeerView::RELAYED && peer.takes_probes;
     if (!peer.is_silent) {
         peer.unanswered_rounds = 0;
-        peer.condition.Clear();
+        peer.set_condition({});
         peer.reply.Clear();
     }
     send_probes(up.node_id(), context);
@@ -189,7 +198,7 @@ void PeerMonitor::on_probe(const std::string& node, const pb::PeerProbe& probe, 
     if (found == peers_.end()) return;
     Peer& peer = found->second;
     const bool is_news = !probe.over_bulk() && probe.condition().stopping() != peer.condition.stopping();
-    if (!probe.over_bulk()) peer.condition = probe.condition();
+    if (!probe.over_bulk()) peer.set_condition(probe.condition());
     const bool has_new_verdict = !probe.over_bulk() && !probe.is_reply() &&
                                  std::exchange(peer.verdict_on_us, probe.probation()) != probe.probation();
     if ((has_new_verdict && adopt_verdicts()) || is_news) publish(false, context);
@@ -287,7 +296,7 @@ void PeerMonitor::choose_route(const std::string& node, Peer& peer, Context& con
             if (seen != nullptr && seen->is_recent() && relay.unanswered_rounds <= kRecentRounds) peer.via = via;
         }
     }
-    if (const pb::PeerProbe::Sighting* seen = sighting(peer.via, node)) peer.condition = seen->condition();
+    if (const pb::PeerProbe::Sighting* seen = sighting(peer.via, node)) peer.set_condition(seen->condition());
     peer.route = is_direct           ? pb::PeerView::DIRECT
                  : !peer.via.empty() ? pb::PeerView::RELAYED
                  : peer.is_silent    ? pb::PeerView::SILENT

@@ -59,6 +59,7 @@ class PeerMonitor final : public Actor {
         bool is_probed() const { return is_connected && takes_probes && !is_silent; }
         bool responds() const { return is_probed() && unanswered_rounds <= kRecentRounds; }
         bool has_poor_link() const;
+        void set_condition(const pb::NodeCondition& next);  // A graceful restart clears the score.
     };
 
     void on_peer_up(const pb::PeerUp& up, Context& context);

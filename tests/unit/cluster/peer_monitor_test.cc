@@ -1,0 +1,105 @@
+#include "actors/peers/peer_monitor.h"
+
+#include <gtest/gtest.h>
+
+#include "runtime/message_of.h"
+#include "tests/kit/step_kit.h"
+
+namespace sandstore {
+namespace {
+
+// Node a watches b and c. Only c fails.
+class PeerMonitorTest : public testing::Test {
+ protected:
+    static constexpr uint64_t kIntervalUs = 250'000;
+
+    void SetUp() override {
+        Message start;
+        start->mutable_start_peers()->set_node_id("a");
+        start->mutable_start_peers()->set_interval_us(kIntervalUs);
+        start->mutable_start_peers()->set_silent_rounds(100);
+        kit_.deliver(std::move(start));
+        Message status;
+        pb::RaftConfiguration& configuration =
+            *status->mutable_cluster_status()->add_nodes()->mutable_raft()->mutable_configuration();
+        for (const char* node : {"a", "b", "c"}) configuration.add_voters(node);
+        kit_.answer(kit_.take(pb::Envelope::kClusterStatusRequest), std::move(status));
+        connect("b");
+        connect("c");
+        crash(3);
+        ASSERT_EQ(probation(), pb::PROBATION_CRASHES);
+    }
+
+    void probe(const std::string& node, bool is_stopping, bool is_reply = false) {
+        pb::PeerProbe probe;
+        probe.mutable_condition()->set_stopping(is_stopping);
+        probe.set_is_reply(is_reply);
+        probe.set_sent_us(kit_.now_us());
+        kit_.deliver(message_of(probe), Address(node, pb::ACTOR_PEERS));
+    }
+
+    void connect(const std::string& node) {
+        pb::PeerUp up;
+        up.set_node_id(node);
+        up.set_takes_probes(true);
+        kit_.deliver(message_of(up));
+        probe(node, false, true);
+    }
+
+    void disconnect() {
+        pb::PeerDown down;
+        down.set_node_id("c");
+        kit_.deliver(message_of(down));
+    }
+
+    void crash(int times) {
+        for (int i = 0; i < times; ++i) {
+            disconnect();
+            connect("c");
+        }
+    }
+
+    // The verdict on c in the next round.
+    pb::Probation probation() {
+        probe("b", false, true);
+        kit_.drop_effects();
+        kit_.fire_next_timer();
+        return kit_.take_to(pb::Envelope::kPeerProbe, "c")->peer_probe().probation();
+    }
+
+    // Only the third crash after a graceful restart begins a probation.
+    void expect_clean_record() {
+        EXPECT_EQ(probation(), pb::PROBATION_NONE);
+        crash(2);
+        EXPECT_EQ(probation(), pb::PROBATION_NONE);
+        crash(1);
+        EXPECT_EQ(probation(), pb::PROBATION_CRASHES);
+    }
+
+ private:
+    StepKit kit_{std::make_unique<PeerMonitor>(), {pb::ACTOR_PEERS}};
+};
+
+TEST_F(PeerMonitorTest, a_graceful_restart_clears_the_record) {
+    probe("c", true);
+    disconnect();
+    connect("c");
+    expect_clean_record();
+}
+
+TEST_F(PeerMonitorTest, a_graceful_restart_counts_if_the_new_process_probes_before_the_old_connection_ends) {
+    probe("c", true);
+    probe("c", false);
+    disconnect();
+    connect("c");
+    expect_clean_record();
+}
+
+TEST_F(PeerMonitorTest, a_graceful_restart_counts_if_only_the_new_connection_is_announced) {
+    probe("c", true);
+    connect("c");
+    expect_clean_record();
+}
+
+}  // namespace
+}  // namespace sandstore
