@@ -254,6 +254,7 @@ class RaftCore {
     // Terms and roles (raft_election.cc)
     void become_follower(uint64_t term, std::string_view leader);
     void become_leader();
+    bool is_better_candidate(const pb::RequestVote& rival) const;
     void start_pre_vote();
     void start_election(bool transfer);
     void ask_for_votes(bool pre_vote, bool transfer);
@@ -388,7 +389,6 @@ class RaftCore {
     uint64_t leader_contact_us_ = 0;  // 0: none heard in this boot.
     pb::Standing standing_;           // As the leader that we follow told.
     uint64_t campaign_started_us_ = 0;
-    uint64_t stale_pre_votes_ = 0;  // Refused because of the candidate's shorter log, since there last was a leader.
     uint64_t votes_cast_ = 0;       // In different terms, since there last was a leader.
     uint64_t told_removed_at_ = 0;  // A newer configuration, committed at this index, is without this node.
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.

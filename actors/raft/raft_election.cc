@@ -103,7 +103,6 @@ void RaftCore::hear_leader(uint64_t term, std::string_view leader) {
     become_follower(term, leader);
     leader_contact_us_ = input_.now_us;
     woken_at_us_ = 0;
-    stale_pre_votes_ = 0;
     votes_cast_ = 0;
     asleep_ = false;
     if (std::exchange(told_removed_at_, 0) != 0) effects_.role_changed = true;
@@ -122,10 +121,6 @@ bool RaftCore::has_live_leader() const {
 // Also a node that its newest configuration leaves out stands, while that one may not be committed: it may be the only
 // one that can commit it (thesis 4.2.2).
 bool RaftCore::may_stand() const {
-    // Only a leader can pass on entries, so a node with priority 0 must stand once its longer log has blocked this many
-    // attempts. It then transfers leadership to a higher priority.
-    constexpr uint64_t kStalePreVotesMax = 5;
-    if (options_.election_priority == 0 && stale_pre_votes_ < kStalePreVotesMax) return false;
     if (configuration().empty() || is_disk_slow(input_.now_us)) return false;
     if (is_removed() && !planted("removed-node-stands")) return false;
     if (owed_index() != 0 && !planted("debtor-stands")) return false;
@@ -139,6 +134,12 @@ bool RaftCore::is_log_up_to_date(uint64_t last_index, uint64_t last_term) const 
     const LogEnd candidate{last_term, last_index};
     if (!is_up_to(owed_, candidate) && !planted("debtor-votes")) return false;
     return is_up_to({terms_.last_term(), terms_.last_index()}, candidate);
+}
+
+// A node with priority 0 gets no pre-vote from a voter of a higher priority that could be elected instead.
+bool RaftCore::is_better_candidate(const pb::RequestVote& rival) const {
+    return rival.last_resort() && options_.election_priority != 0 && may_stand() &&
+           is_up_to({rival.last_log_term(), rival.last_log_index()}, {terms_.last_term(), terms_.last_index()});
 }
 
 void RaftCore::start_pre_vote() {
@@ -175,6 +176,7 @@ void RaftCore::ask_for_votes(bool pre_vote, bool transfer) {
         request.set_last_log_term(terms_.last_term());
         request.set_pre_vote(pre_vote);
         request.set_transfer(transfer);
+        request.set_last_resort(pre_vote && options_.election_priority == 0);
         request.set_known_start(configuration().start_of(node));
         // Our vote for ourselves must be durable before anybody can answer to it.
         send(node, message_of(std::move(request)), pre_vote ? Gate::kNone : Gate::kTerm);
@@ -195,7 +197,6 @@ void RaftCore::become_leader() {
     role_ = pb::RoleChanged::LEADER;
     stirred_at_us_ = input_.now_us;
     sleep_round_ = 0;
-    stale_pre_votes_ = 0;
     votes_cast_ = 0;
     asleep_ = false;
     leader_id_ = options_.node_id;
@@ -245,8 +246,7 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
     if (request.pre_vote()) {
         // Nothing of ours changes: not our term, not our vote, not our patience.
         const bool is_stale = !is_log_up_to_date(request.last_log_index(), request.last_log_term());
-        if (is_stale && !disturbs) ++stale_pre_votes_;
-        const bool granted = request.term() > term_ && !disturbs && !is_stale;
+        const bool granted = request.term() > term_ && !disturbs && !is_stale && !is_better_candidate(request);
         reply.set_granted(granted);
         reply.set_term(granted ? request.term() : term_);
         send(from, message_of(std::move(reply)), Gate::kTerm);

@@ -32,7 +32,7 @@ struct RaftOptions {
     uint64_t election_timeout_min_us = 150'000;
     uint64_t election_timeout_max_us = 300'000;
     uint64_t heartbeat_interval_us = 30'000;
-    uint32_t election_priority = kElectionPriorityDefault;  // 0: stands only if its log blocks the others.
+    uint32_t election_priority = kElectionPriorityDefault;  // 0: leads only if no other voter can.
     bool lease_reads = false;
     bool may_sleep = false;  // Without work; others tell of peers that are gone (raft_sleep.cc).
     uint32_t append_window = 16;

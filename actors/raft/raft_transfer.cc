@@ -103,10 +103,20 @@ bool RaftCore::is_election_quick(uint64_t now_us) const {
 }
 
 bool RaftCore::can_lead(const std::string& node, const Progress& progress) const {
-    const bool heard = input_.now_us - progress.last_contact_us() < options_.election_timeout_max_us;
-    return configuration().is_voter(node) && counts(node) && heard && !unreachable_.contains(node) &&
-           progress.state() == Progress::State::kReplicate && progress.owed_index() == 0 &&
-           progress.health.repair_index == 0 && !progress.health.disk_slow && progress.health.election_priority != 0;
+    const auto is_ready = [this](const std::string& name, const Progress& peer) {
+        const bool heard = input_.now_us - peer.last_contact_us() < options_.election_timeout_max_us;
+        return configuration().is_voter(name) && counts(name) && heard && !unreachable_.contains(name) &&
+               peer.state() == Progress::State::kReplicate && peer.owed_index() == 0 && peer.health.repair_index == 0 &&
+               !peer.health.disk_slow;
+    };
+    if (!is_ready(node, progress)) return false;
+    if (progress.health.election_priority != 0) return true;
+    // Priority 0 is the last resort of an impaired leader. Only a leader can repair a damaged replica, for example.
+    const bool is_impaired = repair_index_ != 0 || is_reluctant_ || disk_full_ || is_disk_slow(input_.now_us);
+    return is_impaired && std::ranges::none_of(peers_, [&](const auto& entry) {
+               const PeerHealth& health = entry.second.health;
+               return is_ready(entry.first, entry.second) && health.election_priority != 0 && !health.disk_full;
+           });
 }
 
 // The voter that is furthest; of equals the one of the highest priority. Empty: none.
@@ -210,8 +220,7 @@ bool RaftCore::is_dispensable() const {
         const Progress& peer = peers_.at(voter);
         return input_.now_us - peer.last_contact_us() < kResignAfter * options_.election_timeout_max_us &&
                peer.state() != Progress::State::kSnapshot && peer.owed_index() == 0 && peer.health.repair_index == 0 &&
-               !peer.health.disk_slow && !peer.health.disk_full && peer.health.sync_us == 0 &&
-               peer.health.election_priority != 0;
+               !peer.health.disk_slow && !peer.health.disk_full && peer.health.sync_us == 0;
     };
     return configuration().is_quorum(is_fit);
 }

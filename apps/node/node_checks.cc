@@ -87,9 +87,8 @@ void check_elections(const NodeOptions& options, Problems* problems) {
                    " is not in 0..", kPriorityMax);
     const bool only_voter = options.peers.size() == 1 && options.peers[0].id() == options.node_id && !options.join &&
                             options.masters.empty();
-    problems->when(
-        options.election_priority == 0 && (only_voter || options.single_node),
-        "--election-priority=0 on the only node: it would never start an election, so there would be no leader");
+    problems->when(options.election_priority == 0 && (only_voter || options.single_node),
+                   "--election-priority=0 on the only node: there is no other node that could lead instead");
 }
 
 void check_replication(const NodeOptions& options, Problems* problems) {

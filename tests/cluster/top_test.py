@@ -114,13 +114,14 @@ class Terminal:
 class Top(ClusterTest):
     @classmethod
     def setUpClass(cls):
-        # All tests expect one leader, so only node-1 may be elected.
+        # All tests expect one leader, so node-1 is preferred.
         cls.nodes = harness.Cluster(size=3)
         cls.addClassCleanup(cls.nodes.close)
         for node in cls.nodes.nodes[1:]:
             node.flags["election-priority"] = "0"
         cls.nodes.start()
-        cls.leader = cls.nodes.await_leader()
+        cls.leader = cls.nodes.nodes[0]
+        wait_until("node-1 leads", lambda: cls.nodes.leader() is cls.leader)
         cls.nodes.await_caught_up()
         wait_until("the leader has counted the replicas",
                    lambda: b"is the leader" in cls.nodes.sandstore("top", "--once").stdout)

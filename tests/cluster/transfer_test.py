@@ -76,7 +76,7 @@ class Transfer(ClusterTest):
         self.assertEqual(lines_with(follower.log(), "Transferring leadership"), [])
         self.assertIs(three.await_leader(), leader)
 
-    def test_a_node_of_priority_zero_never_leads_and_a_higher_one_takes_over(self):
+    def test_a_node_of_priority_zero_is_passed_over_and_a_higher_one_takes_over(self):
         cluster = self.cluster()
         cluster.nodes[0].flags = {"election-priority": "0"}
         cluster.nodes[2].flags = {"election-priority": "90"}

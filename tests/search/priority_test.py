@@ -65,6 +65,16 @@ class PriorityZero(ClusterTest):
         self.command("fs", "mkdir", "/missed/later")
         wait_until("node-2 leads", lambda: self.nodes.leader() is second)
 
+    def test_a_majority_of_priority_zero_serves_until_the_preferred_node_returns(self):
+        self.start(3, preferred=1)
+        preferred = self.nodes.nodes[0]
+        for number, stop in enumerate((preferred.kill, preferred.terminate)):
+            wait_until("node-1 leads", lambda: self.nodes.leader() is preferred)
+            stop()
+            self.command("fs", "mkdir", f"/without-it-{number}")
+            preferred.start()
+        wait_until("node-1 leads", lambda: self.nodes.leader() is preferred)
+
     def test_the_only_preferred_node_can_be_drained(self):
         self.start(4, preferred=1)
         self.write_tables("first")

@@ -605,7 +605,6 @@ void Draw::draw_shared_faults() {
         schedule_.events.push_back({at_us, kind, {number(node), delay_us, for_us}});
 }
 
-// Every majority needs a voter above priority 0.
 void Draw::draw_extreme_priorities() {
     if (one_in(4)) set("highest_priority", between(1, nodes_));
     if (nodes_ >= 3 && one_in(3)) set("zero_priority", between(1, nodes_));

@@ -60,8 +60,9 @@ class Storm {
         return [leases, priorities, salt, sleeps = sleeps_](RaftOptions* options) {
             options->lease_reads = leases;
             options->may_sleep = sleeps;
-            if (priorities)
-                options->election_priority = static_cast<uint32_t>(20 + mix64(salt + options->node_id[1]) % 80);
+            if (!priorities) return;
+            const auto drawn = static_cast<uint32_t>(mix64(salt + options->node_id[1]) % 100);
+            options->election_priority = drawn < 30 && !sleeps ? 0 : std::max(drawn, 20U);
         };
     }
 

@@ -225,7 +225,7 @@ TEST(Priorities, the_node_of_the_highest_priority_leads_in_the_end) {
     cluster.crash("n2");
     EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() == "n3"; }, 5 * kSecond));
     cluster.crash("n3");
-    cluster.restart("n2");  // n1 may vote, but never stands.
+    cluster.restart("n2");  // n1 votes, but is not elected while n2 can lead.
     EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() == "n2"; }, 5 * kSecond));
 }
 
@@ -247,15 +247,94 @@ TEST_F(PriorityZero, the_only_holder_of_a_committed_entry_passes_it_on_and_steps
     ASSERT_LT(core(second).last_index(), committed);
     ASSERT_TRUE(leads(second, 10 * kSecond)) << cluster.describe();
     EXPECT_GT(core(second).last_index(), committed);
-
-    cluster.restart(leader);
-    cluster.run_for(kSecond);
-    cluster.crash(leader);
-    cluster.crash(second);
-    const uint64_t requests = cluster.messages_sent(pb::Envelope::kRequestVote);
-    cluster.run_for(10 * kSecond);
-    EXPECT_EQ(cluster.messages_sent(pb::Envelope::kRequestVote), requests) << "n1 blocks no candidate now";
 }
+
+TEST_F(PriorityZero, it_is_not_elected_by_a_voter_that_could_lead) {
+    cluster.filter = [](const std::string& from, const std::string&, const Message& message) {
+        return from == "n1" || !message->has_request_vote();
+    };
+    cluster.crash(leader);
+    EXPECT_FALSE(leads("n1", 10 * kSecond));
+    cluster.filter = nullptr;
+    EXPECT_TRUE(leads(second, 5 * kSecond));
+}
+
+TEST_F(PriorityZero, it_is_elected_when_the_other_voter_has_lost_entries) {
+    ASSERT_TRUE(cluster.propose(leader, "x"));
+    cluster.run_for(100'000);
+    cluster.crash(second);
+    cluster.lose_tail(second, core(leader).last_index() - 1);
+    cluster.filter = [](const std::string&, const std::string&, const Message& message) {
+        return !message->has_append_entries() || message->append_entries().record_count() == 0;
+    };
+    cluster.restart(second);
+    core(leader).on_peer_up({cluster.now_us(), 0}, second);
+    ASSERT_TRUE(cluster.run_until([&] { return core(second).owed_index() != 0; }, 5 * kSecond));
+    cluster.crash(leader);
+    cluster.filter = nullptr;
+    EXPECT_TRUE(leads("n1", 5 * kSecond)) << cluster.describe();
+    EXPECT_TRUE(leads(second, 10 * kSecond)) << cluster.describe();
+}
+
+TEST_F(PriorityZero, a_healthy_leader_does_not_transfer_to_it) {
+    cluster.crash(second);
+    cluster.run_for(kSecond);
+    EXPECT_FALSE(cluster.transfer(leader, ""));
+    EXPECT_FALSE(cluster.transfer(leader, "n1"));
+}
+
+TEST(Priorities, a_majority_of_priority_zero_elects_a_leader_until_the_preferred_node_returns) {
+    CoreCluster cluster(3, 5, {}, [](RaftOptions* options) {
+        if (options->node_id != "n1") options->election_priority = 0;
+    });
+    ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == "n1"; }, 5 * kSecond));
+    cluster.crash("n1");
+    EXPECT_TRUE(cluster.run_until([&] { return !cluster.leader().empty(); }, 5 * kSecond));
+    cluster.restart("n1");
+    EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() == "n1"; }, 10 * kSecond));
+}
+
+enum class Impairment : uint8_t { kDamagedState, kProbation, kHungDisk, kFullDisk };
+
+class ImpairedLeader : public PriorityZero, public ::testing::WithParamInterface<Impairment> {
+ protected:
+    void set_impaired(const std::string& node, bool is_impaired) {
+        switch (GetParam()) {
+            case Impairment::kDamagedState:
+                return core(node).on_state_damage({cluster.now_us(), 0}, is_impaired ? 1 : 0);
+            case Impairment::kProbation:
+                return core(node).on_reluctance({cluster.now_us(), 0}, is_impaired);
+            case Impairment::kHungDisk:
+                cluster.hang_disk(node, is_impaired);
+                cluster.propose(cluster.leader(), "needs a sync");
+                return;
+            case Impairment::kFullDisk:
+                return cluster.fill_disk(node, is_impaired);
+        }
+    }
+};
+
+TEST_P(ImpairedLeader, hands_over_to_priority_zero_if_no_other_voter_can_lead) {
+    core(second).on_state_damage({cluster.now_us(), 0}, 1);
+    set_impaired(leader, true);
+    ASSERT_TRUE(leads("n1", 10 * kSecond)) << cluster.describe();
+    const uint64_t term = core("n1").term();
+    cluster.run_for(10 * kSecond);
+    EXPECT_EQ(core("n1").term(), term) << "the leadership stays while the fault lasts";
+    set_impaired(leader, false);
+    EXPECT_TRUE(leads(leader, 30 * kSecond)) << cluster.describe();
+}
+
+TEST_P(ImpairedLeader, prefers_a_voter_above_priority_zero) {
+    set_impaired(leader, true);
+    ASSERT_TRUE(
+        cluster.run_until([&] { return !cluster.leader().empty() && cluster.leader() != leader; }, 10 * kSecond));
+    EXPECT_EQ(cluster.leader(), second);
+}
+
+INSTANTIATE_TEST_SUITE_P(All, ImpairedLeader,
+                         ::testing::Values(Impairment::kDamagedState, Impairment::kProbation, Impairment::kHungDisk,
+                                           Impairment::kFullDisk));
 
 class Leases : public Transfer {
  protected:
