@@ -12,12 +12,13 @@ namespace {
 class PeerMonitorTest : public testing::Test {
  protected:
     static constexpr uint64_t kIntervalUs = 250'000;
+    static constexpr uint32_t kSilentRounds = 4;
 
     void SetUp() override {
         Message start;
         start->mutable_start_peers()->set_node_id("a");
         start->mutable_start_peers()->set_interval_us(kIntervalUs);
-        start->mutable_start_peers()->set_silent_rounds(100);
+        start->mutable_start_peers()->set_silent_rounds(kSilentRounds);
         kit_.deliver(std::move(start));
         Message status;
         pb::RaftConfiguration& configuration =
@@ -44,6 +45,10 @@ class PeerMonitorTest : public testing::Test {
         up.set_takes_probes(true);
         kit_.deliver(message_of(up));
         probe(node, false, true);
+        pb::PeerProbe bulk_reply;  // A relay is given up only when both connections work.
+        bulk_reply.set_is_reply(true);
+        bulk_reply.set_over_bulk(true);
+        kit_.deliver(message_of(bulk_reply), Address(node, pb::ACTOR_PEERS));
     }
 
     void disconnect() {
@@ -56,6 +61,22 @@ class PeerMonitorTest : public testing::Test {
         for (int i = 0; i < times; ++i) {
             disconnect();
             connect("c");
+        }
+    }
+
+    // For some rounds, only b hears from c.
+    void relay(bool is_stopping) {
+        for (uint32_t round = 0; round <= kSilentRounds; ++round) {
+            pb::PeerProbe reply;
+            reply.set_is_reply(true);
+            reply.set_sent_us(kit_.now_us());
+            pb::PeerProbe::Sighting& seen = *reply.add_wanted();
+            seen.set_node_id("c");
+            seen.set_is_recent(true);
+            seen.mutable_condition()->set_stopping(is_stopping);
+            kit_.deliver(message_of(reply), Address("b", pb::ACTOR_PEERS));
+            kit_.drop_effects();
+            kit_.fire_next_timer();
         }
     }
 
@@ -99,6 +120,22 @@ TEST_F(PeerMonitorTest, a_graceful_restart_counts_if_only_the_new_connection_is_
     probe("c", true);
     connect("c");
     expect_clean_record();
+}
+
+TEST_F(PeerMonitorTest, a_graceful_restart_counts_if_only_a_relay_reports_it) {
+    disconnect();
+    relay(true);
+    relay(false);
+    connect("c");
+    expect_clean_record();
+}
+
+TEST_F(PeerMonitorTest, a_relay_that_reports_no_restart_leaves_the_record) {
+    disconnect();
+    relay(false);
+    relay(false);
+    connect("c");
+    EXPECT_NE(probation(), pb::PROBATION_NONE);
 }
 
 }  // namespace
