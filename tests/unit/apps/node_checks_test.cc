@@ -128,7 +128,7 @@ TEST_F(NodeChecksTest, priorities_have_a_range_and_somebody_must_be_able_to_lead
     options.election_priority = 0;
     expect_fine();
     use_peers("node-1=a:1");
-    expect_problem("there would be no leader");
+    expect_problem("no other node that could lead");
 }
 
 TEST_F(NodeChecksTest, there_is_a_way_to_find_the_members) {
