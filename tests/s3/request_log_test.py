@@ -145,7 +145,8 @@ class RequestLog(AccessTest):
         self.assertEqual(len(self.records("--limit=3")), 3)
         self.assertEqual(self.records("--path=/readyz"), [])
         self.assertEqual(self.records("--address=127.0.0.2"), [])
-        self.refused("no record of request 17", self.root, "requests", "17")
+        unknown_id = "f" * 16  # A small number could be the ID of a native request.
+        self.refused(f"no record of request {unknown_id}", self.root, "requests", unknown_id)
         self.refused("no node node-9", self.root, "requests", "--node=node-9")
         for query in ("limit=0", "api=ftp", "all=1", "cursor=x", "colour=red", "user=%zz", "min_ms=-1",
                       "bucket=s3://films"):
