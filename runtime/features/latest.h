@@ -5,6 +5,6 @@
 
 namespace sandstore::feature {
 
-inline constexpr Level kLatest = 15;
+inline constexpr Level kLatest = 16;
 
 }  // namespace sandstore::feature

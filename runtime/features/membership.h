@@ -10,4 +10,6 @@ inline constexpr Level kStandby = 15;      // The second member can wait for a t
 inline constexpr Level kRemovals = 15;     // The root group remembers the data directories of removed members.
 inline constexpr Level kKeyRotation = 15;  // The cluster key's file may hold several keys.
 
+inline constexpr Level kStandbyCopies = 16;  // A standby stores a copy of every kind of data.
+
 }  // namespace sandstore::feature

@@ -105,20 +105,20 @@ class Rolling(ClusterTest):
             self.assertEqual(cluster.sandstore("cluster", "transfer", "node-1").returncode, 0)
             refused = raise_features()
             self.assertEqual(refused.returncode, 1, refused.stderr.decode())
-            return b"node-2 supports level 15, node-3 supports level 15. Upgrade them first" in refused.stderr
+            return b"node-2 supports level 16, node-3 supports level 16. Upgrade them first" in refused.stderr
 
         wait_until("the refusal names both older nodes", refusal_names_both)
         for node in cluster.nodes[1:]:
             self.replace(cluster, node, SANDSTORE_NEXT)
         self.assertIn(b"run `sandstore cluster raise-features`", cluster.sandstore("cluster", "members").stdout)
-        self.assertEqual(cluster.status()["configuration"]["feature_level"], 15)
+        self.assertEqual(cluster.status()["configuration"]["feature_level"], 16)
         self.assertEqual(cluster.sandstore("kv", "put", "a", "1").returncode, 0)
 
         def table_levels():
             logs = "\n".join(node.log() for node in cluster.nodes)
             return re.findall(r"raise_feature_level: (\d+)", logs)
 
-        wait_until("the new table has the cluster's level", lambda: "15" in table_levels())
+        wait_until("the new table has the cluster's level", lambda: "16" in table_levels())
         self.assertNotIn("99", table_levels())
         raised = raise_features("--json")
         wait_until("the table follows the root group", lambda: table_levels().count("99") >= 2)
@@ -129,7 +129,7 @@ class Rolling(ClusterTest):
         self.assertEqual(older.terminate()[0], 0)
         older.binary = SANDSTORE
         older.start()
-        self.assertRefused(older, "log is at feature level 99, but this version supports only level 15: upgrade")
+        self.assertRefused(older, "log is at feature level 99, but this version supports only level 16: upgrade")
         older.binary = SANDSTORE_NEXT
         older.start()
         cluster.await_caught_up()
