@@ -16,7 +16,7 @@ from search_kit import serve_search
 
 FILES_ONLY = "f1eee8d"  # It has no feature levels, tables, buckets or encryption.
 WITH_TABLES = "fd27732"  # It has no search and no etcd API.
-WITH_SITES = ("381f71fb",)  # They are at feature level 14 or above, and have what site_data.py writes.
+WITH_SITES = ("381f71fb", "64dbe2de")  # From feature level 14 on. They have what site_data.py writes.
 WITH_PAGES = ("b98a408c", *WITH_SITES)  # They also have open blocks, directory buckets and backups on S3.
 WITH_SERVICES = ("584177c6", *WITH_PAGES)
 RELEASES = (FILES_ONLY, WITH_TABLES, *WITH_SERVICES)

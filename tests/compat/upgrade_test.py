@@ -130,6 +130,9 @@ class Upgrade(CompatTest):
     def test_rolling_upgrade_from_381f71fb(self):
         self.roll("381f71fb")
 
+    def test_rolling_upgrade_from_64dbe2de(self):
+        self.roll("64dbe2de")
+
     def test_nodes_of_both_versions_catch_up_from_each_other(self):
         for release in RELEASES:
             with self.subTest(release):
