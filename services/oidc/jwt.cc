@@ -33,6 +33,18 @@ std::optional<uint64_t> time_us_in(const Json::Value& seconds) {
     return static_cast<uint64_t>(seconds.asDouble()) * 1'000'000;
 }
 
+// `_claim_names` lists aggregated and distributed claims (OpenID Connect Core, section 5.6.2), which are not fetched.
+// Entra ID uses it, or one of its own two markers, for a user who has too many groups.
+std::set<std::string> omitted_in(const Json::Value& claims) {
+    std::set<std::string> names;
+    if (const Json::Value& listed = claims["_claim_names"]; listed.isObject()) {
+        for (const std::string& name : listed.getMemberNames()) names.insert(name);
+    }
+    if (claims["hasgroups"] == true || claims["hasgroups"] == "true" || claims.isMember("groups:src1"))
+        names.insert("groups");
+    return names;
+}
+
 std::string algorithms_of(const Json::Value& key) {
     std::string all;
     if (key["kty"] == "RSA") all = "RS256 RS384 RS512 PS256 PS384 PS512";
@@ -71,7 +83,8 @@ std::optional<Jwt> Jwt::parse(const std::string& text, std::string* error) {
     const Json::Value header = object_in(text.substr(0, first));
     const Json::Value claims = object_in(text.substr(first + 1, last - first - 1));
     if (header.isNull() || claims.isNull() || !base64url_decode(text.substr(last + 1))) return std::nullopt;
-    Jwt token{text, json_string(header, "alg").value_or(""), json_string(header, "kid").value_or(""), claims};
+    Jwt token{text, json_string(header, "alg").value_or(""), json_string(header, "kid").value_or(""), claims,
+              omitted_in(claims)};
     if (std::ranges::count(kAlgorithms, token.algorithm) == 0) {
         *error = "the token's algorithm is not accepted: use RS, PS or ES with 256, 384 or 512";
     } else if (header.isMember("crit")) {
@@ -111,7 +124,17 @@ std::string Jwt::problem_with_claims(uint64_t wall_us) const {
     return is_other ? "the token is neither an ID token nor an access token" : "";
 }
 
+bool Jwt::omits(std::string_view path) const {
+    return std::ranges::any_of(omitted, [path](const std::string& name) {
+        return path.starts_with(name) && (path.size() == name.size() || path[name.size()] == '.');
+    });
+}
+
 void Jwt::add_user_info(Json::Value info) {
+    for (const std::string& name : omitted_in(info)) {
+        info.removeMember(name);
+        if (!claims.isMember(name)) omitted.insert(name);
+    }
     for (const char* name : {"iss", "aud", "azp", "exp", "nbf", "typ", "events"}) info.removeMember(name);
     // Each source can vouch only for its own address.
     if (!claims.isMember("email")) {
@@ -120,7 +143,8 @@ void Jwt::add_user_info(Json::Value info) {
         info.removeMember("email_verified");
     }
     for (const std::string& name : info.getMemberNames()) {
-        if (!claims.isMember(name)) claims[name] = info[name];
+        const bool replaces_omitted = !info[name].isNull() && omitted.erase(name) > 0;
+        if (replaces_omitted || !claims.isMember(name)) claims[name] = info[name];
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,13 +24,18 @@ struct Jwt {
     bool has_audience(const Json::Value& audience) const;
     // Checks exp, nbf, sub and the kind of token. Returns an empty string, or what is wrong.
     std::string problem_with_claims(uint64_t wall_us) const;
-    // Adds the claims about the user that the token lacks, from a UserInfo response for its subject.
+    // Whether the provider has declared that it left out this claim, or an object that contains it. The value is then
+    // unknown, not empty. Dots in `path` descend into objects.
+    bool omits(std::string_view path) const;
+    // Adds the claims about the user that the token lacks or omits, from a UserInfo response for its subject.
     void add_user_info(Json::Value info);
 
     std::string text;
     std::string algorithm;
     std::string key_id;  // May be empty.
     Json::Value claims;  // An object.
+    std::set<std::string>
+        omitted;  // The names of the claims that are declared as omitted, even if `claims` has a part.
 };
 
 class KeySet {

@@ -56,8 +56,23 @@ bool acts_as_local_user(const Json::Value& provider, const KeyGrant& grant) {
     });
 }
 
+// Returns a claim that a rule reads and that the token declares as omitted, or an empty string.
+std::string omitted_rule_claim(const Json::Value& provider, const Jwt& token) {
+    for (const ClaimRule& rule : ClaimRule::all_of(provider)) {
+        if (token.omits(rule.claim)) return rule.claim;
+        if (rule.claim == "email" && token.omits("email_verified")) return "email_verified";
+    }
+    return "";
+}
+
 // All rules for groups and policies apply, but only the first one for a user. Returns why access is denied, if it is.
 std::string apply_rules(const Directory& directory, const Json::Value& provider, const Jwt& token, KeyGrant* grant) {
+    // Without its claim a rule would select nothing, although it may select a Deny for this caller.
+    if (const std::string claim = omitted_rule_claim(provider, token); !claim.empty())
+        return str_cat("the token of ", grant->label, " declares its claim \"", claim,
+                       "\" as omitted, but a rule of the provider ", grant->parent,
+                       " needs it. Providers omit long lists: make the provider send fewer values, such as only the "
+                       "groups that are assigned to this application");
     bool has_user = false;
     for (const ClaimRule& rule : ClaimRule::all_of(provider)) {
         for (const std::string& name : rule.select(token.claims)) {
@@ -101,6 +116,10 @@ class Providers final : public IdentityProviders {
         for (const std::string& name : names) {
             WebIdentity identity = co_await verify_at(name, *token);
             if (identity.status.code() == pb::STATUS_OK) co_return identity;
+            // With the omitted claim this provider might have decided, so a later one must not grant more instead.
+            if (identity.status.code() == pb::STATUS_EACCES && enabled(name) != nullptr &&
+                !omitted_rule_claim(enabled(name)->fields, *token).empty())
+                co_return identity;
             if (best.status.code() == pb::STATUS_EPERM) best = std::move(identity);
         }
         co_return best;
@@ -329,8 +348,9 @@ class Providers final : public IdentityProviders {
     // name, but not without a rule's claim, which may select a Deny.
     Task<pb::Status> complete_claims(const LoginService& service, std::string access_token, Jwt* token) {
         const Json::Value& provider = service.record.fields;
-        const bool can_decide = std::ranges::all_of(
-            ClaimRule::all_of(provider), [token](const ClaimRule& rule) { return rule.can_decide(token->claims); });
+        const auto has_claims = [token](const ClaimRule& rule) { return rule.can_decide(token->claims); };
+        const bool can_decide = std::ranges::all_of(ClaimRule::all_of(provider), has_claims) &&
+                                omitted_rule_claim(provider, *token).empty();
         const bool has_name = token->claims.isMember("preferred_username") || token->claims.isMember("email");
         if ((can_decide && has_name) || service.metadata.userinfo_url.empty() || access_token.empty())
             co_return pb::Status();

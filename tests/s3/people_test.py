@@ -125,6 +125,40 @@ class OrdinaryProviders(ProviderTest):
                           status({"email": "eve@a.test", **verified}, **ada)], [303, 303, 403, 403])
         self.assertEqual([status(ada | {"email_verified": text}) for text in ("true", "false")], [303, 403])
 
+    def test_an_omitted_claim_is_unknown_and_lifts_no_deny(self):
+        self.begin_with_provider()
+        self.call("PUT /access/policies/closed", {"document": policy(statement("Deny", "s3:*"))})
+        self.do("provider", "set", "sso", "--rules=roles=staff => group:staff, groups=guests => policy:closed, "
+                "realm.roles=guest => policy:closed, email=eve@a.test => policy:closed")
+        self.do("provider", "add", "wider", f"--issuer={self.provider.url}", "--audiences=store",
+                "--rules=roles=staff => group:staff")
+        staff = {"roles": ["staff"], "groups": None}
+
+        def omitting(claim):
+            return {"_claim_names": {claim: "src1"}, "_claim_sources": {"src1": {"endpoint": self.provider.url}}}
+
+        def log_in(claims, user_info):
+            self.provider.user_info = {"sub": "1234", **user_info}
+            target, cookie = self.begin_login(**staff | claims)
+            return self.web(self.node, "GET", target, Cookie=cookie)[:2]
+
+        for claim, declared in (("groups", omitting("groups")), ("groups", {"hasgroups": True}),
+                                ("groups", {"hasgroups": "true"}), ("groups", {"groups:src1": self.provider.url}),
+                                ("groups", {"groups": ["some"], **omitting("groups")}),
+                                ("realm.roles", omitting("realm")), ("email_verified", omitting("email_verified"))):
+            with self.subTest(declared):
+                token = self.provider.token(**staff | declared)
+                refused = self.stranger.sts("AssumeRoleWithWebIdentity", WebIdentityToken=token)
+                answers = [(refused.status, refused.body), log_in(declared, {}), log_in({}, declared),
+                           self.web(self.node, "GET", "/access/whoami", Authorization=f"Bearer {token}")[:2]]
+                for status, text in answers:
+                    self.assertIn(status, (401, 403))
+                    self.assertRegex(text.decode(), f"its claim .*{claim}.* as omitted")
+        for harmless in ({}, omitting("address"), omitting("group"), {"hasgroups": False}):
+            self.assume(**staff | harmless).get("photos/a")
+        self.assertEqual(log_in(omitting("groups"), {"groups": ["/eng"]})[0], 303)
+        self.assertEqual(log_in({"groups": ["/eng"]}, omitting("groups"))[0], 303)
+
     def test_lists_of_audiences_and_several_tabs(self):
         self.begin_with_provider()
         for claims in ({"aud": ["other", "store"]}, {"aud": ["realm-management", "account"], "azp": "store"}):
