@@ -87,6 +87,8 @@ class RaftNode final : public Actor {
     void send_held(Context& context);
     void announce_role(Context& context);
     void announce_condition(Context& context);
+    void announce_standby_progress(Context& context);
+    bool is_standby(const std::string& peer) const;
     void announce_configuration(Context& context);
     void log_role(Context& context);
     void log_members(Context& context);
@@ -250,7 +252,8 @@ class RaftNode final : public Actor {
     TimerId tick_ = 0;
     uint64_t tick_at_us_ = 0;
     // The fields of the last ReplicaState.
-    std::tuple<pb::ReplicaCondition, bool, bool> announced_condition_{pb::REPLICA_STARTING, false, false};
+    std::tuple<pb::ReplicaCondition, bool, bool, bool> announced_condition_{pb::REPLICA_STARTING, false, false, false};
+    std::optional<bool> standby_has_all_;  // As last sent to the Balancer.
     pb::RoleChanged announced_;
     std::string told_members_;  // In the log of the node.
     // Since this start, a configuration in the Raft log has included this node.

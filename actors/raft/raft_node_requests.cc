@@ -184,12 +184,14 @@ void RaftNode::announce_condition(Context& context) {
         .has_leader = has_leader,
         .entries_behind = committed - std::min(committed, std::max(standing.match_index(), core_->commit_index())),
     });
-    const std::tuple now(condition, core_->is_disk_full(), has_leader);
+    const bool learns = condition == pb::REPLICA_NO_VOTE && members.is_member(self) && has_leader;
+    const std::tuple now(condition, core_->is_disk_full(), has_leader, learns);
     if (std::exchange(announced_condition_, now) == now) return;
     pb::ReplicaState state;
     state.set_condition(condition);
     state.set_disk_full(core_->is_disk_full());
     state.set_has_leader(has_leader);
+    state.set_learns(learns);
     context.send(pb::ACTOR_GROUPS, message_of(state));
 }
 

@@ -71,7 +71,7 @@ class StatusService final : public Actor {
         std::map<std::string, pb::NodeStatus> nodes;  // By id.
         size_t unanswered = 0;
     };
-    enum class Question { kRaft, kStateHash, kNode, kGroups, kMetrics };
+    enum class Question { kRaft, kStateHash, kNode, kGroups, kMetrics, kStandbyBacklog };
     struct Asked {
         Question question;
         uint64_t gathering;  // 0 for metrics.
@@ -94,6 +94,7 @@ class StatusService final : public Actor {
     void on_state_hash(Message message, Context& context);
     void on_cluster_status(Message message, Context& context);
     void on_groups_report(Message message, Context& context);
+    void on_standby_backlog(Message message, Context& context);
     void on_request_failed(Message message, Context& context);
     void on_timer_fired(Message message, Context& context);
 
