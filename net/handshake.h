@@ -1,6 +1,8 @@
 // The first frame in each direction of a connection: who are you, and do we belong together?
 #pragma once
 
+#include <cstdint>
+#include <set>
 #include <string>
 
 #include "messages/net.pb.h"
@@ -19,6 +21,9 @@ struct LocalNames {
     std::string instance_id;
     std::string software_version;
     std::string founding = {};  // Of the cluster; empty while it is not known.
+    uint64_t storage = 0;       // Of the node's data directory.
+    // Removed data directories whose node id another node has now. There are no peer connections with them.
+    std::set<uint64_t> ousted_storages = {};
     bool started() const { return !node_id.empty(); }
 };
 

@@ -51,6 +51,7 @@ class Link : private ConnectionOwner {
     void set_address(const std::string& address);  // Another one than before: leaves the old connection.
     void retry_now();                              // There is reason to believe that it works now.
     void connect() { dial(); }                     // An idle link, before it has anything to send.
+    void leave_ousted_peer();                      // Call when LocalNames::ousted_storages has changed.
     void send(Message message);
     std::vector<Message> take_pending(pb::ActorKind to);             // Those that wait for the connection.
     bool takes_probes() const { return takes_probes_; }              // From the latest handshake.
@@ -89,6 +90,7 @@ class Link : private ConnectionOwner {
     LinkOwner& owner_;
     State state_ = State::kIdle;
     std::string server_id_;  // From the latest handshake.
+    uint64_t server_storage_ = 0;
     bool takes_probes_ = false;
     bool takes_request_link_ = false;
     uint64_t dialed_us_ = 0;

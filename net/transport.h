@@ -6,6 +6,8 @@
 //                     being wrong must not take a working connection away
 //   ConfigurationChanged  addresses of members that discovery does not tell. A node that was in the configuration and
 //                     is not any more is left alone a while after, when discovery does not list it either: it was told
+//                     A removed data directory whose node id another node has taken gets no peer connection
+//   StorageChanged    this node's data directory has another storage ID from now on
 //   Drain             as drain(); answered with StatusReply
 //   any envelope with to_node: a node id; "~N", the client connection N of this node; "@host:port", a server, dialled
 //                     when needed and left when idle. Our own node id leads back to this node.
@@ -112,6 +114,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void learn_address(const std::string& id, const std::string& address);
     void retire_later(const std::string& id);
     void retire_due();
+    void oust(std::set<uint64_t> storages);
     void start_self_probe();
     std::span<const pb::ActorKind> peer_listeners() const;
     void tell_actors_up(const std::string& node);
