@@ -133,12 +133,17 @@ class InodeTable {
         Edit(const Edit&) = delete;
         Edit& operator=(const Edit&) = delete;
         Inode* operator->() { return inode_; }
+        void note_acl_change() { has_new_acl_ = true; }  // Of the access ACL, which is not stored in the inode.
 
      private:
         friend class InodeTable;
+        void note_changes() const;
+
         InodeTable* table_;
         uint64_t id_;
         Inode* inode_;
+        Inode before_;
+        bool has_new_acl_ = false;
     };
 
     const Inode* find(uint64_t id) const { return inodes_.find(id); }

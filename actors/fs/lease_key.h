@@ -17,6 +17,17 @@ inline LeaseKey listing_key(uint64_t directory) {
     return {directory, "/"};
 }
 
+// The conditions of a lease are keys too: the names in the paths of the caller's exports, and these two for the
+// directories that lead to what is leased. The directory stays in its parent,
+inline LeaseKey place_key(uint64_t directory) {
+    return {directory, ".."};
+}
+
+// and nobody loses access to it. The second is left out where the caller has root's permissions.
+inline LeaseKey permissions_key(uint64_t directory) {
+    return {directory, "."};
+}
+
 inline LeaseKey lease_key_of(const pb::Changes::Change& change) {
     return {change.inode(), change.name()};
 }

@@ -11,6 +11,7 @@
 #include <map>
 #include <set>
 #include <string_view>
+#include <vector>
 
 #include "actors/fs/acting_user.h"
 #include "actors/fs/namespace.h"
@@ -30,6 +31,8 @@ class Permissions {
     // After check(): the file that is to lose its set-id bits by the change; 0: none.
     uint64_t loses_set_id() const { return loses_set_id_; }
     Outcome check(const pb::Query& query);
+    // After a successful check() of a query: adds what must stay as it is for the query to remain allowed.
+    void add_conditions(pb::LeaseConditions* conditions) const;
     void conceal(pb::Changes* changes);  // The names that the caller could not list.
     // Drops the changes outside the caller's exports, in snapshots, and of trash directories.
     void keep_exported(pb::Changes* changes);
@@ -116,6 +119,7 @@ class Permissions {
     std::map<uint64_t, const pb::Export*> exports_;  // By their directories.
     std::set<uint64_t> above_exports_;               // Directories that lead to one.
     std::set<uint64_t> above_squashed_;              // Likewise, to one with squash.
+    std::vector<EntryView> export_names_;            // In the paths of exports, up to the first that is missing.
     std::map<uint64_t, Reached> directories_;        // That were reached before.
     uint32_t uid_ = 0;                               // Of what is made.
     uint32_t gid_ = 0;

@@ -14,10 +14,22 @@ namespace sandstore {
 
 // An inode, or with a name an entry of a directory.
 struct StateChange {
+    // The kinds other than kPlain follow a kPlain change of the same inode.
+    enum class Kind : uint8_t {
+        kPlain,
+        kPermissions,  // Its mode, owner, group or access ACL has changed.
+        kRestricted,   // It is a directory, and some user may have lost access to it.
+        kMoved,        // It is a directory, and has a new parent.
+    };
+
     uint64_t inode = 0;
     std::string name;
+    Kind kind = Kind::kPlain;
     auto operator<=>(const StateChange&) const = default;
 };
+
+// Appends a kPlain change to the list, or marks the last one for kPermissions. Clients are not told the other kinds.
+void add_change(const StateChange& change, google::protobuf::RepeatedPtrField<pb::Changes::Change>* list);
 
 class ChangeLog {
  public:
