@@ -26,7 +26,9 @@ std::vector<uint64_t> ReadAhead::wanted(uint64_t offset, uint64_t length, uint64
     std::vector<uint64_t> asked;
     for (uint64_t at = begin_of(offset); at < offset + length + ahead_bytes; at += kBlockBytes) {
         const auto before = blocks_.find(at - kBlockBytes);
-        const bool ended = at > 0 && before != blocks_.end() && before->second && before->second->size() < kBlockBytes;
+        // A read beyond the end needs its own block, or it would wait with no request in flight.
+        const bool ended =
+            at > offset && before != blocks_.end() && before->second && before->second->size() < kBlockBytes;
         if (ended) break;  // The file's end.
         if (blocks_.emplace(at, std::nullopt).second) asked.push_back(at);
     }

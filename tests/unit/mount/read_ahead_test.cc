@@ -36,6 +36,16 @@ TEST(ReadAhead, asks_once_for_each_block_and_stops_at_the_end) {
     EXPECT_EQ(ahead.get(kBlock + 3, 100)->size(), 0u);
 }
 
+TEST(ReadAhead, asks_for_the_block_of_a_read_beyond_the_end) {
+    ReadAhead ahead;
+    ahead.wanted(0, 50, 0);
+    ahead.put(0, ahead.generation(), Payload(std::string("end")));
+    EXPECT_EQ(ahead.wanted(0, 50, 2 * kBlock), Offsets{});
+    EXPECT_EQ(ahead.wanted(kBlock, 50, 0), Offsets{kBlock});
+    ahead.put(kBlock, ahead.generation(), Payload());
+    EXPECT_EQ(ahead.get(kBlock, 50)->size(), 0u);
+}
+
 TEST(ReadAhead, forgets_what_is_out_of_date_or_passed) {
     ReadAhead ahead;
     ahead.wanted(0, 1, 0);
