@@ -124,11 +124,13 @@ InodeSteps::~InodeSteps() {
 
 void InodeSteps::run(pb::InodeStep step, Done done) {
     if (is_stopped_) return done(unreachable_reply());
-    ++unfinished_;
     const pb::InodeStep::Kind kind = step.kind();
+    Pool& pool = pools_.at(kind);
+    if (pool.threads.empty()) add_thread(kind);
+    if (pool.threads.empty()) return done(unreachable_reply());  // The process is at its limit of threads.
+    ++unfinished_;
     if (step.ends_at_locked_page() && evtimer_pending(poll_.get(), nullptr) == 0)
         evtimer_add(poll_.get(), &kDropPollInterval);
-    Pool& pool = pools_.at(kind);
     const std::lock_guard lock(mutex_);
     pool.jobs.push_back({std::move(step), std::move(done), {}});
     if (pool.threads.size() < std::min(pool.busy + pool.jobs.size(), kThreadsPerKindMax)) add_thread(kind);
