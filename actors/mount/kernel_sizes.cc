@@ -13,8 +13,11 @@ namespace {
 
 constexpr uint64_t kSizePauseUs = 500;
 constexpr uint64_t kSizePauseMaxUs = 20'000;
-// A probe by path can wait for the very lookup whose reply is held.
-constexpr uint64_t kSizeProbeTimeoutUs = 5'000'000;
+// A step that takes longer to reach the file may be waiting for a call that the mount holds.
+constexpr uint64_t kSizeStepTimeoutUs = 5'000'000;
+// An early reply to a lookup costs only a request for the attributes. Without any hold, a program that keeps looking the
+// name up would make the kernel ignore every refresh.
+constexpr uint64_t kLookupHoldMaxUs = 100'000;
 constexpr uint32_t kSizeFailuresMax = 64;
 // The kernel ignores attributes while a write extends the file, and that write may be waiting for a held read.
 constexpr uint32_t kFailuresBesideAppendMax = 8;
@@ -46,6 +49,19 @@ void KernelSizes::note_attributes(const pb::Attributes& attributes) {
         resize->second.needs_probe = true;
         ++resize->second.version;
     }
+}
+
+void KernelSizes::note_ignored_attributes(const Call& call, const pb::Attributes& attributes) {
+    if (mount_.files.find_file(attributes.inode()) != nullptr) return;
+    if (!call.is_own || planted("probe-outdates-itself")) return note_attributes(attributes);
+    // A probe reads the size after its lookup, and each of the other steps is followed by a probe.
+    if (const auto found = bounds_.find(attributes.inode()); found != bounds_.end())
+        found->second.include(attributes.size());
+}
+
+// A change of size keeps the bounds until it ends.
+void KernelSizes::forget(uint64_t inode) {
+    if (!resizes_.contains(inode)) bounds_.erase(inode);
 }
 
 void KernelSizes::note_write(uint64_t inode, uint64_t end, uint64_t append_offset) {
@@ -127,16 +143,44 @@ bool KernelSizes::must_hold(const pb::Attributes& attributes) const {
            (found->second.low != attributes.size() || found->second.high != attributes.size());
 }
 
-void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes, Release release, Context& context) {
+void KernelSizes::hold_reply(const Call& call, const pb::Attributes& attributes, bool is_entry, Release release,
+                             Context& context) {
     const uint64_t inode = attributes.inode();
     Resize& resize = resizes_[inode];
     if (call.number >= bounds_[inode].first_call && call.number >= resize.newest_call && !resize.lock.is_in_flight()) {
         resize.newest_call = call.number + 1;
         resize.target = Target{attributes, call.known, resize.newest_call};
     }
-    resize.replies.push_back({call.number, attributes.size(), std::move(release)});
-    if (call.kind == pb::KernelCall::kQuestion) mount_.calls.stall(call, context);
+    resize.replies.push_back({call, call.number, attributes.size(), std::move(release)});
+    if (call.kind != pb::KernelCall::kQuestion) {
+        limit_hold(inode, call, kSizeStepTimeoutUs, context);  // The change is applied, so it must not time out.
+    } else if (is_entry && !planted("held-lookup-blocks-probe")) {
+        limit_hold(inode, call, kLookupHoldMaxUs, context);
+    } else {
+        mount_.calls.stall(call, context);
+    }
     advance(inode, context);
+}
+
+void KernelSizes::limit_hold(uint64_t inode, const Call& call, uint64_t limit_us, Context& context) {
+    const auto due = [this, inode, number = call.number](Context& turn) {
+        const auto found = resizes_.find(inode);
+        const auto is_call = [number](const Call& held) { return held.number == number; };
+        if (found != resizes_.end()) release_early(inode, found->second, is_call, turn);
+    };
+    mount_.requests.after(limit_us, due, context);
+}
+
+// The kernel keeps its size, and asks for the attributes again before it uses them.
+void KernelSizes::release_early(uint64_t inode, Resize& resize, const std::function<bool(const Call&)>& is_due,
+                                Context& context) {
+    for (HeldReply& reply : std::exchange(resize.replies, {})) {
+        if (is_due(reply.call)) {
+            reply.release(bounds_[inode].high, context);
+        } else {
+            resize.replies.push_back(std::move(reply));
+        }
+    }
 }
 
 void KernelSizes::answer_short_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context) {
@@ -171,7 +215,7 @@ void KernelSizes::read_again(uint64_t inode, Resize& resize, uint64_t size, Cont
 void KernelSizes::release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context) {
     const Bounds& bounds = bounds_[inode];
     for (HeldReply& reply : std::exchange(resize.replies, {})) {
-        if (reply.call >= next_call) {
+        if (reply.as_of_call >= next_call) {
             resize.replies.push_back(std::move(reply));
         } else {
             const bool is_same = reply.size == bounds.low && reply.size == bounds.high;
@@ -186,6 +230,8 @@ void KernelSizes::advance(uint64_t inode, Context& context) {
     Resize& resize = resizes_.at(inode);
     Bounds& bounds = bounds_[inode];
     send_safe_reads(inode, resize, context);
+    release_early(
+        inode, resize, [this](const Call& call) { return mount_.calls.has_ended(call); }, context);
     if (resize.is_probing) return;
     if (resize.attempt) return continue_attempt(inode, resize, context);
     if (resize.is_pausing) return;
@@ -202,8 +248,8 @@ void KernelSizes::advance(uint64_t inode, Context& context) {
     if (resize.reads.empty() && resize.replies.empty() && resize.lock.phase != Lock::Phase::kHeld) {
         if (resize.steps != 0 || resize.is_fetching || resize.lock.is_in_flight()) return;
         if (bounds.unseen) bounds.include(*bounds.unseen);
-        if (!mount_.kernel.knows(inode)) forget(inode);
         resizes_.erase(inode);
+        if (!mount_.kernel.knows(inode)) forget(inode);
         return;
     }
     if (bounds.truncations > 0) return;
@@ -255,7 +301,7 @@ void KernelSizes::send_step(pb::InodeStep::Kind kind, uint64_t inode, Then then,
         step.set_path(mount_.kernel.path_of(inode));
     }
     mount_.requests.ask_kernel(std::move(request), std::move(then), context,
-                               kind == pb::InodeStep::PROBE ? kSizeProbeTimeoutUs : kNoTimeoutUs);
+                               kind == pb::InodeStep::PROBE ? kSizeStepTimeoutUs : kNoTimeoutUs);
 }
 
 void KernelSizes::probe(uint64_t inode, Resize& resize, Context& context) {
@@ -264,9 +310,9 @@ void KernelSizes::probe(uint64_t inode, Resize& resize, Context& context) {
     const auto probed = [this, inode, version = resize.version](const Message& reply, Context& turn) {
         Resize& now = resizes_.at(inode);
         now.is_probing = false;
+        // A lookup may be waiting for the cluster. The replies stay held, or a new reader would get the old size.
         if (!reply->has_kernel_reply()) {
             release_lock(now, turn);
-            release_replies(inode, now, UINT64_MAX, turn);
         } else if (reply->kernel_reply().status().code() != pb::STATUS_OK) {
             on_unreachable(inode, now, turn);
         } else if (version == now.version) {
@@ -396,6 +442,22 @@ void KernelSizes::continue_attempt(uint64_t inode, Resize& resize, Context& cont
     };
     ++resize.steps;
     send_step(pb::InodeStep::REFRESH, inode, refreshed, context);
+    if (resize.lock.is_held()) limit_locked_refresh(inode, attempt.id, context);
+}
+
+// unlink(2) and rename(2) wait for the inode lock while they hold that of a directory.
+void KernelSizes::limit_locked_refresh(uint64_t inode, uint64_t attempt, Context& context) {
+    const auto due = [this, inode, attempt](Context& turn) {
+        const auto found = resizes_.find(inode);
+        if (found == resizes_.end()) return;
+        Resize& resize = found->second;
+        if (!resize.attempt || resize.attempt->id != attempt || resize.attempt->phase != Attempt::Phase::kRefreshing)
+            return;
+        resize.attempt.reset();
+        release_lock(resize, turn);
+        advance(inode, turn);
+    };
+    mount_.requests.after(kSizeStepTimeoutUs, due, context);
 }
 
 bool KernelSizes::answer_refresh(const Call& call, uint64_t inode, Context& context) {

@@ -14,7 +14,13 @@
 //    holder waits for the mount, the size is changed without it, and rule 1 goes by the size that an append has taken.
 // 4. An append can wait for the page of a held read. That read gets the old bytes (LastPage).
 //
-// Timers only pace the probes and retries. A read whose size cannot be set fails with ESTALE.
+// A step that finds no reader's descriptor opens the file by its path, which causes lookups. So:
+//
+// 5. A step's own lookup is never held, and does not outdate its probe.
+// 6. A call that may hold a directory's lock is held for a limited time, since the step may be waiting for that lock.
+//
+// All other held calls end at the mount's timeout, and a change of size ends when no call waits for it. A read whose
+// size cannot be set fails with ESTALE.
 #pragma once
 
 #include <map>
@@ -34,6 +40,8 @@ class KernelSizes : public MountPart {
 
     // --- What the kernel is told, apart from this class.
     void note_attributes(const pb::Attributes& attributes);
+    // The kernel was told to ignore these attributes. It uses them after all if it has just evicted the inode.
+    void note_ignored_attributes(const Call& call, const pb::Attributes& attributes);
     // Or another change by this mount that can extend the file. An append has the kernel's offset in `append_offset`,
     // and does not extend a shorter file that far.
     void note_write(uint64_t inode, uint64_t end, uint64_t append_offset = 0);
@@ -42,14 +50,16 @@ class KernelSizes : public MountPart {
     void note_coming_write(uint64_t inode);
     void begin_truncation(uint64_t inode);
     void end_truncation(uint64_t inode, std::optional<uint64_t> size, Context& context);  // No size: it has failed.
-    void forget(uint64_t inode) { bounds_.erase(inode); }
+    void forget(uint64_t inode);
 
     // Whether an earlier reply may have changed the size, or may yet do so.
     bool is_uncertain(uint64_t inode) const;
     // Whether a reply with these attributes has to go through hold_reply().
     bool must_hold(const pb::Attributes& attributes) const;
-    // Runs `release` when the kernel has this size or a later one.
-    void hold_reply(const Call& call, const pb::Attributes& attributes, Release release, Context& context);
+    // Runs `release` when the kernel has this size or a later one, when the call has ended, or by rule 6.
+    // `is_entry`: the reply gives the kernel a directory entry.
+    void hold_reply(const Call& call, const pb::Attributes& attributes, bool is_entry, Release release,
+                    Context& context);
     // Answers a read that fills the cache and ends early: now, later, or by reading again.
     void answer_short_read(uint64_t inode, const File::Read& read, Payload bytes, Context& context);
     // Answers the request for attributes that InodeStep.REFRESH has caused. Returns false if the inode is no file.
@@ -65,7 +75,8 @@ class KernelSizes : public MountPart {
     uint64_t lowest_size(uint64_t inode) const;
     // Runs `next` when rule 4 has its bytes, and cannot give a new reader any from before its open.
     // `size_before`: lowest_size() when the open began.
-    void prepare_open(const pb::Attributes& attributes, uint64_t size_before, Next next, Context& context);
+    void prepare_open(const Call& call, const pb::Attributes& attributes, uint64_t size_before, Next next,
+                      Context& context);
 
     bool is_idle() const { return resizes_.empty(); }
     void save(SavedState* state) const;
@@ -93,7 +104,8 @@ class KernelSizes : public MountPart {
         Payload bytes;
     };
     struct HeldReply {
-        uint64_t call = 0;
+        Call call;
+        uint64_t as_of_call = 0;  // It needs a size that is recent enough for the call with this number.
         uint64_t size = 0;
         Release release;
     };
@@ -148,6 +160,10 @@ class KernelSizes : public MountPart {
     void send_safe_reads(uint64_t inode, Resize& resize, Context& context);
     void read_again(uint64_t inode, Resize& resize, uint64_t size, Context& context);
     void release_replies(uint64_t inode, Resize& resize, uint64_t next_call, Context& context);
+    void release_early(uint64_t inode, Resize& resize, const std::function<bool(const Call&)>& is_due,
+                       Context& context);
+    void limit_hold(uint64_t inode, const Call& call, uint64_t limit_us, Context& context);
+    void limit_locked_refresh(uint64_t inode, uint64_t attempt, Context& context);
     void send_step(pb::InodeStep::Kind kind, uint64_t inode, Then then, Context& context);
     void probe(uint64_t inode, Resize& resize, Context& context);
     void on_probed(uint64_t inode, Resize& resize, uint64_t size, Context& context);

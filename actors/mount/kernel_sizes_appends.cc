@@ -42,7 +42,7 @@ void KernelSizes::answer_append(const Call& call, uint64_t inode, uint64_t offse
         step.set_length(to - from);
         step.set_ends_at_locked_page(true);
         const auto dropped = [next](const Message&, Context& last) { next(last); };
-        mount_.requests.ask_kernel(std::move(request), dropped, turn, kNoTimeoutUs);
+        mount_.requests.ask_kernel(std::move(request), dropped, turn, mount_.settings.timeout_us());
     };
     const Next answer = [this, call, inode](Context& turn) {
         bounds_[inode].unanswered_end = 0;
@@ -194,14 +194,15 @@ void KernelSizes::unblock_writer(uint64_t inode, Resize& resize, Context& contex
     mount_.watch.send_invalidations(context);
 }
 
-void KernelSizes::prepare_open(const pb::Attributes& attributes, uint64_t size_before, Next next, Context& context) {
+void KernelSizes::prepare_open(const Call& call, const pb::Attributes& attributes, uint64_t size_before, Next next,
+                               Context& context) {
     const uint64_t inode = attributes.inode();
     if (attributes.size() < size_before) {
         Resize& resize = resizes_[inode];
         const auto release = [next = std::move(next)](std::optional<uint64_t>, Context& turn) { next(turn); };
-        const uint64_t call = mount_.calls.next_number() - 1;
-        bounds_[inode].first_call = std::min(bounds_[inode].first_call, call);
-        resize.replies.push_back({call, attributes.size(), release});
+        const uint64_t latest_call = mount_.calls.next_number() - 1;
+        bounds_[inode].first_call = std::min(bounds_[inode].first_call, latest_call);
+        resize.replies.push_back({call, latest_call, attributes.size(), release});
         ask_for_lock(inode, resize, context);
         return advance(inode, context);
     }
@@ -209,11 +210,11 @@ void KernelSizes::prepare_open(const pb::Attributes& attributes, uint64_t size_b
     const uint64_t size = bounds_[inode].high;
     if (size == page_of(size) || file.last_page.get(page_of(size), size) || file.offered_page.get(page_of(size), size))
         return next(context);
-    const auto fetched = [this, attributes, size, next = std::move(next)](const Message& reply, Context& turn) {
+    const auto fetched = [this, call, attributes, size, next = std::move(next)](const Message& reply, Context& turn) {
         if (status_of_answer(reply).code() != pb::STATUS_OK) return next(turn);
         pb::Attributes found = attributes;
         found.set_size(page_of(size) + reply.payload.size());
-        if (found.size() < size) return prepare_open(found, size, next, turn);
+        if (found.size() < size) return prepare_open(call, found, size, next, turn);
         LastPage& page = mount_.files.at(found.inode()).last_page;
         bounds_[found.inode()].high == size ? page.set_end(page_of(size), reply.payload.to_string(), page_bytes())
                                             : page.overlay(page_of(size), reply.payload.to_string(), page_bytes());

@@ -151,7 +151,7 @@ void MountFiles::on_open_stat(const Call& call, uint64_t handle, const pb::OpenF
         if (mount_.calls.has_ended(call)) return fail_open(call, handle, pb::Status(), turn);
         finish_open(call, handle, attributes, std::nullopt, turn);
     };
-    mount_.sizes.prepare_open(attributes, handles_.at(handle).size_at_open, prepared, context);
+    mount_.sizes.prepare_open(call, attributes, handles_.at(handle).size_at_open, prepared, context);
 }
 
 void MountFiles::truncate_opened(const Call& call, uint64_t handle, const std::optional<EntryName>& name,

@@ -220,7 +220,7 @@ void MountLookups::answer_attributes(const Call& call, const pb::Attributes& att
                              std::optional<uint64_t> kernel_size, Context& turn) {
         send_attributes(call, given, entry ? &*entry : nullptr, kernel_size, turn);
     };
-    mount_.sizes.hold_reply(call, given, release, context);
+    mount_.sizes.hold_reply(call, given, name != nullptr, release, context);
 }
 
 void MountLookups::send_attributes(const Call& call, const pb::Attributes& attributes, const EntryName* name,
@@ -233,8 +233,7 @@ void MountLookups::send_attributes(const Call& call, const pb::Attributes& attri
         *reply.mutable_attributes() = attributes;
         reply.set_forget_attributes(true);
         if (name != nullptr) mount_.kernel.add_lookup(*name, attributes.inode());
-        // The kernel uses them after all if it has just evicted the inode.
-        if (mount_.files.find_file(attributes.inode()) == nullptr) mount_.sizes.note_attributes(attributes);
+        mount_.sizes.note_ignored_attributes(call, attributes);
     } else {  // The kernel never ignores the reply to a change.
         pb::Attributes resized = attributes;
         resized.set_size(*kernel_size);

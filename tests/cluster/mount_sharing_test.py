@@ -1,4 +1,5 @@
 """A mount beside other clients: readers of a file whose size changes, file handles, clones, leases and eviction."""
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -105,6 +106,45 @@ class Sharing(MountTest):
         for number, reading in enumerate((self.two, self.one, self.contained_mount())):
             with self.subTest(reading):
                 self.resize_under_readers(f"{self.one}/{number}", f"{reading}/{number}")
+
+    def change_under_visitors(self, mount, name):
+        """Three threads keep opening, reading and closing a file, so its last reader often leaves in mid-change."""
+        done, content = threading.Event(), b"start\n"
+        put(f"{self.one}/{name}", content)
+
+        def visit():
+            while not done.wait(random.random() / 1000):
+                with contextlib.suppress(FileNotFoundError):  # It was renamed.
+                    self.assertEqual(get(f"{mount}/{name}").count(0), 0)
+
+        with ThreadPoolExecutor(3) as pool:
+            visitors = [pool.submit(visit) for _ in range(3)]
+            try:
+                for number in range(8 * ROUNDS):
+                    path = f"{self.one}/{name}"
+                    if number % 8 == 3:
+                        os.truncate(path, len(content := content[:len(content) // 2]))
+                    elif number % 8 == 7:
+                        put(path, content := b"rewritten\n" * random.randrange(1, 1000))
+                    else:
+                        with open(path, "ab") as log:
+                            log.write(b"one more line\n")
+                        content += b"one more line\n"
+                    if number % 5 == 4:
+                        (os.link if number % 2 else os.rename)(path, f"{self.one}/{name}{number % 10}")
+                        name += str(number % 10)
+                    done.wait(random.random() / 100)
+                    if number % 3 == 0:
+                        self.assertEqual(get(f"{mount}/{name}"), content)
+            finally:
+                done.set()
+            for visitor in visitors:
+                visitor.result()
+        self.assertEqual(get(f"{mount}/{name}"), content)
+
+    def test_a_changing_file_stays_readable_while_readers_come_and_go(self):
+        self.change_under_visitors(self.two, "log")
+        self.change_under_visitors(self.contained_mount(), "other")
 
     def rotate_a_log(self, mount, name, renames):
         """Programs on `mount` append to a log and read its end, while another client keeps truncating it."""

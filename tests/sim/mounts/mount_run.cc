@@ -67,6 +67,7 @@ std::string MountRun::run(int scenarios, Scenario only) {
                                               &MountRun::paused_log_writer,
                                               &MountRun::undisturbed_pause,
                                               &MountRun::resized_under_readers,
+                                              &MountRun::growing_under_visitors,
                                               &MountRun::moved_under_writer,
                                               &MountRun::evicted_holder,
                                               &MountRun::leased_tree,

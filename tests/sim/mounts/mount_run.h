@@ -47,7 +47,8 @@ class MountRun {
     void paused_lock_holder();
     void paused_log_writer();
     void undisturbed_pause();
-    void resized_under_readers();  // This and the next two are in mount_run_others.cc.
+    void resized_under_readers();  // This and the next three are in mount_run_others.cc.
+    void growing_under_visitors();
     void moved_under_writer();
     void evicted_holder();
     void leased_tree();  // The rest is in mount_run_leases.cc.

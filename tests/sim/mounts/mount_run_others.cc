@@ -46,6 +46,34 @@ void MountRun::resized_under_readers() {
     two_->close(reader);
 }
 
+// The last reader often closes the file while its size is being set, and the file sometimes has a new name by then.
+void MountRun::growing_under_visitors() {
+    std::string path = new_name();
+    std::string content = random_text();
+    put(*one_, path, content);
+    two_->start_visitors(path, static_cast<int>(2 + random_.below(3)));
+    for (int round = 0; round < 10; ++round) {
+        pb::ClientWrite write;
+        write.mutable_at()->set_path(path);
+        write.set_append(true);
+        const std::string text = random_text();
+        require_ok(cluster_.call("client-3", message_of(write, Payload(text)))->client_write_reply().status().code(),
+                   "append");
+        content += text;
+        if (random_.below(4) == 0) {
+            pb::Mutation mutation;
+            mutation.mutable_rename()->mutable_from()->set_path(path);
+            mutation.mutable_rename()->mutable_to()->set_path(path = new_name());
+            mutate(std::move(mutation), "rename");
+        }
+        two_->visit_instead(path, content.size());
+        cluster_.runtime().run_for(random_.below(random_.below(2) == 0 ? 1000 : 100'000));
+    }
+    two_->stop_readers();
+    files_[path] = content;
+    expect_at_open(*two_, path);
+}
+
 // The source of a move is removed twice while a program has it open, and then permanently.
 void MountRun::moved_under_writer() {
     const std::string path = new_name();

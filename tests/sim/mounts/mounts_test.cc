@@ -34,6 +34,13 @@ TEST(SimMounts, overlapping_readers_see_no_padding) {
     }
 }
 
+TEST(SimMounts, readers_that_come_and_go_follow_a_growing_file) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
+        EXPECT_EQ(MountRun(seed).run(kScenariosPerSeed, &MountRun::growing_under_visitors), "") << "seed " << seed;
+    }
+}
+
 TEST(SimMounts, keep_their_guarantees_across_handovers) {
     const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
     for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 4; ++seed) {
@@ -105,6 +112,8 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"short-read-not-held", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"size-grows-over-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
     {"size-grows-over-new-padding", &MountRun::resized_under_readers, "zeros that nobody wrote"},
+    {"probe-outdates-itself", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
+    {"held-lookup-blocks-probe", &MountRun::growing_under_visitors, "a reader failed with STATUS_DEADLINE_EXCEEDED"},
     {"moved-file-loses-writes", &MountRun::moved_under_writer, "ENOENT"},
     {"missing-name-cached", &MountRun::close_to_open, "close-to-open: opening"},
     {"open-without-catching-up", &MountRun::leased_across_terms, "close-to-open: the content"},

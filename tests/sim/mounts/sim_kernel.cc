@@ -11,7 +11,6 @@ namespace sandstore {
 
 namespace {
 
-constexpr uint64_t kKernelRoot = 1;
 constexpr uint64_t kAnswerUs = 150'000'000;
 constexpr uint64_t kHandoverUs = 200'000;
 constexpr size_t kIovMax = 1024;
@@ -29,8 +28,8 @@ void fill_at(const std::pair<uint64_t, std::string>& name, pb::At* at) {
 }  // namespace
 
 SimKernel::SimKernel(SimCluster& cluster, std::string id, uint64_t seed, bool async_close)
-    : cluster_(cluster), id_(std::move(id)), random_(seed, 79) {
-    inodes_[kKernelRoot].references = 1;
+    : cluster_(cluster), id_(std::move(id)), random_(seed, 79), shows_descriptors_(seed % 7 > 1) {
+    inodes_[kRoot].references = 1;
     start_.set_timeout_us(kTimeoutUs);
     start_.set_remember_ms(60'000);
     start_.set_write_bytes_max(1 << 20);
@@ -173,7 +172,9 @@ pb::StatusCode SimKernel::look_up(const Name& name, uint64_t* inode) {
     const bool was_positive = entries_.contains(name);
     pb::KernelCall request;
     fill_at(name, request.mutable_question()->mutable_stat()->mutable_at());
+    if (!was_positive) locked_directories_.insert(name.first);
     const Message reply = call(std::move(request));
+    if (!was_positive) locked_directories_.erase(locked_directories_.find(name.first));
     const pb::StatusCode code = code_of_kernel_reply(reply);
     *inode = reply->kernel_reply().attributes().inode();
     if (code == pb::STATUS_OK) {
@@ -256,6 +257,7 @@ SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uin
             file.handle = opened.handle();
             Inode& inode = inodes_.at(file.inode);
             ++inode.references;
+            ++inode.descriptors;
             if ((flags & kTruncate) != 0) inode.attributes.set_size(0);
             if ((flags & kTruncate) != 0) invalidate_attributes(file.inode);
             if (!opened.keep_pages() || (flags & kTruncate) != 0) {
@@ -365,6 +367,7 @@ pb::StatusCode SimKernel::close_duplicate(const File& file) {
 
 pb::StatusCode SimKernel::close(const File& file) {
     const pb::StatusCode code = close_duplicate(file);
+    --inodes_.at(file.inode).descriptors;
     pb::KernelCall request;
     request.mutable_close()->set_handle(file.handle);
     request.mutable_close()->set_unlock(true);

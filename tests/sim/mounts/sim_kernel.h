@@ -3,9 +3,11 @@
 // carries out invalidations after a random delay.
 //
 // System calls block and run the simulation until they are answered. They do not overlap, except where a hook runs
-// others in the middle of one, and for the threads of start_readers(). As on Linux, a short read is padded with zeros,
-// it and attributes change the size only if the inode is unchanged since their request, and a new size shows before
-// the pages are dropped. Symbolic links, ACLs and the kernel's read-ahead are not modelled.
+// others in the middle of one, for the threads of start_readers() and start_visitors(), and for the mount's own steps.
+// As on Linux, a short read is padded with zeros, it and attributes change the size only if the inode is unchanged
+// since their request, and a new size shows before the pages are dropped. A step that finds no descriptor looks the
+// file up, and a lookup of an uncached name waits for the others in its directory. Symbolic links, ACLs and the
+// kernel's read-ahead are not modelled.
 #pragma once
 
 #include <cstdint>
@@ -75,6 +77,10 @@ class SimKernel final : public Port {
 
     // Starts threads that read random pages of a file without zeros, and call fstat(2), until stop_readers().
     void start_readers(const File& file, int count);
+    // Starts threads that open such a file, read all of it and close it, as cat does, until stop_readers().
+    void start_visitors(const std::string& path, int count);
+    // The visits that begin from now on use this path, and must find at least this size.
+    void visit_instead(const std::string& path, uint64_t size_min);
     // Throws MountViolation if a call has failed, or if a reader could have seen a zero at any moment.
     void stop_readers();
 
@@ -94,6 +100,8 @@ class SimKernel final : public Port {
     std::function<void()> before_open;
 
  private:
+    static constexpr uint64_t kRoot = 1;
+
     using Name = std::pair<uint64_t, std::string>;
     struct Inode {
         pb::Attributes attributes;
@@ -101,6 +109,7 @@ class SimKernel final : public Port {
         uint64_t version = 0;  // Of the latest change or invalidation of the attributes.
         uint64_t lookups = 0;
         uint64_t references = 0;  // Entries, open files and path walks.
+        uint64_t descriptors = 0;
         std::map<uint64_t, std::string> pages;
         std::set<uint64_t> dirty;
         File writer;                 // Used for writeback.
@@ -113,6 +122,14 @@ class SimKernel final : public Port {
     };
 
     using Done = std::function<void(const Message& reply)>;
+    using Found = std::function<void(uint64_t inode)>;  // Gets a reference to the inode. 0: the lookup has failed.
+
+    // --- sim_kernel_steps.cc
+    void begin_lookup(const Name& name, bool is_own, Found found);
+    void begin_walk(uint64_t directory, const std::string& path, bool is_own, Found found);
+    void open_for_step(const pb::InodeStep& step, const Found& found);
+    void run_step(const Message& request);
+    void run_drop(const pb::InodeStep& step, std::function<void()> done);
 
     // --- sim_kernel_pages.cc
     void later(std::function<void()> next);  // When a thread that is ready gets to run.
@@ -121,8 +138,12 @@ class SimKernel final : public Port {
     void drop_pages(uint64_t inode, uint64_t first, uint64_t last, std::function<void()> done);
     void begin_getattr(uint64_t inode, bool is_own, Done done);
     void begin_fill(const File& file, uint64_t page, Done done);
-    void run_step(const Message& request);
     void run_reader(const File& file, bool stats);
+    bool note_reader_failure(const Message& reply);  // Returns whether it is one.
+    void run_visitor();
+    void after_attributes(uint64_t inode, std::function<void()> next);
+    void open_as_visitor(uint64_t inode, uint64_t size_min);
+    void read_as_visitor(const File& file, uint64_t page, uint64_t size_min);
     void check_pages(uint64_t inode);
 
     void try_handover();
@@ -147,6 +168,7 @@ class SimKernel final : public Port {
     SimCluster& cluster_;
     const std::string id_;
     RandomStream random_;
+    const bool shows_descriptors_;  // A mount in a container cannot see those of its callers.
     pb::StartMount start_;
     bool hands_over_ = false;
     uint64_t handovers_ = 0;
@@ -155,11 +177,14 @@ class SimKernel final : public Port {
     uint32_t depth_ = 0;
     std::map<Name, uint64_t> entries_;
     std::map<uint64_t, Inode> inodes_;
+    std::multiset<uint64_t> locked_directories_;  // By the lookups of uncached names.
     std::deque<Message> invalidations_;
     Pending laundering_;
     bool is_invalidating_ = false;
     uint64_t version_ = 0;
-    uint64_t read_inode_ = 0;  // Of the readers. 0: they are to stop.
+    uint64_t read_inode_ = 0;   // Of the readers. 0: they are to stop.
+    std::string visited_path_;  // Empty: the visitors are to stop.
+    uint64_t visited_size_min_ = 0;
     int readers_ = 0;
     std::string readers_fault_;
 };

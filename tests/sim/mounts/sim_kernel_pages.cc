@@ -1,4 +1,4 @@
-// The part of SimKernel whose threads overlap: sizes, pages, and the steps by which the mount changes them.
+// The part of SimKernel whose threads overlap: sizes, pages, and the programs that read them.
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/sim/mounts/sim_kernel.h"
@@ -85,39 +85,6 @@ void SimKernel::begin_fill(const File& file, uint64_t page, Done done) {
     });
 }
 
-void SimKernel::run_step(const Message& request) {
-    const auto run = [this, asker = reply_to(request), step = request->forget_cached().step()] {
-        pb::KernelReply reply;
-        const auto found = inodes_.find(step.inode());
-        if (found == inodes_.end()) {
-            reply.mutable_status()->set_code(pb::STATUS_ENOENT);
-        } else {
-            *reply.mutable_attributes() = found->second.attributes;
-        }
-        const auto done = [this, asker, reply] {
-            later([this, asker, reply] {
-                cluster_.runtime().node(id_)->reply(asker, {pb::PORT_KERNEL, 0}, message_of(reply));
-            });
-        };
-        if (found == inodes_.end() || step.kind() == pb::InodeStep::PROBE) return done();
-        if (step.kind() == pb::InodeStep::REFRESH)
-            return begin_getattr(step.inode(), true, [done](const Message&) { done(); });
-        if (step.kind() == pb::InodeStep::LOCK) {
-            pb::KernelCall lock;
-            lock.set_is_own(true);
-            lock.mutable_change()->mutable_set_extended_attribute()->mutable_at()->set_inode(step.inode());
-            begin(std::move(lock), {}, [done](const Message&) { done(); });
-            return;
-        }
-        if (step.only_if_mapped() && found->second.dirty.empty()) return done();
-        invalidate_attributes(step.inode());
-        const uint64_t last = step.length() == 0 ? UINT64_MAX : (step.offset() + step.length() - 1) / kPageBytes;
-        drop_pages(step.inode(), step.offset() / kPageBytes, last, done);
-    };
-    // Sometimes the file changes again in the meantime.
-    cluster_.runtime().schedule(random_.below(random_.below(3) == 0 ? 50'000 : 100), run, id_);
-}
-
 // --- Overlapping readers
 
 void SimKernel::start_readers(const File& file, int count) {
@@ -127,6 +94,7 @@ void SimKernel::start_readers(const File& file, int count) {
 
 void SimKernel::stop_readers() {
     read_inode_ = 0;
+    visited_path_.clear();
     if (!cluster_.runtime().run_until([this] { return readers_ == 0; }, kThreadWaitUs))
         throw MountViolation("a request of the kernel was never answered");
     if (!readers_fault_.empty()) throw MountViolation(readers_fault_);
@@ -134,8 +102,7 @@ void SimKernel::stop_readers() {
 
 void SimKernel::run_reader(const File& file, bool stats) {
     const Done next = [this, file, stats](const Message& reply) {
-        const pb::StatusCode code = reply->kernel_reply().status().code();
-        if (code != pb::STATUS_OK) readers_fault_ = str_cat("a reader failed with ", pb::StatusCode_Name(code));
+        note_reader_failure(reply);
         run_reader(file, stats);
     };
     later([this, file, stats, next] {
@@ -151,6 +118,89 @@ void SimKernel::run_reader(const File& file, bool stats) {
         if (random_.below(8) == 0) inode.pages.erase(page);
         inode.pages.contains(page) || inode.reading.contains(page) ? run_reader(file, stats)
                                                                    : begin_fill(file, page, next);
+    });
+}
+
+// --- Readers that come and go
+
+void SimKernel::start_visitors(const std::string& path, int count) {
+    visit_instead(path, 0);
+    for (readers_ = 0; readers_ < count; ++readers_) run_visitor();
+}
+
+void SimKernel::visit_instead(const std::string& path, uint64_t size_min) {
+    visited_path_ = "/" + path;
+    visited_size_min_ = size_min;
+}
+
+bool SimKernel::note_reader_failure(const Message& reply) {
+    const pb::StatusCode code = reply->kernel_reply().status().code();
+    if (code != pb::STATUS_OK) readers_fault_ = str_cat("a reader failed with ", pb::StatusCode_Name(code));
+    return code != pb::STATUS_OK;
+}
+
+void SimKernel::run_visitor() {
+    const auto visit = [this] {
+        if (visited_path_.empty()) {
+            --readers_;
+            return;
+        }
+        begin_walk(kRoot, visited_path_, false, [this, size_min = visited_size_min_](uint64_t inode) {
+            if (inode == 0) return run_visitor();  // It was renamed.
+            // The check of permissions needs the attributes.
+            after_attributes(inode, [this, inode, size_min] { open_as_visitor(inode, size_min); });
+        });
+    };
+    cluster_.runtime().schedule(random_.below(random_.below(2) == 0 ? 1000 : 20'000), visit, id_);
+}
+
+void SimKernel::after_attributes(uint64_t inode, std::function<void()> next) {
+    if (inodes_.at(inode).attributes_until_us > cluster_.runtime().now_us()) return next();
+    begin_getattr(inode, false, [this, next = std::move(next)](const Message& reply) {
+        note_reader_failure(reply);
+        next();
+    });
+}
+
+void SimKernel::open_as_visitor(uint64_t inode, uint64_t size_min) {
+    pb::KernelCall request;
+    request.mutable_open()->set_inode(inode);
+    request.mutable_open()->set_read(true);
+    begin(std::move(request), {}, [this, inode, size_min](const Message& reply) {
+        if (note_reader_failure(reply)) {
+            unreference(inode);
+            return run_visitor();
+        }
+        ++inodes_.at(inode).descriptors;
+        if (!reply->kernel_reply().keep_pages()) inodes_.at(inode).pages.clear();
+        const File file{.inode = inode, .handle = reply->kernel_reply().handle()};
+        after_attributes(inode, [this, file, size_min] { read_as_visitor(file, 0, size_min); });
+    });
+}
+
+// Reads from this page to the end, and closes the file.
+void SimKernel::read_as_visitor(const File& file, uint64_t page, uint64_t size_min) {
+    Inode& inode = inodes_.at(file.inode);
+    const uint64_t size = inode.attributes.size();
+    for (; page * kPageBytes < size && inode.pages.contains(page); ++page) {
+        if (inode.pages.at(page).find('\0') < size - page * kPageBytes)
+            readers_fault_ = "a reader got zeros that nobody wrote";
+    }
+    if (page * kPageBytes < size && readers_fault_.empty()) {
+        const auto again = [this, file, page, size_min] { read_as_visitor(file, page, size_min); };
+        if (inode.reading.contains(page)) return later(again);
+        return begin_fill(file, page, [this, again](const Message& reply) {
+            note_reader_failure(reply);
+            again();
+        });
+    }
+    if (size < size_min && readers_fault_.empty()) readers_fault_ = "close-to-open: a reader got an old size";
+    --inode.descriptors;
+    pb::KernelCall request;
+    request.mutable_close()->set_handle(file.handle);
+    begin(std::move(request), {}, [this, file](const Message&) {
+        unreference(file.inode);
+        run_visitor();
     });
 }
 
