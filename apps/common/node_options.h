@@ -94,6 +94,7 @@ struct NodeOptions {
     bool pages_state = true;
     bool reads_damaged_state = false;
     std::optional<uint64_t> s3_inline_memory_bytes;  // Absent: no limit on this node.
+    std::string default_dialect;                     // As in pb::StartFiles.
 
     uint32_t copies = 3;  // Of each chunk; of as many nodes as there are when they are fewer.
     pb::PlacementStrategy placement = pb::PLACEMENT_LOAD;
