@@ -40,6 +40,7 @@ void set_mode_and_owner(uint64_t id, ModeAndOwner wanted, InodeTable* inodes, At
     edit->mode = static_cast<uint16_t>((edit->mode & ~kModeMask) | wanted.mode);
     edit->uid = wanted.uid;
     edit->gid = wanted.gid;
+    edit.note_acl_change();
 }
 
 }  // namespace sandstore

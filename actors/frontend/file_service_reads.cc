@@ -126,6 +126,7 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, Pending
     if (result->has_conflict() && waits_for_grant(result->conflict(), pending.origin, context)) return;
     result->clear_conflict();
     if (pending.session != 0 && skips_watch(result, pending, context)) return;
+    result->clear_lease_conditions();
     if (pending.query.read_rows().with_heartbeats() && result->has_rows() &&
         usable_level() >= feature::kRowHeartbeats) {
         if (!is_leader()) return refuse(pending.origin, not_leader(role_.leader_id()), context);

@@ -20,6 +20,24 @@ constexpr size_t kOwnEntriesMax = 4096;  // Of one holder.
 constexpr int kEpochBitsPerTerm = 24;
 constexpr uint64_t kUnlistedMounts = 0;  // As a session: those that set_mounts() has yet to name.
 
+bool is_name(const LeaseKey& key) {
+    return !key.second.empty() && key != listing_key(key.first);
+}
+
+// Whether the entry may make the cluster refuse a query that was allowed under these conditions.
+bool breaks(const pb::AppliedChanges::Entry& entry, const std::set<LeaseKey>& conditions) {
+    const auto is_checked = [&](uint64_t directory) { return conditions.contains(permissions_key(directory)); };
+    const auto is_above = [&](uint64_t directory) { return conditions.contains(place_key(directory)); };
+    if (std::ranges::any_of(entry.restricted(), is_checked)) return true;
+    const bool has_moved = std::ranges::any_of(entry.moved(), is_above);
+    return std::ranges::any_of(entry.changes(), [&](const pb::Changes::Change& change) {
+        if (change.name().empty()) return false;
+        // A move is harmless between known directories in which the holder has root's permissions.
+        return conditions.contains(lease_key_of(change)) ||
+               (has_moved && (!is_above(change.inode()) || is_checked(change.inode())));
+    });
+}
+
 }  // namespace
 
 // --- Terms -----------------------------------------------------------------------------------------------------------
@@ -49,9 +67,13 @@ void ReadLeases::set_mounts(const pb::QueryResult& list) {
 
 void ReadLeases::recall_all(uint64_t now_us) {
     paused_until_us_ = now_us + kPermissionsKnownUs;
+    recall_holders([](const Holder& holder) { return !holder.keys.empty(); }, now_us);
+}
+
+void ReadLeases::recall_holders(const std::function<bool(const Holder&)>& is_affected, uint64_t now_us) {
     Recall recall;
     for (auto& [session, holder] : holders_) {
-        if (holder.keys.empty()) continue;
+        if (!is_affected(holder)) continue;
         begin_epoch(holder);
         if (holder.until_us <= now_us) continue;
         recall.until_us = std::max(recall.until_us, holder.until_us);
@@ -63,8 +85,13 @@ void ReadLeases::recall_all(uint64_t now_us) {
 // --- Holders ---------------------------------------------------------------------------------------------------------
 
 void ReadLeases::clear_keys(Holder& holder) {
-    key_count_ -= holder.keys.size();
+    key_count_ -= holder.keys.size() + holder.conditions.size();
     holder.keys.clear();
+    holder.conditions.clear();
+}
+
+void ReadLeases::add_condition(Holder& holder, const LeaseKey& key) {
+    if (holder.conditions.insert(key).second) ++key_count_;
 }
 
 void ReadLeases::begin_epoch(Holder& holder) {
@@ -136,21 +163,32 @@ void ReadLeases::apply(const pb::AppliedChanges& applied, uint64_t now_us) {
     }
     for (const pb::AppliedChanges::Entry& entry : applied.entries()) {
         applied_index_ = entry.index();
-        if (!holders_.empty()) apply_entry(entry, now_us);
+        if (holders_.empty()) continue;
+        apply_entry(entry, now_us);
+        check_conditions(entry, now_us);
     }
+}
+
+// The author is not exempt, because a mount cannot tell which of its leases are below a directory.
+void ReadLeases::check_conditions(const pb::AppliedChanges::Entry& entry, uint64_t now_us) {
+    if (planted("lease-conditions-ignored")) return;
+    recall_holders([&entry](const Holder& holder) { return breaks(entry, holder.conditions); }, now_us);
 }
 
 void ReadLeases::apply_entry(const pb::AppliedChanges::Entry& entry, uint64_t now_us) {
     std::set<LeaseKey> keys;
+    std::set<uint64_t> with_new_access(entry.moved().begin(), entry.moved().end());
     for (const pb::Changes::Change& change : entry.changes()) {
         keys.insert(lease_key_of(change));
+        if (change.permissions()) with_new_access.insert(change.inode());
         if (!change.name().empty()) keys.insert(listing_key(change.inode()));
     }
     Recall recall{entry.index(), 0, {}, {}};
     for (const LeaseKey& key : keys) {
         last_changes_[key] = entry.index();
         // A new name changes only the size and times of its directory, which no path depends on.
-        if (key.second.empty() && keys.contains(listing_key(key.first))) continue;
+        if (key.second.empty() && keys.contains(listing_key(key.first)) && !with_new_access.contains(key.first))
+            continue;
         bool is_recalled = false;
         for (auto& [session, holder] : holders_) {
             if (session == entry.session_id() || !holder.cached.may_contain(key.first) || holder.keys.erase(key) == 0)
@@ -209,21 +247,24 @@ bool ReadLeases::has_any(const RecallIds& recalls) const {
 bool ReadLeases::has_room(const Holder& holder, uint64_t now_us) {
     for (auto at = holders_.begin(); at != holders_.end() && key_count_ >= kKeysMax; ++at) {
         Holder& other = at->second;
-        if (&other != &holder && other.until_us <= now_us && !other.keys.empty()) begin_epoch(other);
+        if (&other != &holder && other.until_us <= now_us && !(other.keys.empty() && other.conditions.empty()))
+            begin_epoch(other);
     }
-    return holder.keys.size() < kKeysPerHolderMax && key_count_ < kKeysMax;
+    return holder.keys.size() + holder.conditions.size() < kKeysPerHolderMax && key_count_ < kKeysMax;
 }
 
-void ReadLeases::lease(uint64_t session, Holder& holder, const LeaseKey& key, pb::ReadLeaseGrant* grant,
+bool ReadLeases::is_contended(uint64_t session, const LeaseKey& key, uint64_t now_us) const {
+    const auto found = contended_.find(key);
+    return found != contended_.end() && !planted("contended-key-leased") &&
+           now_us < (found->second.session == session ? found->second.other_us : found->second.last_us) + kContendedUs;
+}
+
+void ReadLeases::lease(Holder& holder, const LeaseKey& key, bool is_refused, pb::ReadLeaseGrant* grant,
                        uint64_t now_us) {
     holder.cached.add(key.first);
     if (!grant->granted() || holder.keys.contains(key)) return;
-    const auto found = contended_.find(key);
-    const bool is_contended =
-        found != contended_.end() && !planted("contended-key-leased") &&
-        now_us < (found->second.session == session ? found->second.other_us : found->second.last_us) + kContendedUs;
-    if (!is_contended && !grant->full()) grant->set_full(!has_room(holder, now_us));
-    if (is_contended || grant->full()) return fill_change(key, grant->add_refused());
+    if (!is_refused && !grant->full()) grant->set_full(!has_room(holder, now_us));
+    if (is_refused || grant->full()) return fill_change(key, grant->add_refused());
     holder.keys.insert(key);
     ++key_count_;
 }
@@ -238,16 +279,29 @@ void ReadLeases::begin_grant(uint64_t session, const Holder& holder, pb::ReadLea
 void ReadLeases::lease_answer(uint64_t session, Holder& holder, const pb::Query& query, pb::QueryResult* result,
                               uint64_t now_us) {
     pb::ReadLeaseGrant* grant = result->mutable_read_lease();
-    const auto add = [&](const LeaseKey& key) { lease(session, holder, key, grant, now_us); };
+    const auto add = [&](const LeaseKey& key) {
+        lease(holder, key, is_contended(session, key, now_us), grant, now_us);
+    };
+    // A directory is leased even if it is contended: the kernel checks its permissions without a lookup.
+    const auto add_inode = [&](const pb::Attributes& attributes) {
+        const LeaseKey key{attributes.inode(), ""};
+        attributes.type() == pb::FILE_TYPE_DIRECTORY ? lease(holder, key, false, grant, now_us) : add(key);
+    };
     const pb::At& at = query.has_stat() ? query.stat().at() : query.list_directory().at();
-    if (at.path().size() > kNameBytesMax) grant->set_granted(false);
+    if (at.path().size() > kNameBytesMax || result->lease_conditions().is_unleasable()) grant->set_granted(false);
+    if (grant->granted()) {
+        for (const pb::Changes::Change& key : result->lease_conditions().keys())
+            add_condition(holder, lease_key_of(key));
+        // Conditions alone can fill the table, while all keys are refused.
+        if (holder.conditions.size() >= kKeysPerHolderMax) grant->set_full(true);
+    }
     if (result->status().code() == pb::STATUS_ENOENT) return add(listing_key(at.inode()));
-    add({result->attributes().inode(), ""});
+    add_inode(result->attributes());
     if (!at.path().empty()) add({at.inode(), at.path()});
     if (query.has_list_directory()) add(listing_key(at.inode()));
     for (const pb::DirectoryEntry& entry : result->entries()) {
         add({at.inode(), entry.name()});
-        add({entry.attributes().inode(), ""});
+        add_inode(entry.attributes());
     }
 }
 
@@ -284,6 +338,20 @@ bool ReadLeases::grant(uint64_t session, const pb::Query& query, pb::QueryResult
            !changes.recalled().empty();
 }
 
+// A directory that the mount has just made has the conditions of its parent, so the files that it creates there are
+// leased without a query.
+void ReadLeases::inherit_conditions(Holder& holder, uint64_t index, const pb::MutationResult& result) {
+    const uint64_t inode = result.attributes().inode();
+    const uint64_t parent = result.directory().inode();
+    const auto last = last_changes_.find({inode, ""});
+    const bool has_changed_since = last != last_changes_.end() && last->second > index;
+    if (result.attributes().type() != pb::FILE_TYPE_DIRECTORY || has_changed_since ||
+        !holder.conditions.contains(place_key(parent)))
+        return;
+    add_condition(holder, place_key(inode));
+    if (holder.conditions.contains(permissions_key(parent))) add_condition(holder, permissions_key(inode));
+}
+
 // The mount keeps its leases on what it changes itself, and gets those on the result.
 void ReadLeases::grant(uint64_t session, uint64_t index, pb::MutationResult* result, uint64_t now_us) {
     const auto found = holders_.find(session);
@@ -297,8 +365,16 @@ void ReadLeases::grant(uint64_t session, uint64_t index, pb::MutationResult* res
     // The repetition of a mutation has changed nothing, and its result is old.
     std::vector<LeaseKey> keys = own ? std::move(own.mapped()) : std::vector<LeaseKey>();
     if (keys.size() > kOwnChangesMax) keys.clear();
-    grant->set_granted(!keys.empty() && index > last_changes_after_ && holder.knows_epoch &&
+    // The result names no conditions, so the holder must have them already: from the directories in which names have
+    // changed, or else from a lease on the same inode.
+    const bool has_names = std::ranges::any_of(keys, is_name);
+    const bool has_conditions = std::ranges::all_of(keys, [&](const LeaseKey& key) {
+        return has_names ? !is_name(key) || holder.conditions.contains(place_key(key.first))
+                         : holder.keys.contains(key);
+    });
+    grant->set_granted(!keys.empty() && has_conditions && index > last_changes_after_ && holder.knows_epoch &&
                        now_us >= paused_until_us_);
+    if (grant->granted()) inherit_conditions(holder, index, *result);
     for (const LeaseKey& key : keys) {
         if (key != listing_key(key.first)) fill_change(key, grant->add_changed());
     }
@@ -309,7 +385,7 @@ void ReadLeases::grant(uint64_t session, uint64_t index, pb::MutationResult* res
             holder.cached.add(key.first);
             fill_change(key, grant->add_refused());
         } else if (key != listing_key(key.first)) {
-            lease(session, holder, key, grant, now_us);
+            lease(holder, key, is_contended(session, key, now_us), grant, now_us);
         }
     }
 }

@@ -3,10 +3,12 @@
 //
 // Invariant: while a holder's leases last, every applied change of another session to one of its keys has either been
 // acknowledged by the holder, or is covered by a recall. FileService holds back the responses that a recall blocks.
+// Every key's conditions are among its holder's, and a change that breaks one recalls all leases of that holder.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <vector>
@@ -62,6 +64,8 @@ class ReadLeases {
         uint64_t generation = 0;
         bool knows_epoch = false;
         std::set<LeaseKey> keys;
+        // Of all its keys together (pb::LeaseConditions). With a directory's place_key() it has those above as well.
+        std::set<LeaseKey> conditions;
         uint64_t until_us = 0;        // All its leases end then.
         uint64_t asked_us = 0;        // Its latest query.
         uint64_t heard_index = 0;     // It has acknowledged the changes up to here.
@@ -84,8 +88,13 @@ class ReadLeases {
     };
 
     void apply_entry(const pb::AppliedChanges::Entry& entry, uint64_t now_us);
+    void check_conditions(const pb::AppliedChanges::Entry& entry, uint64_t now_us);
+    void recall_holders(const std::function<bool(const Holder&)>& is_affected, uint64_t now_us);
+    void add_condition(Holder& holder, const LeaseKey& key);
+    void inherit_conditions(Holder& holder, uint64_t index, const pb::MutationResult& result);
     void note_change(const LeaseKey& key, uint64_t session, bool is_recalled, uint64_t now_us);
-    void lease(uint64_t session, Holder& holder, const LeaseKey& key, pb::ReadLeaseGrant* grant, uint64_t now_us);
+    bool is_contended(uint64_t session, const LeaseKey& key, uint64_t now_us) const;
+    void lease(Holder& holder, const LeaseKey& key, bool is_refused, pb::ReadLeaseGrant* grant, uint64_t now_us);
     void lease_answer(uint64_t session, Holder& holder, const pb::Query& query, pb::QueryResult* result,
                       uint64_t now_us);
     void begin_grant(uint64_t session, const Holder& holder, pb::ReadLeaseGrant* grant) const;

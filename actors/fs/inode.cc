@@ -49,6 +49,7 @@ pb::FileType file_type_of(InodeKind kind) {
 
 InodeTable::Edit::Edit(InodeTable* table, uint64_t id) : table_(table), id_(id), inode_(table->inodes_.edit(id)) {
     SANDSTORE_CHECK(inode_ != nullptr && !table_->editing_, "inode ", id);
+    before_ = *inode_;
     table_->editing_ = true;
     table_->hash_ -= hash_of(id_, *inode_);
     table_->posix_nodes_ -= inode_->is_of_level_4();
@@ -58,7 +59,18 @@ InodeTable::Edit::~Edit() {
     table_->hash_ += hash_of(id_, *inode_);
     table_->posix_nodes_ += inode_->is_of_level_4();
     table_->editing_ = false;
-    if (table_->noting_) table_->notes_.push_back({id_, {}});
+    if (table_->noting_) note_changes();
+}
+
+void InodeTable::Edit::note_changes() const {
+    constexpr uint32_t kReadAndSearchBits = 0555;
+    const auto note = [this](StateChange::Kind kind) { table_->notes_.push_back({id_, {}, kind}); };
+    const bool has_new_users = has_new_acl_ || inode_->uid != before_.uid || inode_->gid != before_.gid;
+    note(StateChange::Kind::kPlain);
+    if (has_new_users || inode_->mode != before_.mode) note(StateChange::Kind::kPermissions);
+    if (!inode_->is_directory()) return;
+    if (has_new_users || (before_.mode & ~inode_->mode & kReadAndSearchBits) != 0) note(StateChange::Kind::kRestricted);
+    if (inode_->parent != before_.parent) note(StateChange::Kind::kMoved);
 }
 
 const Inode& InodeTable::at(uint64_t id) const {
@@ -89,6 +101,7 @@ Inode InodeTable::remove(uint64_t id) {
     posix_nodes_ -= inode.is_of_level_4();
     marked_nodes_ -= inode.is_marked();
     inodes_.erase(id);
+    if (noting_ && inode.is_directory()) notes_.push_back({id, {}});  // It may be a working directory.
     return inode;
 }
 

@@ -117,6 +117,7 @@ void Namespace::inherit_acl(uint64_t parent, uint64_t child, bool directory, uin
 Outcome Namespace::set_acl(uint64_t id, std::string_view name, const std::string& value, const Occasion& when) {
     const std::optional<PosixAcl> acl = PosixAcl::parse(value);
     if (!acl) return {pb::STATUS_EINVAL, "invalid POSIX access control list"};
+    const bool had_acl = attributes_.find(id, name) != nullptr;
     if (name == AttributeTable::kDefaultAcl) {
         if (!inodes_.at(id).is_directory()) return pb::STATUS_EACCES;
         attributes_.set(id, name, value);
@@ -126,7 +127,10 @@ Outcome Namespace::set_acl(uint64_t id, std::string_view name, const std::string
         attributes_.remove(id, name);
     }
     auto edit = inodes_.edit(id);
-    if (name == AttributeTable::kAccessAcl) edit->mode = static_cast<uint16_t>((edit->mode & ~0777u) | acl->mode());
+    if (name == AttributeTable::kAccessAcl) {
+        edit->mode = static_cast<uint16_t>((edit->mode & ~0777u) | acl->mode());
+        if (had_acl || acl->is_extended()) edit.note_acl_change();
+    }
     edit->touch(when.time_us);
     return {};
 }
@@ -176,7 +180,9 @@ Outcome Namespace::set_extended_attribute(const pb::SetExtendedAttribute& reques
         attributes_.remove(id, request.name());
     }
     if (is_own && inodes_.at(id).is_directory()) learn_bounds(id);
-    inodes_.edit(id)->touch(when.time_us);
+    auto edit = inodes_.edit(id);
+    edit->touch(when.time_us);
+    if (request.name() == AttributeTable::kAccessAcl) edit.note_acl_change();
     return {};
 }
 

@@ -103,7 +103,10 @@ void Namespace::take_removed_apart(size_t names_max) {
             continue;
         }
         const std::string name = first.key().name;
+        // A file with another name loses a link, which a mount may have cached.
+        inodes_.note(noted && !inodes_.at(child).is_directory() && inodes_.at(child).links > 1);
         remove_child(directory, name, child, unnoticed);
+        inodes_.note(false);
         work += 1 + depth / kLevelsPerStep;
     }
     inodes_.note(noted);

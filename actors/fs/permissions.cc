@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "actors/fs/lease_key.h"
 #include "actors/fs/path.h"
 #include "actors/state/state_format.h"
 
@@ -36,6 +37,7 @@ void Permissions::add_export(const pb::Export& rule) {
     for (const std::string_view part : path.parts) {
         above_exports_.insert(id);
         if (rule.squash()) above_squashed_.insert(id);
+        export_names_.push_back({id, part});
         id = files_.inodes_.find_entry(id, part);
         if (id == 0 || !files_.inodes_.at(id).is_directory()) return;
     }
@@ -268,6 +270,18 @@ Outcome Permissions::check(const pb::Query& query) {
         default:
             return pb::STATUS_EPERM;  // Not about files: a gate that allows it names no exports.
     }
+}
+
+void Permissions::add_conditions(pb::LeaseConditions* conditions) const {
+    const auto is_squashing = [](const pb::Export& rule) { return rule.squash(); };
+    const bool may_be_squashed = std::ranges::any_of(caller_.exports(), is_squashing);
+    for (const auto& [id, directory] : directories_) {
+        fill_change(place_key(id), conditions->add_keys());
+        if (may_be_squashed || directory.rule == nullptr || !is_root(directory))
+            fill_change(permissions_key(id), conditions->add_keys());
+    }
+    for (const EntryView& name : export_names_)
+        fill_change({name.directory, std::string(name.name)}, conditions->add_keys());
 }
 
 void Permissions::keep_exported(pb::Changes* changes) {

@@ -10,15 +10,21 @@ namespace sandstore {
 
 KernelCache::KernelCache() {
     traits_.set_root_inode(kRootInode);
-    nodes_[kRootInode].is_open = true;
+    add_root(kRootInode);
+}
+
+// The kernel starts with a mode of 0 for it.
+void KernelCache::add_root(uint64_t inode) {
+    Node& root = nodes_[inode];
+    root.is_open = true;
+    root.type = pb::FILE_TYPE_DIRECTORY;
+    root.trust.unsettled_until_us = Trust::kUntilGiven;
 }
 
 void KernelCache::set_traits(const pb::KernelTraits& traits) {
     if (traits.root_inode() != traits_.root_inode()) {
         nodes_.erase(traits_.root_inode());
-        Node& root = nodes_[traits.root_inode()];
-        root.is_open = true;
-        root.type = pb::FILE_TYPE_DIRECTORY;
+        add_root(traits.root_inode());
     }
     traits_ = traits;
 }
@@ -55,6 +61,7 @@ void KernelCache::add_attributes(const pb::Attributes& attributes, bool is_curre
     node.mode = attributes.mode();
     node.uid = attributes.uid();
     node.gid = attributes.gid();
+    node.links = attributes.links();
     node.is_stale = !is_current;
     if (is_current) node.is_plain = !attributes.extended();
 }
@@ -96,6 +103,15 @@ void KernelCache::exchange_entries(const EntryName& one, const EntryName& other)
     const uint64_t inode = inode_at(other);
     move_entry(one, other);
     if (inode != 0) link(one, inode);
+}
+
+KernelCache::Trust* KernelCache::trust_of(uint64_t inode) {
+    const auto found = nodes_.find(inode);
+    return found == nodes_.end() ? nullptr : &found->second.trust;
+}
+
+bool KernelCache::has_other_links(uint64_t inode) const {
+    return !may_be_directory(inode) && nodes_.at(inode).links > 1;
 }
 
 InodeFilter KernelCache::known_inodes() const {
@@ -173,9 +189,25 @@ void KernelCache::invalidate_inode(uint64_t inode) {
     Node& node = found->second;
     node.is_stale = true;
     node.is_plain = false;
-    if (node.invalidation > sent_) return;
+    if (node.invalidation > sent_ || node.type == pb::FILE_TYPE_DIRECTORY) return;
     enqueue(Invalidation::Kind::kDrop, {inode, ""});
     node.invalidation = queued_;
+}
+
+bool KernelCache::postpone_invalidation(uint64_t inode) {
+    const auto found = nodes_.find(inode);
+    if (found == nodes_.end()) return false;
+    found->second.is_stale = true;
+    found->second.is_plain = false;
+    return found->second.type != pb::FILE_TYPE_DIRECTORY && postponed_.insert(inode).second;
+}
+
+void KernelCache::end_postponement(uint64_t inode) {
+    if (postponed_.erase(inode) > 0) invalidate_inode(inode);
+}
+
+void KernelCache::end_all_postponements() {
+    for (const uint64_t inode : std::exchange(postponed_, {})) invalidate_inode(inode);
 }
 
 uint64_t KernelCache::invalidate_entry(const EntryName& name) {
@@ -222,9 +254,11 @@ bool KernelCache::add_all_from(Invalidation* pass, pb::ForgetCached* batch) {
     for (auto at = nodes_.lower_bound(pass->name.first); at != nodes_.end(); ++at) {
         pass->name.first = at->first;
         if (batch->changes_size() >= kInvalidationsPerBatch) return false;
-        at->second.is_stale = true;
-        at->second.is_plain = false;
-        batch->add_changes()->set_inode(at->first);
+        Node& node = at->second;
+        node.is_stale = true;
+        node.is_plain = false;
+        node.trust.unsettled_until_us = Trust::kUntilGiven;
+        if (node.type != pb::FILE_TYPE_DIRECTORY || !node.trust.is_leased) batch->add_changes()->set_inode(at->first);
     }
     return true;
 }
@@ -259,7 +293,8 @@ void KernelCache::acknowledge_batch() {
 
 bool KernelCache::is_being_invalidated(uint64_t inode) const {
     const auto found = nodes_.find(inode);
-    return everything_ > completed_ || (found != nodes_.end() && found->second.invalidation > completed_);
+    return everything_ > completed_ || postponed_.contains(inode) ||
+           (found != nodes_.end() && found->second.invalidation > completed_);
 }
 
 bool KernelCache::has_stale_attributes(uint64_t inode) const {
@@ -301,6 +336,7 @@ void KernelCache::restore(const SavedState& state) {
         node.mode = saved.mode();
         node.uid = saved.uid();
         node.gid = saved.gid();
+        node.trust = {UINT64_MAX, 0, false, nullptr};  // The other process may be of an earlier release.
         node.is_open = saved.is_open();
         node.is_stale = saved.is_stale();
         node.is_plain = saved.is_plain();

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -21,6 +23,16 @@ namespace sandstore {
 class KernelCache {
  public:
     static constexpr int kInvalidationsPerBatch = 1000;
+
+    // What KernelAttributes knows of the kernel's copy of an inode's attributes.
+    struct Trust {
+        static constexpr uint64_t kUntilGiven = UINT64_MAX;
+
+        uint64_t cached_until_us = 0;  // The kernel may use the copy until then.
+        uint64_t unsettled_until_us = 0;
+        bool is_leased = true;                      // Of a directory: the copy lasts no longer than the read lease.
+        std::unique_ptr<pb::Attributes> directory;  // As the kernel was last given them. Null for other types.
+    };
 
     KernelCache();
 
@@ -41,6 +53,8 @@ class KernelCache {
 
     bool knows(uint64_t inode) const { return nodes_.contains(inode); }
     bool knows_only_root() const { return nodes_.size() == 1; }
+    Trust* trust_of(uint64_t inode);             // Null if the inode is not known. Valid until the next change.
+    bool has_other_links(uint64_t inode) const;  // It is a file that had several when the kernel was last told.
     InodeFilter known_inodes() const;
     uint64_t inode_at(const EntryName& name) const;  // 0: the entry is not cached.
     std::string path_of(uint64_t inode) const;       // From the root, by cached entries. Empty if there is none.
@@ -54,7 +68,12 @@ class KernelCache {
     std::optional<pb::Attributes> removed_directory(uint64_t inode) const;
 
     // --- Invalidation. What the kernel does not cache is skipped.
-    void invalidate_inode(uint64_t inode);
+    void invalidate_inode(uint64_t inode);  // A directory has no pages, so KernelAttributes alone deals with it.
+    // The same, but the kernel is told only after end_postponement(). Returns false if there is nothing new to tell.
+    bool postpone_invalidation(uint64_t inode);
+    void end_postponement(uint64_t inode);
+    void end_all_postponements();
+    bool has_postponed() const { return !postponed_.empty(); }
     // Returns the inode if the entry was that of a directory, else 0. Such an entry stays in the kernel: the caller
     // finds out where the directory is now, and calls look_up() or drop_entry().
     uint64_t invalidate_entry(const EntryName& name);
@@ -83,10 +102,12 @@ class KernelCache {
         EntryName last_name;
         uint64_t lookups = 0;
         uint64_t invalidation = 0;               // The latest one.
-        pb::FileType type = pb::FILE_TYPE_NONE;  // This and the next three as the kernel was last given them.
+        pb::FileType type = pb::FILE_TYPE_NONE;  // This and the next four as the kernel was last given them.
         uint32_t mode = 0;
         uint32_t uid = 0;
         uint32_t gid = 0;
+        uint32_t links = 0;
+        Trust trust;
         bool is_open = false;
         bool is_stale = false;
         bool is_plain = false;  // It has no extended attributes.
@@ -97,6 +118,7 @@ class KernelCache {
         EntryName name;  // Without a name: the inode. Of kLookUp: the path. Of kEverything: the next inode to visit.
     };
 
+    void add_root(uint64_t inode);
     void link(const EntryName& name, uint64_t inode);
     void erase_if_unused(uint64_t inode);
     void enqueue(Invalidation::Kind kind, EntryName name);
@@ -106,6 +128,7 @@ class KernelCache {
     std::map<uint64_t, Node> nodes_;
     Entries entries_;
     std::deque<Invalidation> queue_;
+    std::set<uint64_t> postponed_;
     uint64_t queued_ = 0;
     uint64_t sent_ = 0;
     uint64_t completed_ = 0;

@@ -1,6 +1,7 @@
 // The state of a MountActor. Each part owns its fields, and uses the others through their public functions.
 #pragma once
 
+#include "actors/mount/kernel_attributes.h"
 #include "actors/mount/kernel_cache.h"
 #include "actors/mount/kernel_sizes.h"
 #include "actors/mount/mount_attributes.h"
@@ -38,6 +39,7 @@ struct Mount {
     MountRegistration registration{*this};
     MountWatch watch{*this};
     MountLocks locks{*this};
+    KernelAttributes kernel_attributes{*this};
     KernelSizes sizes{*this};
     MountHandover handover{*this};
 };

@@ -251,6 +251,12 @@ void MountAttributes::on_changed(const Call& call, const pb::Mutation& mutation,
         may_set_owner_ = may_set_owner_ || (result.has_attributes() && before->uid() != result.attributes().uid() &&
                                             mutation.set_attributes().has_uid());
     }
+    // The kernel lowers its own count of links, which may be out of date, and refuses link(2) if that reaches 0.
+    if (mutation.has_remove_file() || mutation.has_rename()) {
+        const uint64_t unlinked = mount_.kernel.inode_at(entries.back());
+        if (mount_.kernel.has_other_links(unlinked)) mount_.kernel_attributes.unsettle(unlinked, context);
+        mount_.kernel_attributes.send(context);
+    }
     if (mutation.has_rename()) note_rename(mutation.rename());
     if (mutation.has_remove_file() || mutation.has_remove_directory()) note_unlinked(entries.front());
     if (result.has_directory()) note_own_change(result.directory(), call.known, context);

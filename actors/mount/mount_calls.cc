@@ -36,6 +36,11 @@ bool only_looks(pb::KernelCall::OperationCase kind) {
            kind == pb::KernelCall::kSeek || kind == pb::KernelCall::kSync;
 }
 
+// The failure of such a call makes a file look missing.
+bool finds_files(pb::KernelCall::OperationCase kind) {
+    return kind == pb::KernelCall::kQuestion || kind == pb::KernelCall::kOpen || kind == pb::KernelCall::kList;
+}
+
 }  // namespace
 
 void MountCalls::add_metrics(Context& context) {
@@ -46,7 +51,7 @@ void MountCalls::add_metrics(Context& context) {
 
 void MountCalls::on_kernel_call(Message message, Context& context) {
     pb::KernelCall& request = *message->mutable_kernel_call();
-    if (request.has_interrupt()) return interrupt(request.interrupt().call(), context);
+    if (request.has_interrupt()) return interrupt(request.interrupt(), context);
     if (request.has_release_inodes()) return mount_.lookups.release_inodes(request.release_inodes(), context);
     if (request.has_traits()) return mount_.kernel.set_traits(request.traits());
     const Call call{request.call(),   reply_to(message),        request.uid(),    request.gid(),
@@ -55,6 +60,7 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
     calls_.emplace(call.number, call);
     next_call_ = std::max(next_call_, call.number + 1);
     const pb::At& asked = request.question().stat().at();
+    if (request.question().has_stat()) stats_.emplace(call.number, name_of(asked));
     if (const auto& attribute = request.question().get_extended_attribute(); attribute.name() == "security.capability")
         mount_.sizes.note_coming_write(attribute.at().inode());
     if (call.is_own && request.has_change())
@@ -107,6 +113,8 @@ void MountCalls::answer(const Call& call, pb::KernelReply reply, Context& contex
     if (calls_.erase(call.number) == 0) return;
     stalled_.erase(call.number);
     interrupted_.erase(call.number);
+    stats_.erase(call.number);
+    mount_.kernel_attributes.limit(call, &reply, context);
     if (finding_.erase(call.number) > 0) mount_.registration.acknowledge_removals(context);
     if (metrics_) {
         const auto* field = pb::KernelCall::descriptor()->FindFieldByNumber(call.kind);
@@ -153,11 +161,42 @@ void MountCalls::check_stalled(Context& context) {
     }
 }
 
-void MountCalls::interrupt(uint64_t call, Context& context) {
-    const auto found = calls_.find(call);
-    if (found == calls_.end() || mount_.locks.cancel_wait(call, context)) return;
-    interrupted_.insert(call);
+// A program that survives its signal would take EINTR for the result, and a shell's `[ -f FILE ]` for a missing file.
+void MountCalls::interrupt(const pb::Interrupt& request, Context& context) {
+    const uint64_t number = request.call();
+    const auto found = calls_.find(number);
+    if (found == calls_.end()) return;
+    const pb::Interrupt::Signal signal = planted("any-signal-ends-call") ? pb::Interrupt::FATAL : request.signal();
+    if (signal == pb::Interrupt::HARMLESS) return;
+    if (signal == pb::Interrupt::UNKNOWN && finds_files(found->second.kind)) {
+        const uint64_t waited_us = std::min(context.now_us() - found->second.since_us, kPatienceUs);
+        return mount_.requests.after(
+            kPatienceUs - waited_us, [this, number](Context& turn) { release_hidden(number, turn); }, context);
+    }
+    if (mount_.locks.cancel_wait(number, context)) return;
+    interrupted_.insert(number);
     if (only_looks(found->second.kind)) stall(found->second, context);
+}
+
+// The thread may or may not have been killed. It gets an answer, if there is one, that makes the kernel send another
+// request instead of returning an error: a killed thread then exits, and a live one goes on waiting.
+void MountCalls::release_hidden(uint64_t number, Context& context) {
+    const auto found = stats_.find(number);
+    if (found == stats_.end()) return;
+    const Call call = calls_.at(number);
+    const EntryName name = found->second;
+    if (name.second.empty()) {
+        // A path walk starts with the permissions of its first directory.
+        const pb::Attributes* known = mount_.kernel_attributes.last_of_directory(name.first);
+        if (known == nullptr) return;
+        pb::KernelReply reply;
+        *reply.mutable_attributes() = *known;
+        return answer(call, std::move(reply), context);
+    }
+    // The kernel repeats a system call only once after ESTALE. It would also detach what is mounted on a cached name.
+    if (context.now_us() < next_restart_us_ || mount_.kernel.inode_at(name) != 0) return;
+    next_restart_us_ = context.now_us() + kStalledTimeoutsMax * mount_.settings.timeout_us();
+    answer(call, make_status(pb::STATUS_ESTALE), context);
 }
 
 }  // namespace sandstore

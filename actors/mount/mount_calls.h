@@ -13,7 +13,7 @@ namespace sandstore {
 
 class MountCalls : public MountPart {
  public:
-    // Few programs expect EINTR from file operations, so a signal ends a call only when it has taken this long.
+    // Few programs expect EINTR from file operations, so a signal ends only a call that has taken this long.
     static constexpr uint64_t kPatienceUs = 3'000'000;
 
     using MountPart::MountPart;
@@ -23,7 +23,7 @@ class MountCalls : public MountPart {
     // Only the first answer to a call is sent.
     void answer(const Call& call, pb::KernelReply reply, Context& context, Payload bytes = {});
     void answer(const Call& call, const pb::Status& status, Context& context);
-    // The call waits for something that has no timeout of its own, so it gets one, and signals can end it.
+    // The call waits for something that has no timeout of its own, so it gets one, and a fatal signal can end it.
     void stall(const Call& call, Context& context);
 
     void add_metrics(Context& context);
@@ -38,13 +38,17 @@ class MountCalls : public MountPart {
 
  private:
     void check_stalled(Context& context);
-    void interrupt(uint64_t call, Context& context);
+    void interrupt(const pb::Interrupt& request, Context& context);
+    void release_hidden(uint64_t number, Context& context);
 
     std::map<uint64_t, Call> calls_;  // Without an answer.
     std::set<uint64_t> stalled_;      // Of these: see stall();
-    std::set<uint64_t> interrupted_;  // their threads got a signal;
+    std::set<uint64_t> interrupted_;  // their threads got a fatal signal;
     std::set<uint64_t> finding_;      // they may give the kernel an inode.
     uint64_t next_call_ = 1;          // Numbers of calls rise.
+    // What the lookups and stats among the calls ask for.
+    std::map<uint64_t, EntryName> stats_;
+    uint64_t next_restart_us_ = 0;  // Until then release_hidden() answers none of them with ESTALE.
     bool is_checking_stalled_ = false;
     std::optional<RequestMetrics> metrics_;  // From the start on.
     Gauge* unstored_bytes_ = nullptr;

@@ -256,8 +256,9 @@ void MountFiles::finish_open(const Call& call, uint64_t handle, const pb::Attrib
     } else {
         *reply.mutable_attributes() = attributes;
         // No reply that was sent before the file had a reader may change its size from now on.
-        reply.set_forget_attributes(mount_.kernel.has_stale_attributes(inode) ||
-                                    (is_first_reader && mount_.sizes.is_uncertain(inode)));
+        const bool is_stale =
+            mount_.kernel.has_stale_attributes(inode) && !mount_.kernel_attributes.is_unsettled(inode, context);
+        reply.set_forget_attributes(is_stale || (is_first_reader && mount_.sizes.is_uncertain(inode)));
     }
     mount_.calls.answer(call, std::move(reply), context);
 }

@@ -11,6 +11,8 @@ void MountHandover::pause(Context& context) {
     is_paused_ = true;
     mount_.delegations.end_all_delegations();
     mount_.writes.store_everything(context);
+    mount_.kernel_attributes.drop_leased();
+    mount_.kernel.end_all_postponements();
     mount_.watch.send_invalidations(context);
 }
 

@@ -52,6 +52,11 @@ uint64_t MountLeases::inode_at(const EntryName& name) const {
     return inode == LeaseCache::kUnknown ? 0 : inode;
 }
 
+uint64_t MountLeases::time_left_us(uint64_t inode, const Context& context) const {
+    if (!is_valid(context) || cache_.find(inode) == nullptr || is_busy({inode, ""})) return 0;
+    return until_us_ - std::min(until_us_, context.now_us());
+}
+
 std::optional<pb::QueryResult> MountLeases::answer(const pb::Query& query, const Context& context) const {
     if (!is_valid(context)) return std::nullopt;
     pb::QueryResult result;
@@ -79,9 +84,10 @@ std::optional<pb::QueryResult> MountLeases::answer(const pb::Query& query, const
 
 // --- Queries ---------------------------------------------------------------------------------------------------------
 
-// A mount that caches nothing only tells a new leader so, with its watch.
+// A mount that caches nothing only tells a new leader so, with its watch. It does not rely on a leader that may let
+// leases outlast the permissions above them.
 void MountLeases::add_request(pb::Query* query) {
-    const bool caches = mount_.settings.remember_ms() > 0;
+    const bool caches = mount_.settings.remember_ms() > 0 && mount_.watch.feature_level() >= feature::kLeaseConditions;
     if (!may_lease() || (!caches && !query->has_watch_changes())) return;
     if (cache_.size() >= kLeasedMax) begin_generation(generation_);
     pb::ReadLeaseRequest& request = *query->mutable_read_lease();
@@ -97,6 +103,7 @@ void MountLeases::add_request(pb::Query* query) {
 void MountLeases::ask(pb::Query query, Then then, Context& context, uint64_t timeout_us) {
     const bool is_in_view = place_in_view(message_of(query).envelope()).has_value();
     if (!is_in_view) add_request(&query);
+    mount_.kernel_attributes.send(context);  // The query acknowledges recalls.
     const uint64_t after_index = mount_.watch.seen_index();
     if (query.has_watch_changes()) {
         query.mutable_watch_changes()->set_after_index(after_index);
@@ -111,6 +118,7 @@ void MountLeases::ask(pb::Query query, Then then, Context& context, uint64_t tim
         if (!reply->has_query_result() || is_in_view) return then(std::move(reply), turn);
         pb::QueryResult& result = *reply->mutable_query_result();
         take_epoch(query, first, &result);
+        mount_.kernel_attributes.send(turn);
         const bool is_ignored = !query.has_watch_changes() && planted("open-without-catching-up");
         if (result.has_changes() && !is_ignored) {
             mount_.watch.hear(after_index, result.changes(), turn);
@@ -318,6 +326,7 @@ void MountLeases::forget(const EntryName& name) {
 void MountLeases::forget_all() {
     changes_.add_everything();
     cache_.clear();
+    mount_.kernel_attributes.drop_leased();
 }
 
 }  // namespace sandstore

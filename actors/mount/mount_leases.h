@@ -23,6 +23,8 @@ class MountLeases : public MountPart {
     // Returns the cluster's response to a stat or a listing, if the leases cover it.
     std::optional<pb::QueryResult> answer(const pb::Query& query, const Context& context) const;
     uint64_t inode_at(const EntryName& name) const;  // Only a hint: the lease may be over.
+    // Of the lease on the inode. 0: there is none.
+    uint64_t time_left_us(uint64_t inode, const Context& context) const;
 
     // Sends a stat, a listing or a watch with a request for leases. Runs `then` when the changes in the response have
     // been taken in.

@@ -105,6 +105,7 @@ void MountListing::give_entries(const Call& call, const pb::ListEntries& request
                                 mount_.changes.is_unchanged(inode, listing.page_known) &&
                                 !mount_.writes.is_dirty(inode);
         if (request.with_attributes() && is_current && reply.remember_ms() > 0 &&
+            mount_.kernel_attributes.may_list(entry.attributes(), context) &&
             !mount_.sizes.must_hold(entry.attributes())) {
             mount_.kernel.add_entry(name, entry.attributes(), true);
             mount_.sizes.note_attributes(entry.attributes());

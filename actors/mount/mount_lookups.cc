@@ -4,6 +4,7 @@
 
 #include "actors/fs/move_names.h"
 #include "actors/mount/mount.h"
+#include "runtime/features/mounts.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {
@@ -53,7 +54,7 @@ bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, 
                    mount_.attributes.foretell(call, inode, is_lookup ? &name : nullptr, context);
         }
         if (is_lookup) return false;
-        const pb::Attributes* cached = mount_.attributes.cached_attributes(inode, context);
+        const pb::Attributes* cached = usable_attributes(call, inode, context);
         if (cached != nullptr) answer_attributes(call, *cached, nullptr, context);
         return cached != nullptr;
     }
@@ -73,6 +74,15 @@ bool MountLookups::answer_from_memory(const Call& call, const pb::Query& query, 
     if (!at.path().empty() || !mount_.kernel.has_no_extended_attributes(at.inode())) return false;
     mount_.calls.answer(call, make_status(lists ? pb::STATUS_OK : pb::STATUS_ENODATA), context);
     return true;
+}
+
+// The kernel checks a directory's permissions with these attributes, so they need a lease or a delegation.
+const pb::Attributes* MountLookups::usable_attributes(const Call& call, uint64_t inode, const Context& context) const {
+    const pb::Attributes* cached = mount_.attributes.cached_attributes(inode, context);
+    if (cached == nullptr || cached->type() != pb::FILE_TYPE_DIRECTORY || call.is_own) return cached;
+    const bool is_covered = mount_.watch.feature_level() < feature::kLeaseConditions ||
+                            mount_.delegations.is_delegated(inode) || mount_.leases.time_left_us(inode, context) != 0;
+    return is_covered ? cached : nullptr;
 }
 
 void MountLookups::ask(const Call& call, pb::Query query, ThenStat then, Context& context) {
@@ -183,7 +193,7 @@ void MountLookups::get_attributes(const Call& call, const pb::At& at, Context& c
         if (mount_.calls.has_ended(call)) return;
         Call later = call;
         later.known = mount_.changes.now();
-        const pb::Attributes* cached = mount_.attributes.cached_attributes(at.inode(), turn);
+        const pb::Attributes* cached = usable_attributes(call, at.inode(), turn);
         if (cached != nullptr && !mount_.writes.is_dirty(at.inode())) {
             return answer_attributes(later, *cached, nullptr, turn);
         }

@@ -30,6 +30,7 @@ class MountLookups : public MountPart {
 
  private:
     void ask(const Call& call, pb::Query query, ThenStat then, Context& context);
+    const pb::Attributes* usable_attributes(const Call& call, uint64_t inode, const Context& context) const;
     void keep_if_delegated(const Call& call, const pb::Attributes& attributes, Context& context);
     void look_up(const Call& call, const pb::At& at, Context& context);
     void look_up_handle(const Call& call, uint64_t inode, bool wants_parent, Context& context);

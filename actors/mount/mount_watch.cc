@@ -1,6 +1,7 @@
 #include "actors/mount/mount_watch.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "actors/fs/limits.h"
 #include "actors/mount/mount.h"
@@ -60,16 +61,7 @@ void MountWatch::hear(uint64_t after_index, const pb::Changes& changes, Context&
     if (is_log_shorter) mount_.delegations.forget_inode_numbers();
     for (const uint64_t directory : changes.recalled()) mount_.delegations.disown_directory(directory);
     if (has_gap && !planted("missed-changes-ignored")) invalidate_everything(context);
-    for (const pb::Changes::Change& change : changes.changes()) {
-        if (change.concealed()) {
-            mount_.changes.add(EntryName(change.inode(), ""), By::kOthers);
-            mount_.leases.forget(EntryName(change.inode(), ""));
-        } else if (change.name().empty()) {
-            invalidate(change.inode(), context);
-        } else {
-            invalidate(EntryName(change.inode(), change.name()), context);
-        }
-    }
+    invalidate_changed(changes, context);
     mount_.registration.add_removals(changes, context);
     mount_.registration.check(changes, context);
     send_invalidations(context);
@@ -78,11 +70,43 @@ void MountWatch::hear(uint64_t after_index, const pb::Changes& changes, Context&
 
 // --- Invalidation ----------------------------------------------------------------------------------------------------
 
+void MountWatch::invalidate_changed(const pb::Changes& changes, Context& context) {
+    std::vector<uint64_t> postponed;
+    for (const pb::Changes::Change& change : changes.changes()) {
+        const uint64_t inode = change.inode();
+        if (change.permissions()) mount_.kernel_attributes.unsettle(inode, context);
+        if (change.concealed()) {
+            mount_.changes.add(EntryName(inode, ""), By::kOthers);
+            mount_.leases.forget(EntryName(inode, ""));
+        } else if (!change.name().empty()) {
+            invalidate(EntryName(inode, change.name()), context);
+        } else if (!mount_.kernel_attributes.is_unsettled(inode, context)) {
+            mount_.kernel_attributes.drop(inode, context);
+            invalidate(inode, context);
+        } else {  // Dropping the pages now could make the kernel ignore the new permissions.
+            mount_.kernel_attributes.drop(inode, context);
+            forget(inode, context);
+            if (mount_.kernel.postpone_invalidation(inode)) postponed.push_back(inode);
+        }
+    }
+    if (postponed.empty()) return;
+    const auto due = [this, postponed = std::move(postponed)](Context& turn) {
+        for (const uint64_t inode : postponed) mount_.kernel.end_postponement(inode);
+        send_invalidations(turn);
+    };
+    mount_.requests.after(KernelAttributes::kSettlingUs, due, context);
+}
+
 void MountWatch::invalidate(uint64_t inode, Context& context) {
+    forget(inode, context);
+    if (mount_.kernel.may_be_directory(inode)) mount_.kernel_attributes.drop(inode, context);
+    mount_.kernel.invalidate_inode(inode);
+}
+
+void MountWatch::forget(uint64_t inode, Context& context) {
     mount_.changes.add(inode, By::kOthers);
     mount_.leases.forget(inode);
     mount_.attributes.forget(inode);
-    mount_.kernel.invalidate_inode(inode);
     File* file = mount_.files.find_file(inode);
     if (file == nullptr) return;
     mount_.reads.forget_ahead(*file);
@@ -113,6 +137,7 @@ void MountWatch::invalidate_everything(Context& context) {
 }
 
 void MountWatch::send_invalidations(Context& context) {
+    mount_.kernel_attributes.send(context);
     std::optional<pb::ForgetCached> batch = mount_.kernel.take_batch();
     if (!batch) return;
     const auto done = [this](const Message&, Context& turn) { end_batch(turn); };
@@ -130,6 +155,7 @@ void MountWatch::end_batch(Context& context) {
 }
 
 void MountWatch::after_invalidated(Next next, Context& context) {
+    mount_.kernel.end_all_postponements();
     if (mount_.kernel.completed() == mount_.kernel.queued()) return next(context);
     after_invalidated_.emplace_back(mount_.kernel.queued(), std::move(next));
     send_invalidations(context);
@@ -168,7 +194,7 @@ void MountWatch::follow_moved_directory(const std::optional<std::string>& root_p
 // --- Handover --------------------------------------------------------------------------------------------------------
 
 bool MountWatch::is_idle() const {
-    return moved_.empty() && mount_.kernel.completed() == mount_.kernel.queued();
+    return moved_.empty() && !mount_.kernel.has_postponed() && mount_.kernel.completed() == mount_.kernel.queued();
 }
 
 void MountWatch::save(SavedState* state) const {

@@ -37,6 +37,8 @@ class MountWatch : public MountPart {
     void restore(const SavedState& state);
 
  private:
+    void forget(uint64_t inode, Context& context);
+    void invalidate_changed(const pb::Changes& changes, Context& context);
     void end_batch(Context& context);
     void find_moved_directory(Context& context);
     // `root_path`: of the mounted directory, without a final slash; nothing if it is unknown.

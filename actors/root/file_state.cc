@@ -31,6 +31,23 @@ bool is_checked(const auto& request) {
     return request.has_caller() && !request.caller().unchecked();
 }
 
+// Checks the caller's permissions. If the query asks for read leases, adds their conditions to the result.
+Outcome authorize_query(const pb::Query& query, const Namespace& files, pb::QueryResult* result) {
+    const bool wants_leases = query.has_read_lease() && (query.has_stat() || query.has_list_directory());
+    if (!is_checked(query) && !wants_leases) return {};
+    // The leases of an unchecked caller depend on the directories above, as those of root do: they can be removed.
+    pb::Caller root;
+    if (!is_checked(query)) root.add_exports()->set_path("/");
+    Permissions permissions(files, is_checked(query) ? query.caller() : root, query.session_id());
+    const Outcome outcome = permissions.check(query);
+    if (wants_leases && outcome.ok()) {
+        permissions.add_conditions(result->mutable_lease_conditions());
+    } else if (wants_leases) {
+        result->mutable_lease_conditions()->set_is_unleasable(true);
+    }
+    return is_checked(query) ? outcome : Outcome();
+}
+
 // Only a client that could write to a moved file may bring it back.
 Outcome keep_files(const pb::Mutation& mutation, const Occasion& when, Namespace* files) {
     if (Outcome outcome = files->keep_files(mutation.keep_files(), when); !outcome.ok()) return outcome;
@@ -374,9 +391,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
 
 uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) const {
     Outcome outcome = check_query(query);
-    if (outcome.ok() && is_checked(query)) {
-        outcome = Permissions(namespace_, query.caller(), query.session_id()).check(query);
-    }
+    if (outcome.ok()) outcome = authorize_query(query, namespace_, result);
     if (outcome.ok()) {
         switch (query.operation_case()) {
             case pb::Query::kStat:

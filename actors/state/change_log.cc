@@ -7,6 +7,14 @@
 
 namespace sandstore {
 
+void add_change(const StateChange& change, google::protobuf::RepeatedPtrField<pb::Changes::Change>* list) {
+    if (change.kind == StateChange::Kind::kPermissions) list->rbegin()->set_permissions(true);
+    if (change.kind != StateChange::Kind::kPlain) return;
+    pb::Changes::Change& added = *list->Add();
+    added.set_inode(change.inode);
+    if (!change.name.empty()) added.set_name(change.name);
+}
+
 void ChangeLog::note(bool wanted, uint64_t applied_index) {
     if (std::exchange(noting_, wanted) != wanted) jump(applied_index);
 }
@@ -40,11 +48,7 @@ void ChangeLog::fill(uint64_t after_index, uint64_t session, pb::Changes* answer
         const Entry& entry = entries_[*at];
         if (entry.session != session) changes.insert(entry.changes.begin(), entry.changes.end());
     }
-    for (const StateChange& change : changes) {
-        pb::Changes::Change& added = *answer->add_changes();
-        added.set_inode(change.inode);
-        if (!change.name.empty()) added.set_name(change.name);
-    }
+    for (const StateChange& change : changes) add_change(change, answer->mutable_changes());
 }
 
 }  // namespace sandstore

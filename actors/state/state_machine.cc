@@ -210,9 +210,9 @@ void StateMachine::note_changes(uint64_t index) {
     entry.set_index(index);
     entry.set_session_id(state_->author());
     for (const StateChange& change : changes) {
-        pb::Changes::Change& added = *entry.add_changes();
-        added.set_inode(change.inode);
-        if (!change.name.empty()) added.set_name(change.name);
+        add_change(change, entry.mutable_changes());
+        if (change.kind == StateChange::Kind::kRestricted) entry.add_restricted(change.inode);
+        if (change.kind == StateChange::Kind::kMoved) entry.add_moved(change.inode);
     }
     changes_.add(index, state_->author(), std::move(changes));
 }

@@ -50,9 +50,7 @@ void fill_at(fuse_req_t request, fuse_ino_t inode, const char* name, pb::At* at)
 // Whoever waits may be told to stop.
 void let_interrupt(fuse_req_t request, uint64_t number) {
     const auto interrupted = [](fuse_req_t asked, void* data) {
-        pb::KernelCall call;
-        call.mutable_interrupt()->set_call(reinterpret_cast<uintptr_t>(data));
-        door_of(asked).tell(std::move(call));
+        door_of(asked).interrupt(reinterpret_cast<uintptr_t>(data), fuse_req_ctx(asked)->pid);
     };
     fuse_req_interrupt_func(request, interrupted, reinterpret_cast<void*>(static_cast<uintptr_t>(number)));
 }

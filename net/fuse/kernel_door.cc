@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
 #include <cstring>
 #include <stdexcept>
 #include <utility>
@@ -24,6 +25,8 @@ namespace sandstore {
 namespace {
 
 constexpr int kCallsPerTurn = 32;
+constexpr std::chrono::seconds kLongCall(2);
+constexpr uint64_t kCallerExitUs = 100'000;
 constexpr uint64_t kForEverUs = uint64_t{365} * 24 * 3600 * 1'000'000;
 
 // Of the file system that is visible there; 0 if that is unknown. Unlike glibc's statx(), the system call never falls
@@ -42,7 +45,11 @@ struct KernelDoor::Buffer {
 };
 
 KernelDoor::KernelDoor(event_base* base, Dispatcher& dispatcher, Options options, std::optional<Inherited> inherited)
-    : dispatcher_(dispatcher), options_(std::move(options)), buffer_(std::make_unique<Buffer>()) {
+    : dispatcher_(dispatcher),
+      options_(std::move(options)),
+      buffer_(std::make_unique<Buffer>()),
+      interrupts_(base, [this](uint64_t call, pb::Interrupt::Signal signal) { report_signal(call, signal); }),
+      caller_exit_(base, [this] { event_add(readable_.get(), nullptr); }) {
     std::vector<std::string> words = {"sandstore", "-o", "default_permissions,fsname=sandstore,subtype=sandstore"};
     for (const std::string& option : options_.options) str_append(&words.back(), ",", option);
     std::vector<char*> pointers;
@@ -87,7 +94,7 @@ void KernelDoor::read_calls() {
         const int result = fuse_session_receive_buf(session_, &buffer_->bytes);
         if (result == -EAGAIN || result == -EINTR) return;
         if (result <= 0 || fuse_session_exited(session_)) {  // It is unmounted.
-            event_del(readable_.get());
+            pause();
             return options_.on_unmounted();
         }
         process(static_cast<char*>(buffer_->bytes.mem), static_cast<size_t>(result));
@@ -114,18 +121,44 @@ uint64_t KernelDoor::ask(pb::KernelCall call, Payload bytes, Answer answer) {
     const uint64_t timeout_us = call.has_write_back() ? options_.write_back_us : kForEverUs;
     ++unanswered_;
     if (call.lock().wait()) lock_requests_.emplace(number, request_);
+    const auto began = std::chrono::steady_clock::now();
     dispatcher_.ask(Address(pb::ACTOR_MOUNT), message_of(std::move(call), std::move(bytes)), timeout_us,
-                    [this, number, answer = std::move(answer)](Message reply) {
+                    [this, number, began, answer = std::move(answer)](Message reply) {
                         --unanswered_;
                         lock_requests_.erase(number);
                         if (reply->has_kernel_reply()) show_owner(reply->mutable_kernel_reply());
-                        // This does not block, unlike the invalidation of pages.
                         if (reply->kernel_reply().forget_attributes())
-                            fuse_lowlevel_notify_inval_inode(session_, reply->kernel_reply().attributes().inode(), -1,
-                                                             0);
+                            drop_attributes(reply->kernel_reply().attributes().inode());
                         answer(std::move(reply));
+                        if (interrupts_.end(number) && std::chrono::steady_clock::now() - began >= kLongCall)
+                            let_caller_exit();
                     });
     return number;
+}
+
+// A killed thread withdraws its next request and exits, unless this process reads the request first.
+void KernelDoor::let_caller_exit() {
+    if (event_pending(readable_.get(), EV_READ, nullptr) == 0) return;
+    event_del(readable_.get());
+    caller_exit_.start_us(kCallerExitUs);
+}
+
+// This does not block, unlike the invalidation of pages.
+void KernelDoor::drop_attributes(uint64_t inode) {
+    fuse_lowlevel_notify_inval_inode(session_, inode == options_.root_inode ? FUSE_ROOT_ID : inode, -1, 0);
+}
+
+void KernelDoor::interrupt(uint64_t call, pid_t thread) {
+    // Programs use signals to limit the wait for a lock, and the kernel restarts that call if the handler asks for it.
+    if (lock_requests_.contains(call)) return report_signal(call, pb::Interrupt::FATAL);
+    interrupts_.add(call, thread);
+}
+
+void KernelDoor::report_signal(uint64_t call, pb::Interrupt::Signal signal) {
+    pb::KernelCall report;
+    report.mutable_interrupt()->set_call(call);
+    report.mutable_interrupt()->set_signal(signal);
+    tell(std::move(report));
 }
 
 uint64_t KernelDoor::inode_of(uint64_t node) const {
@@ -168,6 +201,10 @@ void KernelDoor::tell(pb::KernelCall call) {
 
 void KernelDoor::handle(Message message) {
     if (!message->has_forget_cached()) return;
+    if (!message->forget_cached().attributes().empty()) {
+        for (const uint64_t inode : message->forget_cached().attributes()) drop_attributes(inode);
+        return;
+    }
     if (message->forget_cached().has_step()) {
         return steps_->run(message->forget_cached().step(), [this, asker = reply_to(message)](pb::KernelReply reply) {
             dispatcher_.reply(asker, LocalAddress{pb::PORT_KERNEL}, message_of(std::move(reply)));
@@ -211,7 +248,7 @@ void KernelDoor::detach(bool has_all_pages) {
     has_dropped_pages_ = !has_all_pages;
     invalidator_->skip_all();
     const auto unmount = [this] {
-        event_del(readable_.get());
+        pause();
         fuse_session_exit(session_);
         disconnect();
         options_.on_unmounted();
@@ -222,6 +259,7 @@ void KernelDoor::detach(bool has_all_pages) {
 // --- Handover --------------------------------------------------------------------------------------------------------
 
 void KernelDoor::pause() {
+    caller_exit_.stop();
     event_del(readable_.get());
 }
 

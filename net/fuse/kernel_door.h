@@ -1,7 +1,8 @@
 // The kernel's side of a mount: FUSE's descriptor, watched by the loop. Each call of the kernel becomes a KernelCall
 // to the MountActor of this process (messages/mount.proto), and its answer the kernel's.
 //
-// In   ForgetCached (a request)    from the MountActor; see invalidator.h and inode_steps.h
+// In   ForgetCached (a request)    from the MountActor; see invalidator.h and inode_steps.h. Without a reply if
+//                                  it has `attributes`
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,7 @@
 #include "messages/mount.pb.h"
 #include "net/event_handle.h"
 #include "net/fuse/inode_steps.h"
+#include "net/fuse/interrupts.h"
 #include "net/fuse/invalidator.h"
 #include "runtime/dispatcher.h"
 
@@ -79,9 +81,10 @@ class KernelDoor final : public Port {
     using Answer = std::function<void(Message reply)>;
     // Returns the call's number. The MountActor answers every call, and applies the timeouts.
     uint64_t ask(pb::KernelCall call, Payload bytes, Answer answer);
-    void tell(pb::KernelCall call);          // For calls without an answer.
-    unsigned max_read_bytes() const;         // The option max_read; 0 without it.
-    uint64_t inode_of(uint64_t node) const;  // The kernel calls the mounted directory 1, whatever its inode.
+    void tell(pb::KernelCall call);               // For calls without an answer.
+    void interrupt(uint64_t call, pid_t thread);  // The call's thread has a signal.
+    unsigned max_read_bytes() const;              // The option max_read; 0 without it.
+    uint64_t inode_of(uint64_t node) const;       // The kernel calls the mounted directory 1, whatever its inode.
     uint32_t generation() const { return options_.generation; }
     const std::string& handover_address() const { return options_.handover_address; }
     void begin();  // Sends the KernelTraits to the MountActor.
@@ -90,6 +93,9 @@ class KernelDoor final : public Port {
 
  private:
     void show_owner(pb::KernelReply* reply) const;
+    void drop_attributes(uint64_t inode);
+    void report_signal(uint64_t call, pb::Interrupt::Signal signal);
+    void let_caller_exit();
     static void on_readable(int, short, void* self);
     void process(char* request, size_t bytes);
     void inherit(Inherited inherited);
@@ -106,6 +112,8 @@ class KernelDoor final : public Port {
     uint64_t next_call_ = 1;
     std::unique_ptr<Invalidator> invalidator_;
     std::unique_ptr<InodeSteps> steps_;
+    Interrupts interrupts_;
+    LoopTimer caller_exit_;  // While it runs, no calls are read.
     std::unordered_map<uint64_t, uint64_t> append_offsets_;
     pb::KernelTraits traits_;
     bool is_unmounting_ = false;

@@ -5,9 +5,12 @@
 
 #include <array>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -21,6 +24,15 @@ namespace {
 constexpr int kProcReadsMax = 20;
 constexpr std::chrono::microseconds kProcReadPause(250);
 constexpr uint64_t kNoAppendFlag = 0x20;  // RWF_NOAPPEND, which older headers lack.
+
+constexpr uint64_t bit_of_signal(int number) {
+    return uint64_t{1} << (number - 1);
+}
+
+// By default these are ignored, or stop the process.
+constexpr uint64_t kSurvivedSignals = bit_of_signal(SIGCHLD) | bit_of_signal(SIGCONT) | bit_of_signal(SIGURG) |
+                                      bit_of_signal(SIGWINCH) | bit_of_signal(SIGSTOP) | bit_of_signal(SIGTSTP) |
+                                      bit_of_signal(SIGTTIN) | bit_of_signal(SIGTTOU);
 
 struct SystemCall {
     long number = -1;
@@ -51,11 +63,45 @@ SystemCall system_call_of(pid_t thread) {
     return {};
 }
 
+// Programs take any failure of these calls to mean that there is no such file.
+bool may_test_for_file(pid_t thread) {
+    switch (system_call_of(thread).number) {
+        case -1:
+#ifdef SYS_stat
+        case SYS_stat:
+        case SYS_lstat:
+        case SYS_access:
+#endif
+        case SYS_newfstatat:
+        case SYS_statx:
+        case SYS_faccessat:
+        case SYS_faccessat2:
+            return true;
+        default:
+            return false;
+    }
+}
+
 }  // namespace
 
 bool overrides_append(pid_t thread) {
     const SystemCall call = system_call_of(thread);
     return call.number == SYS_pwritev2 && (call.arguments.back() & kNoAppendFlag) != 0;
+}
+
+std::optional<bool> has_fatal_signal(pid_t thread) {
+    if (!is_in_proc(thread)) return std::nullopt;
+    std::ifstream status(str_cat("/proc/", thread, "/status"));
+    std::map<std::string, uint64_t> masks;
+    for (std::string line; std::getline(status, line);) {  // "SigPnd:\t0000000000000100"
+        const size_t colon = line.find(':');
+        if (colon != std::string::npos && (line.starts_with("Sig") || line.starts_with("ShdPnd")))
+            masks[line.substr(0, colon)] = std::strtoull(line.c_str() + colon + 1, nullptr, 16);
+    }
+    if (!masks.contains("SigCgt")) return std::nullopt;
+    const uint64_t pending = (masks["SigPnd"] | masks["ShdPnd"]) & ~masks["SigBlk"] & ~masks["SigIgn"];
+    if ((pending & ~masks["SigCgt"] & ~kSurvivedSignals) != 0) return true;
+    return (pending & bit_of_signal(SIGINT)) != 0 && !may_test_for_file(thread);
 }
 
 bool has_no_shared_mapping(pid_t thread, ino_t inode) {

@@ -4,10 +4,16 @@
 
 #include <sys/types.h>
 
+#include <optional>
+
 namespace sandstore {
 
 // Returns true if the thread is in pwritev2(2) with RWF_NOAPPEND.
 bool overrides_append(pid_t thread);
+
+// Returns true if the thread has a pending signal that will end its process. A handled SIGINT counts too, because users
+// end programs with it, except in stat(2) and access(2). Returns nothing if /proc does not tell.
+std::optional<bool> has_fatal_signal(pid_t thread);
 
 // Returns true if the thread's process has no shared mapping of a file with this inode number. Unlike the others, this
 // can wait for a request of that process, so the loop must not call it.

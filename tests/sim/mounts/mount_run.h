@@ -24,7 +24,7 @@ class MountRun {
     std::string run(int scenarios, Scenario only = nullptr);
     std::string run_with_handovers(int scenarios);
     std::string run_without_faults(Scenario scenario);
-    std::string run_below_the_lease_level(int scenarios);
+    std::string run_below_the_lease_level(int scenarios, uint32_t level);
     std::string run_overload();  // More dirty files than the client library takes requests.
 
     // The scenarios. Each throws MountViolation.
@@ -51,6 +51,9 @@ class MountRun {
     void growing_under_visitors();
     void moved_under_writer();
     void evicted_holder();
+    void closed_to_the_key();  // This and the next two are in mount_run_access.cc.
+    void closed_to_a_local_user();
+    void signal_in_a_pause();
     void leased_tree();  // The rest is in mount_run_leases.cc.
     void leased_across_terms();
     void revealed_change();
@@ -73,6 +76,8 @@ class MountRun {
     std::string stored(const std::string& path);
     void mutate(pb::Mutation mutation, const std::string& what);  // Without a mount.
     void set_quota(const std::string& directory, uint64_t bytes);
+    void set_access(const std::string& path, uint32_t mode, uint32_t uid);
+    void close_during_fault(const std::string& path);
     std::string new_leased_tree();
     void expect_tree(SimKernel& kernel, const std::string& top);
     void change_leased_tree(const std::string& top, bool is_linked);

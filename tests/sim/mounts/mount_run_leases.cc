@@ -3,7 +3,7 @@
 #include <set>
 #include <utility>
 
-#include "runtime/features.h"
+#include "runtime/features/mounts.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "tests/sim/mounts/mount_run.h"
@@ -243,13 +243,15 @@ std::string MountRun::run_without_faults(Scenario scenario) {
     return run(2, scenario);
 }
 
-// The mounts are told of a level at which a leader would not wait for leases.
-std::string MountRun::run_below_the_lease_level(int scenarios) {
+// The mounts are told of a level at which a leader would not wait for leases, or would ignore their conditions.
+std::string MountRun::run_below_the_lease_level(int scenarios, uint32_t level) {
     bool has_asked = false;
     const auto lower = [&](const std::string&, const std::string&, Message& message) {
         if (message->query_result().has_changes())
-            message->mutable_query_result()->mutable_changes()->set_feature_level(feature::kMountRegistry);
-        has_asked = has_asked || message->query().has_read_lease();
+            message->mutable_query_result()->mutable_changes()->set_feature_level(level);
+        // A watch tells a new leader that it need not wait for the mount.
+        const bool may_ask = level >= feature::kReadLeases && message->query().has_watch_changes();
+        has_asked = has_asked || (message->query().has_read_lease() && !may_ask);
         return false;
     };
     cluster_.network().take_over = lower;

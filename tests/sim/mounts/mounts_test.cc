@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "runtime/features/mounts.h"
 #include "runtime/planted.h"
 #include "tests/sim/mounts/mount_run.h"
 
@@ -54,7 +55,16 @@ TEST(SimMounts, leases_keep_close_to_open) {
         EXPECT_EQ(MountRun(seed, seed % 2 == 0).run(kScenariosPerSeed / 2, &MountRun::leased_tree), "")
             << "seed " << seed;
     }
-    EXPECT_EQ(MountRun(first).run_below_the_lease_level(5), "");
+    for (const uint32_t level : {feature::kReadLeases - 1, feature::kLeaseConditions - 1})
+        EXPECT_EQ(MountRun(first).run_below_the_lease_level(5, level), "") << "level " << level;
+}
+
+TEST(SimMounts, a_closed_directory_is_closed_at_once) {
+    const uint64_t first = number_from_environment("SANDSTORE_MOUNT_FIRST_SEED", 1);
+    for (uint64_t seed = first; seed < first + number_from_environment("SANDSTORE_MOUNT_SEEDS", 20) / 5; ++seed) {
+        for (const auto scenario : {&MountRun::closed_to_the_key, &MountRun::closed_to_a_local_user})
+            EXPECT_EQ(MountRun(seed, seed % 2 == 0).run(kScenariosPerSeed / 4, scenario), "") << "seed " << seed;
+    }
 }
 
 TEST(SimMounts, leases_cost_readers_and_writers_little_unless_a_bug_is_injected) {
@@ -119,6 +129,10 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"open-without-catching-up", &MountRun::leased_across_terms, "close-to-open: the content"},
     {"open-keeps-old-pages", &MountRun::close_to_open, "close-to-open: the content"},
     {"lease-not-recalled", &MountRun::leased_tree, "close-to-open"},
+    {"lease-conditions-ignored", &MountRun::closed_to_the_key, "stayed readable"},
+    {"kernel-outlasts-lease", &MountRun::closed_to_a_local_user, "stayed readable"},
+    {"kernel-keeps-attributes", &MountRun::closed_to_a_local_user, "stayed readable"},
+    {"any-signal-ends-call", &MountRun::signal_in_a_pause, "STATUS_EINTR"},
     {"lease-outlives-pause", &MountRun::leased_tree, "close-to-open"},
     {"own-change-not-applied", &MountRun::leased_tree, "close-to-open"},
     {"new-leader-ignores-leases", &MountRun::leased_across_terms, "close-to-open"},

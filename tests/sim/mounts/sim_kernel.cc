@@ -84,6 +84,7 @@ SimKernel::Pending SimKernel::begin(pb::KernelCall call, Payload bytes, Done don
     };
     cluster_.runtime().node(id_)->ask(pb::ACTOR_MOUNT, message_of(std::move(call), std::move(bytes)), 2 * kAnswerUs,
                                       answered);
+    if (pending_signal) signal(pending, *pending_signal);
     return pending;
 }
 
@@ -101,9 +102,10 @@ Message SimKernel::call(pb::KernelCall request, Payload bytes) {
     return std::move(*pending->reply);
 }
 
-void SimKernel::signal(const Pending& call) {
+void SimKernel::signal(const Pending& call, pb::Interrupt::Signal kind) {
     pb::KernelCall request;
     request.mutable_interrupt()->set_call(call->number);
+    request.mutable_interrupt()->set_signal(kind);
     cluster_.runtime().node(id_)->send(pb::ACTOR_MOUNT, message_of(std::move(request)));
 }
 
@@ -164,6 +166,19 @@ pb::StatusCode SimKernel::refresh_attributes(uint64_t inode, uint64_t* size) {
     return reply.status().code();
 }
 
+// As fuse_permission(), it checks the kernel's copy, also if the reply was ignored, and fetches the attributes
+// only once. The copy of the root starts with a mode of 0.
+pb::StatusCode SimKernel::check_permission(uint64_t inode, uint32_t uid, uint32_t wanted) {
+    const auto is_allowed = [&] {
+        const pb::Attributes& attributes = inodes_.at(inode).attributes;
+        const uint32_t granted = uid == attributes.uid() ? attributes.mode() >> 6 : attributes.mode();
+        return uid == 0 || (granted & wanted) == wanted;
+    };
+    if (!is_allowed()) inodes_.at(inode).attributes_until_us = 0;
+    const pb::StatusCode code = refresh_attributes(inode);
+    return code == pb::STATUS_OK && !is_allowed() ? pb::STATUS_EACCES : code;
+}
+
 // --- Path walks ------------------------------------------------------------------------------------------------------
 
 // Sets `inode` to 0 if the name is missing.
@@ -181,13 +196,14 @@ pb::StatusCode SimKernel::look_up(const Name& name, uint64_t* inode) {
         take_entry(name, reply->kernel_reply(), version);
         return code;
     }
+    if (code == pb::STATUS_EINTR) return code;
     drop_entry(name);
     if (was_positive) return look_up(name, inode);  // A failed revalidation is followed by a lookup.
     return code == pb::STATUS_ENOENT ? pb::STATUS_OK : code;
 }
 
 // On success the caller holds a reference to the directory, and one to the inode if there is one.
-SimKernel::Walked SimKernel::walk(const std::string& path) {
+SimKernel::Walked SimKernel::walk(const std::string& path, uint32_t uid) {
     Walked walked{pb::STATUS_OK, {working_directory, ""}, working_directory};
     inodes_.at(working_directory).references += 2;
     for (size_t begin = 0; begin < path.size();) {
@@ -196,7 +212,7 @@ SimKernel::Walked SimKernel::walk(const std::string& path) {
         if (walked.inode == 0) return {pb::STATUS_ENOENT, {}, 0};
         walked.name = {walked.inode, path.substr(begin, end - begin)};
         begin = end + 1;
-        pb::StatusCode code = refresh_attributes(walked.name.first);
+        pb::StatusCode code = check_permission(walked.name.first, uid, 1);
         if (code == pb::STATUS_OK) code = look_up(walked.name, &walked.inode);
         if (code != pb::STATUS_OK) {
             unreference(walked.name.first);
@@ -217,7 +233,7 @@ pb::StatusCode SimKernel::with_retry(const std::function<pb::StatusCode()>& atte
 }
 
 SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode) {
-    const Walked walked = walk(path);
+    const Walked walked = walk(path, uid);
     File file{walked.error, walked.inode, 0, flags, walked.name.first};
     if (file.error != pb::STATUS_OK) return file;
     if (before_open) std::function<void()>{before_open}();
@@ -232,11 +248,7 @@ SimKernel::File SimKernel::try_open(const std::string& path, unsigned flags, uin
         file.error = pb::STATUS_EEXIST;
     } else if (walked.inode != 0) {
         request.mutable_open()->set_inode(walked.inode);
-        file.error = refresh_attributes(walked.inode);
-        const pb::Attributes& attributes = inodes_.at(walked.inode).attributes;
-        const uint32_t wanted = (flags & kWrite) != 0 ? 6 : 4;
-        const uint32_t granted = uid == attributes.uid() ? attributes.mode() >> 6 : attributes.mode();
-        if (uid != 0 && (granted & wanted) != wanted) file.error = pb::STATUS_EACCES;
+        file.error = check_permission(walked.inode, uid, (flags & kWrite) != 0 ? 6 : 4);
     } else if ((flags & kCreate) != 0) {
         fill_at(walked.name, request.mutable_open()->mutable_create()->mutable_at());
         request.mutable_open()->mutable_create()->set_mode(mode);
@@ -500,6 +512,8 @@ void SimKernel::prepare_unmount() {
 
 void SimKernel::handle(Message message) {
     if (message->forget_cached().has_step()) return run_step(message);
+    for (const uint64_t inode : message->forget_cached().attributes()) invalidate_attributes(inode);
+    if (!message->forget_cached().attributes().empty()) return;
     invalidations_.push_back(std::move(message));
     if (invalidations_.size() > 1) return;
     const uint64_t delay_us = random_.below(2) == 0 ? random_.below(200) : random_.below(200'000);

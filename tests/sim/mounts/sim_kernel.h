@@ -87,7 +87,7 @@ class SimKernel final : public Port {
     // flock(2), or an open file description lock on the whole range.
     Pending begin_lock(const File& file, pb::LockType type, bool is_flock, bool wait);
     pb::StatusCode lock(const File& file, pb::LockType type, bool is_flock, bool wait = false);
-    void signal(const Pending& call);
+    void signal(const Pending& call, pb::Interrupt::Signal kind = pb::Interrupt::FATAL);
     pb::StatusCode await(const Pending& call);
     // What the mount's process does on SIGTERM, up to the unmount. Dirty pages that are left are lost.
     void prepare_unmount();
@@ -96,6 +96,8 @@ class SimKernel final : public Port {
     uint64_t handovers() const { return handovers_; }
 
     uint64_t working_directory = 1;  // Paths begin here. It must stay cached.
+    // While it is set, the caller has this signal pending, which the kernel reports with each of its requests.
+    std::optional<pb::Interrupt::Signal> pending_signal;
     // Runs between the path walk of an open and its request to the mount, in each attempt.
     std::function<void()> before_open;
 
@@ -157,7 +159,8 @@ class SimKernel final : public Port {
     void invalidate_attributes(uint64_t inode);
     pb::StatusCode refresh_attributes(uint64_t inode, uint64_t* size = nullptr);
     pb::StatusCode look_up(const Name& name, uint64_t* inode);
-    Walked walk(const std::string& path);
+    pb::StatusCode check_permission(uint64_t inode, uint32_t uid, uint32_t wanted);
+    Walked walk(const std::string& path, uint32_t uid = 0);
     pb::StatusCode with_retry(const std::function<pb::StatusCode()>& attempt);
     File try_open(const std::string& path, unsigned flags, uint32_t uid, uint32_t mode);
     pb::StatusCode fill_page(const File& file, uint64_t page);

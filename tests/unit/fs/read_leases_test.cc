@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <map>
+#include <utility>
+#include <vector>
 
 namespace sandstore {
 namespace {
@@ -21,6 +23,7 @@ class ReadLeasesTest : public testing::Test {
         pb::QueryResult result;
         result.mutable_attributes()->set_inode(inode);
         result.mutable_changes();
+        for (const LeaseKey& key : conditions_) fill_change(key, result.mutable_lease_conditions()->add_keys());
         leases_.grant(session, query, &result, now_us_);
         epochs_[session] = result.read_lease().epoch();
         return result.read_lease();
@@ -29,8 +32,23 @@ class ReadLeasesTest : public testing::Test {
         EXPECT_FALSE(stat(session, 1).granted());
         for (uint64_t inode = 1; inode <= ReadLeases::kKeysPerHolderMax; ++inode) stat(session, inode);
     }
+    // Whether the entry ends a new lease with these conditions, and its response waits for that.
+    bool is_recalled_by(pb::AppliedChanges::Entry entry, std::vector<LeaseKey> conditions) {
+        leases_ = {};
+        epochs_.clear();
+        conditions_ = std::move(conditions);
+        stat(1, 100);
+        const uint64_t epoch = stat(1, 100).epoch();
+        pb::AppliedChanges applied;
+        *applied.add_entries() = std::move(entry);
+        leases_.apply(applied, now_us_);
+        const bool is_blocked = !leases_.blocking({true, {}}, 0, 0).empty();
+        EXPECT_EQ(stat(1, 100).epoch() != epoch, is_blocked);
+        return is_blocked;
+    }
 
     ReadLeases leases_;
+    std::vector<LeaseKey> conditions_;
     std::map<uint64_t, uint64_t> epochs_;
     uint64_t now_us_ = 1;
 };
@@ -60,6 +78,34 @@ TEST_F(ReadLeasesTest, a_change_of_permissions_blocks_responses_until_the_mounts
     EXPECT_FALSE(leases_.has_any(recalls));
     now_us_ += ReadLeases::kLeaseUs;
     EXPECT_TRUE(stat(1, 5, 2).granted());
+}
+
+TEST_F(ReadLeasesTest, closing_a_directory_recalls_the_holders_that_were_checked_against_it) {
+    pb::AppliedChanges::Entry closed;
+    closed.add_restricted(2);
+    EXPECT_TRUE(is_recalled_by(closed, {place_key(2), permissions_key(2)}));
+    EXPECT_FALSE(is_recalled_by(closed, {place_key(2)}));
+    EXPECT_FALSE(is_recalled_by(closed, {place_key(3), permissions_key(3)}));
+    closed.set_session_id(1);  // The holder's own.
+    EXPECT_TRUE(is_recalled_by(closed, {place_key(2), permissions_key(2)}));
+}
+
+TEST_F(ReadLeasesTest, moving_a_directory_recalls_unless_root_knows_both_parents) {
+    pb::AppliedChanges::Entry moved;
+    moved.add_moved(4);
+    fill_change({2, "old"}, moved.add_changes());
+    fill_change({3, "new"}, moved.add_changes());
+    EXPECT_TRUE(is_recalled_by(moved, {place_key(2), place_key(4)}));
+    EXPECT_TRUE(is_recalled_by(moved, {place_key(2), place_key(3), permissions_key(3), place_key(4)}));
+    EXPECT_FALSE(is_recalled_by(moved, {place_key(2), place_key(3), place_key(4)}));
+    EXPECT_FALSE(is_recalled_by(moved, {place_key(2), permissions_key(2)}));
+}
+
+TEST_F(ReadLeasesTest, a_name_in_the_path_of_an_export_is_a_condition) {
+    pb::AppliedChanges::Entry made;
+    fill_change({2, "export"}, made.add_changes());
+    EXPECT_TRUE(is_recalled_by(made, {{2, "export"}}));
+    EXPECT_FALSE(is_recalled_by(made, {{2, "other"}, place_key(2), permissions_key(2)}));
 }
 
 }  // namespace
