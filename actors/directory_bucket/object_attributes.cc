@@ -108,6 +108,7 @@ size_t describe_file(const Namespace& files, uint64_t id, ObjectDetail detail, p
         object->set_etag(big_endian(version) + big_endian(inode.change_time_us));
         object->set_parts_count(1);
     }
+    object->mutable_file()->set_change_time_us(inode.change_time_us);
     if (detail != ObjectDetail::kFull) {
         object->clear_tags();
         return parsed_bytes;
@@ -120,7 +121,6 @@ size_t describe_file(const Namespace& files, uint64_t id, ObjectDetail detail, p
     pb::ObjectFile& file = *object->mutable_file();
     file.set_inode(id);
     file.set_content(inode.is_file() ? inode.content : 0);
-    file.set_change_time_us(inode.change_time_us);
     return parsed_bytes;
 }
 

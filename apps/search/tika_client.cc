@@ -39,7 +39,8 @@ class TikaClient final : public search::DocumentExtractor {
         using enum search::DocumentFormat;
         return format == kPdf || format == kPackage || format == kRtf || format == kBinaryOffice;
     }
-    std::vector<std::string> reader_names() const override { return {"tika"}; }
+    // Release 0.6 has given the first mark to partly read documents without sending them.
+    std::vector<std::string> reader_names() const override { return {"tika", "tika-partial"}; }
 
     Task<search::Extraction> extract(search::DocumentBytes document) override {
         const auto call = std::make_shared<TikaCall>();

@@ -5,7 +5,8 @@
 
 namespace sandstore::feature {
 
-inline constexpr Level kSourceGuard = 15;    // A subscription can keep its directory from being removed.
-inline constexpr Level kFileOwnership = 15;  // A put can restore modes and owners, and journals record their changes.
+inline constexpr Level kSourceGuard = 15;      // A subscription can keep its directory from being removed.
+inline constexpr Level kFileOwnership = 15;    // A put can restore modes and owners, and journals record their changes.
+inline constexpr Level kMultipartStamps = 16;  // The stamp of a replica in parts names its ETag.
 
 }  // namespace sandstore::feature

@@ -6,6 +6,7 @@
 #include "services/s3/directory_buckets.h"
 #include "services/s3/listed_metadata.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
@@ -124,7 +125,9 @@ class Page {
         } else {
             if (list.kind() == List::VERSIONS)
                 xml.add("VersionId", id_text(version_of(object))).add("IsLatest", entry.latest());
-            xml.add("LastModified", xml_time(whole_seconds(object.modified_us())));
+            const bool lists_changes = object.has_file() && call_.request.headers.contains(kChangeTimeHeader);
+            const uint64_t time_us = lists_changes ? object.file().change_time_us() : object.modified_us();
+            xml.add("LastModified", xml_time(whole_seconds(time_us)));
             if (!object.marker())
                 xml.add("ETag", in_quotes(etag_of(object)))
                     .add("Size", object.size())

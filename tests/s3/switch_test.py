@@ -1,11 +1,13 @@
 """The manual's steps for switching to the second site and back, also with each one repeated or left out."""
+import json
+import os
 import re
 import shlex
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from feed_kit import Site
-from s3_kit import S3Test, start_with_s3
+from s3_kit import MIB, S3Test, start_with_s3
 
 # isort: split
 import harness
@@ -13,6 +15,7 @@ import harness
 MANUAL = Path(harness.SOURCE_DIR, "docs/operations/second-site.md").read_text().partition("## Switching")[2]
 STEPS = re.findall(r"^ *sandstore s3 (replicate .*?) +# on ([AB])", MANUAL, re.MULTILINE)
 STEPS_BEFORE_B_IS_USED = 2
+STAMP, CHANGE_TIME = "x-amz-meta-sandstore-replica", "x-sandstore-change-time-us"
 
 
 class Switch(S3Test):
@@ -65,6 +68,62 @@ class Switch(S3Test):
         runs = [(0, 1)] + [(step, times) for step in range(len(STEPS)) for times in (0, 2)]
         with ThreadPoolExecutor(len(runs)) as pool:
             list(pool.map(lambda run: self.switch(*run), runs))
+
+    def test_a_replica_that_is_rewritten_with_its_metadata_is_not_equal(self):
+        def write_on_b(key, body, stamp_fields, in_parts=True):
+            headers = {name: value for name, value in self.b.s3.ok("HEAD", f"large/{key}").headers.items()
+                       if name.startswith("x-amz-meta-")}
+            headers[STAMP] = "-".join(headers[STAMP].split("-")[:stamp_fields])
+            if in_parts:
+                upload = self.b.s3.begin_upload(f"large/{key}", [body[:8 * MIB], body[8 * MIB:]], **headers)
+                self.expect("200", self.b.s3.complete(f"large/{key}", *upload))
+            else:
+                self.b.s3.put(f"large/{key}", body, **headers)
+
+        def change_times():
+            return [site.s3.ok("HEAD", f"large/{key}", x_sandstore_change_time_us="1").headers[CHANGE_TIME]
+                    for site in (self.a, self.b) for key in kept]
+
+        data = os.urandom(8 * MIB + 1)
+        changed = data[:-1] + bytes([data[-1] ^ 1])
+        kept, rewritten = ["same", "same-0.6"], ["parts", "parts-0.6", "whole"]
+        self.a.s3.put("large")
+        for key in kept + rewritten:
+            self.a.s3.put(f"large/{key}", data)
+        self.begin("large")
+        self.a.do("replicate", "pause", "offsite-large")
+        # Releases 0.5 and 0.6 end the stamp of a large replica after six fields.
+        write_on_b("same-0.6", data, 6)
+        write_on_b("parts-0.6", changed, 6)
+        write_on_b("parts", changed, 7)
+        write_on_b("whole", changed, 7, in_parts=False)
+        before = change_times()
+        listed = self.a.attempt("replicate", "diff", "offsite-large", "--json").stdout.splitlines()
+        self.assertEqual({entry["key"]: entry["kind"] for entry in map(json.loads, listed)},
+                         dict.fromkeys(rewritten, "newer"))
+        self.a.do("replicate", "resync", "offsite-large")
+        self.a.do("replicate", "resume", "offsite-large")
+        self.assertEqual(sorted(self.a.await_feed("offsite-large", set_aside=3)["failures"]), rewritten)
+        self.assertEqual(self.follow("large", STEPS[1:]), [])
+        self.a.do("replicate", "status", "offsite-large", "--wait=2m")
+        wanted = dict.fromkeys(kept, data) | dict.fromkeys(rewritten, changed)
+        self.assertTrue(self.a.contents("large") == self.b.contents("large") == wanted)
+        self.assertEqual(change_times(), before)
+
+    def test_a_rewritten_file_is_found_although_it_keeps_an_old_modification_time(self):
+        (local := Path(self.first.folder, "local")).mkdir()
+        (local / "ledger").write_text("from A")
+        os.utime(local / "ledger", (10**9, 10**9))
+        self.first.fs("sync", str(local), ":/books")
+        self.second.fs("mkdir", "/books")
+        self.b.s3.serve("books", "/books")
+        self.a.do("replicate", "add", "books", ":/books", *self.b.as_target("books"))
+        self.a.do("replicate", "status", "books", "--wait=2m")
+        headers = self.b.s3.get("books/ledger").headers
+        self.b.s3.put("books/ledger", "from B", **{name: headers[name] for name in headers if "-meta-" in name})
+        self.assertIn("2001", self.b.s3.get("books/ledger").headers["last-modified"])
+        self.a.s3.ok("PUT", "", "feeds", json.dumps({"kind": "replication", "action": "verify", "name": "books"}))
+        self.assertIn("newer", self.a.await_feed("books", set_aside=1)["failures"]["ledger"])
 
     def test_lost_files_return_with_their_modes_and_owners(self):
         def attributes():

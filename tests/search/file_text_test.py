@@ -18,10 +18,12 @@ import unittest.mock
 import zipfile
 
 import make_documents
-from search_kit import Search, serve_search, wait_until
+from search_kit import Search, free_port, serve_search, wait_until
+from sources_kit import S3
 
 # isort: split
 from harness import SANITIZED, ClusterTest, main
+from s3_kit import KEY, SECRET
 
 
 def declared(charset, text, template='<meta charset="{}"><p>'):
@@ -443,6 +445,69 @@ class FileText(ClusterTest):
         search.ok("PUT", "/second/_settings", {"index.blocks.write": False})
         self.do("index", "status", "--wait")
         self.assertEqual((self.hits("oslo"), len(tika.texts)), (["z.pdf"], 5))
+
+    def test_a_partly_read_document_goes_to_tika_and_keeps_both_texts(self):
+        # Status 100 means that the reader is out of memory.
+        self.use_programs(pdftotext='read -r line; case $line in *stops) echo cover; exit 100;;\n'
+                                    '*beacon) printf "page ";; esac\n'
+                                    'printf "cover\\f\\f\\f"')
+        tika = self.start_tika()
+        self.attach({"early.pdf": b"%PDF-200 lighthouse early"})
+        self.assertEqual(self.statuses(), {"early.pdf": "partial"})
+        tika.is_down = True
+        self.nodes.nodes[0].flags["search-tika-url"] = f"http://127.0.0.1:{tika.server_port}"
+        self.restart()
+        files = {"more.pdf": (b"%PDF-200 cover lighthouse", "text"), "other.pdf": (b"%PDF-200 lighthouse", "text"),
+                 "cut.pdf": (b"%PDF-200 lighthouse stops", "text"), "same.pdf": (b"%PDF-200 cover", "partial"),
+                 "empty.pdf": (b"%PDF-200 ", "partial"), "refused.pdf": (b"%PDF-422 ", "partial"),
+                 "less.pdf": (b"%PDF-200 beacon", "partial"), "secret.key": (b"%PDF-200 lighthouse secret", "partial")}
+        for name, (content, _) in files.items():
+            self.nodes.put(f"/d/{name}", content)
+        names = sorted([*files, "early.pdf"])
+        wait_until("the node's own text is found while Tika is down", lambda: self.hits("cover") == names)
+        self.assertEqual(self.statuses()["cut.pdf"], "truncated")
+        tika.is_down = False
+        wait_until("Tika has read them", lambda: len(self.hits("lighthouse")) == 4)
+        self.do("index", "status", "--wait")
+        self.assertEqual(self.statuses(), {name: status for name, (_, status) in files.items()} | {"early.pdf": "text"})
+        self.assertEqual((self.hits("cover"), self.hits("page beacon")), (names, ["less.pdf"]))
+        self.assertIn("cover **lighthouse**\n", self.do("search", "lighthouse"))
+        self.assertNotIn(b"lighthouse secret", tika.texts)
+        tika.texts.clear()
+        self.do("fs", "chmod", "600", *(f"/d/{name}" for name in names))
+        self.do("fs", "mv", "/d/secret.key", "/d/public.pdf")
+        self.do("index", "status", "--wait")
+        self.assertEqual((tika.texts, self.hits("cover secret")), ([b"lighthouse secret"], ["public.pdf"]))
+
+    def test_the_text_from_tika_outlasts_tika(self):
+        self.use_programs(pdftotext='printf "cover\\f\\f\\f"')
+        tika, port = self.start_tika(), free_port()
+        files = {"scan.pdf": b"%PDF-200 lighthouse", "long.pdf": b"%PDF-200 " + bytes(5 << 20) + b"lighthouse",
+                 "old.doc": b"\xd0\xcf\x11\xe0\x00200 lighthouse"}
+        self.attach(files, **{"search-tika-url": f"http://127.0.0.1:{tika.server_port}",
+                              "s3-listen": f"127.0.0.1:{port}", "root-access-key": KEY, "root-secret-key": SECRET})
+        s3 = S3(port)
+        s3.put("papers")
+        for name, content in files.items():
+            s3.put(f"papers/{name}", content)
+        self.do("index", "attach", "s3://papers", "--wait")
+        del self.nodes.nodes[0].flags["search-tika-url"]
+        self.restart()
+        s3 = S3(port)
+        for name in files:
+            for change in f"chmod 600 /d/{name}", f"touch /d/{name}", f"cp /d/{name} /d/copy-{name}":
+                self.do("fs", *change.split())
+            s3.put(f"papers/copy-{name}", x_amz_copy_source=f"/papers/{name}")
+            s3.ok("DELETE", f"papers/{name}")
+        self.do("index", "status", "--wait")
+        self.do("fs", "mv", "/d/old.doc", "/d/old.bak")
+        for change in "status --wait", "attach /d second --wait", "detach d":
+            self.do("index", *change.split())
+        self.assertEqual(self.hits("lighthouse"), sorted([
+            "scan.pdf", "long.pdf", "old.bak", *(f"{at}copy-{name}" for at in ("", "s3://papers/") for name in files)]))
+        self.nodes.put("/d/long.pdf", files["long.pdf"][:-1] + b"x")
+        self.do("index", "status", "--wait")
+        self.assertNotIn("long.pdf", self.hits("lighthouse"))
 
     def test_documents_are_read_by_tika_and_its_failures_are_lag(self):
         self.use_programs()

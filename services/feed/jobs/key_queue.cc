@@ -223,7 +223,7 @@ Task<KeyQueue::Step> KeyQueue::step(std::string key, bool is_large) {
     const KeyState state = co_await comparer_.read_both(key);
     const std::optional<SourceObject>& object = state.object;
     const std::optional<Replica>& replica = state.replica;
-    const bool is_there = object && replica && replica->stamp.fingerprint == object->fingerprint();
+    const bool is_there = object && replica && replica->stamp.is_proven && object->is_source_of(*replica);
     if (wanted.place == own_place)
         place(key, own_place, object && !is_there ? std::optional(object->data) : std::nullopt);
     advanced_.notify_all();

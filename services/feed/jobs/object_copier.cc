@@ -20,7 +20,7 @@ ObjectCopier::ObjectCopier(const RunningRule& running, SiteComparer& comparer, P
       deletes_(deletes),
       unsent_(unsent),
       history_(running.progress, running.site.router.wall_us()),
-      writer_(running, history_) {}
+      writer_(running, comparer, history_) {}
 
 // It follows the read, so that what was read is not from a restored or recovered source.
 Task<> ObjectCopier::verify_source(std::string key) {
@@ -49,9 +49,10 @@ void ObjectCopier::demand_older(const SourceObject& object, const Replica& repli
                                 const Evidence& evidence) const {
     const bool loses_something = difference.kind == ObjectDifference::Kind::kData || difference.loses_metadata;
     // A scan has found this replica of an earlier generation equal, so a file with an older time may follow it.
-    const bool was_equal = rule_.is_directory() && evidence.may_have_changed && replica.stamp.rule == rule_id_ &&
-                           replica.stamp.changed_us < rule_.since_us && running_.progress.scanned_us &&
-                           !running_.progress.has_set_aside && !may_be_extra(replica.key);
+    const bool was_equal = rule_.is_directory() && evidence.may_have_changed && !difference.is_rewritten &&
+                           replica.stamp.rule == rule_id_ && replica.stamp.changed_us < rule_.since_us &&
+                           running_.progress.scanned_us && !running_.progress.has_set_aside &&
+                           !may_be_extra(replica.key);
     const bool is_newer = difference.is_target_newer && !was_equal && replica.written_us > rule_.overwrites_until_us;
     // The source's disks were rolled back.
     const bool is_ahead = (!evidence.may_have_changed || is_from_lost_history(replica, evidence)) &&
@@ -80,6 +81,13 @@ Task<bool> ObjectCopier::preserve(const Replica& replica, const SourceObject& su
     co_return true;
 }
 
+// A rewritten replica is another writer's object from then on, also once the source has changed.
+Task<> ObjectCopier::remember(const SourceObject& object, const Replica& replica, bool is_equal) {
+    VerifiedPair pair{.stamp = std::string(replica.header(kStampHeader))};
+    if (is_equal) pair = {etag_of(object.version), replica.etag, pair.stamp, object.is_source_of(replica)};
+    return comparer_.verified().store(replica.key, std::move(pair));
+}
+
 Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, const std::optional<Replica>& replica,
                                 Evidence evidence, Attempt attempt) {
     if (!object.version.key_check().empty()) throw std::runtime_error("it is encrypted with its client's key (SSE-C)");
@@ -90,9 +98,13 @@ Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, con
         const ObjectDifference difference = co_await comparer_.compare(object, *replica, bytes_max);
         if (difference.kind == ObjectDifference::Kind::kUnknown) co_return false;
         // An equal object gets this rule's stamp only so that it can be deleted, or need not be read again.
-        const bool needs_stamp = (rule_.deletes && replica->stamp.rule != rule_id_) ||
-                                 (difference.has_read_data && object.stamp.rule.empty());
-        if (difference.kind == ObjectDifference::Kind::kNone && !needs_stamp) co_return true;
+        const bool needs_stamp =
+            (rule_.deletes && replica->stamp.rule != rule_id_) ||
+            (difference.has_read_data && object.stamp.rule.empty() && !object.is_source_of(*replica));
+        const bool is_settled = difference.kind == ObjectDifference::Kind::kNone && !needs_stamp;
+        if (difference.is_rewritten || (is_settled && difference.has_read_data))
+            co_await remember(object, *replica, is_settled);
+        if (is_settled) co_return true;
         demand_older(object, *replica, difference, evidence);
         if (difference.kind != ObjectDifference::Kind::kData) equal = replica;
         if (equal && difference.is_target_newer) kept_headers = replica->headers;
@@ -112,7 +124,7 @@ Task<bool> ObjectCopier::update(std::string key, const SourceObject& object, con
         }
     }
     if (!equal && !evidence.moved_from.empty()) {
-        std::optional<Replica> earlier = co_await running_.target.head(evidence.moved_from);
+        std::optional<Replica> earlier = co_await comparer_.read_target(evidence.moved_from);
         std::optional<bool> is_same;
         if (earlier) is_same = co_await comparer_.has_same_data(object, *earlier, bytes_max);
         if (is_same == true) equal = std::move(earlier);

@@ -38,6 +38,7 @@ class ObjectCopier {
     void demand_older(const SourceObject& object, const Replica& replica, const ObjectDifference& difference,
                       const Evidence& evidence) const;
     Task<bool> preserve(const Replica& replica, const SourceObject& successor, Attempt attempt);
+    Task<> remember(const SourceObject& object, const Replica& replica, bool is_equal);
     Task<bool> may_delete(const Replica& replica, Evidence::Removal removal);
     Task<> verify_source(std::string key);
 

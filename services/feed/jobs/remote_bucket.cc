@@ -79,12 +79,14 @@ OutsideCall RemoteBucket::call_on(const s3::BucketRoute& route, const std::strin
     if (head.is_read()) call.request.silence_ms = kRemoteReadSilenceMs;
     const bool is_copy = head.headers.contains(kCopySourceHeader);
     const s3::Credential who{credential_.access_key, credential_.secret, route.region};
-    call.sign = [head, is_copy, who, wall_us = site_.router.wall_us()](OutsideCall* own) mutable {
+    call.sign = [head, is_copy, who, sent_stamp = request->sent_stamp,
+                 wall_us = site_.router.wall_us()](OutsideCall* own) mutable {
         if (head.method == "PUT" && !is_copy) {
             const std::string md5 = s3::Hash().add(own->body).finish();
             head.headers["content-md5"] = base64_encode(md5);
-            if (head.headers.contains(kStampHeader)) head.headers[kStampHeader] += Stamp::md5_suffix(to_hex(md5));
+            if (head.headers.contains(kStampHeader)) head.headers[kStampHeader] += Stamp::etag_suffix(to_hex(md5));
         }
+        if (sent_stamp && head.headers.contains(kStampHeader)) *sent_stamp = head.headers[kStampHeader];
         own->request.url += s3::sign(&head, own->body, who, wall_us);
         own->request.headers = std::move(head.headers);
     };
@@ -143,7 +145,8 @@ Task<RemoteBucket::Page> RemoteBucket::list(std::string below, std::string after
     RemoteRequest request{
         "GET",
         std::nullopt,
-        {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "256"}, {"prefix", prefix_ + below}}};
+        {{"list-type", "2"}, {"encoding-type", "url"}, {"max-keys", "256"}, {"prefix", prefix_ + below}},
+        {{s3::kChangeTimeHeader, "1"}}};
     // Services refuse a start that is no valid key. An earlier one serves too.
     const std::string start = (prefix_ + after).substr(0, kObjectKeyBytesMax);
     if (!after.empty()) request.query["start-after"] = start.substr(0, valid_utf8_prefix(start));

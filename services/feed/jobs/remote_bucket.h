@@ -33,6 +33,7 @@ struct RemoteRequest {
     Fields query = {};
     Fields headers = {};
     std::string body = {};
+    std::shared_ptr<std::string> sent_stamp = {};  // If it is set, it has the whole stamp once the response has come.
 };
 
 // Tasks throw RemoteRefusal, or Outage if there is no response. It must outlive them.

@@ -4,6 +4,7 @@
 #include "actors/objects/object_headers.h"
 #include "runtime/crc32c.h"
 #include "runtime/hex.h"
+#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/spare_keys.h"
 #include "services/policy/request_context.h"
@@ -21,9 +22,16 @@ std::string short_hash(std::string_view text) {
     return str_format("%08x", crc32c(text));
 }
 
+// MD5[-PARTS]. Some gateways send zeros for every object.
+bool has_hash_form(std::string_view etag) {
+    const std::string_view hash = s3::take_until(&etag, "-");
+    return hash.size() == kMd5Digits && from_hex(hash) && hash.find_first_not_of('0') != hash.npos &&
+           (etag.empty() || s3::whole_number(etag));
+}
+
 }  // namespace
 
-Stamp Stamp::parse(std::string_view text, std::string_view key, uint64_t size, std::string_view md5) {
+Stamp Stamp::parse(std::string_view text, std::string_view key, uint64_t size) {
     const auto take_number = [&text] { return s3::whole_number(s3::take_until(&text, "-")); };
     Stamp stamp;
     stamp.rule = s3::take_until(&text, "-");
@@ -35,13 +43,27 @@ Stamp Stamp::parse(std::string_view text, std::string_view key, uint64_t size, s
     stamp.changed_us = take_number().value_or(0);
     const bool has_size = take_number() == size;
     stamp.mark = take_number().value_or(0);
-    stamp.md5_start = text;
+    stamp.etag_field = text;
     const bool has_key = key_hash.empty() || key_hash == short_hash(key);
-    return has_size && has_key && (md5.empty() || md5.starts_with(text)) ? stamp : Stamp();
+    return has_size && has_key ? stamp : Stamp();
 }
 
-std::string Stamp::md5_suffix(std::string_view md5) {
-    return md5.empty() ? "" : str_cat("-", md5.substr(0, kStampMd5Digits));
+std::string Stamp::etag_suffix(std::string_view etag) {
+    if (!has_hash_form(etag)) return "";
+    const std::string_view hash = s3::take_until(&etag, "-");
+    return str_cat("-", hash.substr(0, kStampMd5Digits), etag.empty() ? "" : ".", etag);
+}
+
+bool Stamp::names_etag(std::string_view etag) const {
+    return etag_suffix(etag) == "-" + etag_field;
+}
+
+void Stamp::check_against(std::string_view etag, uint64_t size, bool is_hash) {
+    if (rule.empty()) return;
+    is_proven = size == 0 || names_etag(etag) || (planted("stamps-prove-data") && (!is_hash || md5_in(etag).empty()));
+    if (is_proven || !is_hash || !has_hash_form(etag)) return;
+    const bool has_replica_form = size > kReplicaPartBytes ? has_replica_part_count(etag, size) : !md5_in(etag).empty();
+    if (!etag_field.empty() || !has_replica_form) *this = Stamp();
 }
 
 std::string Stamp::text(std::string_view key, uint64_t size) const {
@@ -55,15 +77,34 @@ Replica::Replica(std::string own_key, ServiceHeaders head)
     const std::vector<std::string_view> stamped = s3::list_in(header(kStampHeader), "-");
     const bool is_length_stamped = !headers.contains("content-length") && stamped.size() > 4;
     data.size = s3::whole_number(is_length_stamped ? stamped[4] : header("content-length")).value_or(0);
-    if (!headers.contains("x-amz-server-side-encryption")) data.md5 = md5_in(etag);
-    stamp = Stamp::parse(header(kStampHeader), key, data.size, data.md5);
-    data.md5_start = stamp.md5_start;
-    if (!stamp.rule.empty() && !is_spare_key(key)) data.file_time_us = modify_time_in(header(kOwnershipHeader));
+    const std::string_view encryption = header("x-amz-server-side-encryption");
+    if (encryption.empty()) data.md5 = md5_in(etag);
+    Stamp parsed = Stamp::parse(header(kStampHeader), key, data.size);
+    parsed.check_against(etag, data.size, encryption.empty() || encryption == "AES256");  // SSE-S3 keeps the MD5.
+    set_stamp(std::move(parsed));
     written_us = s3::parse_http_time(header("last-modified")).value_or(0);
 }
 
 std::string_view Replica::header(std::string_view name) const {
     return value_in(headers, name);
+}
+
+void Replica::prove_stamp() {
+    Stamp parsed = Stamp::parse(header(kStampHeader), key, data.size);
+    parsed.is_proven = !parsed.rule.empty();
+    set_stamp(std::move(parsed));
+    if (!data.md5.starts_with(data.md5_start)) data.md5.clear();  // The ETag only looks like one.
+}
+
+void Replica::drop_stamp() {
+    set_stamp({});
+}
+
+void Replica::set_stamp(Stamp checked) {
+    stamp = std::move(checked);
+    data.md5_start = stamp.etag_field.size() == kStampMd5Digits ? stamp.etag_field : "";
+    data.file_time_us.reset();
+    if (!stamp.rule.empty() && !is_spare_key(key)) data.file_time_us = modify_time_in(header(kOwnershipHeader));
 }
 
 SourceObject::SourceObject(std::string_view key, pb::ObjectVersion read) : version(std::move(read)) {
@@ -74,7 +115,8 @@ SourceObject::SourceObject(std::string_view key, pb::ObjectVersion read) : versi
         headers["content-type"] = type;
     for (const pb::NamedValue& header : version.headers()) {
         if (header.name() == kStampHeader) {
-            stamp = Stamp::parse(header.value(), key, data.size, data.md5);
+            stamp = Stamp::parse(header.value(), key, data.size);
+            stamp.check_against(etag_of(version), data.size, true);
         } else if (header.name() == kOwnershipHeader) {
             ownership = header.value();
         } else if (is_stored_header(header.name())) {
@@ -103,6 +145,14 @@ uint64_t SourceObject::changed_us() const {
     return version.has_file() ? version.file().change_time_us() : version.modified_us();
 }
 
+bool SourceObject::is_source_of(const Replica& replica) const {
+    return replica.stamp.fingerprint == fingerprint();
+}
+
+bool SourceObject::is_replica_of(const Replica& original) const {
+    return stamp.fingerprint == fingerprint(original.etag) && data.size == original.data.size;
+}
+
 std::string rule_id_of(std::string_view rule_name) {
     return short_hash(rule_name);
 }
@@ -113,6 +163,11 @@ std::string md5_in(std::string_view etag) {
 
 uint64_t part_bytes_for(uint64_t object_bytes) {
     return std::max(kReplicaPartBytes, object_bytes / kPartsMax + 1);
+}
+
+bool has_replica_part_count(std::string_view etag, uint64_t object_bytes) {
+    return object_bytes > kReplicaPartBytes &&
+           etag.ends_with(str_cat("-", (object_bytes - 1) / part_bytes_for(object_bytes) + 1));
 }
 
 void append_tag(std::string* tagging, std::string_view name, std::string_view value) {

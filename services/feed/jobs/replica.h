@@ -12,21 +12,29 @@ inline constexpr const char* kTaggingHeader = "x-amz-tagging";
 inline constexpr uint64_t kReplicaPartBytes = 8 << 20;  // A larger object is sent in parts.
 inline constexpr size_t kStampMd5Digits = 8;
 
-// RULE-GENERATION-FINGERPRINT[.KEY_HASH[.INODE]]-CHANGED_US-SIZE-MARK[-START_OF_MD5]
+// RULE-GENERATION-FINGERPRINT[.KEY_HASH[.INODE]]-CHANGED_US-SIZE-MARK[-START_OF_ETAG[.PARTS]]
+//
+// The last field describes the data, by the ETag that S3 gives it: an MD5, or with PARTS that of a multipart upload. A
+// client that rewrites or copies a replica may keep its metadata, so only that field ties a stamp to an object.
 struct Stamp {
-    // A client that rewrites or copies a replica may keep its metadata, so a stamp that does not fit the object's key,
-    // size and MD5 gives an empty one. `md5` is empty if it is unknown.
-    static Stamp parse(std::string_view text, std::string_view key, uint64_t size, std::string_view md5);
-    static std::string md5_suffix(std::string_view md5);
+    // Returns an empty stamp if the text does not fit the object's key and size.
+    static Stamp parse(std::string_view text, std::string_view key, uint64_t size);
+    static std::string etag_suffix(std::string_view etag);        // Empty if the ETag is no hash.
     std::string text(std::string_view key, uint64_t size) const;  // Without that suffix.
+
+    bool names_etag(std::string_view etag) const;
+    // Proves the stamp if it names the object's ETag, and empties it if that ETag shows another writer. `is_hash` is
+    // false for an encrypted object whose ETag only looks like a hash.
+    void check_against(std::string_view etag, uint64_t size, bool is_hash);
 
     std::string rule;  // rule_id_of(). Empty: the object is no replica.
     std::string generation;
     std::string fingerprint;
-    uint64_t changed_us = 0;     // Of the source object.
-    uint64_t mark = 0;           // See rule_history.h.
-    uint64_t inode = 0;          // Of the source file. 0: unknown.
-    std::string md5_start = {};  // Only from parse().
+    uint64_t changed_us = 0;      // Of the source object.
+    uint64_t mark = 0;            // See rule_history.h.
+    uint64_t inode = 0;           // Of the source file. 0: unknown.
+    std::string etag_field = {};  // Only from parse(). Releases 0.5 and 0.6 leave it out above kReplicaPartBytes.
+    bool is_proven = false;       // The object has the data that was stamped.
 };
 
 // What is known of an object's data without reading it.
@@ -50,13 +58,20 @@ struct Replica {
     Replica(std::string own_key, ServiceHeaders head);  // From the response to HeadObject.
 
     std::string_view header(std::string_view name) const;
+    void prove_stamp();  // Also one that its ETag does not fit.
+    void drop_stamp();
 
     std::string key;
     Fields headers;
     std::string etag;  // In lower case, without quotes.
     DataTraits data;
     Stamp stamp;
-    uint64_t written_us = 0;  // In whole seconds.
+    uint64_t written_us = 0;        // In whole seconds.
+    bool has_verified_row = false;  // See verified_pairs.h.
+    std::string equal_source_etag;  // From that row. Empty: none is known.
+
+ private:
+    void set_stamp(Stamp checked);
 };
 
 struct SourceObject {
@@ -65,6 +80,8 @@ struct SourceObject {
     std::string fingerprint(std::string_view etag) const;  // Of that ETag, the size and `headers`.
     std::string fingerprint() const;
     uint64_t changed_us() const;
+    bool is_source_of(const Replica& replica) const;    // By the replica's stamp, which may be unproven.
+    bool is_replica_of(const Replica& original) const;  // By its own stamp, likewise.
 
     pb::ObjectVersion version;
     Fields headers;         // Those that a replica gets, with its tags, but without these two:
@@ -76,6 +93,7 @@ struct SourceObject {
 std::string rule_id_of(std::string_view rule_name);
 std::string md5_in(std::string_view etag);  // Empty if the ETag cannot be one.
 uint64_t part_bytes_for(uint64_t object_bytes);
+bool has_replica_part_count(std::string_view etag, uint64_t object_bytes);  // False for an object without parts.
 void append_tag(std::string* tagging, std::string_view name, std::string_view value);
 
 }  // namespace sandstore::feed

@@ -4,6 +4,7 @@
 #include "actors/objects/object_headers.h"
 #include "runtime/async/job_runner.h"
 #include "runtime/check.h"
+#include "runtime/features/replication.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/spare_keys.h"
@@ -30,20 +31,48 @@ Fields if_unchanged(const std::optional<Replica>& replica) {
 
 }  // namespace
 
-ReplicaWriter::ReplicaWriter(const RunningRule& running, const RuleHistory& history)
-    : running_(running), history_(history), source_(source_of(running.rule)), buffers_(buffer_bytes()) {}
+ReplicaWriter::ReplicaWriter(const RunningRule& running, SiteComparer& comparer, const RuleHistory& history)
+    : running_(running),
+      comparer_(comparer),
+      history_(history),
+      source_(source_of(running.rule)),
+      buffers_(buffer_bytes()) {}
 
-RemoteRequest ReplicaWriter::request_for(const std::string& key, const SourceObject& object) const {
+// A multipart upload takes its metadata first, so the ETag for its stamp has to be known beforehand.
+Task<RemoteRequest> ReplicaWriter::request_for(std::string key, const SourceObject& object, const Replica* equal) {
+    std::string etag;
+    if (object.data.size > kReplicaPartBytes) {
+        const bool is_stamped = co_await running_.site.store.directories().has_level(feature::kMultipartStamps);
+        if (is_stamped && equal != nullptr && equal->stamp.names_etag(equal->etag)) etag = equal->etag;
+        if (is_stamped && etag.empty()) etag = co_await comparer_.multipart_etag(object);
+    } else if (equal != nullptr) {
+        etag = equal->stamp.names_etag(equal->etag) ? equal->etag
+               : object.data.md5.empty()            ? equal->data.md5
+                                                    : object.data.md5;
+    }
     RemoteRequest request{"PUT", key, {}, object.headers};
+    request.sent_stamp = std::make_shared<std::string>();
     const Stamp stamp{.rule = rule_id_of(running_.job.name),
                       .generation = running_.rule.generation,
                       .fingerprint = object.fingerprint(),
                       .changed_us = object.changed_us(),
                       .mark = history_.mark(),
                       .inode = object.version.file().inode()};
-    request.headers[kStampHeader] = stamp.text(key, object.data.size);
+    request.headers[kStampHeader] = stamp.text(key, object.data.size) + Stamp::etag_suffix(etag);
     if (!object.ownership.empty()) request.headers[kOwnershipHeader] = object.ownership;
-    return request;
+    co_return request;
+}
+
+Task<> ReplicaWriter::note_written(const RemoteRequest& request, const SourceObject& object, std::string etag,
+                                   const std::optional<Replica>& replaced) {
+    const VerifiedPair pair{etag_of(object.version), lower_case(s3::unquoted(etag)), *request.sent_stamp, true};
+    Stamp stamp = Stamp::parse(pair.stamp, request.key.value(), object.data.size);
+    stamp.check_against(pair.target_etag, object.data.size, false);
+    if (!stamp.is_proven && !pair.target_etag.empty()) {
+        co_await comparer_.verified().store(request.key.value(), pair);
+    } else if (replaced) {
+        co_await comparer_.verified().forget(*replaced);
+    }
 }
 
 Task<> ReplicaWriter::upload(std::string key, SourceObject object, const std::optional<Replica>& replaced) {
@@ -58,16 +87,19 @@ Task<> ReplicaWriter::upload(std::string key, SourceObject object, const std::op
     }
     const PartReader read = std::bind_front(&ReplicaWriter::read_source, this, &object);
     const PartWriter send = std::bind_front(&ReplicaWriter::send_bytes, this, read);
-    co_await write_object(request_for(key, object), object.data.size, if_unchanged(replaced), send);
+    const RemoteRequest request = co_await request_for(key, object, nullptr);
+    std::string etag = co_await write_object(request, object.data.size, if_unchanged(replaced), send);
+    co_await note_written(request, object, std::move(etag), replaced);
 }
 
 Task<> ReplicaWriter::copy_there(std::string key, SourceObject object, const std::optional<Replica>& replaced,
                                  const Replica& equal, Fields kept_headers) {
     SANDSTORE_CHECK(equal.data.size == object.data.size, equal.data.size, " bytes cannot equal ", object.data.size);
-    RemoteRequest request = request_for(key, object);
+    RemoteRequest request = co_await request_for(key, object, &equal);
     request.headers.merge(kept_headers);
-    const bool is_copied = co_await try_copy(std::move(request), if_unchanged(replaced), equal);
-    if (!is_copied) co_await upload(std::move(key), std::move(object), replaced);
+    const std::optional<std::string> etag = co_await try_copy(request, if_unchanged(replaced), equal);
+    if (!etag) co_return co_await upload(std::move(key), std::move(object), replaced);
+    co_await note_written(request, object, *etag, replaced);
 }
 
 Task<> ReplicaWriter::copy_to_spare(const Replica& replica, std::string spare) {
@@ -83,41 +115,43 @@ Task<> ReplicaWriter::copy_to_spare(const Replica& replica, std::string spare) {
     if (ownership)
         request.headers[kOwnershipHeader] = encode_ownership({ownership->modify_time_us, ownership->file, {}});
     const Fields if_new = if_unchanged(std::nullopt);
-    const bool is_copied = co_await try_copy(request, if_new, replica);
+    RemoteRequest copy = request;
+    copy.headers[kStampHeader] += Stamp::etag_suffix(replica.data.size <= kReplicaPartBytes ? replica.data.md5 : "");
+    const std::optional<std::string> etag = co_await try_copy(std::move(copy), if_new, replica);
     const PartReader read = std::bind_front(&ReplicaWriter::read_target, this, &replica);
     const PartWriter relay = std::bind_front(&ReplicaWriter::send_bytes, this, read);
-    if (!is_copied) co_await write_object(request, replica.data.size, if_new, relay);
+    if (!etag) co_await write_object(request, replica.data.size, if_new, relay);
 }
 
-Task<bool> ReplicaWriter::try_copy(RemoteRequest request, Fields condition, const Replica& from) {
+Task<std::optional<std::string>> ReplicaWriter::try_copy(RemoteRequest request, Fields condition, const Replica& from) {
     const PartWriter copy = std::bind_front(&ReplicaWriter::copy_bytes, this, &from);
-    if (from.data.size <= kReplicaPartBytes) {
-        request.headers[kStampHeader] += Stamp::md5_suffix(from.data.md5);
+    if (from.data.size <= kReplicaPartBytes)
         request.headers["x-amz-metadata-directive"] = request.headers["x-amz-tagging-directive"] = "REPLACE";
-    }
     try {
-        co_await write_object(std::move(request), from.data.size, std::move(condition), copy);
-        co_return true;
+        co_return co_await write_object(std::move(request), from.data.size, std::move(condition), copy);
     } catch (const RemoteRefusal& refusal) {
         // A failed condition means that an object has changed, so the key is compared again.
         const bool is_transient = refusal.code >= s3::kInternalError.http && refusal.code != s3::kNotImplemented.http;
         if (is_transient || refusal.code == s3::kPreconditionFailed.http) throw;
     }
-    co_return false;
+    co_return std::nullopt;
 }
 
 Task<> ReplicaWriter::remove(const Replica& replica) {
     const RemoteRequest removal{"DELETE", replica.key, {}, if_unchanged(replica)};
     co_await write(removal);
+    co_await comparer_.verified().forget(replica);
 }
 
-Task<> ReplicaWriter::write_object(RemoteRequest request, uint64_t size, Fields condition, PartWriter write_part) {
+Task<std::string> ReplicaWriter::write_object(RemoteRequest request, uint64_t size, Fields condition,
+                                              PartWriter write_part) {
     if (size > kReplicaPartBytes) co_return co_await write_in_parts(request, size, condition, write_part);
     request.headers.merge(condition);
-    co_await write_part(std::move(request), 0, size);
+    co_return co_await write_part(std::move(request), 0, size);
 }
 
-Task<> ReplicaWriter::write_in_parts(RemoteRequest create, uint64_t size, Fields condition, PartWriter write_part) {
+Task<std::string> ReplicaWriter::write_in_parts(RemoteRequest create, uint64_t size, Fields condition,
+                                                PartWriter write_part) {
     co_await running_.job.lease.wait_until_held();
     co_await running_.target.abort_uploads(create.key.value());  // Of earlier attempts.
     create.method = "POST";
@@ -143,7 +177,9 @@ Task<> ReplicaWriter::write_in_parts(RemoteRequest create, uint64_t size, Fields
     }
     const RemoteRequest complete{"POST", create.key, {{"uploadId", upload}}, condition, parts.finish()};
     const ServiceResponse completed = co_await write(complete);
-    s3::Element::parse(completed.body, "CompleteMultipartUploadResult");  // An early 200 may have been cut short.
+    // An early 200 may have been cut short.
+    const s3::Element result = s3::Element::parse(completed.body, "CompleteMultipartUploadResult");
+    co_return result["ETag"].text;
 }
 
 Task<> ReplicaWriter::read_source(const SourceObject* object, uint64_t offset, uint64_t length, std::string* bytes) {

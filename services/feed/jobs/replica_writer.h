@@ -4,6 +4,7 @@
 
 #include "services/feed/jobs/rule_history.h"
 #include "services/feed/jobs/running_rule.h"
+#include "services/feed/jobs/site_comparer.h"
 
 namespace sandstore::feed {
 
@@ -11,7 +12,7 @@ inline constexpr uint64_t kSmallReplicaBytes = 256 << 10;
 
 class ReplicaWriter {
  public:
-    ReplicaWriter(const RunningRule& running, const RuleHistory& history);
+    ReplicaWriter(const RunningRule& running, SiteComparer& comparer, const RuleHistory& history);
 
     Task<> upload(std::string key, SourceObject object, const std::optional<Replica>& replaced);
     // Has the target copy the data from `equal`, which may be the replaced object, and adds `kept_headers`. Uploads the
@@ -27,10 +28,13 @@ class ReplicaWriter {
     using PartWriter = std::function<Task<std::string>(RemoteRequest request, uint64_t offset, uint64_t length)>;
     using PartReader = std::function<Task<>(uint64_t offset, uint64_t length, std::string* bytes)>;
 
-    RemoteRequest request_for(const std::string& key, const SourceObject& object) const;
-    Task<bool> try_copy(RemoteRequest request, Fields condition, const Replica& from);  // False: it cannot copy.
-    Task<> write_object(RemoteRequest request, uint64_t size, Fields condition, PartWriter write_part);
-    Task<> write_in_parts(RemoteRequest create, uint64_t size, Fields condition, PartWriter write_part);
+    Task<RemoteRequest> request_for(std::string key, const SourceObject& object, const Replica* equal);
+    Task<> note_written(const RemoteRequest& request, const SourceObject& object, std::string etag,
+                        const std::optional<Replica>& replaced);
+    // These return the new object's ETag. The first returns nothing if the target cannot copy.
+    Task<std::optional<std::string>> try_copy(RemoteRequest request, Fields condition, const Replica& from);
+    Task<std::string> write_object(RemoteRequest request, uint64_t size, Fields condition, PartWriter write_part);
+    Task<std::string> write_in_parts(RemoteRequest create, uint64_t size, Fields condition, PartWriter write_part);
     Task<> read_source(const SourceObject* object, uint64_t offset, uint64_t length, std::string* bytes);
     Task<> read_target(const Replica* replica, uint64_t offset, uint64_t length, std::string* bytes);
     Task<std::string> send_bytes(PartReader read, RemoteRequest request, uint64_t offset, uint64_t length);
@@ -38,6 +42,7 @@ class ReplicaWriter {
     Task<ServiceResponse> write(RemoteRequest request);
 
     const RunningRule running_;
+    SiteComparer& comparer_;
     const RuleHistory& history_;
     const s3::BucketPointer source_;
     Semaphore buffers_;  // Bytes of large objects.

@@ -77,6 +77,7 @@ void visit_members(RuleProgress& state, const auto& visit) {
     visit("verified_us", state.verified_us);
     visit("finished_request", state.finished_request);
     visit("found", state.found);
+    visit("proven_us", state.proven_us);
     visit("synced_us", state.synced_us);
     visit("complete_us", state.complete_us);
     visit("has_set_aside", state.has_set_aside);
@@ -96,6 +97,13 @@ void visit_members(PendingDelete& state, const auto& visit) {
     visit("needs_confirmation", state.needs_confirmation);
     visit("noted_us", state.noted_us);
     visit("ordered_us", state.ordered_us);
+}
+
+void visit_members(VerifiedPair& state, const auto& visit) {
+    visit("source_etag", state.source_etag);
+    visit("target_etag", state.target_etag);
+    visit("stamp", state.stamp);
+    visit("proves_stamp", state.proves_stamp);
 }
 
 template <typename Value>
@@ -158,5 +166,7 @@ template RuleProgress read_state(const Json::Value&);
 template void write_state(RuleProgress, Json::Value*);
 template PendingDelete read_state(const Json::Value&);
 template void write_state(PendingDelete, Json::Value*);
+template VerifiedPair read_state(const Json::Value&);
+template void write_state(VerifiedPair, Json::Value*);
 
 }  // namespace sandstore::feed

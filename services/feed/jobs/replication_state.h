@@ -99,6 +99,8 @@ struct RuleProgress {
     std::optional<uint64_t> finished_request;  // its number (nothing: an earlier release runs the job),
     ScanFindings found = {.extra_directories = {kAnyDirectory}};  // and its result.
 
+    uint64_t proven_us = 0;  // As `verified_us`, but not set by release 0.6, which took every stamp for proof.
+
     std::optional<uint64_t> synced_us;  // The lag counts from here.
     uint64_t complete_us = 0;           // All changes before this time have arrived or were set aside.
     bool has_set_aside = false;
@@ -123,7 +125,16 @@ struct PendingDelete {
     std::optional<uint64_t> ordered_us = {};  // When all earlier changes had arrived.
 };
 
-// For ReplicationRule, RuleRequests, RuleProgress and PendingDelete. A missing member keeps its default.
+// The row verified/NAME/KEY: the objects with these ETags have the same data. Without ETags, the target's object has
+// other data than its stamp describes.
+struct VerifiedPair {
+    std::string source_etag = {};
+    std::string target_etag = {};
+    std::string stamp = {};     // The header of the target's object,
+    bool proves_stamp = false;  // and whether it describes that source object.
+};
+
+// For the types of whole rows, and RuleProgress. A missing member keeps its default.
 template <typename State>
 State read_state(const Json::Value& json);
 template <typename State>

@@ -28,7 +28,7 @@ Replicator::Replicator(const RunningRule& running, bool may_be_rolled_back)
     : running_(running),
       router_(running.site.router),
       progress_(running.progress),
-      comparer_(running.site, running.rule, running.target),
+      comparer_(running.site, running.job.name, running.rule, running.target),
       deletes_(running, comparer_),
       unsent_(running, comparer_,
               {std::bind_front(&Replicator::has_queued, this), std::bind_front(&RuleScanner::has_listed, &scanner_)}),

@@ -6,6 +6,7 @@
 #include "services/feed/jobs/pending_deletes.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/rule_report.h"
+#include "services/feed/jobs/verified_pairs.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -33,6 +34,7 @@ class RuleCommand {
         co_await save();
         co_await end_generation();
         co_await site_.remove_all(delete_rows_of(name_));
+        co_await site_.remove_all(VerifiedPairs::rows_of(name_));
     }
 
     Task<> change(const Documents& all, const std::function<Task<>()>& save) {

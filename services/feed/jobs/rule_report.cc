@@ -27,7 +27,7 @@ class DiffPage {
           rule_(rule),
           rows_(delete_rows_of(name, rule)),
           target_(site, rule),
-          comparer_(site, rule, target_) {}
+          comparer_(site, name, rule, target_) {}
 
     Task<Json::Value> run(std::string after) {
         const Deadline deadline(site_.router, kDiffPageUs);

@@ -116,7 +116,7 @@ Task<> RuleScanner::scan_all() {
     progress_.scan.reset();
     if (behind_since_us()) scan.found.extra_directories = {kAnyDirectory};
     progress_.found = scan.found;
-    progress_.verified_us = scan.started_us;
+    progress_.verified_us = progress_.proven_us = scan.started_us;
     progress_.finished_request = std::max(progress_.finished_request.value_or(0), scan.request);
     if (!scan.is_quick) progress_.scanned_us = running_.site.router.wall_us();
     if (scan.prunes) request_quick();  // It counts what is left.
@@ -125,7 +125,7 @@ Task<> RuleScanner::scan_all() {
 bool RuleScanner::may_differ(const ListedPage::Pair& pair) const {
     if (!pair.source || !pair.target || pair.source->size != pair.target->size) return true;
     if (pair.source->etag == pair.target->etag) return false;
-    return pair.target->modified_us + kTargetClockLagMaxUs >= progress_.verified_us ||
+    return pair.target->modified_us + kTargetClockLagMaxUs >= progress_.proven_us ||
            (!md5_in(pair.source->etag).empty() && !md5_in(pair.target->etag).empty());
 }
 

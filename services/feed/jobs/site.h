@@ -9,6 +9,7 @@
 //   gap/NAME/BUCKET         a loss of events that a webhook's job has yet to count
 //   delete/NAME/...         a rule's pending delete (replication_state.h)
 //   request/NAME/...        the scans and confirmations that commands have asked of a rule
+//   verified/NAME/KEY       the ETags of two objects whose data a rule has found equal (verified_pairs.h)
 #pragma once
 
 #include "net/curl/outside_call.h"
@@ -28,6 +29,7 @@ inline constexpr const char* kNotificationRows = "notify/";
 inline constexpr const char* kAsideRows = "aside/";
 inline constexpr const char* kDeleteRows = "delete/";
 inline constexpr const char* kRequestRows = "request/";
+inline constexpr const char* kVerifiedRows = "verified/";
 
 struct SiteOptions {
     std::vector<ClusterKey> keys;  // The first one encrypts secrets, and any decrypts them.

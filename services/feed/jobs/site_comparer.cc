@@ -25,8 +25,8 @@ std::set<std::string_view> tags_in(std::string_view tagging) {
 
 }  // namespace
 
-SiteComparer::SiteComparer(Site& site, const ReplicationRule& rule, RemoteBucket& target)
-    : site_(site), rule_(rule), target_(target), source_(source_of(rule)) {}
+SiteComparer::SiteComparer(Site& site, const std::string& name, const ReplicationRule& rule, RemoteBucket& target)
+    : site_(site), rule_(rule), target_(target), source_(source_of(rule)), verified_(site, name) {}
 
 // --- Listings
 
@@ -86,9 +86,15 @@ Task<std::optional<SourceObject>> SiteComparer::read_source(std::string key) {
     co_return std::nullopt;
 }
 
+Task<std::optional<Replica>> SiteComparer::read_target(std::string key) {
+    std::optional<Replica> replica = co_await target_.head(std::move(key));
+    if (replica) co_await verified_.apply_to(&*replica);
+    co_return replica;
+}
+
 Task<KeyState> SiteComparer::read_both(std::string key) {
     KeyState state;
-    state.replica = co_await target_.head(key);
+    state.replica = co_await read_target(key);
     state.object = co_await read_source(key);
     co_return state;
 }
@@ -110,18 +116,29 @@ Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const R
                                              uint64_t read_bytes_max) {
     ObjectDifference difference;
     const std::string_view ownership = replica.header(kOwnershipHeader);
-    if (replica.stamp.fingerprint != object.fingerprint()) {
-        if (object.stamp.fingerprint == object.fingerprint(replica.etag) && !object.version.has_file())
-            co_return difference;  // The target has the original of the source's object.
-        std::optional<bool> is_same = co_await has_same_data(object, replica, 0);
+    const bool is_stamp_current = object.is_source_of(replica);
+    if (!is_stamp_current || !replica.stamp.is_proven) {
+        std::optional<bool> is_same = co_await compare_data(object, replica, 0);
         difference.has_read_data = !is_same.has_value();
-        if (difference.has_read_data) is_same = co_await has_same_data(object, replica, read_bytes_max);
-        if (is_same == true && replica.stamp.generation == rule_.generation) {
-            difference.kind = ObjectDifference::Kind::kMetadata;  // At least its stamp is outdated.
-        } else if (is_same == true) {
-            co_await compare_metadata(object, replica, &difference);
-        } else {
+        if (difference.has_read_data) {
+            // A source that changes while it is read must not make its replica look rewritten.
+            const Task<std::optional<bool>> reading = is_stamp_current ? compare_data(object, replica, read_bytes_max)
+                                                                       : has_same_data(object, replica, read_bytes_max);
+            is_same = co_await reading;
+        }
+        if (is_same == false && is_stamp_current) {
+            difference.kind = ObjectDifference::Kind::kData;
+            difference.is_rewritten = difference.is_target_newer = true;
+            co_return difference;
+        }
+        if (is_same == true && !is_stamp_current && object.is_replica_of(replica) && !object.version.has_file())
+            co_return difference;
+        if (is_same != true) {
             difference.kind = is_same.has_value() ? ObjectDifference::Kind::kData : ObjectDifference::Kind::kUnknown;
+        } else if (!is_stamp_current && replica.stamp.generation == rule_.generation) {
+            difference.kind = ObjectDifference::Kind::kMetadata;  // At least its stamp is outdated.
+        } else if (!is_stamp_current) {
+            co_await compare_metadata(object, replica, &difference);
         }
     }
     // An original file needs no header: it has its owner already.
@@ -132,6 +149,8 @@ Task<ObjectDifference> SiteComparer::compare(const SourceObject& object, const R
     }
     if (difference.kind == ObjectDifference::Kind::kNone || replica.stamp.generation == rule_.generation)
         co_return difference;
+    // The source's object was rewritten with its stamp, and the target still has the original.
+    if (difference.kind == ObjectDifference::Kind::kData && object.is_replica_of(replica)) co_return difference;
     // A replica is as old as its original, and a restored file as old as its modification time.
     const uint64_t source_us = object.data.file_time_us.value_or(
         object.stamp.rule.empty() ? object.version.modified_us() : object.stamp.changed_us);
@@ -181,26 +200,44 @@ Task<> SiteComparer::compare_metadata(const SourceObject& object, const Replica&
 
 Task<std::optional<bool>> SiteComparer::has_same_data(const SourceObject& object, const Replica& replica,
                                                       uint64_t read_bytes_max) {
-    const uint64_t size = object.data.size;
-    if (size != replica.data.size) co_return false;
-    if (size == 0 || etag_of(object.version) == replica.etag) co_return true;
-    if (!object.data.md5.empty() && !replica.data.md5.empty()) co_return false;
-    if (object.stamp.fingerprint == object.fingerprint(replica.etag)) co_return true;
-    if (size > read_bytes_max) co_return std::nullopt;
     try {
-        const bool has_our_parts =
-            size > kReplicaPartBytes && replica.etag.ends_with(str_cat("-", (size - 1) / part_bytes_for(size) + 1));
-        if (has_our_parts || !md5_in(replica.etag).empty()) {
-            const std::string etag = co_await compute_etag(object, has_our_parts);
-            if (etag == replica.etag) co_return true;
-            if (!replica.data.md5.empty() || replica.stamp.generation == rule_.generation) co_return false;
-        }
-        const bool is_same = co_await has_same_bytes(object, replica);
-        co_return is_same;
+        co_return co_await compare_data(object, replica, read_bytes_max);
     } catch (const cluster::Error& error) {
         if (error.code != s3::kObjectChanged) throw;
     }
     co_return false;
+}
+
+Task<std::optional<bool>> SiteComparer::compare_data(const SourceObject& object, const Replica& replica,
+                                                     uint64_t read_bytes_max) {
+    const uint64_t size = object.data.size;
+    if (size != replica.data.size) co_return false;
+    const std::string own_etag = etag_of(object.version);
+    if (size == 0 || own_etag == replica.etag || own_etag == replica.equal_source_etag) co_return true;
+    if (object.stamp.is_proven && object.is_replica_of(replica)) co_return true;
+    if (!object.data.md5.empty() && !replica.data.md5.empty()) co_return false;
+    if (size > read_bytes_max) co_return std::nullopt;
+    // Hashing the source is cheaper than a download.
+    const bool is_etag_stamped = replica.stamp.is_proven && !replica.stamp.etag_field.empty();
+    const bool in_parts = has_replica_part_count(replica.etag, size) || (is_etag_stamped && size > kReplicaPartBytes);
+    if (in_parts || is_etag_stamped || !md5_in(replica.etag).empty()) {
+        const std::string etag = co_await compute_etag(object, in_parts);
+        if (etag == replica.etag) co_return true;
+        if (is_etag_stamped ? !replica.stamp.names_etag(etag) : !replica.data.md5.empty()) co_return false;
+    }
+    const bool is_same = co_await has_same_bytes(object, replica);
+    co_return is_same;
+}
+
+Task<std::string> SiteComparer::multipart_etag(const SourceObject& object) {
+    const pb::ObjectVersion& version = object.version;
+    const uint64_t part_bytes = part_bytes_for(version.size());
+    const auto is_whole = [part_bytes](const pb::ObjectPart& part) { return part.size() == part_bytes; };
+    if (has_replica_part_count(etag_of(version), version.size()) &&
+        std::cmp_equal(version.parts_size(), version.parts_count()) &&
+        std::all_of(version.parts().begin(), version.parts().end() - 1, is_whole))
+        co_return etag_of(version);
+    co_return co_await compute_etag(object, true);
 }
 
 Task<std::string> SiteComparer::compute_md5(const SourceObject& object) {

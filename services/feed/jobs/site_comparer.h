@@ -3,6 +3,7 @@
 #pragma once
 
 #include "services/feed/jobs/remote_bucket.h"
+#include "services/feed/jobs/verified_pairs.h"
 
 namespace sandstore::feed {
 
@@ -20,6 +21,7 @@ struct ObjectDifference {
     bool is_target_newer = false;  // By the times of the objects. Never for a replica of this generation.
     bool loses_metadata = false;   // The target has another value for some of the source's metadata.
     bool has_read_data = false;
+    bool is_rewritten = false;  // The target's object has the stamp of this source object, but other data.
 };
 
 // The keys in a range, from both listings.
@@ -37,12 +39,15 @@ struct ListedPage {
 class SiteComparer {
  public:
     // All must outlive it.
-    SiteComparer(Site& site, const ReplicationRule& rule, RemoteBucket& target);
+    SiteComparer(Site& site, const std::string& name, const ReplicationRule& rule, RemoteBucket& target);
+
+    const VerifiedPairs& verified() const { return verified_; }
 
     Task<ListedPage> list_source(std::string below, std::string after);
     Task<ListedPage> list_both(std::string after);
 
     Task<std::optional<SourceObject>> read_source(std::string key);
+    Task<std::optional<Replica>> read_target(std::string key);
     Task<KeyState> read_both(std::string key);
     // Whether the replica's file lives on under another name with later writes, as a rotated log does.
     Task<bool> has_moved_and_changed(const Replica& replica, const SourceObject& successor);
@@ -51,12 +56,16 @@ class SiteComparer {
     Task<std::optional<bool>> has_same_data(const SourceObject& object, const Replica& replica,
                                             uint64_t read_bytes_max);
     Task<std::string> compute_md5(const SourceObject& object);  // In hex. Empty: the data has changed or is unreadable.
+    // The ETag that S3 gives an object above kReplicaPartBytes in a replica's parts. It may read the data.
+    Task<std::string> multipart_etag(const SourceObject& object);
     // compare() leaves this out if the stamp is current.
     Task<> compare_metadata(const SourceObject& object, const Replica& replica, ObjectDifference* difference);
     // Whether the target's object may have been written after `time_us`.
     Task<bool> is_written_after(const Replica& replica, uint64_t time_us);
 
  private:
+    // As has_same_data(), but throws if the source changes.
+    Task<std::optional<bool>> compare_data(const SourceObject& object, const Replica& replica, uint64_t read_bytes_max);
     Task<std::string> compute_etag(const SourceObject& object, bool in_parts);
     Task<bool> has_same_bytes(const SourceObject& object, const Replica& replica);
 
@@ -64,6 +73,7 @@ class SiteComparer {
     const ReplicationRule& rule_;
     RemoteBucket& target_;
     const s3::BucketPointer source_;
+    const VerifiedPairs verified_;
 };
 
 }  // namespace sandstore::feed

@@ -1,5 +1,6 @@
 // A client that sends this header with HeadObject or GetObject gets it back with the time of the object's last change,
-// in microseconds. Replication needs it, because Last-Modified has whole seconds, and a file can have any.
+// in microseconds. Replication needs it, because Last-Modified has whole seconds, and a file can have any. In a
+// listing of a directory bucket, it makes LastModified that time.
 #pragma once
 
 namespace sandstore::s3 {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,12 +23,14 @@ struct Extraction {
     enum class Outcome : uint8_t { kText, kUnparsable, kTooLarge, kWithheld };
 
     bool has_text() const { return outcome == Outcome::kText && text.find_first_not_of(" \t\r\n\f") != text.npos; }
+    bool is_complete() const { return has_text() && !is_cut && !is_partial; }
 
     Outcome outcome = Outcome::kText;
-    std::string text = {};         // UTF-8.
-    bool is_cut = false;           // The document has more.
-    bool is_partial = false;       // A part, such as an attachment, could not be read.
-    std::string fingerprint = {};  // The job sets it, if the outcome is worth keeping (text_reuse.h).
+    std::string text = {};             // UTF-8.
+    bool is_cut = false;               // The document has more.
+    bool is_partial = false;           // A part, such as an attachment, could not be read.
+    std::string fingerprint = {};      // The job sets it, if the outcome is worth keeping (text_reuse.h).
+    std::set<std::string> marks = {};  // Likewise: those of the readers that have had it (pending_documents.h).
 };
 
 class DocumentExtractor {
@@ -51,7 +54,7 @@ struct Extractors {
     }
 
     DocumentExtractor* local = nullptr;
-    DocumentExtractor* outside = nullptr;  // A server. It gets the documents in which `local` has found no text.
+    DocumentExtractor* outside = nullptr;  // A server. It gets the documents that `local` has not fully read.
 };
 
 }  // namespace sandstore::search

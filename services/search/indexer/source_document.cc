@@ -102,8 +102,8 @@ const char* add_extraction(const Extraction& extraction, uint64_t bytes_max, Jso
 const char* add_content(const SourceItem& item, const ContentOptions& options, Json* document) {
     if (options.text_bytes_max == 0) return "rejected";
     if (item.state == SourceItem::State::kEncrypted) return "encrypted";
-    if (item.state != SourceItem::State::kRead) return kUnreadableStatus;
     if (options.extraction != nullptr) return add_extraction(*options.extraction, options.text_bytes_max, document);
+    if (item.state != SourceItem::State::kRead) return kUnreadableStatus;
     const std::string bytes = item.content.to_string();
     const std::string extension = document->get("extension").text();
     const DocumentType& type = document_type_of(extension, item.content_type, bytes);
@@ -163,9 +163,12 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
     document.add("size", attributes.size());
     document.add("modified", document_date(attributes.modify_time_us()));
     Json sync = Json::object({{"key", to_hex(item.entry.key)}, {"stamp", Json::array({item.entry.stamp})}});
-    if (options.extraction != nullptr && !options.extraction->fingerprint.empty())
-        sync["stamp"].push(options.extraction->fingerprint);
-    for (std::string& mark : reader_marks(options.extractors)) sync["stamp"].push(std::move(mark));
+    if (const Extraction* extraction = options.extraction) {
+        if (!extraction->fingerprint.empty()) sync["stamp"].push(extraction->fingerprint);
+        for (const std::string& mark : extraction->marks) sync["stamp"].push(mark);
+    } else {
+        for (std::string& mark : reader_marks(options.extractors)) sync["stamp"].push(std::move(mark));
+    }
     if (source.is_bucket()) {
         if (!item.owner.empty()) document.add("owner", item.owner);
         if (!item.etag.empty()) document.add("etag", item.etag);
@@ -181,6 +184,8 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
     }
     document.add("tags", pairs_as_json(item.tags));
     const char* status = add_content(item, options, &document);
+    if (item.state == SourceItem::State::kUnreadable && options.extraction != nullptr && options.text_bytes_max != 0)
+        sync["stamp"].push(str_cat(kKeptStatusMarkStart, std::exchange(status, kUnreadableStatus)));
     document.add(kContentStatusField, status);
     document.add("sync", std::move(sync));
     return document.dump();

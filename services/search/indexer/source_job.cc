@@ -122,12 +122,17 @@ Task<> SourceJob::run_round() {
     if (!is_prepared_) co_await prepare();
     co_await record_requirements();
     co_await find_changed_inodes();
-    // The two names of a renamed file may be in different comparisons.
-    for (bool defers = reuses_documents() && changed_keys_.size() > kKeysPerComparison; !changed_keys_.empty();
-         defers = false) {
-        for (std::string from; !changed_keys_.empty() && from <= changed_keys_.rbegin()->first;)
-            co_await compare_changed_keys(&from, defers);
+    if (reuses_documents()) {
+        co_await compare_all_changed_keys(true);
+        // A file that is missing may have been renamed since the poll. Its new name needs the old document's text.
+        if (!changed_keys_.empty()) {
+            co_await poll();
+            co_await find_changed_inodes();
+        }
+        // The two names of a renamed file may be in different comparisons.
+        if (changed_keys_.size() > kKeysPerComparison) co_await compare_all_changed_keys(true);
     }
+    co_await compare_all_changed_keys(false);
     if (replaced_keys_.empty()) compared_ms_ = polled_ms_;
     const uint64_t until_us = router.now_us() + kScanTimePerRoundUs;
     while (!scans_.empty() && router.now_us() < until_us) {
@@ -213,6 +218,11 @@ Task<> SourceJob::find_changed_inodes() {
     }
 }
 
+Task<> SourceJob::compare_all_changed_keys(bool defers_deletions) {
+    for (std::string from; !changed_keys_.empty() && from <= changed_keys_.rbegin()->first;)
+        co_await compare_changed_keys(&from, defers_deletions);
+}
+
 // Compares some keys from `*from` on, and advances that. A key whose deletion is deferred stays among the changed ones.
 Task<> SourceJob::compare_changed_keys(std::string* from, bool defers_deletions) {
     const Mutex::Lock lock = co_await index_.writer.lock(Deadline(shared_.router));
@@ -223,11 +233,14 @@ Task<> SourceJob::compare_changed_keys(std::string* from, bool defers_deletions)
     std::vector<IndexedEntry> indexed = co_await index_.find_keys(keys, !source_.is_bucket());
     // Behind a full page, nothing is known of the index.
     while (indexed.size() == AttachedIndex::kPageEntries && keys.back() > indexed.back().key) keys.pop_back();
+    std::vector<std::string> yielding;  // Their scans delete what is missing below them, and do so last.
     for (const std::string& key : keys) {
         const auto next = std::ranges::upper_bound(indexed, key, {}, &IndexedEntry::key);
         if (source_.is_bucket() || next == indexed.end() || !is_key_below(next->key, key)) continue;
         add_scan(key, compared_ms_);
-        if (reuses_documents()) scans_.at(key).yields_until_us = shared_.router.now_us() + kRemovalDelayMaxUs;
+        if (!reuses_documents()) continue;
+        scans_.at(key).yields_until_us = shared_.router.now_us() + kRemovalDelayMaxUs;
+        yielding.push_back(key);
     }
     std::erase_if(indexed, [&keys](const IndexedEntry& entry) { return !std::ranges::binary_search(keys, entry.key); });
     std::vector<SourceEntry> entries = co_await reader_->look_up(keys);
@@ -239,7 +252,10 @@ Task<> SourceJob::compare_changed_keys(std::string* from, bool defers_deletions)
     *from = keys.back() + '\0';
     Changes changes = differences(std::move(entries), std::move(indexed));
     std::erase_if(changes, [&](const DocumentChange& change) {
-        return defers_deletions && !change.item && std::erase(keys, change.indexed->key) > 0;
+        if (change.item) return false;
+        const std::string& key = change.indexed->key;
+        return std::ranges::any_of(yielding, std::bind_front(is_key_below, key)) ||
+               (defers_deletions && std::erase(keys, key) > 0);
     });
     co_await apply(std::move(changes), false);
     for (const std::string& key : keys) changed_keys_.erase(key);

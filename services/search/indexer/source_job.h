@@ -40,6 +40,11 @@ class SourceJob {
         IndexedEntry document;
         int64_t since_ms = 0;  // Its change is not older.
     };
+    enum class ReadOutcome : uint8_t {
+        kChanged,    // The file is left to the rounds.
+        kForServer,  // The server is to read it too.
+        kSettled,
+    };
     using Changes = std::vector<DocumentChange>;
 
     Task<> keep_running();
@@ -47,6 +52,7 @@ class SourceJob {
     Task<> prepare();
     Task<> poll();
     Task<> find_changed_inodes();
+    Task<> compare_all_changed_keys(bool defers_deletions);
     Task<> compare_changed_keys(std::string* from, bool defers_deletions);
     Task<> advance_scan(std::string below);
     Task<> end_round();
@@ -55,13 +61,15 @@ class SourceJob {
     Task<> keep_extracting();
     Task<bool> queue_pending();
     Task<> extract(DocumentExtractor* extractor, std::string key);
-    Task<bool> read_document(DocumentExtractor* extractor, DocumentChange* change);
+    Task<ReadOutcome> read_document(DocumentExtractor* extractor, DocumentChange* change);
+    Task<bool> read_whole(SourceItem* item);
 
     const std::string& next_scan() const;
     void add_scan(const std::string& below, int64_t since_ms);
     Changes differences(std::vector<SourceEntry> entries, std::vector<IndexedEntry> indexed) const;
     Task<> apply(Changes changes, bool is_retry);
     Task<> write_with_known_text(Changes changes);
+    Task<> find_known_text(DocumentChange* change, bool* looks_nearby);
     Task<> read_items(Changes* changes, uint64_t timeout_us);
     Task<Requirements> current_requirements();
     Task<> record_requirements();

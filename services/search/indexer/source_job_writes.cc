@@ -1,6 +1,7 @@
 // SourceJob: reads what differs, records who may see it, and writes it to the index.
 #include <algorithm>
 
+#include "runtime/node_memory.h"
 #include "services/search/indexer/source_document.h"
 #include "services/search/indexer/source_job.h"
 #include "services/search/indexer/text_reuse.h"
@@ -14,6 +15,7 @@ constexpr uint64_t kContentBytesPerWrite = uint64_t{4} << 20;
 // A file that takes longer is indexed without its content, and retried beside the rounds.
 constexpr uint64_t kContentTimeoutUs = 2'000'000;
 constexpr uint64_t kShortContentTimeoutUs = 200'000;  // After one has timed out.
+constexpr uint64_t kWholeContentTimeoutUs = 10'000'000;
 constexpr uint64_t kUnreadableRetryMinUs = 2'000'000;
 constexpr uint64_t kUnreadableRetryMaxUs = 60'000'000;
 constexpr uint64_t kNewRequirementPauseUs = kSourceCheckValidUs + 100'000;
@@ -75,13 +77,12 @@ Task<> SourceJob::apply(Changes changes, bool is_retry) {
 
 // A text can be far larger than its document, so the changes may need several writes.
 Task<> SourceJob::write_with_known_text(Changes changes) {
+    bool looks_nearby = true;
     for (size_t next = 0; next < changes.size();) {
         Changes batch;
         for (uint64_t bytes = 0; next < changes.size() && bytes < kContentBytesPerWrite; ++next) {
             DocumentChange& change = batch.emplace_back(std::move(changes[next]));
-            if (!change.item || !index_.extractors.reads(document_type_of(source_, *change.item).format)) continue;
-            std::string fingerprint = co_await fingerprint_of(shared_, *change.item);
-            change.extraction = co_await find_extraction(index_, std::move(fingerprint));
+            if (change.item) co_await find_known_text(&change, &looks_nearby);
             if (change.extraction) bytes += change.extraction->text.size();
         }
         ++writes_;
@@ -89,6 +90,44 @@ Task<> SourceJob::write_with_known_text(Changes changes) {
         ++listed_writes_;
         ++writes_;
     }
+}
+
+// It also looks for documents that no reader of this node can read, because an earlier reader may have.
+Task<> SourceJob::find_known_text(DocumentChange* change, bool* looks_nearby) {
+    SourceItem& item = change->item.value();
+    const DocumentType& type = document_type_of(source_, item);
+    std::optional<Extraction>& known = change->extraction;
+    if (item.state == SourceItem::State::kRead && may_be_document(item, type)) {
+        ContentIdentity content = co_await identify_content(shared_, index_, item);
+        known = co_await find_extraction(shared_, index_, content);
+        const bool has_reader = index_.extractors.reads(type.format);
+        // The fingerprint of a long file changes with a copy or a new modification time.
+        const uint64_t size = item.entry.attributes.size();
+        bool may_be_copy = !known && size > item.bytes_max && size <= kExtractedFileBytesMax;
+        if (may_be_copy) may_be_copy = co_await has_text_of_size(index_, size);
+        if (may_be_copy) {
+            const MemoryReservation memory(MemoryUse::kSearchWork, 2 * size);
+            Changes whole(1);
+            whole[0].item = {.entry = item.entry, .bytes_max = size};
+            co_await read_items(&whole, kWholeContentTimeoutUs);
+            if (whole[0].item->state == SourceItem::State::kRead && whole[0].item->entry.stamp == item.entry.stamp) {
+                content = co_await identify_content(shared_, index_, *whole[0].item);
+                known = co_await find_extraction(shared_, index_, content);
+            } else {
+                item.state = SourceItem::State::kUnreadable;
+            }
+        }
+        // Only a pending document looks nearby later. An index that does not respond must not hold up every file.
+        if (!known && !has_reader && *looks_nearby && item.state == SourceItem::State::kRead) {
+            const auto look = [&]() -> Task<> { known = co_await find_extraction_nearby(shared_, index_, content); };
+            const Deadline deadline(shared_.router, kWholeContentTimeoutUs);
+            co_await ends_before(deadline, look());
+            *looks_nearby = !deadline.has_passed();
+        }
+        if (known && !known->has_text() && !has_reader) known.reset();
+    }
+    if (item.state == SourceItem::State::kUnreadable && !index_.extractors.empty())
+        known = co_await find_text_to_keep(index_, item);
 }
 
 Task<> SourceJob::read_items(Changes* changes, uint64_t timeout_us) {

@@ -14,8 +14,9 @@ namespace {
 class OperatorRun {
  public:
     explicit OperatorRun(uint64_t seed)
-        : sites_(seed, {.of_directory = seed % 2 == 0, .journal_bytes = seed % 3 == 0 ? 500 : journal::kDefaultBytes}) {
-    }
+        : sites_(seed, {.of_directory = seed % 2 == 0,
+                        .journal_bytes = seed % 3 == 0 ? 500 : journal::kDefaultBytes,
+                        .has_opaque_etags = seed % 5 == 0}) {}
 
     // Returns the first violation with the steps that led to it, or an empty string.
     std::string run() {
@@ -69,7 +70,10 @@ class OperatorRun {
         const uint64_t kind = objects.empty() ? 0 : draw(site == "a" ? 31 : 12);
         const std::string key = kind < 4 ? new_key() : any_key();
         const std::string directory = key.substr(0, key.find('/') + 1);
-        if (kind < 12) {
+        if (kind == 6 || kind == 7) {
+            log("rewrite ", site, " ", key, kind == 7 ? " in parts" : "");
+            sites_.rewrite(site, key, kind == 7);
+        } else if (kind < 12) {
             log(kind < 8 ? "put " : "delete ", site, " ", key);
             kind < 8 ? sites_.put(site, key) : sites_.remove(site, key);
         } else if (kind < 20) {

@@ -82,7 +82,7 @@ TEST_F(SimRemoteBucket, nothing_is_sent_before_retry_after) {
 // These texts are stored at users' targets, and must never be edited.
 TEST(ReplicaStamps, every_stored_form_is_read) {
     for (const auto& [identity, inode] : {std::pair{"abc", 0U}, {"abc.e3069283", 0U}, {"abc.e3069283.77", 77U}}) {
-        const Stamp stamp = Stamp::parse(std::string("r1-g1-") + identity + "-1700-5-3-5d41402a", "123456789", 5, "");
+        const Stamp stamp = Stamp::parse(std::string("r1-g1-") + identity + "-1700-5-3-5d41402a", "123456789", 5);
         EXPECT_EQ(stamp.rule + stamp.generation + stamp.fingerprint, "r1g1abc") << identity;
         EXPECT_EQ(std::tuple(stamp.changed_us, stamp.mark, stamp.inode), std::tuple(1700U, 3U, inode)) << identity;
     }

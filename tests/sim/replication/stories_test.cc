@@ -284,6 +284,39 @@ TEST(SimReplication, switching_back_copies_only_differences) {
     });
 }
 
+TEST(SimReplication, a_replica_that_is_rewritten_with_its_stamp_returns) {
+    expect_story("stamps-prove-data", [](TwoSites& sites) {
+        sites.command("pause");
+        sites.pass(2);
+        sites.rewrite("b", "d/1", true);
+        sites.uploads = 0;
+        sites.command("add", "b");
+        sites.check(sites.await_sync("b", 60), "the way back does not end");
+        sites.command("remove", "b");
+        sites.command("resume");
+        expect_synced(sites, "d/1 d/2 e/3");
+        sites.check(sites.uploads == 1, str_cat(sites.uploads, " uploads"));
+    });
+}
+
+TEST(SimReplication, opaque_etags_cost_no_download_and_hide_no_rewritten_replica) {
+    const Story story = [](TwoSites& sites) {
+        sites.command("resync");
+        expect_synced(sites, "d/1 d/2 e/3");
+        sites.check(sites.downloads == 0 && sites.uploads == 3, "equal data is transferred again");
+        for (const char* key : {"d/1", "d/2"}) sites.rewrite("b", key, false);
+        sites.remove("a", "d/2");
+        sites.check(!sites.await_sync("a", 30), "in sync with a rewritten replica");
+        expect_count(sites, "set_aside", 1);
+        expect_keys(sites, "d/1 d/2 e/3");
+    };
+    for (const bool of_directory : {false, true})
+        EXPECT_EQ(tell(story, {.of_directory = of_directory, .has_opaque_etags = true}), "") << of_directory;
+    planted_fault = "stamps-prove-data";
+    EXPECT_NE(tell(story, {.has_opaque_etags = true}), "");
+    planted_fault.clear();
+}
+
 TEST(SimReplication, prune_keeps_what_was_renamed_or_refused_before_the_switch) {
     expect_story("prune-deletes-the-last-copy", [](TwoSites& sites) {
         sites.link.refused_prefix = "bad";

@@ -35,10 +35,6 @@ std::string other_site(const std::string& site) {
     return site == "a" ? "b" : "a";
 }
 
-std::string quoted_etag(const TwoSites::Object& object) {
-    return str_cat("\"", to_hex(s3::Hash().add(object.content).finish()), "\"");
-}
-
 }  // namespace
 
 TwoSites::TwoSites(uint64_t seed, Options options)
@@ -117,6 +113,13 @@ Task<> TwoSites::store(std::string site, std::string key, std::optional<Object> 
         step.mutable_origin()->set_cause(object->cause);
         version.set_size(object->content.size());
         version.set_etag(s3::Hash().add(object->content).finish());
+        if (object->is_multipart) {
+            version.set_etag(s3::Hash().add(version.etag()).finish());
+            version.set_parts_count(1);
+        }
+        const bool is_opaque = site == "b" && options_.has_opaque_etags;
+        const std::string opaque = to_hex(s3::Hash().add(str_cat("opaque ", ++opaque_etags_)).finish());
+        object->etag = str_cat("\"", is_opaque ? opaque : etag_of(version), "\"");
         if (!bucket->is_directory()) version.set_data(object->content);
         for (const auto& [name, value] : object->headers) {
             pb::NamedValue& header = *version.add_headers();
@@ -153,6 +156,16 @@ void TwoSites::put(const std::string& site, const std::string& key) {
     discard(site, key);
     worlds_.finish(store(site, key, Object{str_cat(++contents_, std::string(dice.below(3), ' ')), {}}));
     placed_[{key, sites_[site][key].content}].push_back(contents_);
+}
+
+void TwoSites::rewrite(const std::string& site, const std::string& key, bool is_multipart) {
+    const Mutex::Lock held = lock();
+    if (!sites_[site].contains(key)) return;
+    discard(site, key);
+    Object next{.content = str_cat(++contents_), .headers = sites_[site][key].headers, .is_multipart = is_multipart};
+    next.content.resize(std::max(next.content.size(), sites_[site][key].content.size()), ' ');
+    worlds_.finish(store(site, key, next));
+    placed_[{key, next.content}].push_back(contents_);
 }
 
 void TwoSites::note_removal(const std::string& site, const std::string& key) {
@@ -376,14 +389,18 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
         co_return ServiceResponse{.code = 404};
     if (call.request.method == "HEAD") {
         ServiceResponse response{.code = 200, .headers = objects[key].headers};
-        response.headers["etag"] = quoted_etag(objects[key]);
+        response.headers["etag"] = objects[key].etag;
+        if (site == "b" && options_.has_opaque_etags) response.headers["x-amz-server-side-encryption"] = "aws:kms";
         response.headers["content-length"] = str_cat(objects[key].content.size());
         response.headers[s3::kChangeTimeHeader] = str_cat(std::max(objects[key].written_us, objects[key].renamed_us));
         response.headers["last-modified"] = http_date(objects[key].written_us);
         co_return response;
     }
-    if (exists && headers["if-match"] != quoted_etag(objects[key])) co_return ServiceResponse{.code = 412};
-    if (call.request.method == "GET") co_return ServiceResponse{.code = 206, .body = objects[key].content};
+    if (exists && headers["if-match"] != objects[key].etag) co_return ServiceResponse{.code = 412};
+    if (call.request.method == "GET") {
+        ++downloads;
+        co_return ServiceResponse{.code = 206, .body = objects[key].content};
+    }
     std::optional<Object> next;
     if (call.request.method == "PUT") {
         if (!exists && objects.size() >= link.objects_max) co_return ServiceResponse{.code = 507};
@@ -392,7 +409,7 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
         std::erase_if(next->headers, [](const auto& header) { return !is_stored_header(header.first); });
         if (const std::string from = s3::url_decode(headers["x-amz-copy-source"]); !from.empty()) {
             const auto copied = objects.find(from.substr(from.find('/', 1) + 1));
-            if (copied == objects.end() || headers["x-amz-copy-source-if-match"] != quoted_etag(copied->second))
+            if (copied == objects.end() || headers["x-amz-copy-source-if-match"] != copied->second.etag)
                 co_return ServiceResponse{.code = 412};
             next->content = copied->second.content;
         } else {
@@ -402,7 +419,9 @@ Task<ServiceResponse> TwoSites::serve(const OutsideCall& call) {
     }
     check_change(site, key, next);
     co_await store(site, key, next);
-    co_return ServiceResponse{.code = 200, .body = "<Result><ETag>-</ETag></Result>"};
+    const std::string etag = next ? objects[key].etag : "";
+    co_return ServiceResponse{
+        .code = 200, .headers = {{"etag", etag}}, .body = str_cat("<Result><ETag>", etag, "</ETag></Result>")};
 }
 
 // Its pages are short, as those of S3 may be.
@@ -418,7 +437,7 @@ Task<ServiceResponse> TwoSites::list(std::string site, Fields query, Fields head
             xml.add("IsTruncated", "true").add("NextContinuationToken", after);
             break;
         }
-        xml.open("Contents").add("Key", key).add("Size", object.content.size()).add("ETag", quoted_etag(object));
+        xml.open("Contents").add("Key", key).add("Size", object.content.size()).add("ETag", object.etag);
         xml.add("LastModified", s3::xml_time(s3::whole_seconds(object.written_us))).close();
         after = key;
     }

@@ -2,7 +2,7 @@
 // service, which delays, refuses and repeats requests, loses responses, and applies requests after their sender has
 // given up or crashed. Each change that a rule makes is checked against what users have done.
 //
-// Every content is unique, and begins with a number that rises with time. Not covered: multipart uploads, tags, mounts,
+// Every content is unique, and begins with a number that rises with time. Not covered: replicas in parts, tags, mounts,
 // and a rollback of disks.
 #pragma once
 
@@ -18,6 +18,7 @@ class TwoSites {
     struct Options {
         bool of_directory = false;  // Site a is a directory bucket.
         uint64_t journal_bytes = journal::kDefaultBytes;
+        bool has_opaque_etags = false;  // Site b encrypts as with SSE-KMS: each write gets an ETag of its own.
     };
     struct Link {
         uint64_t upload_us = 10'000;  // At most, and at least half of it.
@@ -35,6 +36,8 @@ class TwoSites {
         uint64_t renamed_us = 0;  // Of a file. That raises its change time.
         std::string row = {};     // In a backup.
         pb::ChangeOrigin::Cause cause = pb::ChangeOrigin::REQUEST;
+        bool is_multipart = false;  // It has one part, so its ETag is no MD5.
+        std::string etag = {};      // With quotes, as the model serves it.
     };
     using Objects = std::map<std::string, Object>;
 
@@ -42,6 +45,8 @@ class TwoSites {
 
     // --- What users do
     void put(const std::string& site, const std::string& key);
+    // Writes new content, if possible of the same size, with the metadata that the object has.
+    void rewrite(const std::string& site, const std::string& key, bool is_multipart);
     void remove(const std::string& site, const std::string& key);
     void rename(const std::string& from, const std::string& to);  // At site a. Prefixes end with a slash.
     void copy(const std::string& from, const std::string& to);    // To a new key. A file gets no MD5, as in a mount.
@@ -65,6 +70,7 @@ class TwoSites {
     uint64_t uploads = 0;
     uint64_t spares = 0;  // That were ever written.
     uint64_t object_requests = 0;
+    uint64_t downloads = 0;
     std::string violation;  // The first.
 
  private:
@@ -98,6 +104,7 @@ class TwoSites {
     std::map<std::string, Objects> sites_;
     Mutex writing_;
     uint64_t contents_ = 0;
+    uint64_t opaque_etags_ = 0;
     // When users have put a content under a key, by the count of contents.
     std::map<std::pair<std::string, std::string>, std::vector<uint64_t>> placed_;
     std::set<std::string> discarded_;             // Contents that a user has deleted or replaced.
