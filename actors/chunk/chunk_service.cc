@@ -30,6 +30,10 @@ void ChunkService::dispatch(Message message, Context& context) {
         case Body::kChunkDelete:
         case Body::kChunkFetch:
             return on_request(std::move(message), context);
+        case Body::kChunksCollected:
+            // A fetched chunk is protected from old verdicts, but nothing can count on a collected one.
+            for (const pb::ChunkId& id : message->chunks_collected().ids()) fetched_at_us_.erase(key_of(id));
+            return;
         case Body::kDiskAccount:
             has_disk_account_ = true;
             return disks_.keep_free(message->disk_account().delete_reserve_bytes() +

@@ -5,6 +5,7 @@
 //       ChunkPut -> ChunkPutReply, ChunkGet -> ChunkGetReply        from clients and other nodes' chunk services
 //       ChunkList -> ChunkListReply                                 from anyone
 //       ChunkDelete -> StatusReply, ChunkFetch -> StatusReply       from this node's Repairer only
+//       ChunksCollected         from this node's Repairer: they may be deleted even if they were just fetched
 //       RepairTraffic -> StatusReply                                from this node's ShardService (repair_budget.h)
 //       Drain -> StatusReply    when all that was accepted is stored or refused
 //       DiskReply, ChunkPutReply, ChunkGetReply, RequestFailed      answers to its own requests

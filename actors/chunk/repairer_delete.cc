@@ -18,6 +18,7 @@ static_assert(Repairer::kVerdictsHoldUs < ChunkService::kFetchedKeptUs);
 
 void Repairer::on_chunks_collected(const pb::ChunksCollected& collected, Context& context) {
     if (orphan_grace_us_ == 0 || draining_) return;
+    context.send(pb::ACTOR_CHUNKS, message_of(pb::ChunksCollected(collected)));
     for (const pb::ChunkId& id : collected.ids()) {
         if (collected_.size() < kCollectedMax) collected_.push_back(key_of(id));
     }

@@ -15,6 +15,7 @@
 #include "runtime/features/mounts.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/standby.h"
 
 namespace sandstore {
 
@@ -139,6 +140,7 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, Pending
     if (pending.query.chunks_of_node().only_blocks())
         result->set_recovered(feature_level_ >= kBlobBlocksLevel && role_.term() >= kTermsOfALife);
     for (pb::Extent& extent : *result->mutable_extents()) {
+        hide_standby(configuration_.standby(), extent.mutable_chunk());
         fill_addresses(extent.mutable_chunk());
         if (extent.data().empty()) continue;
         extent.mutable_chunk()->add_addresses(std::string(nodes_.address_of(settings_.node_id())));

@@ -62,6 +62,12 @@ void Balancer::receive(Message message, Context& context) {
             return on_table_usage(message, context);
         case pb::Envelope::kGroupsCensus:
             return on_census(message, context);
+        case pb::Envelope::kReplicaState:
+            if (!message->from_node().empty()) return context.unexpected(message);
+            return standby_progress_.note(message->from_instance(), message->replica_state());
+        case pb::Envelope::kShardCopyState:
+            if (!message->from_node().empty()) return context.unexpected(message);
+            return standby_progress_.note(message->shard_copy_state());
         case pb::Envelope::kRowsMoved:
             return on_rows_moved(message->rows_moved(), context);
         case pb::Envelope::kPeerUp:
@@ -169,7 +175,12 @@ void Balancer::on_census(const Message& message, Context& context) {
         report_ = judge_groups(groups_, nodes, message->groups_census());
         report_.set_voters_exposure(voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes));
     }
-    context.reply(reply_to(message), message_of(pb::GroupsReport(report_)));
+    pb::GroupsReport report = report_;
+    if (!members_.standby().empty()) {
+        *report.mutable_not_on_standby() =
+            StandbyPlan(members_, up_).incomplete_copies(groups_, standby_progress_, message->groups_census());
+    }
+    context.reply(reply_to(message), message_of(std::move(report)));
 }
 
 // --- One step after the other ----------------------------------------------------------------------------------------
@@ -209,7 +220,7 @@ void Balancer::go_on(Context& context) {
     }
     while (!splits_.empty()) {
         const auto group = groups_.find(splits_.begin()->first);
-        if (group == groups_.end() || is_moving(group->second)) {  // It is asked for again.
+        if (group == groups_.end() || moving_.contains(group->first)) {  // It is asked for again.
             splits_.erase(splits_.begin());
             continue;
         }
@@ -279,7 +290,8 @@ void Balancer::split(const pb::Group& group, const pb::RaftStatus& status, Conte
     splits_.erase(group.id());
     std::set<std::string> replicas;
     for (const pb::GroupReplica& replica : group.replicas()) replicas.insert(replica.node());
-    const bool is_settled = now.old_voters().empty() && now.learners().empty() &&
+    const auto is_standby = [&group](const std::string& node) { return node == group.standby().node(); };
+    const bool is_settled = now.old_voters().empty() && std::ranges::all_of(now.learners(), is_standby) &&
                             replicas == std::set<std::string>(now.voters().begin(), now.voters().end());
     if (!is_settled) return put_off("its voters are about to change", context);
     if (!has_room_to_split(status.limits())) return put_off("a replica is short of memory or disk space", context);
@@ -332,10 +344,14 @@ void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Co
         add(learners.contains(node) ? &vote : &learn, learners.contains(node) ? Change::PROMOTE : Change::ADD_LEARNER,
             node);
     }
+    const std::string standby = group.standby().phase() == pb::GroupReplica::STANDBY_GOES ? "" : group.standby().node();
+    if (!standby.empty() && !learners.contains(standby) && !voters.contains(standby)) {
+        add(&learn, Change::ADD_LEARNER, standby);
+    }
     const bool all_there = learn.changes().empty();
     for (const auto* members : {&voters, &learners}) {
         for (const std::string& node : *members) {
-            if (!wanted.contains(node)) add(&vote, Change::REMOVE, node);
+            if (!wanted.contains(node) && !(node == standby && members == &learners)) add(&vote, Change::REMOVE, node);
         }
     }
     const bool is_as_wanted = all_there && vote.changes().empty();
@@ -347,6 +363,10 @@ void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Co
             pb::GroupReplica* replica = settled.add_replicas();
             replica->set_node(node);
             replica->set_witness(std::ranges::find(group.replicas(), node, &pb::GroupReplica::node)->witness());
+        }
+        if (is_standby_changing(group)) {
+            settled.mutable_standby()->set_node(standby);
+            settled.mutable_standby()->set_phase(pb::GroupReplica::STANDBY);
         }
         if (is_shedding(group, known_nodes(context))) put_off_us_[group.id()] = context.now_us() + kShedUs;
         return change(std::move(settled), context);

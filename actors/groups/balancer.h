@@ -8,6 +8,7 @@
 //       Mutation (MakeTable), likewise: which nodes get the new table? (balancer_create.cc)
 //       LeaderNotes (from the StateMachine): how long nodes have been down. The Mover records that.
 //       ChunkStats (from the Mover): the zone and rack that a node reports
+//       ReplicaState and ShardCopyState (from this node's replicas): what has the standby got? (standby_plan.h)
 //       GroupsCensus, a request of a StatusService: how healthy are the groups? (groups_report.h)
 //       ClusterStatus, to its own request: has a node room for a replica?
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
@@ -35,6 +36,7 @@
 #include <vector>
 
 #include "actors/groups/merge_plan.h"
+#include "actors/groups/standby_plan.h"
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/group_plan.h"
 #include "actors/placement/outages.h"
@@ -160,7 +162,7 @@ class Balancer final : public Actor {
     std::map<uint32_t, pb::Group> groups_;
     uint64_t groups_index_ = 0;  // The entry after which they are so.
     uint64_t told_hosts_us_ = 0;
-    std::set<uint32_t> moving_;             // Those of groups_ for which is_moving() holds.
+    std::set<uint32_t> moving_;             // Those of groups_ for which is_moving() or is_standby_changing() holds.
     std::map<uint32_t, pb::Group> ranges_;  // Those of tables with several ranges: only they can be merged.
     GroupNodes planned_nodes_;              // As the last plan saw them.
     uint64_t plan_rests_until_us_ = 0;      // The last plan found no move. 0: a group has changed since.
@@ -193,6 +195,8 @@ class Balancer final : public Actor {
     std::map<std::string, Chosen> chosen_;      // New tables that are not among groups_ yet, by name.
     std::map<std::string, uint64_t> storages_;  // Of connected nodes that do not vote in the root group.
     std::map<RequestId, StorageQuery> storage_queries_;
+
+    StandbyProgress standby_progress_;
 
     std::string judged_;  // Everything that `report_` was derived from.
     pb::GroupsReport report_;

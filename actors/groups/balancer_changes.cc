@@ -5,8 +5,10 @@
 #include <vector>
 
 #include "actors/groups/balancer.h"
+#include "actors/groups/standby_plan.h"
 #include "runtime/check.h"
 #include "runtime/message_of.h"
+#include "runtime/standby.h"
 
 namespace sandstore {
 
@@ -38,11 +40,14 @@ void Balancer::note_group(const pb::Group& group, Context& context) {
     chosen_.erase(group.name());
     moving_.erase(id);
     leaderless_.erase(id);
-    if (is_moving(group)) moving_.insert(id);
+    if (is_moving(group) || is_standby_changing(group)) moving_.insert(id);
     ranges_.erase(id);
     if (!group.range().from().empty() || !group.range().to().empty()) ranges_.emplace(id, group);
     // A new group that is well placed can only make the load uneven, and that can wait for the next plan.
-    if (plan_rests_until_us_ != 0 && leads_ && is_new && !plan_group_move({group}, known_nodes(context))) return;
+    if (plan_rests_until_us_ != 0 && leads_ && is_new && members_.standby().empty() &&
+        !plan_group_move({group}, known_nodes(context))) {
+        return;
+    }
     plan_rests_until_us_ = 0;
 }
 
@@ -53,21 +58,27 @@ void Balancer::forget_group(uint32_t id) {
     put_off_us_.erase(id);
     leaderless_.erase(id);
     merges_.forget(id);
+    standby_progress_.forget(id);
 }
 
 std::optional<GroupMove> Balancer::plan_move(Context& context) {
     GroupNodes nodes = known_nodes(context);
     const bool may_rest = groups_.size() > kPlanAlwaysGroups && nodes == planned_nodes_;
     if (may_rest && context.now_us() < plan_rests_until_us_) return std::nullopt;
-    // The groups are lent to the planner, because copying them would take longer than the plan.
-    std::vector<pb::Group> groups;
-    groups.reserve(groups_.size());
-    for (auto& [id, group] : groups_) groups.push_back(std::move(group));
     std::erase_if(put_off_us_, [&](const auto& entry) { return entry.second <= context.now_us(); });
     std::set<uint32_t> blocked = leaderless_;
     for (const auto& [id, until_us] : put_off_us_) {
         if (!moving_.contains(id)) blocked.insert(id);  // A move that is put off may need another successor.
     }
+    const StandbyPlan standby(members_, up_);
+    if (std::optional<GroupMove> move = standby.next_move(groups_, blocked)) return move;
+    for (const auto& [id, group] : groups_) {
+        if (standby.has_former_standby(group)) blocked.insert(id);
+    }
+    // The groups are lent to the planner, because copying them would take longer than the plan.
+    std::vector<pb::Group> groups;
+    groups.reserve(groups_.size());
+    for (auto& [id, group] : groups_) groups.push_back(std::move(group));
     std::optional<GroupMove> move = plan_group_move(groups, nodes, blocked);
     auto lent = groups.begin();
     for (auto& [id, group] : groups_) group = std::move(*lent++);

@@ -2,10 +2,12 @@
 // have; the FileService that wants to know who has the most has it written down then.
 // The read-only steps of `cluster recover-tables` also pass through here: inspecting a group's replicas, and reaching
 // the replicas that a node has set aside (group_host_set_aside.cc).
+#include <algorithm>
 #include <utility>
 
 #include "actors/groups/balancer.h"
 #include "runtime/message_of.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -19,18 +21,26 @@ Message held_range_query(const pb::Group& group) {
     return message_of(std::move(query));
 }
 
+void add_holder(const std::string& node, const pb::RaftStatus& status, pb::RecoveryReport* report) {
+    report->add_holders(node);
+    const pb::RaftConfiguration& own = status.configuration();
+    if (std::ranges::count(own.voters(), node) + std::ranges::count(own.old_voters(), node) > 0) return;
+    report->add_learners(node);
+    if (std::ranges::count(own.learners(), node) == 0) report->add_unfinished(node);
+}
+
 pb::RecoveryReport report_on(const pb::Group& group, const std::map<std::string, pb::RaftStatus>& answers,
                              const std::set<std::string>& with_segments, const std::set<std::string>& up) {
     pb::RecoveryReport report;
-    for (const pb::GroupReplica& replica : group.replicas()) {
+    for (const pb::GroupReplica& replica : replicas_and_standby(group)) {
         const auto answer = answers.find(replica.node());
         if (replica.witness()) {  // It has no documents to recover, so it need not be waited for.
             if (answer != answers.end()) report.add_witnesses(replica.node());
         } else if (answer != answers.end()) {
-            if (holds_data_of(group, answer->second)) report.add_holders(replica.node());
+            if (holds_data_of(group, answer->second)) add_holder(replica.node(), answer->second, &report);
         } else if (!up.contains(replica.node())) {
             report.add_silent(replica.node());
-        } else if (replica.phase() != pb::GroupReplica::COMES) {
+        } else if (replica.phase() != pb::GroupReplica::COMES && replica.phase() != pb::GroupReplica::STANDBY_COMES) {
             report.add_starting(replica.node());
         }
     }
@@ -67,7 +77,7 @@ void Balancer::on_mutation(const Message& message, Context& context) {
         return refuse(reply_to(message), pb::STATUS_ESTALE, "the group was modified concurrently; try again", context);
     }
     recovery_ = Recovery{reply_to(message), wanted, group->second, {}, {}};
-    for (const pb::GroupReplica& replica : group->second.replicas()) {
+    for (const pb::GroupReplica& replica : replicas_and_standby(group->second)) {
         if (wanted.inspect() && !up_.contains(replica.node())) continue;  // Every group is inspected, so do not wait.
         const Address raft = raft_of(replica.node(), wanted.id());
         recovery_->asked[context.ask(raft, message_of(pb::RaftStatusRequest()), kAskTimeoutUs)] = replica.node();

@@ -6,6 +6,7 @@
 #include "actors/frontend/admission.h"
 #include "actors/groups/balancer.h"
 #include "runtime/message_of.h"
+#include "runtime/standby.h"
 
 namespace sandstore {
 
@@ -32,9 +33,9 @@ std::string_view shortage_of(const pb::NodeStatus& node, uint64_t replica_bytes)
 
 void Balancer::begin_move(GroupMove move, Context& context) {
     why_ = std::move(move.why);
-    const auto& before = groups_.at(move.change.id()).replicas();
+    const pb::Group& before = groups_.at(move.change.id());
     const auto added = std::ranges::find_if(move.change.replicas(), [&before](const pb::GroupReplica& replica) {
-        return std::ranges::count(before, replica.node(), &pb::GroupReplica::node) == 0;
+        return copy_on(before, replica.node()) == nullptr;
     });
     // Nodes of earlier releases have no memory limit.
     if (added == move.change.replicas().end() || members_.feature_level() < kAdmissionLevel) {

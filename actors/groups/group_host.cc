@@ -17,6 +17,7 @@
 #include "runtime/disk/page_format.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -182,8 +183,7 @@ void GroupHost::send_addresses(uint32_t group, Context& context) const {
 }
 
 const pb::GroupReplica* GroupHost::own_replica(const pb::Group& group) const {
-    const auto own = std::ranges::find(group.replicas(), settings_->node_id(), &pb::GroupReplica::node);
-    return own == group.replicas().end() ? nullptr : &*own;
+    return copy_on(group, settings_->node_id());
 }
 
 // --- One thing after the other ---------------------------------------------------------------------------------------

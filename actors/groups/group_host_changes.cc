@@ -9,6 +9,7 @@
 
 #include "actors/groups/group_host.h"
 #include "actors/placement/group_plan.h"
+#include "runtime/standby.h"
 
 namespace sandstore {
 
@@ -81,6 +82,7 @@ void GroupHost::note_group(const pb::Group& group, Context& context) {
         wanted_.emplace(group.id(), group);
         unsettled_.insert(group.id());
         note_record(group);
+        if (own_replica(group) != &group.standby()) watch_.end_standing_by(group.id(), context.now_us());
     }
     note_family(group);
     end_former_life(group, context);
@@ -106,7 +108,7 @@ void GroupHost::drop_wanted(uint32_t id) {
 }
 
 void GroupHost::count_replicas(const pb::Group& group, int sign) {
-    for (const pb::GroupReplica& replica : group.replicas()) {
+    for (const pb::GroupReplica& replica : replicas_and_standby(group)) {
         if (replica.node() == settings_->node_id()) continue;
         if (count_use(&neighbour_uses_, replica.node(), sign)) have_uses_changed_ = true;
     }

@@ -4,6 +4,7 @@
 
 #include "actors/groups/group_host.h"
 #include "runtime/message_of.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -58,8 +59,7 @@ void GroupHost::tell_peer(const std::string& node, bool up, Context& context) {
     for (const auto& [id, life] : running_) {
         const auto group = wanted_.find(id);
         if (group == wanted_.end() || (!up && led_.contains(id))) continue;
-        const auto& replicas = group->second.replicas();
-        if (std::ranges::find(replicas, node, &pb::GroupReplica::node) == replicas.end()) continue;
+        if (copy_on(group->second, node) == nullptr) continue;
         if (up) {
             pb::PeerUp peer;
             peer.set_node_id(node);
@@ -158,7 +158,9 @@ void GroupHost::on_replica_state(const Message& message, Context& context) {
         return go_on(context);
     }
     if (!running_.contains(group)) return;
-    watch_.on_state(group, message->replica_state(), context.now_us());
+    const auto record = wanted_.find(group);
+    const bool stands_by = record != wanted_.end() && record->second.standby().node() == settings_->node_id();
+    watch_.on_state(group, message->replica_state(), context.now_us(), stands_by);
     report_health_soon(kHealthSoonUs, context);
 }
 

@@ -66,6 +66,7 @@ pb::SaveSnapshot GroupHost::first_state_of(const pb::Group& group) const {
     pb::RaftConfiguration& configuration = *meta.mutable_configuration();
     for (const pb::RaftStorage& founder : group.founders()) configuration.add_voters(founder.id());
     std::ranges::sort(*configuration.mutable_voters());
+    if (group.has_standby()) configuration.add_learners(group.standby().node());
     *configuration.mutable_storages() = group.founders();
     configuration.set_founding(str_cat("group-", group.id(), "-", group.created()));
     configuration.set_feature_level(group.feature_level());

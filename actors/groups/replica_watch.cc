@@ -5,6 +5,7 @@
 #include "actors/groups/table_label.h"
 #include "runtime/planted.h"
 #include "runtime/replica_condition.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -13,22 +14,26 @@ void ReplicaWatch::expect(uint32_t group, uint64_t now_us) {
     unsound_[group] = {.condition = pb::REPLICA_STARTING, .since_us = now_us, .was_sound = false};
     incomplete_.erase(group);
     disk_full_.erase(group);
+    sound_without_vote_.erase(group);
 }
 
 void ReplicaWatch::forget(uint32_t group) {
     incomplete_.erase(group);
     unsound_.erase(group);
     disk_full_.erase(group);
+    sound_without_vote_.erase(group);
 }
 
-void ReplicaWatch::on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us) {
+void ReplicaWatch::on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us, bool stands_by) {
     set_aside_.erase(group);
     if (state.disk_full()) {
         disk_full_.insert(group);
     } else {
         disk_full_.erase(group);
     }
-    const bool is_sound = state.condition() == pb::REPLICA_SOUND;
+    sound_without_vote_.erase(group);
+    if (stands_by && state.learns()) sound_without_vote_.insert(group);
+    const bool is_sound = state.condition() == pb::REPLICA_SOUND || sound_without_vote_.contains(group);
     const auto incomplete = incomplete_.find(group);
     if (is_sound && (incomplete == incomplete_.end() || incomplete->second)) {
         unsound_.erase(group);
@@ -39,6 +44,10 @@ void ReplicaWatch::on_state(uint32_t group, const pb::ReplicaState& state, uint6
     replica.condition = is_sound ? pb::REPLICA_STARTING : state.condition();
     replica.needs_leader = !state.has_leader();
     replica.only_opens_segments = is_sound;
+}
+
+void ReplicaWatch::end_standing_by(uint32_t group, uint64_t now_us) {
+    if (sound_without_vote_.erase(group) > 0) unsound_[group] = {.condition = pb::REPLICA_NO_VOTE, .since_us = now_us};
 }
 
 void ReplicaWatch::on_copy_state(uint32_t group, bool is_complete, bool is_rebuilding, uint64_t now_us) {
@@ -55,8 +64,7 @@ void ReplicaWatch::on_copy_state(uint32_t group, bool is_complete, bool is_rebui
 }
 
 const pb::GroupReplica* ReplicaWatch::own_replica(const pb::Group& group) const {
-    const auto own = std::ranges::find(group.replicas(), node_, &pb::GroupReplica::node);
-    return own == group.replicas().end() ? nullptr : &*own;
+    return copy_on(group, node_);
 }
 
 void ReplicaWatch::on_assignments(const google::protobuf::RepeatedPtrField<pb::Group>& groups) {

@@ -40,7 +40,9 @@ class ReplicaWatch {
     void forget(uint32_t group);
     // The replica is intact, but waits for `cluster recover-tables`. That does not keep the node from serving others.
     void set_aside(uint32_t group) { set_aside_.insert(group); }
-    void on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us);
+    // A standby copy (`stands_by`) is sound without a vote, until end_standing_by().
+    void on_state(uint32_t group, const pb::ReplicaState& state, uint64_t now_us, bool stands_by = false);
+    void end_standing_by(uint32_t group, uint64_t now_us);
     // A data replica of a search shard has started. It is incomplete until on_copy_state() says otherwise, and counts
     // as starting until then. One that is being rebuilt votes and does not delay readiness, since that may take long.
     void expect_documents(uint32_t group) { incomplete_[group] = false; }
@@ -79,6 +81,7 @@ class ReplicaWatch {
     std::set<uint32_t> disk_full_;
     std::map<uint32_t, bool> incomplete_;  // Data replicas of shards, and whether they are being rebuilt.
     std::set<uint32_t> set_aside_;
+    std::set<uint32_t> sound_without_vote_;
     std::optional<uint64_t> assigned_index_;  // The last entry that gave this node a replica before it started.
     bool settled_ = false;
     uint32_t woken_last_ = 0;

@@ -25,6 +25,15 @@ std::vector<std::string> copies_to_make(const ChunkCopies& chunk, const CopyHome
     return lacking;
 }
 
+bool needs_standby_copy(const ChunkCopies& chunk, const CopyHomes& nodes) {
+    return nodes.answers(nodes.standby) && chunk.can_be_copied() && !chunk.holders.contains(nodes.standby);
+}
+
+bool is_lost_on_standby(const ChunkCopies& chunk, const CopyHomes& nodes) {
+    return nodes.answers(nodes.standby) && !chunk.holders.contains(nodes.standby) &&
+           std::ranges::count(chunk.places, nodes.standby) > 0;
+}
+
 namespace {
 
 // Which of the places may go: those that are there to stay have intact copies, as many as promised. Where that cannot
@@ -61,8 +70,8 @@ std::vector<std::string> surplus_places(const ChunkCopies& chunk, const CopyHome
     return empty.empty() ? intact : empty;
 }
 
-std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& nodes, const ChooseAnother& choose,
-                                     const ChooseSurplus& choose_surplus) {
+static std::vector<std::string> next_homes(const ChunkCopies& chunk, const CopyHomes& nodes,
+                                           const ChooseAnother& choose, const ChooseSurplus& choose_surplus) {
     // A leaving node is released only against verified replicas. One on a node that is down cannot be verified, so it
     // gets a substitute now rather than after the repair delay.
     const bool has_leaver =
@@ -93,6 +102,16 @@ std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& 
     return places;
 }
 
+std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& nodes, const ChooseAnother& choose,
+                                     const ChooseSurplus& choose_surplus) {
+    if (nodes.standby.empty()) return next_homes(chunk, nodes, choose, choose_surplus);
+    ChunkCopies at_homes = chunk;
+    const bool has_place = std::erase(at_homes.places, nodes.standby) > 0;
+    std::vector<std::string> places = next_homes(at_homes, nodes, choose, choose_surplus);
+    if (has_place || chunk.holders.contains(nodes.standby)) places.push_back(nodes.standby);
+    return places;
+}
+
 bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes) {
     const auto is_intact = [&](const std::string& node) { return nodes.stays(node) && chunk.holders.contains(node); };
     return chunk.places.size() == nodes.copies_of(chunk) && std::ranges::all_of(chunk.places, is_intact);
@@ -100,7 +119,7 @@ bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes) {
 
 bool has_too_few_copies(const ChunkCopies& chunk, const CopyHomes& nodes) {
     const auto counts = [&](const std::string& node) {
-        if (nodes.gone.contains(node)) return false;
+        if (nodes.gone.contains(node) || node == nodes.standby) return false;
         return chunk.holders.contains(node) || (nodes.stays(node) && !nodes.answers(node));
     };
     return static_cast<size_t>(std::ranges::count_if(chunk.places, counts)) < nodes.copies_of(chunk);

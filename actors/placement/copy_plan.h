@@ -28,6 +28,7 @@ struct CopyHomes {
     std::set<std::string> gone;       // Nodes that have been away for so long that their copies do not count.
     std::set<std::string> answering;  // Nodes that told what they hold.
     uint32_t copies = 0;              // Of each chunk that does not say; at most as many as there are homes.
+    std::string standby = {};         // No home, but it gets one more copy of every chunk. Empty: there is none.
 
     bool stays(const std::string& node) const { return homes.contains(node) && !gone.contains(node); }
     bool answers(const std::string& node) const { return answering.contains(node); }
@@ -39,6 +40,11 @@ struct CopyHomes {
 // Nodes that have a place, are there to stay and lack their copy: it can be made now.
 std::vector<std::string> copies_to_make(const ChunkCopies& chunk, const CopyHomes& nodes);
 
+// Whether the standby lacks the chunk, and can fetch it now.
+bool needs_standby_copy(const ChunkCopies& chunk, const CopyHomes& nodes);
+// Whether the standby has a place for the chunk, and has reported no intact replica.
+bool is_lost_on_standby(const ChunkCopies& chunk, const CopyHomes& nodes);
+
 // Places of which any one may go: there are more than promised, and without it as many intact copies are left as were
 // promised. Those without a copy go first. Empty: none may.
 std::vector<std::string> surplus_places(const ChunkCopies& chunk, const CopyHomes& nodes);
@@ -46,6 +52,7 @@ std::vector<std::string> surplus_places(const ChunkCopies& chunk, const CopyHome
 // The places that the chunk shall have from now on; the same as before when there is nothing to change. One step at a
 // time: a new home is added first, and what is not there to stay goes when intact copies stand in its place. Then one
 // that is too many goes: somebody came back, the chunk was on its way from one node to another, or fewer are asked for.
+// The standby's place comes last. It is added once the standby has the chunk, and stands in for no other.
 using ChooseAnother = std::function<std::optional<std::string>(const std::vector<std::string>& taken)>;
 using ChooseSurplus = std::function<std::optional<std::string>(const std::vector<std::string>& places)>;
 std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& nodes, const ChooseAnother& choose,

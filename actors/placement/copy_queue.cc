@@ -1,6 +1,7 @@
 #include "actors/placement/copy_queue.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "runtime/check.h"
 
@@ -59,6 +60,13 @@ void CopyQueue::retry(const Copy& copy, uint64_t at_us) {
     node.paid_until_us = at_us + kAheadUs;
     ++waiting_;
     bytes_ += copy.bytes;
+}
+
+std::deque<CopyQueue::Copy> CopyQueue::take_waiting(const std::string& node) {
+    std::deque<Copy> taken = std::exchange(nodes_[node].waiting, {});
+    waiting_ -= taken.size();
+    for (const Copy& copy : taken) bytes_ -= copy.bytes;
+    return taken;
 }
 
 void CopyQueue::clear() {

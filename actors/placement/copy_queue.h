@@ -35,6 +35,8 @@ class CopyQueue {
     void end(const Copy& copy);
     // Ends a copy that its node has refused for its own rate, and makes it the next one for that node at `at_us`.
     void retry(const Copy& copy, uint64_t at_us);
+    // Removes and returns the node's copies that have not begun.
+    std::deque<Copy> take_waiting(const std::string& node);
     // Forgets all. What the nodes got lately still counts for their rate.
     void clear();
 

@@ -10,6 +10,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/redundancy.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -19,6 +20,9 @@ void Mover::receive(Message message, Context& context) {
     if (notes_request_ != 0 && message->reply_to() == notes_request_) {
         notes_request_ = 0;
         return plan_notes(context);
+    }
+    if (standby_request_ != 0 && message->reply_to() == standby_request_) {
+        return on_standby_backlog(message->query_result(), context);
     }
     switch (message->body_case()) {
         case Body::kStartMover:
@@ -122,6 +126,7 @@ void Mover::on_configuration_changed(const pb::ConfigurationChanged& change, Con
         configuration_ = change;
         if (report_.current()) report_.set_configuration_index(change.index());
         if (started_ && leads_) report(context);
+        plan_standby_poll(context);
         return plan_notes(context);  // The feature level may have risen.
     }
     if (members_of(before) != members_of(change.configuration()) ||
@@ -195,6 +200,7 @@ void Mover::begin_anew(uint64_t delay_us, Context& context) {
     drop_round(context);
     next_intact_max_ = 1;
     changed_index_ = 0;
+    has_counted_ = false;
     rests_until_us_ = settled_inputs_ = 0;
     plan_.reset();
     if (!started_) return;
@@ -202,6 +208,7 @@ void Mover::begin_anew(uint64_t delay_us, Context& context) {
     if (leads_) {
         observe_nodes(context);
         bookmark_.begin_attempt(context.now_us());
+        plan_standby_poll(context);
         report(context);
         return plan_round(delay_us, context);
     }
@@ -230,6 +237,7 @@ void Mover::plan_round(uint64_t delay_us, Context& context) {
 
 void Mover::on_timer_fired(const pb::TimerFired& fired, Context& context) {
     if (fired.tag() == kNotesTimer) return write_notes(context);
+    if (fired.tag() == kStandbyTimer) return poll_standby_backlog(context);
     if (fired.tag() == kPageTimer) {
         page_timer_ = 0;
         SANDSTORE_CHECK(round_, "a page without a round");
@@ -277,6 +285,7 @@ void Mover::know_nodes(Round& round, Context& context) {
     }
     for (const std::string& node : members.leaving()) nodes.homes.erase(node);
     nodes.answering = up_;
+    nodes.standby = standby_with_copies(members);
     nodes.copies = std::min(settings_.copies(), static_cast<uint32_t>(nodes.homes.size()));
 }
 
@@ -343,10 +352,11 @@ void Mover::end_round(Context& context) {
     // Replicas that are missing because their node is down, or that exist nowhere, do not return through counting.
     const bool has_failed = !report.problem().empty() && report.none() == 0;
     settled_inputs_ = more || leaving || job_ || has_failed || report.copies_to_make() > 0 ? 0 : round.inputs;
-    if (round.misses_blobs) settled_inputs_ = 0;
+    if (round.misses_blobs || report.lost_on_standby() > 0) settled_inputs_ = 0;
     recount_at_us_ = context.now_us() + kRecountUs;
     next_intact_max_ = std::max<size_t>(round.least_left, 1);
     counted_ = std::move(round.nodes);
+    has_counted_ = true;
     report_ = std::move(report);
     drop_round(context);
     this->report(context);

@@ -69,6 +69,8 @@ class Mover final : public Actor {
     static constexpr uint64_t kTellEveryUs = 1'000'000;   // While copies are made.
     static constexpr uint64_t kRecountUs = 3'600'000'000;
     static constexpr uint64_t kNotesEveryUs = 1'000'000;  // At most, and only if they have changed.
+    static constexpr uint64_t kStandbyPollUs = 1'000'000;
+    static constexpr uint64_t kStandbyBatchUs = 5'000'000;  // Of copying, before the copies get their places.
     static constexpr size_t kNodesKeptMax = 4096;
     static constexpr uint64_t kRaftTimeoutUs = 10'000'000;
     static constexpr uint64_t kListTimeoutUs = 10'000'000;
@@ -79,7 +81,7 @@ class Mover final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
-    enum TimerTag : uint32_t { kRoundTimer = 1, kPageTimer = 2, kRateTimer = 3, kNotesTimer = 4 };
+    enum TimerTag : uint32_t { kRoundTimer = 1, kPageTimer = 2, kRateTimer = 3, kNotesTimer = 4, kStandbyTimer = 5 };
     enum class Step { kIndex, kPage, kList, kFetch, kMove };
     struct Asked {
         Step step = Step::kIndex;
@@ -121,6 +123,7 @@ class Mover final : public Actor {
         std::map<std::string, ChunkKey> listing;  // Nodes that have yet to tell what they hold of the page; up to where
                                                   // they have.
         uint64_t page_began_us = 0;
+        uint64_t copies_began_us = 0;
         int steps = 0;  // On this page.
         bool page_changed = false;
         std::map<ChunkKey, std::vector<std::string>> moving;  // Their new places: proposed,
@@ -130,6 +133,7 @@ class Mover final : public Actor {
         uint64_t copied = 0;                                  // and their bytes.
         uint64_t clock_us = 0;                                // The cluster's clock when the page was read.
         bool told = false;                                    // That copies are being made.
+        bool skips_standby = false;                           // It is full, or does not respond.
         pb::CopiesReport report;
         std::map<std::string, pb::CopiesReport::Node> counts;
         std::map<std::string, uint64_t> bytes;  // Of the chunks that have a place there.
@@ -179,6 +183,14 @@ class Mover final : public Actor {
     std::string why_no_node(const Chunk& chunk) const;
     void count_page();
     void count(const ChunkKey& key, const Chunk& chunk);
+
+    // --- mover_standby.cc
+    void plan_standby_poll(Context& context);
+    void poll_standby_backlog(Context& context);
+    void on_standby_backlog(const pb::QueryResult& result, Context& context);
+    bool takes_standby_copy(const Chunk& chunk);
+    void on_standby_copy_made(const Chunk& chunk, Context& context);
+    void on_standby_copy_failed(const pb::Status& status);
 
     // --- mover_stripes.cc
     // How many parts of its stripe are intact somewhere; with `but`, where readers look for them, and on other nodes.
@@ -236,6 +248,9 @@ class Mover final : public Actor {
     bool has_current_notes_ = false;  // The state machine has applied the entries of earlier leaders.
     TimerId notes_timer_ = 0;
     RequestId notes_request_ = 0;
+    TimerId standby_timer_ = 0;
+    RequestId standby_request_ = 0;
+    bool has_counted_ = false;  // A round has ended since the last change among the nodes.
 
     TimerId timer_ = 0;
     uint64_t timer_due_us_ = 0;

@@ -20,9 +20,13 @@ bool Mover::is_for_later(const Chunk& chunk) const {
 
 void Mover::make_copies(Context& context) {
     std::vector<std::pair<size_t, CopyQueue::Copy>> wanted;  // With the number of intact copies.
+    round_->copies_began_us = context.now_us();
     for (auto& [key, chunk] : round_->page) {
         chunk.copies.computable = chunk.parts > 0 && parts_there(chunk) >= chunk.data;
         if (chunk.bytes == 0) chunk.bytes = bytes_of_others(chunk);
+        if (takes_standby_copy(chunk)) {
+            wanted.emplace_back(chunk.copies.holders.size(), CopyQueue::Copy{key, round_->nodes.standby, chunk.bytes});
+        }
         if (is_for_later(chunk)) continue;
         for (std::string& node : copies_to_make(chunk.copies, round_->nodes)) {
             if (chunk.refused.contains(node)) continue;
@@ -86,7 +90,12 @@ void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Con
         rate_.add(copy.bytes, context.now_us());
         metrics_.made->add();
         metrics_.copied->add(copy.bytes);
+        if (copy.node == round.nodes.standby) on_standby_copy_made(chunk, context);
         if (context.now_us() - told_at_us_ >= kTellEveryUs) report(context);
+    } else if (copy.node == round.nodes.standby) {
+        chunk.refused.insert(copy.node);
+        round.moving.erase(copy.key);
+        on_standby_copy_failed(status);
     } else {
         chunk.refused.insert(copy.node);
         const auto node = nodes_.all().find(copy.node);
@@ -265,10 +274,13 @@ void Mover::count(const ChunkKey& key, const Chunk& chunk) {
                                                 static_cast<unsigned long long>(key.number)));
         }
     }
-    const auto leaves = [&](const std::string& node) { return !round.nodes.homes.contains(node); };
+    const auto leaves = [&](const std::string& node) {
+        return !round.nodes.homes.contains(node) && node != round.nodes.standby;
+    };
     if (chunk.lacks_node && round.report.problem().empty() && std::ranges::any_of(copies.places, leaves)) {
         round.report.set_problem(why_no_node(chunk));
     }
+    if (is_lost_on_standby(copies, round.nodes)) round.report.set_lost_on_standby(round.report.lost_on_standby() + 1);
     count_exposure(key, chunk);
     for (const std::string& node : copies.places) {
         pb::CopiesReport::Node& line = round.counts[node];

@@ -429,6 +429,7 @@ void RaftNode::carry_out(Context& context) {
     if (effects.role_changed) announce_role(context);
     if (effects.configuration_changed) announce_configuration(context);
     announce_condition(context);
+    announce_standby_progress(context);
     settle_requests(context);
     tell_hosts(false, context);
     look_after_resources(context);

@@ -1,5 +1,6 @@
 // RaftNode: reads, and what operators ask.
 #include "actors/raft/raft_node.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/replica_condition.h"
 
@@ -168,6 +169,31 @@ pb::RaftPeerStatus::State state_of(const Progress& progress) {
 }
 
 }  // namespace
+
+// No write waits for a standby, or is refused for its lack of memory or space. A table group's log does not name the
+// standby, but any other learner of a single voter is about to get its vote.
+bool RaftNode::is_standby(const std::string& peer) const {
+    const Configuration& members = core_->configuration();
+    if (!core_->options().may_sleep) return peer == members.message().standby();
+    return members.voters().size() == 1 && !members.is_voter(peer) &&
+           members.feature_level() >= feature::kStandbyCopies;
+}
+
+// The only voter of a table group is on the node that leads the root group, so the Balancer is notified of a write
+// before the client is.
+void RaftNode::announce_standby_progress(Context& context) {
+    if (context.self().instance == 0) return;
+    std::optional<bool> has_all;
+    for (const auto& [peer, progress] : core_->peers()) {
+        if (!core_->is_leader() || !is_standby(peer) || progress.leaving_at() != 0) continue;
+        const uint64_t needed = std::max(core_->commit_index(), core_->configuration_index());
+        has_all = has_all.value_or(true) && progress.match() >= needed && progress.owed_index() == 0;
+    }
+    if (std::exchange(standby_has_all_, has_all) == has_all) return;
+    pb::ReplicaState state;
+    state.set_standby_has_all(has_all.value_or(false));
+    context.send(pb::ACTOR_BALANCER, message_of(state));
+}
 
 // The root group's status is polled instead. The GroupHost needs its condition only with --rejoin=ask.
 void RaftNode::announce_condition(Context& context) {

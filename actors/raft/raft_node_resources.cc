@@ -75,12 +75,12 @@ void RaftNode::look_after_resources(Context& context) {
     resources_.report_usage(log_bytes, snapshots_.empty() ? 0 : snapshots_.front().file_bytes(),
                             take_request_ != 0 || save_request_ != 0, context);
     // Every replica must apply what is committed, so one full replica is enough to refuse a write. A replica that is
-    // down does not stop the group.
+    // down does not stop the group, and neither does a standby.
     TightestLimits limits;
     if (core_->is_leader()) {
         limits.add(core_->options().node_id, core_->resources());
         for (const auto& [peer, progress] : core_->peers()) {
-            if (core_->is_reachable(peer)) limits.add(peer, progress.resources);
+            if (core_->is_reachable(peer) && !is_standby(peer)) limits.add(peer, progress.resources);
         }
     }
     resources_.announce_limits(std::move(limits), context);
@@ -133,7 +133,8 @@ bool RaftNode::outruns_a_replica(uint64_t proposal_bytes) {
     return std::ranges::any_of(core_->peers(), [&](const auto& entry) {
         const Progress& progress = entry.second;
         const bool keeps_up = progress.state() == Progress::State::kReplicate && !progress.health.disk_full &&
-                              !progress.health.disk_slow && core_->is_reachable(entry.first);
+                              !progress.health.disk_slow && core_->is_reachable(entry.first) &&
+                              !is_standby(entry.first);
         const uint64_t lag_bytes = (core_->last_index() - progress.match()) * mean_proposal_bytes_;
         return keeps_up && is_too_much(std::max(uncommitted, lag_bytes), progress.resources);
     });
@@ -338,6 +339,7 @@ void RaftNode::drop_older_data(Context& context) {
     for (const auto& [peer, progress] : core_->peers()) {
         // A follower with a full disk needs the snapshot, which has the deletes that its log has no space for.
         if (progress.health.disk_full && progress.state() != Progress::State::kReplicate) continue;
+        if (core_->resources().disk_low && is_standby(peer)) continue;
         if (progress.state() == Progress::State::kReplicate || !core_->resources().disk_low)
             index = std::min(index, progress.match());
     }

@@ -389,6 +389,15 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
     return pb::STATUS_INTERNAL;
 }
 
+// Chunks with the same places share one list, and a cluster with a standby has only a few.
+static uint64_t chunks_absent_from(const ChunkTable& chunks, const std::string& node) {
+    uint64_t absent = 0;
+    for (auto list = chunks.replica_lists().begin(); list.valid(); list.next()) {
+        if (std::ranges::count(list.value().nodes, node) == 0) absent += list.value().chunks;
+    }
+    return absent;
+}
+
 uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) const {
     Outcome outcome = check_query(query);
     if (outcome.ok()) outcome = authorize_query(query, namespace_, result);
@@ -413,6 +422,8 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 } else {
                     if (!query.chunks_of_node().only_blocks())
                         namespace_.chunks_of_node(query.chunks_of_node(), result);
+                    if (const std::string& node = query.chunks_of_node().count_absent_from(); !node.empty())
+                        result->set_absent_chunks(chunks_absent_from(namespace_.chunks(), node));
                     add_open_blocks(grants_, query.chunks_of_node(), result);
                 }
                 break;

@@ -9,6 +9,7 @@
 #include "actors/table/search_tables.h"
 #include "runtime/names.h"
 #include "runtime/planted.h"
+#include "runtime/standby.h"
 
 namespace sandstore {
 
@@ -37,7 +38,7 @@ void set_placement(const pb::ShardPlacement& placement, GroupTable::Group* group
 bool has_valid_witnesses(const GroupTable::Group& group) {
     if (group.data_replicas == 0) return std::ranges::none_of(group.replicas, &GroupTable::Replica::witness);
     return std::ranges::any_of(group.replicas, [](const GroupTable::Replica& replica) {
-        return !replica.witness && replica.phase != pb::GroupReplica::GOES;
+        return !replica.witness && replica.phase != pb::GroupReplica::GOES && !is_standby_phase(replica.phase);
     });
 }
 
@@ -142,13 +143,32 @@ std::string_view problem_with(const google::protobuf::RepeatedPtrField<pb::Group
     for (const pb::GroupReplica& replica : replicas) {
         nodes.insert(replica.node());
         left += replica.phase() == pb::GroupReplica::GOES ? 0 : 1;
-        if (replica.node().empty() || !pb::GroupReplica::Phase_IsValid(replica.phase()))
+        if (replica.node().empty() || !pb::GroupReplica::Phase_IsValid(replica.phase()) ||
+            is_standby_phase(replica.phase()))
             return "a replica has no node or an invalid phase";
     }
     if (nodes.size() != static_cast<size_t>(replicas.size())) return "a node may hold at most one replica of a group";
     const bool is_possible =
         left >= 1 && left <= GroupTable::kReplicasMax && replicas.size() <= 2 * GroupTable::kReplicasMax;
     return is_possible ? "" : "a group must have 1 to 7 replicas";
+}
+
+// The standby copy is stored after the replicas, and known by its phase. Adds none for a node that has a replica.
+void add_standby(const GroupTable::Replica& standby, GroupTable::Group* group) {
+    const bool has_replica = std::ranges::count(group->replicas, standby.node, &GroupTable::Replica::node) > 0;
+    const bool is_valid =
+        !standby.node.empty() && standby.node.size() <= kNodeIdBytesMax && is_standby_phase(standby.phase);
+    if (is_valid && !has_replica && group->replicas.size() < 2 * size_t{GroupTable::kReplicasMax}) {
+        group->replicas.push_back(standby);
+    }
+}
+
+void change_standby(const pb::ChangeGroup& request, const GroupTable::Group& before, uint64_t index,
+                    GroupTable::Group* group) {
+    if (!request.has_standby()) return add_standby(before.replicas.back(), group);
+    const auto known = std::ranges::find(before.replicas, request.standby().node(), &GroupTable::Replica::node);
+    const uint64_t since = known == before.replicas.end() ? index : known->since;
+    add_standby({request.standby().node(), request.standby().phase(), since}, group);
 }
 
 }  // namespace
@@ -171,6 +191,7 @@ Outcome GroupTable::change(const pb::ChangeGroup& request, uint64_t index, pb::M
         }
         group.replicas.push_back({replica.node(), replica.phase(), since, replica.witness()});
     }
+    change_standby(request, *before, index, &group);
     if (!has_valid_witnesses(group)) return {pb::STATUS_INVALID_ARGUMENT, kInvalidWitnesses};
     group.epoch = epoch_ = index;
     group.begins = false;  // Whoever can be changed is there.
@@ -196,7 +217,7 @@ void GroupTable::erase(uint32_t id) {
 
 bool GroupTable::is_settled(const Group& group) {
     return !group.begins && std::ranges::all_of(group.replicas, [](const Replica& replica) {
-        return replica.phase == pb::GroupReplica::STAYS;
+        return replica.phase == pb::GroupReplica::STAYS || replica.phase == pb::GroupReplica::STANDBY;
     });
 }
 
@@ -298,6 +319,8 @@ GroupTable::Group adopted(const pb::Group& record, const std::string& table, uin
         const uint64_t since = replica.since() == 0 ? index : replica.since();
         group.replicas.push_back({replica.node(), replica.phase(), since, replica.witness()});
     }
+    const pb::GroupReplica& standby = record.standby();
+    add_standby({standby.node(), standby.phase(), standby.since() == 0 ? index : standby.since()}, &group);
     set_placement(record.shard(), &group);
     group.created = record.created();
     group.epoch = index;
@@ -474,7 +497,7 @@ void GroupTable::fill(uint32_t id, const Group& group, pb::Group* out) {
         added->set_storage(founder.storage);
     }
     for (const Replica& replica : group.replicas) {
-        pb::GroupReplica* added = out->add_replicas();
+        pb::GroupReplica* added = is_standby_phase(replica.phase) ? out->mutable_standby() : out->add_replicas();
         added->set_node(replica.node);
         added->set_phase(replica.phase);
         added->set_since(replica.since);

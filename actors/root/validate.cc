@@ -404,6 +404,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
 uint32_t level_needed(const pb::Mutation& mutation) {
     const pb::ChangeFileObject& object =
         mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
+    if (mutation.change_group().has_standby() ||
+        std::ranges::any_of(mutation.recover_group().adopt().groups(), &pb::Group::has_standby))
+        return feature::kStandbyCopies;
     if (object.restores_ownership()) return feature::kFileOwnership;
     if (mutation.change_journal().has_guard() || !mutation.change_journal().subscribe().guard().empty())
         return feature::kSourceGuard;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/shard/copies_plan.h"
 #include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -193,6 +194,7 @@ void ShardReplica::advance(Context& context) {
             context.arm_timer(std::min(node_.limits.flush_after_us, delay_max_us), kFlushDue, record_.id());
     }
     report(context);
+    report_standby(context);
 }
 
 // The engine changes a shard in one job at a time.
@@ -362,6 +364,18 @@ void ShardReplica::report(Context& context) {
     copy.set_complete(state.first);
     copy.set_rebuilding(state.second);
     context.send(pb::ACTOR_GROUPS, message_of(copy));
+}
+
+// The standby can have the whole log before it notices that the log has dropped batches which its files lack.
+void ShardReplica::report_standby(Context& context) {
+    const std::string& standby = record_.standby().node();
+    std::optional<bool> has_all;
+    if (!standby.empty() && standby != node_.id) has_all = is_complete() && has_dropped_batches(copies_, standby);
+    if (std::exchange(reported_standby_, has_all) == has_all) return;
+    pb::ShardCopyState copy;
+    copy.set_group(record_.id());
+    copy.set_complete(has_all.value_or(false));
+    context.send(pb::ACTOR_BALANCER, message_of(copy));
 }
 
 pb::ShardJob ShardReplica::job(pb::ShardJob::Kind kind, Context& context) const {

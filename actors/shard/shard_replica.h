@@ -138,6 +138,7 @@ class ShardReplica {
     bool wants_flush() const;
     bool cannot_flush() const;  // Flushes fail, and the engine holds as much as it may.
     void report(Context& context);
+    void report_standby(Context& context);
     pb::ShardJob job(pb::ShardJob::Kind kind, Context& context) const;
     void run(pb::ShardJob job, const std::vector<Payload>& parts, Context& context);
     RequestId ask(const Address& to, Message message, uint64_t timeout_us, Context& context);
@@ -198,6 +199,7 @@ class ShardReplica {
     Activity activities_[kKinds];
     std::string leader_;  // Empty: this node, or unknown.
     std::optional<std::pair<bool, bool>> reported_;
+    std::optional<bool> reported_standby_;
 
     // The rows, as last read or changed.
     ShardHead head_;

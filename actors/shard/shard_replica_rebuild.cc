@@ -4,6 +4,7 @@
 
 #include "actors/shard/shard_replica.h"
 #include "runtime/message_of.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -15,7 +16,7 @@ bool ShardReplica::must_flush_before_rebuild() const {
 
 std::vector<std::string> ShardReplica::other_data_nodes() const {
     std::vector<std::string> nodes;
-    for (const pb::GroupReplica& replica : record_.replicas()) {
+    for (const pb::GroupReplica& replica : replicas_and_standby(record_)) {
         if (!replica.witness() && replica.node() != node_.id) nodes.push_back(replica.node());
     }
     return nodes;

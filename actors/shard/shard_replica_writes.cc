@@ -195,7 +195,8 @@ void ShardReplica::update_copies(Context& context) {
                     .is_forced = is_short_of_room_ && !is_needed,
                     .is_taking_over = !hand_overs_.empty(),
                     .awaited_from = awaited_from(context),
-                    .overdue = overdue_batches(context)};
+                    .overdue = overdue_batches(context),
+                    .awaits_standby = !trim_ && !is_short_of_room_};
         if (planted("shard-drops-unflushed-batches")) own.durable = applied_;
         const std::optional<pb::ShardCopies> next = plan_copies(copies_, record_, own);
         if (!next) {

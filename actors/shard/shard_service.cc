@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "runtime/message_of.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -65,8 +66,8 @@ void ShardService::on_host_shard(const Message& message, Context& context) {
         node_.limits_repair = host.limits_repair();
         if (!std::exchange(has_subscribed_, true)) context.send(pb::ACTOR_RESOURCES, message_of(pb::NodeResources()));
         tails_.add(group, node_.id);
-        const auto own = std::ranges::find(group.replicas(), node_.id, &pb::GroupReplica::node);
-        if (own == group.replicas().end() || own->witness()) return end_replica(group.id(), context);
+        const pb::GroupReplica* own = copy_on(group, node_.id);
+        if (own == nullptr || own->witness()) return end_replica(group.id(), context);
         const auto [replica, is_new] = replicas_.try_emplace(group.id(), node_, group, context);
         if (!is_new) replica->second.on_record(group, context);
         return;

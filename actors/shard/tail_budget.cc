@@ -16,6 +16,8 @@ void TailBudget::set_memory(const pb::NodeResources& resources, Context& context
 void TailBudget::add(const pb::Group& group, const std::string& own_node) {
     std::vector<std::string>& nodes = tails_[group.id()].data_nodes;
     nodes.clear();
+    // A trim can hold writes, so a standby sends none to the replicas.
+    if (group.standby().node() == own_node) return nodes.push_back("");
     for (const pb::GroupReplica& replica : group.replicas()) {
         if (!replica.witness()) nodes.push_back(replica.node() == own_node ? "" : replica.node());
     }

@@ -92,6 +92,8 @@ void StatusService::receive(Message message, Context& context) {
             return on_state_hash(std::move(message), context);
         case pb::Envelope::kClusterStatus:
             return on_cluster_status(std::move(message), context);
+        case pb::Envelope::kQueryResult:
+            return on_standby_backlog(std::move(message), context);
         case pb::Envelope::kGroupsReport:
             return on_groups_report(std::move(message), context);
         case pb::Envelope::kRequestFailed:

@@ -10,6 +10,7 @@
 #include "runtime/node_addresses.h"
 #include "runtime/node_condition.h"
 #include "runtime/node_profile.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -132,6 +133,12 @@ void StatusService::ask_self(uint64_t id, Gathering& gathering, bool state_hash,
     ++gathering.unanswered;
     ask(pb::ACTOR_RAFT, message_of(pb::RaftStatusRequest()), gathering.timeouts.raft_us,
         {Question::kRaft, id, self_id()}, context);
+    const std::string standby = standby_with_copies(configuration_.configuration());
+    if (!standby.empty() && standby != self_id()) {
+        ++gathering.unanswered;
+        ask(pb::ACTOR_STATE_MACHINE, message_of(standby_backlog_query(standby)), gathering.timeouts.raft_us,
+            {Question::kStandbyBacklog, id, self_id()}, context);
+    }
     if (!state_hash) return;
     ++gathering.unanswered;
     ask(pb::ACTOR_STATE_MACHINE, message_of(pb::StateHashRequest()), gathering.timeouts.state_hash_us,
@@ -251,6 +258,17 @@ void StatusService::on_state_hash(Message message, Context& context) {
     pb::NodeStatus& line = gatherings_[asked.gathering].nodes[asked.node_id];
     line.set_state_hash(message->state_hash().hash());
     line.set_state_hash_index(message->state_hash().applied_index());
+    count_answer(asked.gathering, context);
+}
+
+void StatusService::on_standby_backlog(Message message, Context& context) {
+    Asked asked;
+    if (!take_asked(message, &asked)) return context.unexpected(message);
+    if (const pb::QueryResult& result = message->query_result(); result.status().code() == pb::STATUS_OK) {
+        pb::StandbyBacklog& backlog = *gatherings_[asked.gathering].nodes[asked.node_id].mutable_standby_backlog();
+        backlog.set_chunks(result.absent_chunks());
+        backlog.set_open_blocks(static_cast<uint64_t>(result.blocks_size()));
+    }
     count_answer(asked.gathering, context);
 }
 

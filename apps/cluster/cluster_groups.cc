@@ -48,6 +48,7 @@ void print_groups(const Json::Value& groups) {
                        replica["node"].asString(), replica["phase"] == "goes" ? "-" : "",
                        replica["witness"].asBool() ? "(witness)" : "");
         }
+        if (group.isMember("standby")) str_append(&nodes, " ", group["standby"].asString(), "(standby)");
         const std::string leader = group["leader"].asString();
         rows.push_back({group["id"].asString(), with_index_names(content_of(group)), leader.empty() ? "-" : leader,
                         std::move(nodes)});

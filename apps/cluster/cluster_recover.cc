@@ -14,6 +14,7 @@
 #include "apps/config/config_file.h"
 #include "apps/node/offline_directory.h"
 #include "runtime/event_runtime.h"
+#include "runtime/features/membership.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
 
@@ -74,6 +75,12 @@ void print_what_is_there(const pb::Identity& identity, const OfflineLog& log) {
     }
     if (!members.learners().empty()) {
         str_append(&text, "learners  ", listed(members.learners(), identity.node_id()), "\n");
+    }
+    if (members.standby() == identity.node_id()) {
+        text += members.feature_level() >= feature::kStandbyCopies
+                    ? "standby   this node; it received its copies in the background. After the recovery, `sandstore\n"
+                      "          cluster recover-tables` and `sandstore fsck` name what had not been copied\n"
+                    : "standby   this node; at the cluster's feature level it received only metadata\n";
     }
     std::fputs(text.c_str(), stdout);
 }

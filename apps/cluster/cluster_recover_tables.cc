@@ -80,6 +80,7 @@ struct RangeOutcome {
     bool is_dead = false;          // It had no majority.
     bool lacks_documents = false;  // Of a shard: no data replica had them all.
     std::string loss;              // What the shard has lost; in a dry run, what its replicas lack.
+    std::string caveat;            // Why the surviving replica may lack acknowledged writes.
 };
 using RangeOutcomes = std::map<uint32_t, RangeOutcome>;
 
@@ -97,6 +98,14 @@ std::string words_for(const pb::KeyRange& keys) {
     if (keys.from().empty() && keys.to().empty()) return "its keys";
     return str_cat("the keys from ", keys.from().empty() ? "the start" : str_cat('"', one_line(keys.from()), '"'),
                    " to ", keys.to().empty() ? "the end" : str_cat('"', one_line(keys.to()), '"'));
+}
+
+std::string caveat_about(const pb::RecoveryReport& report) {
+    if (std::ranges::count(report.unfinished(), report.survivor()) > 0) {
+        return "its first copy had not finished, so it lacks part of the data";
+    }
+    const bool is_learner = std::ranges::count(report.learners(), report.survivor()) > 0;
+    return is_learner ? "it was copied in the background, so it may lack the latest writes" : "";
 }
 
 // Moves of replicas do not count.
@@ -434,6 +443,7 @@ class TableRecovery {
         outcome.is_dead = true;
         outcome.silent = joined_names(report.silent());
         outcome.left = joined_names(report.holders());
+        outcome.caveat = caveat_about(report);
         if (!FLAGS_force_tables || is_lost(report)) return true;
         pb::RecoverGroup request;
         request.set_id(group.id());
@@ -524,12 +534,14 @@ std::string sentence_for(uint32_t group, const RangeOutcome& outcome) {
         return outcome.adoption.empty() ? text + "a majority of its nodes respond; no recovery is needed" : text;
     }
     if (!outcome.adoption.empty()) text += "; ";
+    const std::string caveat = outcome.caveat.empty() ? "" : str_cat(" (", outcome.caveat, ")");
     if (!outcome.survivor.empty()) {
-        return str_cat(text, "recovered from the replica on ", outcome.survivor, "; new replicas will be added");
+        return str_cat(text, "recovered from the replica on ", outcome.survivor, caveat,
+                       "; new replicas will be added");
     }
     if (outcome.left.empty()) return str_cat(text, "no majority, and its nodes have not started it yet");
     return str_cat(text, outcome.silent.empty() ? "all nodes respond" : str_cat(outcome.silent, " not responding"),
-                   ", and too few have its data; would recover from the replica on ", outcome.left);
+                   ", and too few have its data; would recover from the replica on ", outcome.left, caveat);
 }
 
 void print_json(const RangeOutcomes& outcomes) {
@@ -543,6 +555,7 @@ void print_json(const RangeOutcomes& outcomes) {
         line["goes_on_with"] = outcome.survivor;
         line["adoption"] = outcome.adoption;
         line["loss"] = outcome.loss;
+        line["caveat"] = outcome.caveat;
         line["problem"] = outcome.problem;
         json.append(std::move(line));
     }

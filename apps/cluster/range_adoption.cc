@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "actors/root/group_table.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -145,7 +146,7 @@ class TableAdopter {
         const bool keeps_record = known != nullptr && (held_by(reports_, known->id()) != nullptr || !has_keys(*known));
         pb::Group record = keeps_record ? *known : newest.group();
         const auto add_leaving = [&record](const std::string& node, uint64_t since, const pb::Group& former) {
-            const bool is_listed = std::ranges::count(record.replicas(), node, &pb::GroupReplica::node) > 0;
+            const bool is_listed = copy_on(record, node) != nullptr;
             if (is_listed || record.replicas_size() == 2 * GroupTable::kReplicasMax) return;
             pb::GroupReplica& added = *record.add_replicas();
             added.set_node(node);
@@ -163,6 +164,7 @@ class TableAdopter {
                 const auto listed = std::ranges::find(known->replicas(), replica.node(), &pb::GroupReplica::node);
                 if (listed != known->replicas().end()) replica.set_since(listed->since());
             }
+            if (record.standby().since() > known_index) record.mutable_standby()->set_since(0);
             if (record.recovered_at() > known_index) record.clear_recovered_at();
         }
         const uint64_t life = newest.group().recovered_at();
@@ -305,6 +307,7 @@ class CoverageCheck {
                 replica.set_since(0);
                 if (replica.phase() != pb::GroupReplica::COMES) child.add_founders()->set_id(replica.node());
             }
+            if (child.has_standby()) child.mutable_standby()->set_since(0);
             return str_cat("its split into group ", child.id(), " had begun");
         }
         for (auto& [id, merged] : records_) {

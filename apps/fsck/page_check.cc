@@ -8,6 +8,7 @@
 #include "client/table.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -60,6 +61,13 @@ void wait_for_rebuild(RunningCluster& cluster, CheckedReplica* replica) {
     }
 }
 
+// Only a leader sends snapshots, and a standby cannot lead without a vote.
+std::string remedy_for_only_replica(const pb::Group& group) {
+    if (!group.has_standby()) return "to give up the damaged part, stop the node and run `sandstore salvage`";
+    return str_cat("to rebuild it from the standby's copy, run `sandstore cluster promote ", group.standby().node(),
+                   "`");
+}
+
 void add_losses(ClientOptions options, const pb::Group& group, PageReport* report) {
     constexpr size_t kLossesMax = 100'000;
     const auto add = [report](const std::string& name, const std::string& reason) {
@@ -104,9 +112,11 @@ PageReport check_pages(Client& client, RunningCluster& cluster, const std::map<s
     std::deque<CheckedReplica> replicas;
     std::vector<CheckedReplica*> all;
     for (const pb::Group& group : groups) {
-        for (const pb::GroupReplica& replica : group.replicas()) {
-            if (!group.begins() && group.gone_at_us() == 0 && replica.phase() != pb::GroupReplica::COMES &&
-                !silent.contains(replica.node()))
+        for (const pb::GroupReplica& replica : replicas_and_standby(group)) {
+            const bool is_new_or_leaving = replica.phase() == pb::GroupReplica::COMES ||
+                                           replica.phase() == pb::GroupReplica::STANDBY_COMES ||
+                                           replica.phase() == pb::GroupReplica::STANDBY_GOES;
+            if (!group.begins() && group.gone_at_us() == 0 && !is_new_or_leaving && !silent.contains(replica.node()))
                 all.push_back(&replicas.emplace_back(CheckedReplica{&group, replica.node()}));
         }
     }
@@ -114,7 +124,7 @@ PageReport check_pages(Client& client, RunningCluster& cluster, const std::map<s
     for (CheckedReplica& replica : replicas) {
         const pb::Group& group = *replica.group;
         const auto is_source = [&](const CheckedReplica& other) {
-            return other.group == &group && other.code() == pb::STATUS_OK;
+            return other.group == &group && other.code() == pb::STATUS_OK && other.node != group.standby().node();
         };
         if (repair && replica.code() == pb::STATUS_CORRUPTED && std::ranges::any_of(replicas, is_source))
             wait_for_rebuild(cluster, &replica);
@@ -124,13 +134,12 @@ PageReport check_pages(Client& client, RunningCluster& cluster, const std::map<s
         } else if (replica.code() != pb::STATUS_CORRUPTED) {
             report.unchecked.push_back(str_cat(label_of(group), " was not checked on ", replica.node, ": ", why));
         } else {
-            const bool is_alone = group.replicas_size() == 1;
+            const bool is_alone = group.replicas_size() == 1 && replica.node != group.standby().node();
             report.damaged.emplace(
                 std::pair(group.id(), replica.node),
                 str_cat(label_of(group), ": damaged on ", replica.node, " (", why, "); ",
-                        is_alone ? "to give up the damaged part, stop the node and run `sandstore salvage`"
-                                 : "it will be rebuilt from an intact replica"));
-            if (is_alone)
+                        is_alone ? remedy_for_only_replica(group) : "it will be rebuilt from an intact replica"));
+            if (is_alone && !group.has_standby())
                 add_losses(group.id() == 0 ? client.options() : Table::options_for(client, group, addresses), group,
                            &report);
         }

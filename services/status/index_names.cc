@@ -47,7 +47,7 @@ std::vector<std::string*> texts_with_indices(pb::ClusterStatus* status) {
     pb::GroupsReport& report = *status->mutable_groups();
     for (pb::GroupsReport::Finding* finding :
          {report.mutable_unavailable(), report.mutable_refusing_writes(), report.mutable_under_replicated(),
-          report.mutable_exposed(), report.mutable_single_copy()}) {
+          report.mutable_exposed(), report.mutable_single_copy(), report.mutable_not_on_standby()}) {
         add_index_labels(finding, &texts);
     }
     for (pb::NodeDemand& demand : *report.mutable_demands()) {

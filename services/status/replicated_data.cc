@@ -12,6 +12,7 @@
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
 #include "services/status/readiness.h"
+#include "services/status/standby_status.h"
 
 namespace sandstore {
 namespace {
@@ -108,7 +109,7 @@ std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
     if (report.rounds() == 0 || !report.current() || own == nullptr || !own->counted()) {
         return kChunksUncounted;
     }
-    if (node.copies() == 1 && (own->places() > 0 || !holds_none)) {
+    if (node.copies() == 1 && node.id() != cluster.members().standby() && (own->places() > 0 || !holds_none)) {
         return str_cat("the replication factor is 1, and ", node.id(), " holds the only replica of ",
                        std::max(own->places(), node.chunks().chunk_count()), " chunks");
     }
@@ -219,13 +220,7 @@ class RootGroupData final : public ReplicatedData {
     std::string remains_on(const LedCluster& /*cluster*/, const std::string& /*node_id*/) const override { return ""; }
 
     std::string exposed(const LedCluster& cluster) const override {
-        if (const std::string& standby = cluster.members().standby(); !standby.empty()) {
-            if (const pb::NodeStatus* node = cluster.find(standby); node == nullptr || !node->up())
-                return str_cat(standby, " has no vote and stores no data until it is up and a third node joins");
-            return str_cat(standby,
-                           " has no vote and stores no data until a third node joins; `sandstore cluster promote ",
-                           standby, "` keeps two replicas instead, but then every write needs both nodes");
-        }
+        if (const std::optional<StandbyStatus> standby = standby_status(cluster)) return standby->text();
         const std::string& exposure = cluster.status.groups().voters_exposure();
         return exposure.empty() ? "" : str_cat("the root group depends on one failure domain: ", exposure);
     }

@@ -13,6 +13,7 @@
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
+#include "services/status/standby_status.h"
 
 namespace sandstore {
 namespace {
@@ -383,6 +384,19 @@ static Json::Value problem_json(const Problem& problem) {
     return json;
 }
 
+static Json::Value standby_json(const StandbyStatus& standby) {
+    Json::Value json;
+    json["node"] = standby.node;
+    json["complete"] = standby.is_complete();
+    json["entries_behind"] = number(standby.entries_behind);
+    json["chunks_behind"] = number(standby.chunks_behind);
+    json["ranges_behind"] = number(standby.ranges_behind);
+    json["shards_behind"] = number(standby.shards_behind);
+    json["gaps"] = Json::Value(Json::arrayValue);
+    for (const std::string& gap : standby.gaps) json["gaps"].append(gap);
+    return json;
+}
+
 Json::Value status_json(const pb::ClusterStatus& status) {
     Json::Value json(Json::objectValue);
     json["cluster_id"] = status.cluster_id();
@@ -403,7 +417,9 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     for (const Problem& problem : problems_of(status)) json["problems"].append(problem_json(problem));
     if (status.has_groups() && status.groups().problem().empty()) json["ranges"] = ranges_json(status);
     for (const pb::NodeStatus& node : status.nodes()) {
-        if (node.id() == status.leader_id()) json["copies"] = copies_json(status, node);
+        if (node.id() != status.leader_id()) continue;
+        json["copies"] = copies_json(status, node);
+        if (const auto standby = standby_status({status, node})) json["standby"] = standby_json(*standby);
     }
     for (const pb::NodeStatus& node : status.nodes()) {
         Json::Value line = node_json(node);
@@ -434,6 +450,7 @@ Json::Value groups_json(const pb::ClusterStatus& status, const std::vector<pb::G
         line["table"] = group.name();
         line["merged"] = group.gone_at_us() != 0;
         line["leader"] = leaders[group.id()];
+        if (group.has_standby()) line["standby"] = group.standby().node();
         line["replicas"] = Json::Value(Json::arrayValue);
         for (const pb::GroupReplica& replica : group.replicas()) {
             Json::Value& node = line["replicas"].append(Json::objectValue);

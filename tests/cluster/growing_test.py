@@ -122,7 +122,7 @@ class Growing(SetupTest):
         first.ok("s3", "mb", "s3://bucket")
         second = self.joined("second", first.token())
         self.write_round(second)
-        self.assertIn("second has no vote and stores no data", first.ok("status"))
+        self.assertIn("the standby second has no vote", first.ok("status"))
         wait_until("it may be stopped", lambda: second.ask("health", "--maintenance").returncode == 0)
         second.kill()
         first.kill()

@@ -323,6 +323,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     mover.set_placement(options_.placement);
     mover.set_chunk_bytes_max(256 * 1024);
     mover.set_interval_ms(options_.mover_interval_ms);
+    mover.set_repair_bytes_per_s(options_.repair_bytes_per_s);
     mover.set_repair_delay_us(3'000'000);
     pb::StartCoder coder;
     coder.set_copies(kSimCopies);
@@ -339,6 +340,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     node.set_ask_members(true);
     node.set_feature_level(level);
     node.set_rejoins_after_removal(options_.self_joining);
+    node.set_may_stand_by(options_.may_stand_by);
     node.set_voters(options_.voters);
     node.set_instance_id(str_cat(id, "-", runtime_.now_us()));
     pb::StartPoller poller;

@@ -42,6 +42,7 @@ struct SimOptions {
     int spares = 0;             // Nodes that run but are no members at first: they wait to be added.
     uint32_t voters = 0;        // The other first members are hosts. 0: all vote.
     bool self_joining = false;  // Spares and removed nodes add themselves when they start.
+    bool may_stand_by = false;  // The second member is a standby until a third one joins.
     uint64_t election_min_ms = 150;
     uint64_t election_max_ms = 300;
     uint64_t heartbeat_ms = 30;
@@ -64,6 +65,7 @@ struct SimOptions {
     pb::PlacementStrategy placement = pb::PLACEMENT_LOAD;
     uint64_t zones = 0;  // Over which nodes are spread; 0: all are in the same.
     uint64_t mover_interval_ms = 2000;
+    uint64_t repair_bytes_per_s = 0;  // Of the Mover's copies. 0: no limit.
     uint64_t code_after_us = 500'000;
     uint64_t inline_bytes = 0;  // That clients may put into the log.
     uint64_t part_bytes = 0;    // Of a chunk that does not come whole.

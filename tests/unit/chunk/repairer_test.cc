@@ -156,6 +156,7 @@ TEST_F(RepairerTest, what_the_state_machine_says_is_collected_is_deleted_without
     for (uint64_t number = 1; number <= Repairer::kDeleteBatchMax + 1; number++)
         *collected.add_ids() = id_of({1, number});
     kit.deliver(message_of(collected), {pb::ACTOR_STATE_MACHINE});
+    EXPECT_EQ(kit.take(Body::kChunksCollected)->chunks_collected().ids_size(), collected.ids_size());
     EXPECT_EQ(kit.count(Body::kChunkDelete), 1u) << "one request at a time";
     EXPECT_EQ(deleted().size(), Repairer::kDeleteBatchMax);
     EXPECT_EQ(deleted().size(), 1u);
@@ -166,6 +167,7 @@ TEST_F(RepairerTest, a_failed_deletion_of_collected_chunks_is_left_for_the_next_
     pb::ChunksCollected collected;
     *collected.add_ids() = id_of({1, 1});
     kit.deliver(message_of(collected), {pb::ACTOR_STATE_MACHINE});
+    kit.take(Body::kChunksCollected);
     pb::StatusReply failed;
     failed.mutable_status()->set_code(pb::STATUS_EIO);
     kit.answer(kit.take(Body::kChunkDelete), message_of(failed));

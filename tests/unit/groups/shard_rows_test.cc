@@ -60,6 +60,28 @@ pb::Group shard_on_a_and_b(pb::GroupReplica::Phase phase_of_a) {
     return group;
 }
 
+TEST(ShardCopies, a_standby_is_awaited_only_while_there_is_room_and_drops_nothing_that_a_replica_lacks) {
+    pb::Group group;
+    group.add_replicas()->set_node("a");
+    group.mutable_standby()->set_node("b");
+    group.mutable_standby()->set_phase(pb::GroupReplica::STANDBY);
+    EXPECT_EQ(plan_copies({}, group, {"a", 9})->dropped(), 0U);
+    EXPECT_EQ(plan_copies({}, group, {.node = "a", .durable = 9, .awaits_standby = false})->dropped(), 9U);
+    EXPECT_EQ(plan_copies({}, group, {.node = "b", .durable = 9, .is_forced = true, .overdue = 9})->dropped(), 0U);
+}
+
+TEST(ShardCopies, a_node_has_the_dropped_batches_once_it_has_recorded_them) {
+    pb::ShardCopies copies;
+    EXPECT_TRUE(has_dropped_batches(copies, "b"));
+    copies.set_dropped(9);
+    EXPECT_FALSE(has_dropped_batches(copies, "b"));
+    copies.add_copies()->set_node("b");
+    copies.mutable_copies(0)->set_durable(8);
+    EXPECT_FALSE(has_dropped_batches(copies, "b"));
+    copies.mutable_copies(0)->set_durable(9);
+    EXPECT_TRUE(has_dropped_batches(copies, "b"));
+}
+
 TEST(ShardCopies, batches_are_dropped_when_all_data_replicas_have_them_or_the_tail_is_too_large) {
     const pb::Group group = shard_on_a_and_b(pb::GroupReplica::STAYS);
     const pb::ShardCopies first = plan_copies({}, group, {"a", 9}).value();

@@ -48,6 +48,21 @@ TEST_F(CopyPlanTest, a_chunk_that_has_its_copies_stays_where_it_is) {
     EXPECT_FALSE(too_few({"a", "b", "c"}, {"a", "b", "c"}));
 }
 
+TEST_F(CopyPlanTest, the_standby_gets_a_place_after_its_copy_and_stands_in_for_no_replica) {
+    nodes = {.homes = {"a"}, .gone = {}, .answering = {"a", "b"}, .copies = 1, .standby = "b"};
+    EXPECT_TRUE(needs_standby_copy({{"a"}, {"a"}}, nodes));
+    EXPECT_EQ(next({"a"}, {"a"}), Names{"a"});
+    EXPECT_EQ(next({"a"}, {"a", "b"}), (Names{"a", "b"}));
+    EXPECT_EQ(next({"a", "b"}, {"a"}), (Names{"a", "b"})) << "a lost copy is fetched again";
+    EXPECT_FALSE(too_few({"a"}, {"a"}));
+    EXPECT_TRUE(too_few({"a", "b"}, {"b"}));
+    EXPECT_EQ(copies_to_make({{"a", "b"}, {"b"}}, nodes), Names{"a"});
+    take_down("b", false);
+    EXPECT_FALSE(needs_standby_copy({{"a"}, {"a"}}, nodes));
+    nodes.standby.clear();
+    EXPECT_EQ(next({"a", "b"}, {"a"}), Names{"a"}) << "it is drained";
+}
+
 TEST_F(CopyPlanTest, whoever_lacks_its_copy_makes_it) {
     EXPECT_EQ(copies_to_make({{"a", "b", "c"}, {"b"}}, nodes), (Names{"a", "c"}));
     EXPECT_TRUE(too_few({"a", "b", "c"}, {"b"}));

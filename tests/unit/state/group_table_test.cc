@@ -181,5 +181,30 @@ TEST_F(GroupTableTest, an_adoption_that_is_stale_invalid_or_leaves_keys_uncovere
     EXPECT_EQ(table_.next_id(), 10u);
 }
 
+TEST_F(GroupTableTest, a_standby_copy_is_no_replica_until_a_change_names_it_as_one) {
+    ASSERT_EQ(settle(2), pb::STATUS_OK);
+    pb::ChangeGroup request;
+    request.set_id(2);
+    request.set_epoch(group(2).epoch());
+    *request.mutable_replicas() = group(2).replicas();
+    request.mutable_standby()->set_node("n4");
+    request.mutable_standby()->set_phase(pb::GroupReplica::STANDBY);
+    pb::MutationResult result;
+    ASSERT_TRUE(table_.change(request, ++index_, &result).ok());
+    const uint64_t since = index_;
+    ASSERT_EQ(settle(2), pb::STATUS_OK);
+    ASSERT_EQ(split(2, "t"), pb::STATUS_OK);
+    ASSERT_EQ(settle(3), pb::STATUS_OK);
+    EXPECT_EQ(group(3).standby().node(), "n4");
+    EXPECT_EQ(group(3).replicas_size(), 3);
+
+    request.set_epoch(group(2).epoch());
+    request.clear_standby();
+    request.add_replicas()->set_node("n4");
+    ASSERT_TRUE(table_.change(request, ++index_, &result).ok());
+    EXPECT_FALSE(group(2).has_standby());
+    EXPECT_EQ(group(2).replicas(3).since(), since) << "the node keeps its data";
+}
+
 }  // namespace
 }  // namespace sandstore
