@@ -1,6 +1,7 @@
 #include "net/handshake.h"
 
 #include "net/message_policy.h"
+#include "runtime/member_directories.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -31,6 +32,8 @@ Refusal refuse_peer(const pb::Hello& hello, const LocalNames& names) {
                 " (created separately, or split by `sandstore cluster recover`): empty the data directory of the node "
                 "that should join and restart it, or see `sandstore cluster recover --help` to keep its file data")};
     }
+    if (names.ousted_storages.contains(hello.storage()))
+        return {pb::STATUS_INVALID_ARGUMENT, std::string(kOustedAdvice)};
     if (hello.node_id() == names.node_id) {
         return {pb::STATUS_INVALID_ARGUMENT,
                 str_cat("another process already runs as node ", names.node_id, "; give each node its own id")};
@@ -72,6 +75,7 @@ pb::Hello make_hello(pb::Hello::Kind kind, const LocalNames& names) {
     hello.set_node_id(names.node_id);
     hello.set_instance_id(names.instance_id);
     hello.set_founding(names.founding);
+    hello.set_storage(names.storage);
     return hello;
 }
 
@@ -98,6 +102,8 @@ pb::HelloReply answer_hello(const pb::Hello& hello, const LocalNames& names) {
     reply.set_node_id(names.node_id);
     reply.set_instance_id(names.instance_id);
     reply.set_software_version(names.software_version);
+    if (hello.kind() == pb::Hello::PEER_CONTROL || hello.kind() == pb::Hello::PEER_BULK)
+        reply.set_storage(names.storage);
     return reply;
 }
 

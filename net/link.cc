@@ -28,6 +28,11 @@ std::string_view kind_name(const LinkConfig& config) {
     }
 }
 
+std::string ousted_peer_problem(const std::string& address) {
+    return str_cat("the node at ", address,
+                   " was removed from the cluster, and another node has its name now; stop it");
+}
+
 uint64_t message_bytes(const Message& message) {
     return message->ByteSizeLong() + message.payload.size();
 }
@@ -66,6 +71,12 @@ void Link::retry_now() {
     // An attempt from before the peer came back may be waiting to repeat its SYN.
     if (std::exchange(has_timed_out_, false) && state_ == State::kDialing) return dial();
     if (state_ == State::kWaiting) dial();
+}
+
+void Link::leave_ousted_peer() {
+    if (!up() || !names_.ousted_storages.contains(server_storage_)) return;
+    leave(ousted_peer_problem(address_));
+    wait_and_retry();
 }
 
 void Link::dial() {
@@ -109,6 +120,11 @@ void Link::on_dialed(Dialer::Result result) {
         }
     }
     if (!result.connection) return dial_failed(result.error, result.peer_absent);
+    server_storage_ = result.reply.storage();
+    if (names_.ousted_storages.contains(server_storage_)) {
+        result.connection->close();
+        return dial_failed(ousted_peer_problem(address_), false);
+    }
     connection_ = std::move(result.connection);
     connection_->set_owner(this);
     if (config_.kind == pb::Hello::PEER_BULK && !config_.for_requests) connection_->use_io_jobs();

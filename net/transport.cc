@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "net/message_policy.h"
+#include "runtime/member_directories.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -79,6 +80,9 @@ void Transport::handle(Message message) {
             return on_cluster_view(message->cluster_view());
         case pb::Envelope::kConfigurationChanged:
             return on_configuration_changed(message->configuration_changed());
+        case pb::Envelope::kStorageChanged:
+            names_.storage = message->storage_changed().storage();
+            return;
         case pb::Envelope::kDrain:
             return on_drain(message);
         default:
@@ -94,6 +98,7 @@ void Transport::on_start_transport(const pb::StartTransport& start) {
     names_.node_id = start.node_id();
     names_.instance_id = start.instance_id();
     names_.founding = start.founding();
+    names_.storage = start.storage();
     for (const auto& [id, address] : members_) add_peer(id, address);
     start_self_probe();
 }
@@ -131,6 +136,7 @@ void Transport::learn_address(const std::string& id, const std::string& address)
 void Transport::on_configuration_changed(const pb::ConfigurationChanged& change) {
     const pb::RaftConfiguration& configuration = change.configuration();
     if (names_.founding.empty()) names_.founding = configuration.founding();
+    oust(ousted_directories(configuration));
     for (const pb::RaftMember& member : configuration.addresses()) {
         if (!listed_.contains(member.id())) learn_address(member.id(), member.address());
     }
@@ -148,6 +154,22 @@ void Transport::on_configuration_changed(const pb::ConfigurationChanged& change)
 }
 
 // --- Nodes that were removed
+
+// A removed node may still be connected when another one takes its name.
+void Transport::oust(std::set<uint64_t> storages) {
+    if (storages == names_.ousted_storages) return;
+    names_.ousted_storages = std::move(storages);
+    for (auto entry = inbound_.begin(); entry != inbound_.end();) {
+        Inbound& inbound = *(entry++)->second;
+        if (names_.ousted_storages.contains(inbound.hello().storage()))
+            on_inbound_closed(inbound, "the node was removed from the cluster");
+    }
+    for (auto& [id, peer] : peers_) {
+        for (Link* link : {peer.control.get(), peer.bulk.get(), peer.requests.get()}) {
+            if (link != nullptr) link->leave_ousted_peer();
+        }
+    }
+}
 
 void Transport::retire_later(const std::string& id) {
     if (listed_.contains(id) || !peers_.contains(id)) return;

@@ -423,6 +423,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_people s3/people_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_drives s3/drives_test.py)
+        sandstore_process_test(s3_restored_settings s3/restored_settings_test.py)
         sandstore_process_test(s3_website s3/website_test.py)
         sandstore_process_test(s3_addresses s3/addresses_test.py)
         sandstore_process_test(s3_set_id s3/set_id_test.py)
@@ -443,7 +444,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
             reclaim recover recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve
-            client_failover mount_daily mount_leases
+            client_failover mount_daily mount_leases successors
             timing mount_databases mount_delegation mount_sharing top transfer volumes invalid_utf8 held_faults
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)

@@ -137,6 +137,7 @@ void Bootstrap::on_start_node(Message message, Context& context) {
     SANDSTORE_CHECK(held_.contains(pb::Envelope::kStartStatus), "no start message for the StatusService");
     held_[pb::Envelope::kStartStatus]->mutable_start_status()->set_joins_itself(joins_itself());
     held_[pb::Envelope::kStartStatus]->mutable_start_status()->set_rejoins_after_removal(node_.rejoins_after_removal());
+    held_[pb::Envelope::kStartStatus]->mutable_start_status()->set_was_member(node_.was_member());
     pass_on(pb::Envelope::kStartStatus, context);  // Answers from now on, also about what the node waits for.
     if (!is_node_name(node_.node_id())) {
         return refuse(
@@ -500,6 +501,7 @@ void Bootstrap::start_transport(Context& context) {
     start.set_node_id(node_.node_id());
     start.set_instance_id(node_.instance_id());
     start.set_founding(founding_in_force(*identity_));
+    start.set_storage(identity_->storage());
     context.send(pb::PORT_TRANSPORT, message_of(std::move(start)));
     pb::BootProgress ours;
     ours.set_cluster_id(identity_->cluster_id());

@@ -347,6 +347,8 @@ void Bootstrap::start_not_noted(int error, Context& context) {
 void Bootstrap::on_storage_changed(const Message& message, Context& context) {
     if (step_ != Step::kStarted) return context.unexpected(message);
     take_storage(message->storage_changed().storage());
+    context.send(pb::PORT_TRANSPORT, message_of(pb::StorageChanged(message->storage_changed())));
+    progress("", context);
     change_identity(context);
 }
 

@@ -56,6 +56,10 @@ bool Bootstrap::has_joined(const pb::ClusterStatus& answer, Context& context) {
     }
     *change.mutable_profile() = node_.profile();
     describe_past(node_, fresh_, &change);
+    if (!is_listed) {
+        claim_storage(context);
+        change.set_storage(identity_->storage());
+    }
     const Address member(str_cat("@", to_ask_.front().address()), pb::ACTOR_STATUS);
     cluster_request_ = context.ask(member, message_of(std::move(request)), kJoinTimeoutUs);
     return false;

@@ -6,6 +6,8 @@
 #include "actors/cluster/member_record.h"
 #include "actors/raft/removals.h"
 #include "messages/envelope.pb.h"
+#include "runtime/features/membership.h"
+#include "runtime/member_directories.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
@@ -86,10 +88,11 @@ void SelfJoin::consider(const pb::ClusterStatus& answer, Context& context) {
     }
     if (members_of(members).contains(options_.request.node_id())) {
         running_ = false;
-        if (is_removed_directory(members, options_.request.storage())) {
-            context.fail_stop(
-                "this data directory was removed from the cluster, and another node has its name now; "
-                "retire this machine, or empty the directory and choose another --node-id");
+        // At a level without reports of directories, adding a node erases the record of its removal at once.
+        const uint64_t storage = options_.request.storage();
+        if (members.feature_level() < feature::kMemberDirectories ? is_removed_directory(members, storage)
+                                                                  : ousted_directories(members).contains(storage)) {
+            context.fail_stop(std::string(kOustedAdvice));
         }
         return;
     }

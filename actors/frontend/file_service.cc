@@ -8,6 +8,7 @@
 #include "actors/fs/limits.h"
 #include "actors/fs/protection.h"
 #include "actors/raft/feature_level.h"
+#include "actors/root/cluster_dialect.h"
 #include "actors/root/group_table.h"
 #include "actors/root/validate.h"
 #include "actors/state/known.h"
@@ -17,6 +18,7 @@
 #include "actors/table/table_check.h"
 #include "runtime/check.h"
 #include "runtime/crc32c.h"
+#include "runtime/features/objects.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
@@ -317,6 +319,7 @@ void FileService::on_mutation(Message message, Context& context, bool is_placed)
         choose_replicas(mutation.mutable_make_table());
     }
     if (mutation.has_make_table()) mutation.mutable_make_table()->set_id_min(GroupTable::id_min(configuration_));
+    if (usable_level() >= feature::kFirstDialect) set_default_dialect(settings_.default_dialect(), &mutation);
     if (is_for_balancer(mutation)) return ask_who_goes_on(std::move(message), context);
     // Addresses change; the log keeps node ids only.
     if (mutation.has_commit_extents()) {

@@ -160,7 +160,6 @@ class Progress {
         leaving_at_ = index;
         leaving_since_us_ = now_us;
     }
-    void stay() { leaving_at_ = 0; }
     uint64_t leaving_at() const { return leaving_at_; }
     uint64_t leaving_since_us() const { return leaving_since_us_; }
 

@@ -121,6 +121,7 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     if (request.raise_feature_level() != 0) return raise_features(request, problem);
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
+    bind_new_voters(&planned);
     if (!options_.may_sleep) *problem = plan_expected_nodes(configuration(), request, &planned);
     if (!options_.may_sleep && problem->empty()) *problem = plan_removals(configuration().message(), request, &planned);
     if (!problem->empty()) return RequestOutcome::kImpossible;
@@ -145,7 +146,6 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     *problem = why_not_caught_up(request);
     if (problem->empty()) *problem = why_not_committable(Configuration(planned));
     if (!problem->empty()) return RequestOutcome::kNotNow;
-    bind_new_voters(&planned);
     append_configuration(planned);
     send_appends_to_all();
     advance_commit();
@@ -164,7 +164,10 @@ void RaftCore::append_configuration(const pb::RaftConfiguration& configuration) 
 void RaftCore::follow_configuration() {
     for (const std::string& node : configuration().members()) {
         if (is_self(node)) continue;
-        peers_.emplace(node, Progress(terms_.last_index(), input_.now_us)).first->second.stay();
+        // A name that is added again may be another node's, which must not be promoted for what its predecessor had.
+        const auto known = peers_.find(node);
+        if (known == peers_.end() || known->second.leaving_at() != 0)
+            peers_.insert_or_assign(node, Progress(terms_.last_index(), input_.now_us));
     }
     for (auto& [peer, progress] : peers_) {
         if (!configuration().is_member(peer) && progress.leaving_at() == 0) {

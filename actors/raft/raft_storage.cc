@@ -151,6 +151,8 @@ void RaftCore::take_back_forgetful() {
             change->set_kind(pb::ChangeMembership::Change::PROMOTE);
         } else if (has_forgotten(node) && is_heard(node) && !progress.health.waits_for_operator) {
             change->set_kind(pb::ChangeMembership::Change::REJOIN);
+            if (const auto heard = heard_storages_.find(node); heard != heard_storages_.end())
+                change->set_storage(heard->second);
         } else {
             continue;
         }

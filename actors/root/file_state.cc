@@ -10,6 +10,7 @@
 #include "actors/fs/range_clone.h"
 #include "actors/journal/subscriptions.h"
 #include "actors/root/blob_registry.h"
+#include "actors/root/cluster_dialect.h"
 #include "actors/root/file_journal.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
@@ -244,8 +245,12 @@ Outcome FileState::perform(const pb::Mutation& mutation, const Occasion& when, p
     }
     FileJournal changes(&namespace_);
     changes.note_ownership(mutation, when);
-    const Outcome outcome =
+    const bool adds_buckets = mutation.has_first_dialect() && !groups_.has_table(kBucketsTable);
+    Outcome outcome =
         mutation.has_delegation() ? perform_for_mount(mutation, when, result) : perform_checked(mutation, when, result);
+    if (outcome.code == pb::STATUS_EEXIST && mutation.first_dialect().has_restored()) outcome = {};
+    if (outcome.ok() && mutation.has_first_dialect())
+        outcome = store_first_dialect(mutation.first_dialect(), adds_buckets, when.index, &identities_, result);
     if (outcome.ok()) note_mount(mutation, namespace_, &grants_);
     changes.record(mutation, when, outcome.ok() ? result : nullptr);
     return outcome;

@@ -14,10 +14,12 @@
 #include "actors/keyspace/keyspace_table.h"
 #include "actors/objects/object_keys.h"
 #include "actors/objects/stored_blob.h"
+#include "actors/root/cluster_dialect.h"
 #include "actors/root/grant_table.h"
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
 #include "runtime/features/membership.h"
+#include "runtime/features/objects.h"
 #include "runtime/features/replication.h"
 #include "runtime/names.h"
 
@@ -402,6 +404,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 }
 
 uint32_t level_needed(const pb::Mutation& mutation) {
+    if (mutation.has_first_dialect()) return feature::kFirstDialect;
     const pb::ChangeFileObject& object =
         mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
     if (mutation.change_group().has_standby() ||
@@ -483,6 +486,7 @@ static Outcome check_caller(const pb::Caller& caller) {
 }
 
 Outcome check_mutation(const pb::Mutation& mutation) {
+    if (Outcome outcome = check_first_dialect(mutation); !outcome.ok()) return outcome;
     if (Outcome outcome = check_caller(mutation.caller()); !outcome.ok()) return outcome;
     if (mutation.has_open_session()) {
         if (mutation.session_id() == 0) return {};

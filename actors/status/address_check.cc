@@ -4,7 +4,10 @@
 #include <utility>
 
 #include "actors/cluster/member_probe.h"
+#include "actors/raft/removals.h"
 #include "messages/envelope.pb.h"
+#include "runtime/member_directories.h"
+#include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
@@ -42,7 +45,7 @@ bool AddressCheck::on_answer(const Message& message, Context& context) {
         context.info("Recorded this node's new address", {{"address", self_.start.address()}});
         silent_since_us_ = 0;
     }
-    if (!has_leader_ && message->cluster_status().has_probed()) consider(message->cluster_status(), context);
+    if (!has_leader_ && message->has_cluster_status()) consider(message->cluster_status(), context);
     return true;
 }
 
@@ -52,11 +55,17 @@ void AddressCheck::consider(const pb::ClusterStatus& answer, Context& context) {
     if (answer.nodes(0).id() == self_.start.node_id()) return;
     const pb::RaftConfiguration& members = answer.nodes(0).raft().configuration();
     if (!self_.founding.empty() && members.founding() != self_.founding) return;
+    if (!answer.has_probed()) return consider_absence(members, context);
+    if (ousted_directories(members).contains(self_.storage))
+        return stay_out(std::string(kOustedAdvice), answer, context);
+    readmit_leader(answer, context);
+    const bool is_replaced = was_replaced(answer.nodes(0).raft());
     const pb::NodeStatus& probed = answer.probed();
     const std::string& id = self_.start.node_id();
     const std::string& own = self_.start.address();
     if (is_another_process(probed, self_.start.instance_id())) {
         silent_since_us_ = 0;
+        if (is_replaced) return stay_out(predecessor_advice(own_request(), probed.address()), answer, context);
         explain(str_cat("another process is running as ", id, " at ", probed.address(), "; stop one of the two"),
                 context);
         if (has_served_) return;
@@ -71,6 +80,7 @@ void AddressCheck::consider(const pb::ClusterStatus& answer, Context& context) {
     }
     if (silent_since_us_ == 0) silent_since_us_ = context.now_us();
     if (context.now_us() - silent_since_us_ < kSilenceUs) return;
+    if (is_replaced) return stay_out(predecessor_advice(own_request(), probed.address()), answer, context);
     const std::string fact = str_cat("this node is at ", own, ", but the cluster looks for ", id, " at ",
                                      probed.address(), ", where nothing responds; ");
     const auto recorded = std::ranges::find(members.addresses(), id, &pb::RaftMember::id);
@@ -85,14 +95,56 @@ void AddressCheck::consider(const pb::ClusterStatus& answer, Context& context) {
     record_address(context);
 }
 
-void AddressCheck::record_address(Context& context) {
-    pb::ChangeMembership request;
-    pb::ChangeMembership::Change& change = *request.add_changes();
+// A node that joins by itself learns of its removal from SelfJoin.
+void AddressCheck::consider_absence(const pb::RaftConfiguration& members, Context& context) {
+    const std::string& id = self_.start.node_id();
+    if (self_.start.joins_itself() || members_of(members).contains(id)) return;
+    if (!is_removed_directory(members, self_.storage)) return;
+    explain(str_cat("removed from the cluster; to add it again, run `sandstore cluster add ", id, "`"), context);
+}
+
+// Only the leader could send the newer configuration, so the transport gets it from here.
+void AddressCheck::readmit_leader(const pb::ClusterStatus& answer, Context& context) const {
+    const pb::RaftStatus& cluster = answer.nodes(0).raft();
+    const uint64_t leader = directory_of(cluster.configuration(), answer.leader_id());
+    if (cluster.configuration_index() <= self_.known.index()) return;
+    if (!ousted_directories(self_.known.configuration()).contains(leader)) return;
+    pb::ConfigurationChanged newer;
+    *newer.mutable_configuration() = cluster.configuration();
+    newer.set_index(cluster.configuration_index());
+    context.send(pb::PORT_TRANSPORT, message_of(std::move(newer)));
+}
+
+// The second test also finds a replacement that the cluster has not recorded, or has forgotten.
+bool AddressCheck::was_replaced(const pb::RaftStatus& cluster) const {
+    if (is_predecessor(cluster.configuration(), own_request())) return true;
+    const uint64_t present = directory_of(cluster.configuration(), self_.start.node_id());
+    const uint64_t before = directory_of(self_.known.configuration(), self_.start.node_id());
+    return before != 0 && before == self_.storage && cluster.configuration_index() > self_.known.index() &&
+           present != 0 && present != before;
+}
+
+// A member without a leader may not know that this node was added again.
+void AddressCheck::stay_out(std::string why, const pb::ClusterStatus& answer, Context& context) {
+    if (answer.leader_id().empty()) return explain(std::move(why), context);
+    context.fail_stop(std::move(why));
+}
+
+pb::ChangeMembership::Change AddressCheck::own_request() const {
+    pb::ChangeMembership::Change change;
     change.set_kind(pb::ChangeMembership::Change::SET_PROFILE);
     change.set_node_id(self_.start.node_id());
     change.set_address(self_.start.address());
     *change.mutable_profile() = self_.start.node_profile();
     change.set_restarted(true);
+    change.set_storage(self_.storage);
+    change.set_was_member(self_.start.was_member());
+    return change;
+}
+
+void AddressCheck::record_address(Context& context) {
+    pb::ChangeMembership request;
+    *request.add_changes() = own_request();
     request_ = context.ask(Address("@" + asked_, pb::ACTOR_STATUS), message_of(std::move(request)), kTimeoutUs);
 }
 

@@ -6,6 +6,9 @@
 // - Another process responds. This one is a duplicate, and stops unless it has already served.
 // - Nothing responds for kSilenceUs. If the address came from the Raft log, the node records its own there. If it came
 //   from discovery, only an operator can correct it, and problem() says so.
+// - In both cases a node stops instead if a newer data directory has taken its name (actors/raft/removals.h).
+// - The node is not a member, because it was down when it was removed. problem() says so.
+// - The node refuses the leader as removed, because it has missed that the leader was added again. It stops refusing.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +29,10 @@ class AddressCheck {
     struct Self {
         pb::StartStatus start;  // With the node's own address.
         std::string cluster_id;
-        std::string founding;     // Empty: unknown.
-        bool may_record = false;  // False if the address is a default that the operator may not have meant.
+        std::string founding;                 // Empty: unknown.
+        bool may_record = false;              // False if the address is a default that the operator may not have meant.
+        uint64_t storage = 0;                 // Of the data directory.
+        pb::ConfigurationChanged known = {};  // This node's own configuration, which may be outdated.
     };
 
     void set_has_leader(bool has_leader);
@@ -45,6 +50,11 @@ class AddressCheck {
 
  private:
     void consider(const pb::ClusterStatus& answer, Context& context);
+    void consider_absence(const pb::RaftConfiguration& members, Context& context);
+    void readmit_leader(const pb::ClusterStatus& answer, Context& context) const;
+    bool was_replaced(const pb::RaftStatus& cluster) const;
+    void stay_out(std::string why, const pb::ClusterStatus& answer, Context& context);
+    pb::ChangeMembership::Change own_request() const;
     void record_address(Context& context);
     void explain(std::string problem, Context& context);
 

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "messages/envelope.pb.h"
+#include "runtime/features/membership.h"
+#include "runtime/member_directories.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
@@ -18,15 +20,22 @@ void ProfileRegistrar::reconcile(const pb::StartStatus& self, const std::string&
     if (members.feature_level() < kProfilesLevel) return;
     const bool lacks_address = !address.empty() && separates_roles(members) &&
                                std::ranges::count(members.addresses(), id, &pb::RaftMember::id) == 0;
-    if (!lacks_address && is_same_profile(self.node_profile(), profile_of(members, id))) return;
+    // A voter's first directory is recorded with its vote.
+    const uint64_t recorded = directory_of(members, id);
+    const bool lacks_directory = members.feature_level() >= feature::kMemberDirectories && storage_ != 0 &&
+                                 recorded != storage_ &&
+                                 (recorded != 0 || std::ranges::count(members.voters(), id) == 0);
+    if (!lacks_address && !lacks_directory && is_same_profile(self.node_profile(), profile_of(members, id))) return;
     if (!members_of(members).contains(id)) return;
     pb::ChangeMembership request;
     pb::ChangeMembership::Change& change = *request.add_changes();
     change.set_kind(pb::ChangeMembership::Change::SET_PROFILE);
     change.set_node_id(id);
     change.set_restarted(restarted_);
+    change.set_storage(storage_);
     if (lacks_address) change.set_address(address);
     *change.mutable_profile() = self.node_profile();
+    reports_directory_ = lacks_directory;
     const Address leader(leader_ == id ? "" : leader_, pb::ACTOR_RAFT);
     request_ = context.ask(leader, message_of(std::move(request)), kTimeoutUs);
 }
@@ -39,6 +48,7 @@ bool ProfileRegistrar::on_answer(const Message& message, Context& context) {
     if (status.code() == pb::STATUS_OK) {
         recorded_index_ = message->membership_changed().index();
         last_refusal_.clear();
+        if (reports_directory_) context.info("Recorded this node's data directory");
     } else if (status.code() == pb::STATUS_INVALID_ARGUMENT && last_refusal_ != status.message()) {
         last_refusal_ = status.message();
         context.warn("The cluster refused this node's roles", {{"error", last_refusal_}});

@@ -1,6 +1,9 @@
 // Keeps this node's profile (runtime/node_profile.h) recorded in the root group's configuration. A part of the
 // StatusService. It sends nothing for a node with the default profile in a cluster whose members all have all roles.
 //
+// It does the same for the node's data directory, so that a removal or a replacement is recorded for the right one
+// (actors/raft/removals.h).
+//
 // Where roles are separated it also records the node's address, because a node that joined through one master has no
 // other way to learn the addresses of the initial members.
 #pragma once
@@ -20,6 +23,7 @@ class ProfileRegistrar {
 
     void set_leader(const std::string& node) { leader_ = node; }
     void set_restarted(bool restarted) { restarted_ = restarted; }  // As in BootProgress.
+    void set_storage(uint64_t storage) { storage_ = storage; }      // Of the data directory.
 
     // Asks the leader to update the record if it differs and no request is in flight. The caller repeats this
     // periodically. `address` may be empty.
@@ -32,8 +36,10 @@ class ProfileRegistrar {
  private:
     std::string leader_;
     bool restarted_ = false;
+    uint64_t storage_ = 0;
     RequestId request_ = 0;
-    uint64_t recorded_index_ = 0;  // Of the configuration that the last request produced.
+    bool reports_directory_ = false;  // That request does.
+    uint64_t recorded_index_ = 0;     // Of the configuration that the last request produced.
     std::string last_refusal_;
 };
 

@@ -124,6 +124,7 @@ void StatusService::on_boot_progress(Message message, Context&) {
     waiting_for_ = message->boot_progress().waiting_for();
     registrar_.set_restarted(message->boot_progress().restarted());
     if (message->boot_progress().has_founding()) founding_ = message->boot_progress().founding();
+    registrar_.set_storage(founding_.storage());
     if (!message->boot_progress().cluster_id().empty()) cluster_id_ = message->boot_progress().cluster_id();
 }
 
@@ -150,7 +151,8 @@ void StatusService::register_profile(Context& context) {
 
 void StatusService::check_address(Context& context) {
     if (config_.instance_id().empty() || !address_check_.is_due(context.now_us())) return;
-    AddressCheck::Self self{config_, cluster_id_, founding_.founding(), config_.joins_itself()};
+    AddressCheck::Self self{config_, cluster_id_, founding_.founding(), config_.joins_itself(), founding_.storage()};
+    self.known = configuration_;
     const auto listed = std::ranges::find(view_.members(), self_id(), &pb::Member::id);
     if (listed != view_.members().end()) {
         self.start.set_address(listed->address());

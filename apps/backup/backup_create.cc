@@ -19,6 +19,7 @@
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/backup_writer.h"
 #include "apps/backup/chunk_stream.h"
+#include "apps/backup/cluster_settings.h"
 #include "apps/backup/good_backup.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/namespace_export.h"
@@ -117,6 +118,7 @@ ClientStatus take_snapshot(Client& client, HoldKeeper& hold, const pb::ClusterSt
     header.set_term(cluster.term());
     header.set_version(version_text());
     header.set_default_copies(default_copies_of(cluster));
+    save_cluster_settings(snapshot->exported.state, cluster, &header);
     return {};
 }
 

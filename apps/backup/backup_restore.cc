@@ -13,6 +13,7 @@
 #include "apps/backup/backup_identities.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/cluster_settings.h"
 #include "apps/backup/directory_restore.h"
 #include "apps/backup/lineage_restore.h"
 #include "apps/backup/manifest.h"
@@ -405,6 +406,7 @@ bool restore_stream(TarReader& tar, pb::BackupHeader* header, RestoreJob& job, p
                     std::string* error) {
     TarMember first;
     if (!restore_rows(tar, job, &first, error)) return false;
+    job.note_dropped_coding(drop_default_coding(*header, &first.entry));
     *root = first.entry;
     if (!needs_entries(job)) {
         while (tar.next(&first)) {

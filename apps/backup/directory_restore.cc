@@ -6,6 +6,7 @@
 #include "actors/objects/object_keys.h"
 #include "apps/backup/backup_tables.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/backup/cluster_settings.h"
 #include "apps/backup/object_content.h"
 #include "apps/common/files.h"
 #include "apps/common/table_errors.h"
@@ -46,9 +47,15 @@ bool DirectoryRestore::rewind() {
     return error_.empty();
 }
 
+bool DirectoryRestore::next_entry(pb::BackupEntry* entry) {
+    if (!contents_->next(entry)) return false;
+    if (entry->parent() == 0) dropped_coding_ = drop_default_coding(contents_->header(), entry);
+    return true;
+}
+
 bool DirectoryRestore::scan() {
     if (!rewind()) return false;
-    for (pb::BackupEntry entry; contents_->next(&entry);) {
+    for (pb::BackupEntry entry; next_entry(&entry);) {
         if (entry.parent() == 0) root_ = entry;
         if (path_ != nullptr) path_->select(&entry);
     }
@@ -98,6 +105,7 @@ void DirectoryRestore::report_loss(const std::string& what) {
 
 bool DirectoryRestore::stage(RestoreJob& job) {
     if (is_salvaged_) job.note_unknown_losses();
+    job.note_dropped_coding(dropped_coding_);
     if (!restore_tables(job)) return false;
     RestoreTarget* target = job.target();
     if (target == nullptr) return true;
@@ -198,7 +206,7 @@ bool DirectoryRestore::read_files(RestoreJob& job, RestoreTarget* target) {
     std::deque<Selected> ahead;
     for (; error_.empty() && !interrupted(); ahead.pop_front()) {
         for (pb::BackupEntry next;
-             std::max(ahead.size(), queue.size()) < ChunkQueue::kLookAhead && contents_->next(&next);) {
+             std::max(ahead.size(), queue.size()) < ChunkQueue::kLookAhead && next_entry(&next);) {
             if (!select(job, &next)) continue;
             const std::string key = TreeWriter::can_be_cloned(next) ? content_key_of(next) : "";
             const uint64_t same_as = key.empty() ? 0 : originals.find(key).value_or(0);
@@ -228,7 +236,7 @@ bool DirectoryRestore::settle_files(RestoreJob& job, RestoreTarget* target) {
     if (!rewind()) return false;
     header_.clear_files();
     header_.clear_file_bytes();
-    for (pb::BackupEntry entry; contents_->next(&entry);) {
+    for (pb::BackupEntry entry; next_entry(&entry);) {
         if (!select(job, &entry)) continue;
         const std::optional<uint64_t> lost = lost_bytes_.find(entry.inode());
         if (!lost) {

@@ -36,6 +36,7 @@ class DirectoryRestore {
     };
 
     bool rewind();
+    bool next_entry(pb::BackupEntry* entry);
     bool scan();
     bool select(RestoreJob& job, pb::BackupEntry* entry);
     Payload take_chunk(ChunkQueue& queue);
@@ -55,6 +56,7 @@ class DirectoryRestore {
     BackupChunks chunks_;
     pb::BackupHeader header_;
     pb::BackupEntry root_;
+    std::optional<pb::Coding> dropped_coding_;   // From the root; see drop_default_coding().
     ScratchMap<uint64_t, uint64_t> lost_bytes_;  // By inode.
     std::set<std::string> reported_;
     std::function<void(uint64_t)> on_progress_;

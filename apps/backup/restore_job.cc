@@ -11,6 +11,7 @@
 #include "actors/table/search_tables.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/bucket_directory.h"
+#include "apps/backup/cluster_settings.h"
 #include "apps/backup/table_export.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
@@ -439,8 +440,22 @@ ClientStatus RestoreJob::finish_rules() {
     return !status.ok() || rules_.has_added() ? status : nothing_missing_;
 }
 
+// Only a restore of all buckets into a cluster without any may decide the dialect of later ones.
+ClientStatus RestoreJob::finish_dialect(const pb::BackupHeader& header) {
+    std::vector<const pb::Bucket*> buckets;
+    for (const auto& [source, item] : items_) {
+        if (item.settings) buckets.push_back(&*item.settings);
+    }
+    const std::string dialect = dialect_of_backup(header, buckets);
+    if (dialect.empty() || (buckets.empty() && !(selection_.files && selection_.all_tables))) return {};
+    const auto is_deleted = [](const auto& record) { return record.second.settings.deleted(); };
+    const bool adopts = selection_.all_tables && std::ranges::all_of(cluster_buckets_, is_deleted);
+    return failure_of("table", kBucketsTable, restore_dialect(client_, dialect, adopts));
+}
+
 // Fails with ESTALE if the files must be staged again.
 ClientStatus RestoreJob::finish_tables(const pb::BackupHeader& header) {
+    if (ClientStatus status = finish_dialect(header); !status.ok()) return status;
     size_t tables = 0;
     bool has_published = false;
     for (const auto& [source, item] : items_) {
@@ -548,6 +563,7 @@ void RestoreJob::report_settings(const pb::BackupHeader& header) {
     report_exclusions(relevant);
     report_omissions(relevant);
     if (target_ == nullptr) return;
+    if (dropped_coding_) report_dropped_coding(client_, *dropped_coding_);
     if (header.default_copies() == 0) {
         return backup_says(
             "notice: this backup is from an earlier release and has no replication factors or erasure coding "

@@ -63,6 +63,9 @@ class RestoreJob {
     void note_lost_blob(const std::string& path) { lost_blobs_.push_back(path); }
     void note_unknown_losses() { has_unknown_losses_ = true; }  // Of any content, or of the settings of buckets.
 
+    // The result of drop_default_coding(), for the report.
+    void note_dropped_coding(std::optional<pb::Coding> coding) { dropped_coding_ = std::move(coding); }
+
     // `root` is the backup's first entry. Prints what was restored, and what the operator should know about it.
     ClientStatus finish(const pb::BackupHeader& header, const pb::BackupEntry& root);
     const std::vector<std::string>& omitted() const { return omitted_; }  // After finish(): what the selection lacks.
@@ -96,6 +99,7 @@ class RestoreJob {
     ClientStatus prepare();
     ClientStatus read_settings(std::string_view piece);
     void replace_lost_settings();
+    ClientStatus finish_dialect(const pb::BackupHeader& header);
     ClientStatus finish_bucket(const std::string& source, const Item& item, const pb::BackupHeader& header);
     ClientStatus finish_tables(const pb::BackupHeader& header);
     ClientStatus finish_rules();
@@ -120,6 +124,7 @@ class RestoreJob {
     std::vector<std::string> omitted_;
     std::vector<std::string> lost_blobs_;
     bool has_unknown_losses_ = false;
+    std::optional<pb::Coding> dropped_coding_;
     std::unique_ptr<IndexRestore> indices_;  // Null if nothing of search is selected.
     std::set<std::string> search_entries_;   // Those to restore.
     std::string current_name_;               // Of the table or search entry that is being read.

@@ -176,6 +176,10 @@ bool TarReader::begin(pb::BackupHeader* header, std::vector<std::string>* tables
     header->set_default_copies(static_cast<uint32_t>(number_in(word_of(comment, "copies")).value_or(0)));
     header->set_snapshots(number_in(word_of(comment, "snapshots")).value_or(0));
     header->set_trash_entries(number_in(word_of(comment, "trash")).value_or(0));
+    if (const std::optional<uint64_t> drives = number_in(word_of(comment, "drives"))) {
+        header->set_server_drives(static_cast<uint32_t>(*drives));
+        header->set_s3_dialect(std::string(word_of(comment, "dialect")));
+    }
     const bool named = !header->backup_id().empty() && header->backup_id().find('/') == std::string::npos;
     return named || fail("a member has no name");
 }

@@ -92,11 +92,14 @@ std::string TarWriter::common_records(const pb::BackupEntry& entry) const {
 void TarWriter::begin(const pb::BackupHeader& header, const std::vector<std::string>& tables) {
     std::string names;  // They have no blanks and commas.
     for (const std::string& table : tables) str_append(&names, names.empty() ? " tables=" : ",", table);
-    pax('g', record("comment", str_cat("sandstore-backup format=", header.format(), " id=", header.backup_id(),
-                                       " cluster=", header.cluster_id(), " index=", header.applied_index(),
-                                       " directories=", header.directories(), " files=", header.files(),
-                                       " bytes=", header.file_bytes(), " copies=", header.default_copies(),
-                                       " snapshots=", header.snapshots(), " trash=", header.trash_entries(), names)));
+    const std::string settings =
+        header.has_server_drives() ? str_cat(" drives=", header.server_drives(), " dialect=", header.s3_dialect()) : "";
+    pax('g', record("comment",
+                    str_cat("sandstore-backup format=", header.format(), " id=", header.backup_id(),
+                            " cluster=", header.cluster_id(), " index=", header.applied_index(),
+                            " directories=", header.directories(), " files=", header.files(),
+                            " bytes=", header.file_bytes(), " copies=", header.default_copies(),
+                            " snapshots=", header.snapshots(), " trash=", header.trash_entries(), settings, names)));
 }
 
 void TarWriter::rows(const std::string& table, std::string_view piece) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "actors/objects/object_keys.h"
+#include "apps/common/drive_defaults.h"
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
 #include "runtime/flag_environment.h"
@@ -44,8 +45,8 @@ Task<> set_default_coding(cluster::Router& router, size_t drives) {
             const bool buckets_have_own = co_await has_own_coding(router, kBlobsDirectory);
             const bool is_set = co_await has_own_coding(router, "/");
             if (is_set) co_return;
-            const uint32_t data = drives < 6 ? 2 : 4, parity = drives < 4 ? 1 : 2;
-            co_await store_coding(router, "/", data, parity);
+            const pb::Coding coding = default_coding_of(drives);
+            co_await store_coding(router, "/", coding.data(), coding.parity());
             // Buckets that another node has just created would keep their three replicas rather than inherit 2+1.
             if (!buckets_have_own) co_await store_coding(router, kBlobsDirectory, 0, 0);
             co_return;

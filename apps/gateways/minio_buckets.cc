@@ -74,7 +74,7 @@ Task<> MinioBuckets::create_pending() {
         const auto policy = minio_mode().bucket_policies.find(bucket.name());
         if (policy != minio_mode().bucket_policies.end()) (*bucket.mutable_documents())["policy"] = policy->second;
         try {
-            const pb::Dialect dialect = co_await dialect_.read();
+            const pb::Dialect dialect = co_await dialect_.settle();
             bucket.set_dialect(dialect);
             co_await store_.buckets().create(bucket);
         } catch (const std::runtime_error& error) {

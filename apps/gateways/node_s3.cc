@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "actors/root/cluster_dialect.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/memory_flags.h"
 #include "apps/gateways/drive_link.h"
@@ -267,6 +268,7 @@ std::vector<std::string_view> s3_flags() {
 void read_s3_flags(NodeOptions* options) {
     options->s3_address = FLAGS_s3_listen.empty() || FLAGS_s3_advertise.empty() ? FLAGS_s3_listen : FLAGS_s3_advertise;
     options->s3_region = FLAGS_s3_region;
+    if (minio_mode().is_on) options->default_dialect = kMinioDialect;
     // A node without S3 does not impose the default on gateways that were given a higher limit.
     if (FLAGS_s3_listen.empty() && flag_source("s3_inline_memory") == "default") return;
     options->s3_inline_memory_bytes = parse_size(FLAGS_s3_inline_memory);

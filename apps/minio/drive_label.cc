@@ -7,6 +7,7 @@
 
 #include "actors/chunk/disk_mark.h"
 #include "actors/cluster/identity.h"
+#include "apps/common/drive_defaults.h"
 #include "apps/common/files.h"
 #include "apps/common/key_flags.h"
 #include "apps/minio/server_directory.h"
@@ -84,7 +85,7 @@ DriveContents inspect_drive(const ServerDirectory& drive) {
 }  // namespace
 
 std::string node_of_drive(size_t number) {
-    return str_cat("drive-", number);
+    return str_cat(kDriveNodePrefix, number);
 }
 
 DriveContents DriveContents::read(const std::string& directory) {

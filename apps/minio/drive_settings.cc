@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "apps/common/drive_defaults.h"
 #include "apps/node/memory_limit.h"
 #include "apps/terminal/units.h"
 #include "runtime/check.h"
@@ -61,7 +62,7 @@ Environment DriveSettings::of_node(const DriveLabel& label) const {
     Environment node = common_;
     const std::string id = node["SANDSTORE_NODE_ID"] = node_of_drive(label.number);
     node["SANDSTORE_LISTEN"] = peers_.at(label.number - 1);
-    node.emplace("SANDSTORE_CLUSTER_ID", "server-" + label.server);
+    node.emplace("SANDSTORE_CLUSTER_ID", str_cat(kDrivesClusterPrefix, label.server));
     for (const char* file : {"SANDSTORE_ACCESS_LOG", "SANDSTORE_AUDIT_FILE", "SANDSTORE_TRACE_FILE"}) {
         if (node.contains(file) && !node[file].starts_with("/dev/std")) node[file] += "-" + id;
     }

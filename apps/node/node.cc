@@ -267,6 +267,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     files.set_placement(options.placement);
     files.set_chunk_bytes_max(options.chunk_bytes_max);
     files.set_inline_bytes_max(options.inline_bytes_max);
+    files.set_default_dialect(options.default_dialect);
     files.set_part_bytes(kPartBytes);
     files.set_requests_max(kFileRequestsMax);
     send(files);

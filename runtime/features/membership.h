@@ -10,6 +10,7 @@ inline constexpr Level kStandby = 15;      // The second member can wait for a t
 inline constexpr Level kRemovals = 15;     // The root group remembers the data directories of removed members.
 inline constexpr Level kKeyRotation = 15;  // The cluster key's file may hold several keys.
 
-inline constexpr Level kStandbyCopies = 16;  // A standby stores a copy of every kind of data.
+inline constexpr Level kStandbyCopies = 16;      // A standby stores a copy of every kind of data.
+inline constexpr Level kMemberDirectories = 16;  // The root group records each change of a member's data directory.
 
 }  // namespace sandstore::feature

@@ -8,4 +8,6 @@ namespace sandstore::feature {
 inline constexpr Level kTaggedRows = 15;  // Rows that listings can skip are tagged, and long part lists are indexed.
 inline constexpr Level kDialect = 15;     // A bucket can follow MinIO's rules.
 
+inline constexpr Level kFirstDialect = 16;  // The entry that creates the table of buckets can store the dialect.
+
 }  // namespace sandstore::feature

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <set>
 
+#include "actors/root/cluster_dialect.h"
 #include "actors/root/identity_table.h"
 #include "runtime/flags.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/claim_rules.h"
-#include "services/access/dialect_record.h"
 #include "services/access/join_tokens.h"
 #include "services/access/logouts.h"
 #include "services/access/people.h"

@@ -136,7 +136,7 @@ Task<> create_bucket(Call& call) {
              "A bucket name must have 3 to 63 lower-case letters, digits, dots or hyphens, and must not be an IP "
              "address.");
     }
-    const pb::Dialect dialect = co_await call.gateway().dialect().read();
+    const pb::Dialect dialect = co_await call.gateway().dialect().settle();
     pb::Bucket bucket = describe_bucket(call, dialect);
     const std::string document = co_await call.read_document();
     if (!document.empty()) {

@@ -1,16 +1,14 @@
 #include "services/s3/dialect.h"
 
+#include "actors/root/cluster_dialect.h"
 #include "runtime/features/objects.h"
 #include "runtime/text.h"
-#include "services/access/dialect_record.h"
 
 namespace sandstore::s3 {
 namespace {
 
 constexpr uint64_t kDialectAttemptUs = 2'000'000;
 constexpr uint64_t kDialectPauseUs = 50'000;
-
-constexpr std::string_view kDialectRecords[] = {R"({"dialect":"aws"})", R"({"dialect":"minio"})"};  // As json_line().
 
 }  // namespace
 
@@ -24,7 +22,7 @@ ClusterDialect::ClusterDialect(ObjectStore& store, Gatekeeper* keeper, pb::Diale
 std::optional<pb::Dialect> ClusterDialect::stored() const {
     const auto found = cache_.directory().records().find(kDialectRecord);
     if (found == cache_.directory().records().end()) return std::nullopt;
-    return found->second.text == kDialectRecords[pb::DIALECT_MINIO] ? pb::DIALECT_MINIO : pb::DIALECT_AWS;
+    return dialect_in_record(found->second.text) == kMinioDialect ? pb::DIALECT_MINIO : pb::DIALECT_AWS;
 }
 
 Task<> ClusterDialect::refresh() {
@@ -41,17 +39,27 @@ Task<> ClusterDialect::renew() {
     if (!is_known) fail(kUnavailable, "This node cannot reach a majority. Try another node.");
 }
 
+// Merely looking stores nothing, or the default would keep a restore from bringing the old server's choice.
 Task<pb::Dialect> ClusterDialect::read() {
-    if (initial_ != pb::DIALECT_AWS && !stored()) co_await initialize();
+    const bool is_initial = co_await takes_initial();
+    co_await renew();
+    co_return stored().value_or(is_initial ? initial_ : pb::DIALECT_AWS);
+}
+
+Task<pb::Dialect> ClusterDialect::settle() {
+    const bool is_initial = co_await takes_initial();
+    if (is_initial) co_await store(initial_, false);
     co_await renew();
     co_return last_known();
 }
 
-// Every gateway does this before it creates the table of buckets.
-Task<> ClusterDialect::initialize() {
+// Whether the cluster has never had a bucket, and can store a dialect. The caller renews the record afterwards, because
+// that is stored no later than the table of buckets is created.
+Task<bool> ClusterDialect::takes_initial() {
+    if (initial_ == pb::DIALECT_AWS || stored()) co_return false;
     Router& router = store_.router();
     const std::vector<pb::Group> table = co_await router.groups(kBucketsTable);
-    if (!table.empty()) co_return;
+    if (!table.empty()) co_return false;
     // A new cluster's first leader may have yet to raise the feature level.
     for (const Deadline deadline(router, router.world().timeout_us);;) {
         const bool is_raised = co_await store_.directories().has_level(feature::kObjects);
@@ -60,7 +68,7 @@ Task<> ClusterDialect::initialize() {
         co_await router.sleep(kDialectPauseUs);
     }
     const bool is_supported = co_await store_.directories().has_level(feature::kDialect);
-    if (is_supported) co_await store(initial_, false);
+    co_return is_supported;
 }
 
 Task<> ClusterDialect::set(pb::Dialect dialect) {
@@ -82,7 +90,7 @@ Task<> ClusterDialect::store(pb::Dialect dialect, bool replaces) {
         pb::ChangeIdentities& change = *request->mutable_mutation()->mutable_change_identities();
         change.set_version(cache_.directory().version());
         change.add_records()->set_path(kDialectRecord);
-        change.mutable_records(0)->set_json(std::string(kDialectRecords[dialect]));
+        change.mutable_records(0)->set_json(dialect_record(kDialectNames[dialect]));
         const Awaited<pb::Status> ended;
         ask_first_group(router.world().dispatcher, std::move(request), kDialectAttemptUs,
                         [done = ended.callback()](const pb::Status& status, const Message&) { done(status); });

@@ -25,12 +25,13 @@ class ClusterDialect {
 
     // These throw Error.
     Task<pb::Dialect> read();
+    Task<pb::Dialect> settle();       // Like read(), for a new bucket: `initial` is stored if it applies.
     Task<> set(pb::Dialect dialect);  // Ends when it holds on every node.
 
  private:
     std::optional<pb::Dialect> stored() const;
     Task<> renew();
-    Task<> initialize();
+    Task<bool> takes_initial();
     Task<> store(pb::Dialect dialect, bool replaces);
 
     ObjectStore& store_;

@@ -59,6 +59,26 @@ class Leaving(SetupTest):
         old.ok("leave")
         self.assertEqual((members_of(first), keys_on(old)), ({"first", "second"}, []))
 
+    def test_a_voter_that_was_off_at_its_removal_stays_out_while_its_successor_is_down(self):
+        old = self.founder()
+        second, _ = (self.joined(name, old.token()) for name in ("second", "third"))
+        second.ok("health", "--fault-tolerant", f"--wait={2 * PATIENCE_S}")
+        old.kill()
+        second.ok("health", f"--wait={2 * PATIENCE_S}")
+        second.ok("cluster", "remove", "first")
+        new = Host(self.folder / "new", "first")
+        self.addCleanup(self.end_host, new)
+        output_of(new.set_up("join", second.token()))
+        new.serve().kill()
+        for is_emptied in (False, True):
+            if is_emptied:
+                shutil.rmtree(old.data)
+            before = old.log().count("another node has its name")
+            self.assertNotEqual(old.start().child.wait(2 * PATIENCE_S), 0)
+            self.assertGreater(old.log().count("another node has its name"), before)
+        self.assertIn(new.address(), second.ok("cluster", "members"))
+        new.serve()
+
     def test_the_keys_are_erased_only_when_the_data_is_elsewhere(self):
         first = self.founder()
         first.ok("fs", "put", "-", "/file", input=CONTENT)

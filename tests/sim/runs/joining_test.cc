@@ -6,6 +6,7 @@
 #include <string>
 
 #include "actors/raft/raft_node.h"
+#include "runtime/member_directories.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/random.h"
@@ -36,6 +37,13 @@ void expect_five_voters_of_six(SimCluster& cluster, RandomStream& random) {
     ASSERT_TRUE(cluster.runtime().run_until(has_settled, 60 * kSecond)) << cluster.describe();
     EXPECT_EQ(committed_members(cluster).voters_size(), 5);
     cluster.runtime().run_for(3 * kSecond);  // Every node has seen that it is a member.
+    const pb::RaftConfiguration members = committed_members(cluster);
+    for (const std::string& id : members_of(members)) {
+        if (const RaftCore* core = cluster.core_of(id)) {
+            EXPECT_EQ(directory_of(members, id), core->options().storage) << id;
+        }
+    }
+    EXPECT_TRUE(ousted_directories(members).empty());
 }
 
 TEST(SimJoining, new_and_removed_nodes_join_once_for_each_start) {

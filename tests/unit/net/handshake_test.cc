@@ -51,6 +51,19 @@ TEST(Handshake, another_founding_of_the_same_name_is_refused) {
     EXPECT_EQ(answer(make_hello(pb::Hello::PEER_CONTROL, other), us).code(), pb::STATUS_OK);
 }
 
+TEST(Handshake, a_removed_directory_is_refused_under_the_name_of_its_successor) {
+    LocalNames us = kUs;
+    us.storage = 1;
+    us.ousted_storages = {2};
+    LocalNames other = kThem;
+    for (const uint64_t storage : {0U, 2U, 3U}) {  // An earlier release names none.
+        other.storage = storage;
+        const pb::HelloReply reply = answer_hello(make_hello(pb::Hello::PEER_BULK, other), us);
+        EXPECT_EQ(reply.status().code(), storage == 2 ? pb::STATUS_INVALID_ARGUMENT : pb::STATUS_OK);
+        EXPECT_EQ(reply.storage(), 1U);
+    }
+}
+
 TEST(Handshake, another_protocol_version_is_refused_also_from_clients) {
     pb::Hello hello = make_hello(pb::Hello::CLIENT, {});
     hello.set_protocol_version(2);

@@ -162,6 +162,19 @@ TEST_F(Storages, a_learner_that_is_promoted_is_bound_to_the_disk_that_caught_up)
     EXPECT_EQ(core(leader()).configuration().storage_of("n4"), storage_of("n4"));
 }
 
+TEST_F(Storages, a_name_that_is_added_again_is_not_promoted_for_what_its_predecessor_had) {
+    const std::string name = other(leader());
+    const auto is_done = [&] { return core(leader()).is_change_done(); };
+    ASSERT_TRUE(all_committed());
+    cluster.run_for(kSecond);
+    replace_disk(name);
+    for (const Change::Kind kind : {Change::REMOVE, Change::ADD_LEARNER}) {
+        ASSERT_EQ(cluster.change(leader(), kind, name), RaftCore::RequestOutcome::kAccepted);
+        ASSERT_TRUE(cluster.run_until(is_done, kSecond));
+    }
+    EXPECT_EQ(cluster.change(leader(), Change::PROMOTE, name), RaftCore::RequestOutcome::kNotNow);
+}
+
 // One disk after the other is replaced, while others come and go: nothing committed is lost (CoreCluster checks).
 TEST(StorageStorm, disks_are_replaced_one_after_the_other) {
     for (uint64_t seed = 1; seed <= 40; seed++) {

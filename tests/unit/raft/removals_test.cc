@@ -5,6 +5,7 @@
 
 #include "actors/raft/configuration.h"
 #include "runtime/features/membership.h"
+#include "runtime/member_directories.h"
 
 namespace sandstore {
 namespace {
@@ -78,6 +79,65 @@ TEST_F(RemovalsTest, an_administrator_undoes_a_removal_by_command_or_flag) {
         EXPECT_TRUE(accepts(change));
         EXPECT_EQ(members.removed_size(), 0);
     }
+}
+
+class SuccessorsTest : public RemovalsTest {
+ protected:
+    SuccessorsTest() { members.set_feature_level(feature::kMemberDirectories); }
+
+    // What a node that no leader reaches asks for.
+    static Step move(const std::string& node, uint64_t storage, const std::string& address) {
+        Step made = step(Step::SET_PROFILE, node, storage);
+        made.set_address(address);
+        made.set_restarted(true);
+        return made;
+    }
+};
+
+TEST_F(SuccessorsTest, a_name_that_is_added_again_goes_to_the_directory_at_its_address) {
+    Step added = step(Step::ADD_LEARNER, "b");
+    added.set_address("new:1");
+    for (const uint64_t answering : {2U, 3U}) {
+        ASSERT_TRUE(accepts(step(Step::REMOVE, "b")));
+        ASSERT_TRUE(accepts(added));
+        EXPECT_TRUE(ousted_directories(members).empty());
+        EXPECT_FALSE(accepts(move("b", 2, "old:1")));
+        ASSERT_TRUE(accepts(step(Step::SET_PROFILE, "b", answering)));
+        EXPECT_EQ(is_removed_directory(members, 2), answering != 2);
+    }
+    EXPECT_EQ(ousted_directories(members), std::set<uint64_t>{2});
+    EXPECT_FALSE(accepts(step(Step::SET_PROFILE, "b", 2)));
+    EXPECT_FALSE(accepts(move("b", 0, "old:1"))) << "an earlier release names no directory";
+    EXPECT_TRUE(accepts(move("b", 3, "moved:1")));
+}
+
+TEST_F(SuccessorsTest, a_replaced_directory_moves_no_address_and_is_removed_with_its_member) {
+    ASSERT_TRUE(accepts(move("b", 2, "old:1")));
+    ASSERT_TRUE(accepts(move("b", 3, "new:1")));
+    EXPECT_EQ(members.storages(0).storage(), 2U) << "the vote does not move with it";
+    EXPECT_FALSE(accepts(move("b", 2, "old:1")));
+    ASSERT_TRUE(accepts(step(Step::REJOIN, "b", 3)));
+    EXPECT_FALSE(accepts(move("b", 2, "old:1")));
+    ASSERT_TRUE(accepts(step(Step::SET_PROFILE, "b", 2)));  // At the member's address.
+    EXPECT_FALSE(accepts(move("b", 3, "elsewhere:1")));
+    ASSERT_TRUE(accepts(step(Step::REMOVE, "b")));
+    ASSERT_TRUE(accepts(step(Step::JOIN, "b", 10, true)));
+    EXPECT_EQ(ousted_directories(members), (std::set<uint64_t>{2, 3}));
+    for (uint64_t storage = 11; storage < 20; ++storage) ASSERT_TRUE(accepts(step(Step::SET_PROFILE, "b", storage)));
+    EXPECT_EQ(members.replaced_size(), kReplacedPerMemberMax);
+}
+
+TEST_F(SuccessorsTest, an_emptied_host_is_known_by_its_address) {
+    ASSERT_TRUE(accepts(move("b", 2, "old:1")));
+    ASSERT_TRUE(accepts(step(Step::REMOVE, "b")));
+    Step joining = step(Step::JOIN, "b", 3, true);
+    joining.set_address("new:1");
+    ASSERT_TRUE(accepts(joining));
+    Step emptied = move("b", 4, "old:1");
+    emptied.set_was_member(true);
+    EXPECT_FALSE(accepts(emptied));
+    emptied.set_address("moved:1");  // The successor has lost its disk and its address.
+    EXPECT_TRUE(accepts(emptied));
 }
 
 TEST_F(RemovalsTest, the_record_is_bounded_and_needs_its_feature_level) {
