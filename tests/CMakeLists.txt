@@ -386,7 +386,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_grpc etcd_https fstab input paged
-            etcd_migrate etcd_services page_login roles tls)
+            etcd_migrate etcd_services mount_coherence page_login roles tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
                 blocks damage disk_space directory directory_model operations protocol)

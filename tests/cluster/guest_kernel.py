@@ -24,7 +24,7 @@ ip link set lo up; ip address add {GUEST}/24 dev vec0; ip link set vec0 up
 class Guest:
     """Needs root, and a network namespace of its own. The guest's statements share one set of variables."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, memory="256M"):
         import harness  # The guest could not import it.
         with contextlib.ExitStack() as stack:
             stack.callback(harness.run, ["ip", "link", "delete", "guest"])
@@ -33,7 +33,7 @@ class Guest:
             listener = stack.enter_context(socket.create_server((HOST, PORT)))
             # It signals its whole process group when it ends.
             self.kernel = harness.Process("guest", [
-                "setsid", "linux.uml", "mem=256M", f"uml_dir={folder}", "con=null", "con0=null,fd:1",
+                "setsid", "linux.uml", f"mem={memory}", f"uml_dir={folder}", "con=null", "con0=null,fd:1",
                 "vec0:transport=tap,ifname=guest,gro=1",  # Without GRO it drops large segments.
                 "rootfstype=hostfs", "ro", "PATH=/usr/sbin:/usr/bin", f"init={os.path.realpath(sys.executable)}",
                 "--", "-B", os.path.abspath(__file__)], f"{folder}/guest.log", harness.clean_environment(TMPDIR=folder))

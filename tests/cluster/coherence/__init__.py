@@ -1,0 +1,1 @@
+"""The parts of the concurrent checker in ../mount_coherence_test.py."""
