@@ -24,6 +24,7 @@ import make_part_index
 import make_people
 import make_search_backup
 import make_semantic
+import make_standby
 import make_unread_documents
 import site_data
 import surface
@@ -488,6 +489,27 @@ class StoredData(CompatTest):
         cli("backup", "create", vault)
         cli("backup", "prune", vault, "--keep=1")
         self.assertEqual([backup["lineage"] for backup in cli.json("backup", "list", vault)], [1, 2, 3])
+
+    def test_a_standby_recovers_everything(self):
+        for variant in make_standby.VARIANTS:
+            with self.subTest(variant):
+                cluster = self.cluster_from(make_standby.NAME, variant, 1, s3=True)
+                node, cli = cluster.nodes[0], Cli(SANDSTORE, cluster, **s3_variables(cluster))
+                node.node_id, node.data_dir = make_standby.STANDBY, f"{cluster.folder}/{make_standby.STANDBY}"
+                cli("cluster", "recover", "--force", f"--data-dir={node.data_dir}")
+                cluster.start()
+                wait_until("it leads", lambda cli=cli: cli.attempt("fs", "ls", "/").returncode == 0)
+                cli("cluster", "recover-tables", "--force")
+                self.assert_files(cli)
+                self.assert_later_data(cli, s3_of(cluster))
+                self.assertIn(b"minio", cli("s3", "dialect"))
+
+    def test_a_backup_brings_its_dialect(self):
+        cluster = start(self.own(cluster_of(SANDSTORE, 1, s3=True)))
+        cli = Cli(SANDSTORE, cluster, **s3_variables(cluster))
+        cli("backup", "restore", unpack(make_standby.NAME, "backup", cluster.folder))
+        self.assert_later_data(cli, s3_of(cluster))
+        self.assertIn(b"minio", cli("s3", "dialect"))
 
     def test_backup_directories_are_continued(self):
         for release in RELEASES:
