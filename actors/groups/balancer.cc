@@ -295,6 +295,7 @@ void Balancer::split(const pb::Group& group, const pb::RaftStatus& status, Conte
                             replicas == std::set<std::string>(now.voters().begin(), now.voters().end());
     if (!is_settled) return put_off("its voters are about to change", context);
     if (!has_room_to_split(status.limits())) return put_off("a replica is short of memory or disk space", context);
+    if (!standby_splits_.may_begin(group, status)) return put_off("its copy on the standby is behind", context);
     pb::Mutation mutation;
     pb::SplitGroup& split = *mutation.mutable_split_group();
     split.set_id(group.id());
@@ -326,6 +327,8 @@ void Balancer::bring_to(const pb::Group& group, const pb::RaftStatus& status, Co
                              status.configuration_index() == status.snapshot_index() &&
                              status.last_index() != status.commit_index();
     if (group.begins() && is_as_given) return put_off("the group is starting", context);
+    if (group.begins() && !standby_splits_.may_end(group, status, context.now_us()))
+        return put_off("its copy on the standby is starting", context);
     const std::set<std::string> voters(now.voters().begin(), now.voters().end());
     const std::set<std::string> learners(now.learners().begin(), now.learners().end());
     std::set<std::string> wanted;

@@ -37,6 +37,7 @@
 
 #include "actors/groups/merge_plan.h"
 #include "actors/groups/standby_plan.h"
+#include "actors/groups/standby_splits.h"
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/group_plan.h"
 #include "actors/placement/outages.h"
@@ -197,6 +198,7 @@ class Balancer final : public Actor {
     std::map<RequestId, StorageQuery> storage_queries_;
 
     StandbyProgress standby_progress_;
+    StandbySplits standby_splits_;
 
     std::string judged_;  // Everything that `report_` was derived from.
     pb::GroupsReport report_;

@@ -59,6 +59,7 @@ void Balancer::forget_group(uint32_t id) {
     leaderless_.erase(id);
     merges_.forget(id);
     standby_progress_.forget(id);
+    standby_splits_.forget(id);
 }
 
 std::optional<GroupMove> Balancer::plan_move(Context& context) {

@@ -5,7 +5,6 @@
 #include <tuple>
 #include <vector>
 
-#include "actors/groups/standby_plan.h"
 #include "actors/placement/group_plan.h"
 
 namespace sandstore {
@@ -43,7 +42,9 @@ std::optional<GroupMerge> MergePlan::next(const std::map<uint32_t, pb::Group>& g
     for (const auto& [id, group] : groups) {
         if (group.gone_at_us() == 0) ranges.push_back(&group);
         if (group.recovered_at() != 0) recovered.insert(group.name());
-        if (is_moving(group) || is_standby_changing(group)) busy.insert({id, group.begins() ? group.parent() : id});
+        if (is_moving(group)) busy.insert({id, group.begins() ? group.parent() : id});
+        // A standby could learn that a merge has ended before it has the rows, and writes must not wait for it.
+        if (group.has_standby()) busy.insert(id);
         if (group.joins() != 0) busy.insert({id, group.joins()});
     }
     std::ranges::sort(ranges, {},

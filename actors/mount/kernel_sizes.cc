@@ -15,8 +15,8 @@ constexpr uint64_t kSizePauseUs = 500;
 constexpr uint64_t kSizePauseMaxUs = 20'000;
 // A step that takes longer to reach the file may be waiting for a call that the mount holds.
 constexpr uint64_t kSizeStepTimeoutUs = 1'000'000;
-// An early reply to a lookup costs only a request for the attributes. Without any hold, a program that keeps looking the
-// name up would make the kernel ignore every refresh.
+// An early reply to a lookup costs only a request for the attributes. Without any hold, a program that keeps looking
+// the name up would make the kernel ignore every refresh.
 constexpr uint64_t kLookupHoldMaxUs = 100'000;
 constexpr uint32_t kSizeFailuresMax = 64;
 // The kernel ignores attributes while a write extends the file, and that write may be waiting for a held read.

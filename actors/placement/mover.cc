@@ -21,9 +21,7 @@ void Mover::receive(Message message, Context& context) {
         notes_request_ = 0;
         return plan_notes(context);
     }
-    if (standby_request_ != 0 && message->reply_to() == standby_request_) {
-        return on_standby_backlog(message->query_result(), context);
-    }
+    if (const auto absent_chunks = standby_poll_.on_answer(message)) return on_standby_backlog(*absent_chunks, context);
     switch (message->body_case()) {
         case Body::kStartMover:
             return on_start_mover(message->start_mover(), context);

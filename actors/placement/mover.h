@@ -48,6 +48,7 @@
 #include "actors/placement/outages.h"
 #include "actors/placement/placement.h"
 #include "actors/placement/repair_bookmark.h"
+#include "actors/placement/standby_poll.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/metrics.h"
@@ -68,8 +69,7 @@ class Mover final : public Actor {
     static constexpr uint64_t kRestTimes = 9;             // After a round with nothing to do, as long as it took.
     static constexpr uint64_t kTellEveryUs = 1'000'000;   // While copies are made.
     static constexpr uint64_t kRecountUs = 3'600'000'000;
-    static constexpr uint64_t kNotesEveryUs = 1'000'000;  // At most, and only if they have changed.
-    static constexpr uint64_t kStandbyPollUs = 1'000'000;
+    static constexpr uint64_t kNotesEveryUs = 1'000'000;    // At most, and only if they have changed.
     static constexpr uint64_t kStandbyBatchUs = 5'000'000;  // Of copying, before the copies get their places.
     static constexpr size_t kNodesKeptMax = 4096;
     static constexpr uint64_t kRaftTimeoutUs = 10'000'000;
@@ -183,11 +183,9 @@ class Mover final : public Actor {
     std::string why_no_node(const Chunk& chunk) const;
     void count_page();
     void count(const ChunkKey& key, const Chunk& chunk);
-
-    // --- mover_standby.cc
     void plan_standby_poll(Context& context);
     void poll_standby_backlog(Context& context);
-    void on_standby_backlog(const pb::QueryResult& result, Context& context);
+    void on_standby_backlog(uint64_t absent_chunks, Context& context);
     bool takes_standby_copy(const Chunk& chunk);
     void on_standby_copy_made(const Chunk& chunk, Context& context);
     void on_standby_copy_failed(const pb::Status& status);
@@ -248,8 +246,7 @@ class Mover final : public Actor {
     bool has_current_notes_ = false;  // The state machine has applied the entries of earlier leaders.
     TimerId notes_timer_ = 0;
     RequestId notes_request_ = 0;
-    TimerId standby_timer_ = 0;
-    RequestId standby_request_ = 0;
+    StandbyPoll standby_poll_{kStandbyTimer};
     bool has_counted_ = false;  // A round has ended since the last change among the nodes.
 
     TimerId timer_ = 0;

@@ -3,11 +3,13 @@
 #include <utility>
 
 #include "actors/chunk/chunk_file.h"
+#include "actors/chunk/chunk_service.h"
 #include "actors/placement/mover.h"
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
 #include "runtime/planted.h"
 #include "runtime/redundancy.h"
+#include "runtime/standby.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -301,6 +303,57 @@ void Mover::count(const ChunkKey& key, const Chunk& chunk) {
     if (readable.size() != 1 && intact != 1) return;
     pb::CopiesReport::Node& line = round.counts[readable.size() == 1 ? readable.front() : *copies.holders.begin()];
     line.set_last(line.last() + 1);
+}
+
+// --- Copies on the standby
+
+static_assert(2 * Mover::kStandbyBatchUs < ChunkService::kFetchedKeptUs);
+
+void Mover::plan_standby_poll(Context& context) {
+    if (started_ && leads_ && !standby_with_copies(configuration_.configuration()).empty()) standby_poll_.plan(context);
+}
+
+void Mover::poll_standby_backlog(Context& context) {
+    const std::string standby = standby_with_copies(configuration_.configuration());
+    const bool may_copy = leads_ && !round_ && up_.contains(standby) && context.now_us() >= rests_until_us_;
+    standby_poll_.on_timer(may_copy ? standby : "", context);
+    plan_standby_poll(context);
+}
+
+void Mover::on_standby_backlog(uint64_t absent_chunks, Context& context) {
+    plan_standby_poll(context);
+    // A chunk without any replica cannot be copied, and must not cause one walk after the other.
+    if (!leads_ || round_ || absent_chunks <= report_.none()) return;
+    settled_inputs_ = 0;
+    // After a failure, the next round comes at the usual interval.
+    if (report_.standby_problem().empty()) plan_round(0, context);
+}
+
+// Health waits for the first count after a change among the nodes, and copying may take hours. So that round only
+// counts, and the next one follows at once.
+bool Mover::takes_standby_copy(const Chunk& chunk) {
+    Round& round = *round_;
+    if (!needs_standby_copy(chunk.copies, round.nodes) || chunk.refused.contains(round.nodes.standby)) return false;
+    if (!has_counted_) ++round.changed;
+    return has_counted_ && !round.skips_standby;
+}
+
+// The standby's Repairer deletes an old chunk that stays without a place for long. So a page that takes long is copied
+// in batches, which also lets the status show the progress.
+void Mover::on_standby_copy_made(const Chunk& chunk, Context& context) {
+    Round& round = *round_;
+    const bool has_place = std::ranges::count(chunk.copies.places, round.nodes.standby) > 0;
+    if (round.telling || has_place || context.now_us() - round.copies_began_us < kStandbyBatchUs) return;
+    if (!copies_.take_waiting(round.nodes.standby).empty()) round.steps = 0;
+}
+
+// Each further copy to a standby that is full or silent would fail too, and delay the rest of the round.
+void Mover::on_standby_copy_failed(const pb::Status& status) {
+    round_->report.set_standby_problem(status.message().empty() ? pb::StatusCode_Name(status.code())
+                                                                : status.message());
+    if (status.code() != pb::STATUS_ENOSPC && status.code() != pb::STATUS_DEADLINE_EXCEEDED) return;
+    round_->skips_standby = true;
+    for (const CopyQueue::Copy& copy : copies_.take_waiting(round_->nodes.standby)) round_->moving.erase(copy.key);
 }
 
 }  // namespace sandstore

@@ -33,7 +33,8 @@ class InGuest(unittest.TestCase):
         print(guest("shell(command)", command=PREPARE), flush=True)
         environment = {name: value for name, value in os.environ.items()
                        if name in ("SANDSTORE_TEST_SEED", "SANDSTORE_TEST_OPERATIONS", "SANDSTORE_TEST_LONG")}
-        environment.update(PATH="/usr/sbin:/usr/bin", TMPDIR="/run/tmp", SANDSTORE_BINARY_DIR=os.path.abspath(BINARY_DIR),
+        environment.update(PATH="/usr/sbin:/usr/bin", TMPDIR="/run/tmp",
+                           SANDSTORE_BINARY_DIR=os.path.abspath(BINARY_DIR),
                            SANDSTORE_TEST_PATIENCE_S=str(2 * PATIENCE_S))
         guest(START, command=[sys.executable, "-B", f"{SOURCE_DIR}/tests/cluster/mount_coherence_test.py"],
               environment=environment)

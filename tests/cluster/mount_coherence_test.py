@@ -10,9 +10,10 @@ three mounts open, read, list and stat the same names. The rules:
 Time is counted in changes, so a slow machine changes the interleaving but not the verdict. SANDSTORE_TEST_SEED chooses
 the changes and faults, and SANDSTORE_TEST_OPERATIONS the number of changes. A seed does not repeat the interleaving.
 
-It does not cover two writers of one tree at the same time, changes by unprivileged users, symbolic links, ACLs, extended
-attributes, timestamps, mappings, locks, fatal signals, `async-close`, or reads through S3 and the command line. While a change
-is in progress, a reader may see its result and then the state before it. All mounts share one kernel.
+It does not cover two writers of one tree at the same time, changes by unprivileged users, symbolic links, ACLs,
+extended attributes, timestamps, mappings, locks, fatal signals, `async-close`, or reads through S3 and the command
+line. While a change is in progress, a reader may see its result and then the state before it. All mounts share one
+kernel.
 """
 import os
 import unittest

@@ -1,6 +1,6 @@
 // Remembers that an object of the target has the data of a source object, where ETags and stamps cannot show it: at a
-// target whose ETags are no hashes of the data, and for replicas whose stamps name no ETag. Such data is then read once,
-// and not in every scan. A missing or outdated row only costs that reading. Tasks throw cluster::Error.
+// target whose ETags are no hashes of the data, and for replicas whose stamps name no ETag. Such data is then read
+// once, and not in every scan. A missing or outdated row only costs that reading. Tasks throw cluster::Error.
 #pragma once
 
 #include "services/feed/jobs/replica.h"

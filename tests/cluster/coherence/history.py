@@ -251,7 +251,8 @@ class _Check:
             return False  # Only a whole version is legal.
         if not min(map(len, versions)) <= len(answer) <= max(map(len, versions)):
             return False
-        cuts = [change.argument for change in changes if (change.client, change.kind) == (self.viewer.mount, "truncate")]
+        cuts = [change.argument for change in changes
+                if (change.client, change.kind) == (self.viewer.mount, "truncate")]
         return is_mixture(answer, versions + [
             versions[0][:cut].ljust(cut, b"\1") + bytes(-cut % mmap.PAGESIZE) for cut in cuts])
 

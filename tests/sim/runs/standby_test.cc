@@ -87,6 +87,39 @@ class StandbyRun {
         expect_complete_copy();
     }
 
+    // The standby must never give up rows before it has them in the new group.
+    void split_while_the_standby_is_down() {
+        cluster_.runtime().run_for(10 * kSecond);
+        expect_complete_copy();
+        const size_t before = groups().size();
+        cluster_.power_cut(second());
+        for (int i = 0; i < 40; ++i) put(str_cat("more-", i));
+        cluster_.runtime().run_for(60 * kSecond);
+        EXPECT_EQ(groups().size(), before);
+        cluster_.start(second());
+        EXPECT_TRUE(await([&](const pb::ClusterStatus& status) {
+            const std::vector<pb::Group> now = groups();
+            for (const pb::Group& group : now) {
+                if (group.begins() || !cluster_health(status).yes || group.id() <= before) continue;
+                const RaftCore* copy = core_on(second(), group.id());
+                EXPECT_TRUE(copy != nullptr && copy->last_index() > 0) << group.id();
+            }
+            return now.size() >= before + 3 && is_complete(status);
+        }));
+    }
+
+    void expect_no_merge() {
+        cluster_.runtime().run_for(10 * kSecond);
+        const std::vector<pb::Group> before = groups();
+        for (const pb::Group& group : before) {
+            pb::Mutation mutation;
+            *mutation.mutable_change_rows()->add_changes()->mutable_remove() = group.range();
+            EXPECT_GT(ask_group(group.id(), message_of(std::move(mutation)))->mutation_result().rows().removed(), 0U);
+        }
+        cluster_.runtime().run_for(120 * kSecond);
+        EXPECT_EQ(std::ranges::count(groups(), 0U, &pb::Group::gone_at_us), std::ssize(before));
+    }
+
     void remove_files() {
         for (; files_ > 0; --files_) {
             pb::Mutation remove;
@@ -232,6 +265,17 @@ TEST(SimStandby, copies_everything_through_faults_and_delays_no_write) {
         for (int round = 0; round < 5 && !HasFailure(); ++round) run.write_during_a_fault();
         if (!HasFailure() && seed % 2 == 1) run.remove_files();
         if (!HasFailure()) run.add_third_node();
+    }
+}
+
+TEST(SimStandby, a_range_splits_only_together_with_its_copy_and_is_not_merged) {
+    for (uint64_t seed = 1; seed <= 3 && !HasFailure(); ++seed) {
+        SCOPED_TRACE(testing::Message() << "seed " << seed);
+        StandbyRun run(seed);
+        run.begin_alone();
+        run.add_standby();
+        run.split_while_the_standby_is_down();
+        run.expect_no_merge();
     }
 }
 
