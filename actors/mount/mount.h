@@ -18,6 +18,7 @@
 #include "actors/mount/mount_requests.h"
 #include "actors/mount/mount_watch.h"
 #include "actors/mount/mount_writes.h"
+#include "actors/mount/offline_root.h"
 
 namespace sandstore {
 
@@ -40,6 +41,7 @@ struct Mount {
     MountWatch watch{*this};
     MountLocks locks{*this};
     KernelAttributes kernel_attributes{*this};
+    OfflineRoot offline_root{*this};
     KernelSizes sizes{*this};
     MountHandover handover{*this};
 };

@@ -67,7 +67,10 @@ void MountCalls::on_kernel_call(Message message, Context& context) {
         return mount_.sizes.hold_lock(call, inode_changed_by(request.change()), context);
     if (call.is_own && mount_.sizes.answer_step_lookup(call, asked, context)) return;
     if (call.is_own && asked.path().empty() && mount_.sizes.answer_refresh(call, asked.inode(), context)) return;
+    const bool asks_for_root = asked.path().empty() && asked.inode() == mount_.kernel.traits().root_inode();
+    if (mount_.offline_root.intercept(call, message, context)) return;
     if (!mount_.delegations.intercept(call, message, context)) dispatch(call, std::move(message), context);
+    if (asks_for_root) mount_.offline_root.limit_wait(call, context);
 }
 
 void MountCalls::dispatch(const Call& call, Message message, Context& context) {

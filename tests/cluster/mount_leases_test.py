@@ -46,8 +46,14 @@ def start_mount(test, point, environment, *flags, prefix=()):
     test.addCleanup(run, ["umount", "--lazy", "--no-canonicalize", point])
     test.addCleanup(process.wait)
     test.addCleanup(process.kill)
+    test.mount_process = process
     wait_until("it is mounted", lambda: f" {os.path.realpath(point)} " in Path("/proc/self/mounts").read_text())
     return point
+
+
+def pause(process):
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 
 
 @contextlib.contextmanager
@@ -148,6 +154,28 @@ class Permissions(AccessTest):
         with as_ada():
             self.assertRaises(PermissionError, os.stat, f"{mount}/tree")
 
+    def test_the_mount_point_outlasts_an_outage_but_its_old_mode_does_not(self):
+        top = self.make_tree("tree")
+        point = self.mount("host", self.root)
+        node, mount = self.nodes.nodes[0].child, self.mount_process
+        self.addCleanup(node.send_signal, signal.SIGCONT)
+        as_user = {"user": ADA, "group": ADA, "extra_groups": [], "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        commands = ["cat", f"{point}/tree/below/file"], ["ls", point], ["cat", f"{point}/missing"]
+        for mode, errors in (0o755, [b"", b"", b"No such file or directory"]), (0o700, [b"Permission denied"] * 3):
+            self.assertEqual(Path(f"{point}/tree/below/file").read_bytes(), b"secret")
+            pause(mount)
+            os.utime(f"{top}/below/file")  # This answers the mount's watch, so it does not hear of the next change.
+            time.sleep(2 * LEASE_S)
+            os.chmod(self.admin, mode)
+            pause(node)
+            mount.send_signal(signal.SIGCONT)
+            callers = [subprocess.Popen(command, env={**os.environ, "LC_ALL": "C"}, **as_user) for command in commands]
+            for _ in range(2):  # In this time the callers get the old mode too.
+                self.assertTrue(os.path.ismount(point))
+            node.send_signal(signal.SIGCONT)
+            self.assertEqual([caller.communicate(timeout=4 * PATIENCE_S)[1].split(b": ")[-1].strip()
+                              for caller in callers], errors)
+
 
 @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
 class Signals(ClusterTest):
@@ -159,9 +187,8 @@ class Signals(ClusterTest):
         os.mkdir(self.top)
         Path(f"{self.top}/done").touch()
         node = self.nodes.nodes[0].child
-        node.send_signal(signal.SIGSTOP)
         self.addCleanup(node.send_signal, signal.SIGCONT)
-        os.waitid(os.P_PID, node.pid, os.WSTOPPED)
+        pause(node)
         time.sleep(LEASE_S)
 
     def signalled(self, call, number, handles):
