@@ -135,7 +135,9 @@ void Transport::learn_address(const std::string& id, const std::string& address)
 // Discovery's address of a node goes before the one that it was added with.
 void Transport::on_configuration_changed(const pb::ConfigurationChanged& change) {
     const pb::RaftConfiguration& configuration = change.configuration();
-    if (names_.founding.empty()) names_.founding = configuration.founding();
+    // A node that joins after a forced recovery finds the earlier incarnations first, at the start of the log.
+    if (names_.founding.empty() || std::ranges::count(configuration.recovered(), names_.founding) > 0)
+        names_.founding = configuration.founding();
     oust(ousted_directories(configuration));
     for (const pb::RaftMember& member : configuration.addresses()) {
         if (!listed_.contains(member.id())) learn_address(member.id(), member.address());

@@ -82,6 +82,14 @@ class Standby(SetupTest):
         self.write_round(second)
         second.ok("fsck")
 
+        # The new standby replays the log from before the recovery, and must connect again afterwards.
+        self.first = second
+        self.joined("spare", second.token())
+        self.await_complete()
+        second.kill()
+        self.write_round(second.serve())
+        self.await_complete()
+
     def test_recovery_names_the_files_that_were_not_copied(self):
         first, second = self.two_hosts()
         self.await_complete()
