@@ -75,8 +75,8 @@ ClientStatus restore_dialect(Client& client, const std::string& dialect, bool ad
         const char* risk = present == kAwsDialect ? ", so the ACL of an upload can make it public" : "";
         backup_says(str_cat(before, " and get ", present, " here", risk, "; ", command, " changes that"));
     } else if (adopts) {
-        std::fputs(str_cat("new buckets get the S3 dialect ", dialect, ", as in the backed-up cluster\n").c_str(),
-                   stderr);
+        const std::string text = str_cat("new buckets get the S3 dialect ", dialect, ", going by the backup\n");
+        std::fputs(text.c_str(), stderr);
     }
     return {};
 }
