@@ -78,22 +78,23 @@ const pb::Attributes* KernelAttributes::last_of_directory(uint64_t inode) const 
 
 // --- Changes ---------------------------------------------------------------------------------------------------------
 
+// The lease ends here. The next change does not wait for this mount, so an invalidation for it would come too late, and
+// make the kernel ignore the very reply that brings the new attributes.
 void KernelAttributes::drop(uint64_t inode, const Context& context) {
-    KernelCache::Trust* trust = mount_.kernel.trust_of(inode);
-    if (trust == nullptr || std::exchange(trust->cached_until_us, 0) <= context.now_us()) return;
     leased_.erase(inode);
-    dropped_.push_back(inode);
+    KernelCache::Trust* trust = mount_.kernel.trust_of(inode);
+    if (trust != nullptr && std::exchange(trust->cached_until_us, 0) > context.now_us()) dropped_.push_back(inode);
 }
 
 void KernelAttributes::unsettle(uint64_t inode, const Context& context) {
     KernelCache::Trust* trust = mount_.kernel.trust_of(inode);
     if (trust == nullptr) return;
     trust->unsettled_until_us = KernelCache::Trust::kUntilGiven;
-    drop(inode, context);
     // The kernel may not have processed an uncached reply yet, and would then ignore the next one. A path that starts
     // in the directory fetches only that one.
-    if (const auto leased = leased_.extract(inode); leased && leased.mapped() > context.now_us())
-        dropped_.push_back(inode);
+    if (const auto leased = leased_.find(inode); leased != leased_.end())
+        trust->cached_until_us = std::max(trust->cached_until_us, leased->second);
+    drop(inode, context);
 }
 
 void KernelAttributes::drop_leased() {

@@ -320,6 +320,8 @@ void KernelCache::save(SavedState* state) const {
         saved.set_is_open(node.is_open);
         saved.set_is_stale(node.is_stale);
         saved.set_is_plain(node.is_plain);
+        // MountHandover::pause() has dropped what was cached under a lease.
+        saved.set_is_uncached(node.type == pb::FILE_TYPE_DIRECTORY && node.trust.is_leased);
     }
 }
 
@@ -336,7 +338,7 @@ void KernelCache::restore(const SavedState& state) {
         node.mode = saved.mode();
         node.uid = saved.uid();
         node.gid = saved.gid();
-        node.trust = {UINT64_MAX, 0, false, nullptr};  // The other process may be of an earlier release.
+        node.trust = {saved.is_uncached() ? 0 : UINT64_MAX, 0, saved.is_uncached(), nullptr};
         node.is_open = saved.is_open();
         node.is_stale = saved.is_stale();
         node.is_plain = saved.is_plain();

@@ -30,7 +30,7 @@ void OfflineRoot::limit_wait(const Call& call, Context& context) {
 
 void OfflineRoot::give(const Call& call, Context& context) {
     const pb::Attributes* known = mount_.kernel_attributes.last_of_directory(mount_.kernel.traits().root_inode());
-    if (known == nullptr || mount_.calls.has_ended(call)) return;
+    if (known == nullptr || mount_.calls.has_ended(call) || mount_.calls.is_interrupted(call)) return;
     const uint64_t kept_us = mount_.settings.timeout_us() + kPathWalkUs;
     std::erase_if(given_, [&](const auto& entry) { return context.now_us() - entry.second.used_us > kept_us; });
     if (given_.size() >= kThreadsMax) return;

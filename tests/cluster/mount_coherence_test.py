@@ -103,12 +103,14 @@ class HistoryCheck(unittest.TestCase):
         self.viewer = Viewer("reading", local=self.ADA)
         self.expect("read", self.F, emptied, ["EACCES"], [b""])
 
-    def test_the_start_of_a_path_may_not_lag(self):
+    def test_only_the_start_of_a_path_may_lag_and_not_for_ever(self):
         self.viewer = Viewer("reading", local=self.ADA)
         opening = Call("tree", "open directory", self.D, 0, 0, None)
         _, closed = self.change("chmod", self.D, 0o700)
+        self.expect("read", ("e", "f"), closed, [b"old", "EACCES"], [], opening)
+        self.expect("read", ("e", "f"), closed, ["EACCES"], [b"old"], opening, settled=True)
+        _, closed = self.change("chmod", self.E, 0o700)
         self.expect("read", ("e", "f"), closed, ["EACCES"], [b"old"], opening)
-        self.expect("list", (), closed, ["EACCES"], [["e"]], opening)
 
     def test_an_open_file_may_lag_and_outlives_its_name(self):
         opening = Call("tree", "open file", self.F, 0, 0, None)

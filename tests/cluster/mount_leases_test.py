@@ -149,6 +149,14 @@ class Permissions(AccessTest):
             os.chmod(changed, 0o755)
             with as_ada():
                 self.assertEqual(read_at(start, "below/file"), b"secret")
+        for _ in range(10):  # The second change ends the lease, so the third does not wait for the mount.
+            os.chmod(top, 0o700)
+            with as_ada():
+                self.assertRaises(PermissionError, read_at, start, "below/file")
+            self.fs("chown", "0:0", "/team/tree")
+            os.chmod(top, 0o755)
+            with as_ada():
+                self.assertEqual(read_at(start, "below/file"), b"secret")
         time.sleep(LEASE_S)  # A writer does not wait for an idle mount.
         os.chmod(self.admin, 0o700)
         with as_ada():

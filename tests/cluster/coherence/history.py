@@ -8,6 +8,8 @@ These documented limits of the product make further answers legal:
 
 - Open files follow changes asynchronously. Their window begins when they were opened (docs/guides/mount.md, "Cache
   coherence").
+- So does the kernel's own check of the directory in which a path starts: it uses older permissions if concurrent calls
+  and changes make it ignore the mount's reply (docs/design/known-limitations.md). The nodes' check is exact.
 - A read that overlaps a truncation or rewrite returns old bytes, new bytes or the end of the file. If the reader's own
   mount truncates, it can also return zeros for the rest of the last page (docs/design/known-limitations.md).
 - Nodes check a file's permissions, and those of all directories above, at every read instead of at the open. An empty
@@ -136,9 +138,9 @@ class _Check:
         numbers = {TOP}
         if self.call.opening:
             numbers = _Check(self.history, self.viewer, self.call.opening, False).targets()
-        for name in self.call.path:
+        for depth, name in enumerate(self.call.path):
             self.visited |= numbers
-            numbers = {child for number in numbers for child in self._look_up(number, name)}
+            numbers = {child for number in numbers for child in self._look_up(number, name, depth == 0)}
         self.visited |= numbers
         return numbers
 
@@ -156,19 +158,19 @@ class _Check:
             self.examples.append("EACCES")
         return any(verdicts)
 
-    def _kernel_permits(self, number, wanted):
-        return self._passes([inode.permits(self.viewer.local, wanted) for inode in self._inodes(number, self.window)])
+    def _kernel_permits(self, number, wanted, window):
+        return self._passes([inode.permits(self.viewer.local, wanted) for inode in self._inodes(number, window)])
 
     def _nodes_permit(self, number, wanted, window):
         user = self.viewer.remote
         return user == ROOT or self._passes([state.reaches(user, number) and state.inodes[number].permits(user, wanted)
                                              for state in self._states(number, window)])
 
-    def _look_up(self, number, name):
+    def _look_up(self, number, name, is_start):
         if not self._is_directory(number):
             self.examples.append("ENOTDIR")
             return set()
-        if not self._kernel_permits(number, SEARCH):
+        if not self._kernel_permits(number, SEARCH, self.since_opening if is_start else self.window):
             return set()
         if self._is_removed(number):
             self.examples.append("ENOENT")  # The kernel need not ask the nodes.
@@ -203,8 +205,8 @@ class _Check:
             self.examples.append("ENOTDIR")
             return False
         if self.call.opening and not self.call.path:  # It opens "." below the descriptor.
-            return self._kernel_permits(number, READ | SEARCH)
-        return self._kernel_permits(number, READ)
+            return self._kernel_permits(number, READ | SEARCH, self.since_opening)
+        return self._kernel_permits(number, READ, self.window)
 
     def _open(self, number):
         if self._may_open(number, self.call.kind == "open directory"):

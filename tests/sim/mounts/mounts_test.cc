@@ -134,7 +134,7 @@ constexpr InjectedBug kInjectedBugs[] = {
     {"kernel-keeps-attributes", &MountRun::closed_to_a_local_user, "stayed readable"},
     {"any-signal-ends-call", &MountRun::signal_in_a_pause, "STATUS_EINTR"},
     {"lease-outlives-pause", &MountRun::leased_tree, "close-to-open"},
-    {"own-change-not-applied", &MountRun::leased_tree, "close-to-open"},
+    {"own-change-not-applied", &MountRun::leased_tree, "open failed with STATUS_ENOENT"},
     {"new-leader-ignores-leases", &MountRun::leased_across_terms, "close-to-open"},
     {"recalled-change-revealed", &MountRun::revealed_change, "close-to-open: opening"},
     {"overtaken-reply-cached", &MountRun::slow_lookup, "should be missing"},
