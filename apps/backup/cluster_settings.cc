@@ -59,7 +59,7 @@ ClientStatus restore_dialect(Client& client, const std::string& dialect, bool ad
     mutation.mutable_make_table()->set_name(kBucketsTable);
     mutation.mutable_first_dialect()->set_restored(adopts ? dialect : "");
     const Message reply = ask_cluster(client, message_of(std::move(mutation)));
-    const ClientStatus status(status_of_reply(reply));
+    ClientStatus status(status_of_reply(reply));
     const std::string before = str_cat("notice: new buckets got the S3 dialect ", dialect, " in the backed-up cluster");
     const std::string command = str_cat("`sandstore s3 dialect ", dialect, "`");
     // The feature level is too low, or the caller may restore files but not administer S3.
@@ -83,7 +83,7 @@ ClientStatus restore_dialect(Client& client, const std::string& dialect, bool ad
 
 std::optional<pb::Coding> drop_default_coding(const pb::BackupHeader& header, pb::BackupEntry* root) {
     if (!root->has_coding() || !is_default_of_server(header, root->coding())) return std::nullopt;
-    const pb::Coding dropped = root->coding();
+    pb::Coding dropped = root->coding();
     root->clear_coding();
     return dropped;
 }

@@ -86,7 +86,8 @@ class HistoryCheck(unittest.TestCase):
     def test_stale_permissions_are_rejected(self):
         closing, closed = self.change("chmod", self.D, 0o700)
         _, owned = self.change("chown", self.D, self.ADA)
-        for self.viewer in Viewer("reading", local=self.ADA), Viewer("reading", remote=self.ADA):
+        for viewer in Viewer("reading", local=self.ADA), Viewer("reading", remote=self.ADA):
+            self.viewer = viewer
             self.expect("read", self.F, closing, [b"old", "EACCES"], [])
             self.expect("read", self.F, closed, ["EACCES"], [b"old"])
             self.expect("list", self.E, closed, ["EACCES"], [["f"]])

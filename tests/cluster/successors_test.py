@@ -40,7 +40,7 @@ class Successors(ClusterTest):
     def assert_stay_out(self, olds, successors):
         for old in olds:
             old.start()
-        for old, successor in zip(olds, successors):
+        for old, successor in zip(olds, successors, strict=True):
             self.assertRefused(old, NAME_TAKEN, seconds=2 * PATIENCE_S)
             self.assertEqual(wait_until("it is listed", lambda o=old: self.line_of(o))["address"], successor.address)
 

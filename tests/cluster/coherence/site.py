@@ -3,10 +3,11 @@ import os
 import sys
 
 from access_kit import settings_in
+from harness import PATIENCE_S, SANDSTORE, SOURCE_DIR, Process, clean_environment, free_port, run, wait_until
+
 from coherence.history import Viewer
 from coherence.model import CLI, ROOT, S3
 from coherence.plan import USERS
-from harness import PATIENCE_S, SANDSTORE, SOURCE_DIR, Process, clean_environment, free_port, run, wait_until
 
 sys.path.append(os.path.join(SOURCE_DIR, "tests", "s3"))
 import s3_kit

@@ -3,6 +3,8 @@ import collections
 import time
 from random import Random
 
+from harness import PATIENCE_S
+
 from coherence.changers import Changer
 from coherence.faults import Fault
 from coherence.history import History
@@ -11,7 +13,6 @@ from coherence.plan import ALL_PATHS, USERS, Planner
 from coherence.readers import Focus, Reader
 from coherence.site import DIRECTORY, TIMEOUT_S, WRITING_MOUNTS, viewer_on
 from coherence.workers import Worker, shared_clock
-from harness import PATIENCE_S
 
 TREES = "left", "right"  # Each has one changer, and the two work at the same time.
 # A reader's mount, its local user, and what it keeps open.

@@ -127,7 +127,7 @@ class SimKernel final : public Port {
     using Found = std::function<void(uint64_t inode)>;  // Gets a reference to the inode. 0: the lookup has failed.
 
     // --- sim_kernel_steps.cc
-    void begin_lookup(const Name& name, bool is_own, Found found);
+    void begin_lookup(const Name& name, bool is_own, const Found& found);
     void begin_walk(uint64_t directory, const std::string& path, bool is_own, Found found);
     void open_for_step(const pb::InodeStep& step, const Found& found);
     void run_step(const Message& request);

@@ -9,7 +9,7 @@
 
 namespace sandstore {
 
-void SimKernel::begin_lookup(const Name& name, bool is_own, Found found) {
+void SimKernel::begin_lookup(const Name& name, bool is_own, const Found& found) {
     const auto cached = entries_.find(name);
     const uint64_t revalidated = cached == entries_.end() ? 0 : cached->second;
     if (revalidated == 0 && locked_directories_.contains(name.first)) {
