@@ -44,9 +44,15 @@ class Standby(SetupTest):
             self.assertEqual(standby["complete"], any(HAS_ALL in warning for warning in status["warnings"]), status)
             self.assertEqual(standby["complete"], not standby["gaps"], standby)
             self.assertFalse(standby["complete"] and any(standby[count] for count in BEHIND), standby)
+            seen[:] = [standby]
             return holds(standby)
 
-        wait_until(what, look, 4 * PATIENCE_S)
+        seen = []
+        try:
+            wait_until(what, look, 4 * PATIENCE_S)
+        except AssertionError as error:
+            error.add_note(f"the standby's last status: {seen}")
+            raise
 
     def await_complete(self):
         self.await_standby("the standby has everything", lambda standby: standby["complete"])
@@ -99,12 +105,12 @@ class Standby(SetupTest):
             first.ok("fs", "put", "-", name, input=content("late") * 10)
         second.command = [*second.command, "--repair-rate=10"]
         second.start()
-        self.await_standby("only chunks are missing",
-                           lambda standby: standby["chunks_behind"] > 0 and len(standby["gaps"]) == 1)
+        self.await_standby("only chunks are missing", lambda standby: (
+            standby["chunks_behind"] > 0 and all("chunk" in gap for gap in standby["gaps"])))
         self.recover_on_second()
         found = second.ask("fsck", "--settle=0")
         self.assertEqual(found.returncode, 1, found.stdout + found.stderr)
-        self.assertIn("/late", found.stdout)
+        self.assertRegex(found.stdout, "/early|/late")  # One of them may have been copied.
         self.assertNotIn("/file-0", found.stdout)
 
     def test_a_lost_standby_is_replaced_by_a_new_one(self):
