@@ -444,7 +444,10 @@ void StateMachine::tell_shape(Context& context) {
     const bool may_be_split = shape.into() == 0 && shape.rows() >= RangeLoad::kBusyRowsMin;
     if (!is_large && may_be_split) shape.set_middle(load_.middle());
     if (!is_ready_to_split(!shape.middle().empty())) shape.clear_middle();
-    if (shape.into() == told_shape_.into() && shape.middle().empty() == told_shape_.middle().empty()) return;
+    // A replica that catches up can apply a whole split at once, after which the reported key is beyond its range.
+    const bool may_be_beyond = shape.middle() < told_shape_.middle();
+    if (shape.into() == told_shape_.into() && shape.middle().empty() == told_shape_.middle().empty() && !may_be_beyond)
+        return;
     told_shape_ = shape;
     context.send(pb::ACTOR_GROUPS, message_of(std::move(shape)));
 }

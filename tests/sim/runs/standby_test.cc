@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <functional>
 #include <map>
+#include <numeric>
 #include <optional>
 #include <string>
 #include <utility>
@@ -255,9 +256,16 @@ class StandbyRun {
 };
 
 TEST(SimStandby, copies_everything_through_faults_and_delays_no_write) {
-    const char* wanted = std::getenv("SANDSTORE_STANDBY_SEEDS");
-    const uint64_t seeds = wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : 6;
-    for (uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
+    const auto setting = [](const char* name, uint64_t otherwise) {
+        const char* given = std::getenv(name);
+        return given != nullptr ? std::strtoull(given, nullptr, 10) : otherwise;
+    };
+    const uint64_t first = setting("SANDSTORE_STANDBY_FIRST_SEED", 1);
+    std::vector<uint64_t> seeds(setting("SANDSTORE_STANDBY_SEEDS", 6));
+    std::iota(seeds.begin(), seeds.end(), first);
+    seeds.push_back(76);  // The first node restarts after a split, and the range is still too large.
+    for (const uint64_t seed : seeds) {
+        if (HasFailure()) break;
         SCOPED_TRACE(testing::Message() << "seed " << seed);
         StandbyRun run(seed);
         run.begin_alone();
