@@ -312,9 +312,16 @@ void TwoSites::check_change(const std::string& site, const std::string& key, con
     if (!sites_[site].contains(key)) return;
     const std::string content = sites_[site][key].content;
     if (next && next->content == content) return;
+    // A rule sets an object aside, and names it, if a user has put a newer one under its key at the target.
+    const auto is_refused = [&](const std::string& source_key) {
+        const auto there = sites_[site].find(source_key);
+        return there != sites_[site].end() && !there->second.headers.contains(kStampHeader) &&
+               std::stoul(there->second.content) > std::stoul(content);
+    };
     const auto count_at = [&](const std::string& name) {
         return std::ranges::count_if(sites_[name], [&](const auto& one) {
-            return one.second.content == content && (name == site || !is_spare_key(one.first));
+            return one.second.content == content &&
+                   (name == site || !(is_spare_key(one.first) || is_refused(one.first)));
         });
     };
     const bool is_lost = count_at(site) == 1 && !discarded_.contains(content);
