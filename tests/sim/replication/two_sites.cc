@@ -4,6 +4,7 @@
 #include "net/http/http_words.h"
 #include "runtime/hex.h"
 #include "runtime/text.h"
+#include "services/feed/jobs/replica.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
