@@ -104,8 +104,10 @@ class Leaving(SetupTest):
 
     def test_a_host_with_a_last_replica_keeps_its_keys_after_a_forced_removal(self):
         first = self.founder(settings="SANDSTORE_COPIES=1\n")
-        first.ok("fs", "put", "-", "/file", input=CONTENT)
         second = self.joined("second", first.token())
+        first.ok("cluster", "promote", "second")  # A standby would copy everything.
+        for number in range(24):  # Each goes to one of the two.
+            first.ok("fs", "put", "-", f"/file-{number}", input=CONTENT)
         wait_until("the members are recorded", lambda: "second=" in (first.etc / "node/members").read_text())
         second.ok("cluster", "remove", "first", "--force", "--shrink")
         first.kill()
