@@ -52,7 +52,7 @@ std::vector<std::string> surplus_places(const ChunkCopies& chunk, const CopyHome
 // The places that the chunk shall have from now on; the same as before when there is nothing to change. One step at a
 // time: a new home is added first, and what is not there to stay goes when intact copies stand in its place. Then one
 // that is too many goes: somebody came back, the chunk was on its way from one node to another, or fewer are asked for.
-// The standby's place comes last. It is added once the standby has the chunk, and stands in for no other.
+// The standby's place comes last. It is added once the standby has the chunk, and replaces no other place.
 using ChooseAnother = std::function<std::optional<std::string>(const std::vector<std::string>& taken)>;
 using ChooseSurplus = std::function<std::optional<std::string>(const std::vector<std::string>& places)>;
 std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& nodes, const ChooseAnother& choose,
