@@ -1,8 +1,9 @@
 // Digests of sets of chunks, with which a node compares what it holds to what the namespace assigns to it without
 // listing either. Chunk ids are divided into buckets of consecutive ids. A bucket's digest is the sum, modulo 2^64, of
 // the hashes of the ids in it, so each side updates it in constant time. An empty bucket has the digest 0.
+// A coarse digest is the sum over many consecutive buckets, so that one page covers billions of ids.
 //
-// The bucket size and the hash are part of the wire protocol: nodes that disagree on them would list all chunks.
+// The bucket sizes and the hash are part of the wire protocol: nodes that disagree on them would list all chunks.
 #pragma once
 
 #include <cstdint>
@@ -15,14 +16,26 @@ namespace sandstore {
 inline constexpr uint64_t kDigestBucketIds = 4096;
 inline constexpr int kDigestsPerPageMax = 2048;
 
+enum class DigestLevel : uint8_t { kFine, kCoarse };
+
+// Powers of two.
+struct DigestBucketSizes {
+    uint64_t fine_ids = kDigestBucketIds;
+    uint64_t coarse_ids = 1024 * kDigestBucketIds;
+
+    uint64_t ids(DigestLevel level) const { return level == DigestLevel::kFine ? fine_ids : coarse_ids; }
+};
+// Only the simulator changes them, between runs, so that a few chunks span many buckets.
+inline DigestBucketSizes digest_bucket_sizes;
+
 // The lowest id of the bucket that contains `key`, which names the bucket.
-inline ChunkKey bucket_of(ChunkKey key) {
-    return {key.term, key.number - key.number % kDigestBucketIds};
+inline ChunkKey bucket_of(ChunkKey key, DigestLevel level = DigestLevel::kFine) {
+    return {key.term, key.number & ~(digest_bucket_sizes.ids(level) - 1)};
 }
 
 // The highest id of the bucket that contains `key`.
-inline ChunkKey bucket_end(ChunkKey key) {
-    return {key.term, bucket_of(key).number + (kDigestBucketIds - 1)};
+inline ChunkKey bucket_end(ChunkKey key, DigestLevel level = DigestLevel::kFine) {
+    return {key.term, key.number | (digest_bucket_sizes.ids(level) - 1)};
 }
 
 // A damaged replica has a hash of its own, so its bucket differs whether or not the namespace wants the chunk.

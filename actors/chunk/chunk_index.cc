@@ -69,9 +69,14 @@ std::span<const ChunkIndex::Entry> ChunkIndex::some_after(ChunkKey key) const {
 void ChunkIndex::count(const Entry& entry, int sign) {
     size_ += static_cast<size_t>(sign);
     ++version_;
-    const auto digest = digests_.try_emplace(digests_.end(), bucket_of(entry.key));
-    digest->second += static_cast<uint64_t>(sign) * digest_of(entry.key, entry.damaged);
-    if (digest->second == 0) digests_.erase(digest);
+    const uint64_t change = static_cast<uint64_t>(sign) * digest_of(entry.key, entry.damaged);
+    const auto add = [change](ChunkKey bucket, std::map<ChunkKey, uint64_t>* digests) {
+        const auto digest = digests->try_emplace(digests->end(), bucket);
+        digest->second += change;
+        if (digest->second == 0) digests->erase(digest);
+    };
+    add(bucket_of(entry.key), &digests_);
+    add(bucket_of(entry.key, DigestLevel::kCoarse), &coarse_digests_);
     if (entry.damaged) return;
     intact_ += static_cast<uint64_t>(sign);
     intact_bytes_ += static_cast<uint64_t>(sign) * entry.length;
@@ -146,6 +151,7 @@ void ChunkIndex::clear() {
     size_ = 0;
     intact_ = intact_bytes_ = 0;
     digests_.clear();
+    coarse_digests_.clear();
     ++version_;
 }
 

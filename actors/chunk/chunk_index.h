@@ -8,6 +8,7 @@
 #include <span>
 #include <vector>
 
+#include "actors/chunk/chunk_digests.h"
 #include "actors/chunk/chunk_key.h"
 
 namespace sandstore {
@@ -50,7 +51,9 @@ class ChunkIndex {
     uint64_t damaged() const { return size_ - intact_; }
     size_t memory_bytes() const;  // Of the blocks.
     // The digest of each bucket that is not empty (chunk_digests.h).
-    const std::map<ChunkKey, uint64_t>& digests() const { return digests_; }
+    const std::map<ChunkKey, uint64_t>& digests(DigestLevel level = DigestLevel::kFine) const {
+        return level == DigestLevel::kFine ? digests_ : coarse_digests_;
+    }
     uint64_t version() const { return version_; }  // Rises whenever an entry is put, erased or marked.
 
  private:
@@ -70,6 +73,7 @@ class ChunkIndex {
     uint64_t intact_ = 0;
     uint64_t intact_bytes_ = 0;
     std::map<ChunkKey, uint64_t> digests_;
+    std::map<ChunkKey, uint64_t> coarse_digests_;
     uint64_t version_ = 0;
 };
 

@@ -207,7 +207,8 @@ void ChunkService::answer_list(const pb::ChunkList& list, const ReplyTo& reply, 
     const uint32_t limit = list.limit() == 0 ? kListDefault : std::min(list.limit(), kListMax);
     pb::ChunkListReply answer;
     if (list.digests()) {
-        disks_.fill_digests(key_of(list.after()), answer.mutable_digests());
+        const DigestLevel level = list.coarse() ? DigestLevel::kCoarse : DigestLevel::kFine;
+        disks_.fill_digests(key_of(list.after()), level, answer.mutable_digests());
         answer.set_total_chunks(disks_.intact() + disks_.damaged());
         return context.reply(reply, message_of(std::move(answer)));
     }

@@ -193,11 +193,12 @@ size_t DiskSet::memory_bytes() const {
     return sum(disks_, [](const Disk& disk) { return disk.index.memory_bytes(); });
 }
 
-void DiskSet::fill_digests(ChunkKey after, pb::ChunkDigests* page) const {
+void DiskSet::fill_digests(ChunkKey after, DigestLevel level, pb::ChunkDigests* page) const {
+    page->set_coarse(level == DigestLevel::kCoarse);
     std::map<ChunkKey, uint64_t> merged;
     for (const auto& disk : disks_) {
-        const std::map<ChunkKey, uint64_t>& digests = disk->index.digests();
-        auto at = digests.lower_bound(bucket_of(after));
+        const std::map<ChunkKey, uint64_t>& digests = disk->index.digests(level);
+        auto at = digests.lower_bound(bucket_of(after, level));
         for (int taken = 0; at != digests.end() && taken <= kDigestsPerPageMax; ++at, ++taken) {
             merged[at->first] += at->second;
         }

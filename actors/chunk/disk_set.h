@@ -69,7 +69,7 @@ class DiskSet {
     void set_chunk_count_max(uint64_t count) { chunk_count_max_ = count; }
     bool is_index_full() const { return chunk_count_max_ != 0 && intact() >= chunk_count_max_; }
     // One page of digests, from the bucket of `after` on. A chunk that is on two disks counts twice.
-    void fill_digests(ChunkKey after, pb::ChunkDigests* page) const;
+    void fill_digests(ChunkKey after, DigestLevel level, pb::ChunkDigests* page) const;
     uint64_t holdings_version() const;  // ChunkStats.holdings_version
 
     bool has_room(uint64_t record_bytes, Context& context);
