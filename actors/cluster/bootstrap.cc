@@ -112,6 +112,7 @@ void Bootstrap::on_start_message(Message message, Context& context) {
     if (step_ == Step::kStarted && message->has_start_snapshots()) {
         pb::ScrubRate rate;
         rate.set_bytes_per_s(message->start_snapshots().scrub_bytes_per_s());
+        rate.set_automatic(message->start_snapshots().scrub_auto());
         for (const pb::ActorKind actor : {pb::ACTOR_SNAPSHOTS, pb::ACTOR_GROUPS}) context.send(actor, message_of(rate));
         return;
     }

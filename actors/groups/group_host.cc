@@ -82,6 +82,7 @@ void GroupHost::receive(Message message, Context& context) {
             return go_on(context);
         case pb::Envelope::kScrubRate:
             settings_->mutable_snapshots()->set_scrub_bytes_per_s(message->scrub_rate().bytes_per_s());
+            settings_->mutable_snapshots()->set_scrub_auto(message->scrub_rate().automatic());
             for (const auto& [group, life] : running_)
                 context.send({pb::ACTOR_SNAPSHOTS, group}, message_of(message->scrub_rate()));
             return;

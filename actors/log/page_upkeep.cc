@@ -179,15 +179,15 @@ void PageUpkeep::on_checked(const Check& check, const Message& reply, const Chec
 // --- Scrubbing
 
 // It starts anywhere, so that a node that restarts often still covers everything.
-void PageUpkeep::start_scrubbing(uint64_t bytes_per_s, Context& context) {
-    if (bytes_per_s == 0 || std::exchange(scrub_bytes_per_s_, bytes_per_s) != 0) return;
+void PageUpkeep::start_scrubbing(ScrubRate rate, Context& context) {
+    if (rate.bytes_per_s == 0 || std::exchange(scrub_rate_, rate).bytes_per_s != 0) return;
     scrub_offset_ = context.random();
-    context.arm_timer(scrub_step_us(bytes_per_s) * (1 + scrub_offset_ % kScrubStepsBetweenPasses), kScrubTimer);
+    context.arm_timer(scrub_step_us(rate.bytes_per_s) * (1 + scrub_offset_ % kScrubStepsBetweenPasses), kScrubTimer);
 }
 
 void PageUpkeep::scrub_some(const Checkpoints& held, Context& context) {
     if (held.empty() || held.front().page() == 0) {
-        scrub_bytes_per_s_ = 0;
+        scrub_rate_ = {};
         return;
     }
     scrubbed_ = held.front();
@@ -197,13 +197,17 @@ void PageUpkeep::scrub_some(const Checkpoints& held, Context& context) {
 
 void PageUpkeep::on_scrubbed(const Message& reply, const Checkpoints& held, Context& context) {
     report_page_damage(status_of_job(reply), scrubbed_, held, context);
-    uint64_t steps = std::max(1U, reply->page_job_done().open_databases());
+    uint64_t pause_us = std::max(1U, reply->page_job_done().open_databases()) * scrub_step_us(scrub_rate_.bytes_per_s);
+    if (scrub_rate_.automatic) {  // Each database keeps the schedule by itself, so together they keep it too.
+        const uint64_t steps = scrubbed_.bytes() / kScrubStepBytes + kScrubStepsBetweenPasses;
+        pause_us = std::min(pause_us, kAutoScrubPassSeconds * 1'000'000 / steps);
+    }
     scrub_offset_ += kScrubStepBytes;
     if (scrub_offset_ >= scrubbed_.bytes()) {
         scrub_offset_ = 0;
-        steps *= kScrubStepsBetweenPasses;
+        pause_us *= kScrubStepsBetweenPasses;
     }
-    context.arm_timer(steps * scrub_step_us(scrub_bytes_per_s_), kScrubTimer);
+    context.arm_timer(pause_us, kScrubTimer);
 }
 
 }  // namespace sandstore

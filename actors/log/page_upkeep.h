@@ -6,6 +6,7 @@
 #include <vector>
 
 #include <map>
+#include "actors/log/scrub_rate.h"
 #include "messages/pages.pb.h"
 #include "runtime/actor.h"
 
@@ -25,7 +26,7 @@ class PageUpkeep {
     void check(const Message& request, const Checkpoints& held, Context& context);
     // Without another replica, the topmost pages of the newest checkpoint are stored twice.
     void set_mirrors(bool mirrors) { mirrors_ = mirrors; }
-    void start_scrubbing(uint64_t bytes_per_s, Context& context);
+    void start_scrubbing(ScrubRate rate, Context& context);
     // Returns false if the message is neither a reply nor a timer of its own.
     bool receive(const Message& message, const Checkpoints& held, Context& context);
 
@@ -61,7 +62,7 @@ class PageUpkeep {
     uint64_t mirrored_page_ = 0;
     std::map<RequestId, Check> checks_;
 
-    uint64_t scrub_bytes_per_s_ = 0;  // 0: not scrubbing.
+    ScrubRate scrub_rate_;  // 0: not scrubbing.
     RequestId scrub_request_ = 0;
     pb::Checkpoint scrubbed_;
     uint64_t scrub_offset_ = 0;

@@ -35,7 +35,8 @@ void SnapshotStore::receive(Message message, Context& context) {
             return on_start_snapshots(message->start_snapshots(), context);
         case pb::Envelope::kScrubRate:
             start_.set_scrub_bytes_per_s(message->scrub_rate().bytes_per_s());
-            if (has_pages_) upkeep_.start_scrubbing(start_.scrub_bytes_per_s(), context);
+            start_.set_scrub_auto(message->scrub_rate().automatic());
+            if (has_pages_) upkeep_.start_scrubbing({start_.scrub_bytes_per_s(), start_.scrub_auto()}, context);
             return;
         case pb::Envelope::kSaveSnapshot:
             return on_save_snapshot(message, context);

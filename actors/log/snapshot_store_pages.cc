@@ -53,7 +53,7 @@ PageUpkeep::Checkpoints SnapshotStore::held_checkpoints() const {
 void SnapshotStore::look_after_pages(uint64_t delay_us, Context& context) {
     has_pages_ = has_pages_ || !held_checkpoints().empty();
     if (!has_pages_) return;
-    upkeep_.start_scrubbing(start_.scrub_bytes_per_s(), context);
+    upkeep_.start_scrubbing({start_.scrub_bytes_per_s(), start_.scrub_auto()}, context);
     upkeep_.set_mirrors(!kept_.empty() && kept_.front().meta.configuration().voters_size() < 2);
     if (may_collect()) upkeep_.clean(delay_us, context);
 }

@@ -51,7 +51,7 @@ class SearchPort final : public Port {
           disk_(options.data_directory, options.faults, options.cipher),
           runner_(std::bind_front(&DiskFiles::execute, &disk_), options.cache_bytes,
                   {.hash_seed = random_seed_of_system()}, options.indexing_bytes),
-          scrubber_(runtime.base(), runtime.dispatcher(), disk_, options.scrub_bytes_per_s),
+          scrubber_(runtime.base(), runtime.dispatcher(), disk_, {options.scrub_bytes_per_s, options.scrub_auto}),
           jobs_(
               host_.metrics().gauge("sandstore_search_jobs", "Jobs that wait for or run on search's worker threads.")),
           cache_bytes_(
@@ -64,7 +64,8 @@ class SearchPort final : public Port {
     }
 
     void handle(Message message) override {
-        if (message->has_scrub_rate()) return scrubber_.set_rate(message->scrub_rate().bytes_per_s());
+        if (message->has_scrub_rate())
+            return scrubber_.set_rate({message->scrub_rate().bytes_per_s(), message->scrub_rate().automatic()});
         if (const uint64_t id = message->shard_job().cancelled_search_id(); id != 0) {
             for (auto [at, end] = searches_.equal_range(id); at != end; ++at) at->second->is_cancelled = true;
             return;

@@ -22,6 +22,7 @@ struct ShardServiceOptions {
     uint64_t cache_bytes = uint64_t{128} << 20;     // At least 1 MiB. Below the default, replicas also flush sooner.
     uint64_t indexing_bytes = uint64_t{512} << 20;  // For the documents of all shards that are not in files yet.
     uint64_t scrub_bytes_per_s = 0;                 // 0: segments are not verified in the background.
+    bool scrub_auto = false;                        // As in actors/log/scrub_rate.h.
 };
 
 // Adds the ShardService actor and its port to a node that has not started yet. The port shares `pool`, and stops it

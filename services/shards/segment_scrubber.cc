@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <iterator>
+#include <utility>
 
 #include "runtime/event_runtime.h"
 #include "search/base/error.h"
@@ -20,8 +22,8 @@ constexpr uint64_t kScrubVerifyTimeoutUs = 3'600'000'000;
 
 }  // namespace
 
-SegmentScrubber::SegmentScrubber(event_base* base, Dispatcher& dispatcher, DiskFiles& disk, uint64_t bytes_per_s)
-    : dispatcher_(dispatcher), disk_(disk), bytes_per_s_(bytes_per_s), pool_(base, 1) {}
+SegmentScrubber::SegmentScrubber(event_base* base, Dispatcher& dispatcher, DiskFiles& disk, ScrubRate rate)
+    : dispatcher_(dispatcher), disk_(disk), rate_(rate), pool_(base, 1) {}
 
 SegmentScrubber::~SegmentScrubber() {
     {
@@ -32,14 +34,22 @@ SegmentScrubber::~SegmentScrubber() {
     pool_.stop();
 }
 
+void SegmentScrubber::set_rate(ScrubRate rate) {
+    const std::lock_guard lock(mutex_);
+    rate_ = rate;
+    unmeasured_turns_ = 0;
+}
+
 void SegmentScrubber::add(uint32_t group) {
     groups_.insert(group);
-    if (is_running_ || bytes_per_s_ == 0) return;
+    unmeasured_turns_ /= 2;  // Soon, if many are added.
+    if (is_running_ || rate_.bytes_per_s == 0) return;
     is_running_ = true;
     // The other replicas of a starting node open during the pause, and can then be chosen first.
-    const auto rest = [this] {
+    const auto rest = [this, bytes = rate_.bytes_per_s] {
         try {
-            pause(bytes_per_s_);
+            resumed_at_ = std::chrono::steady_clock::now();
+            pause(bytes);
         } catch (const Error&) {
             // The node is stopping.
         }
@@ -54,7 +64,15 @@ void SegmentScrubber::scrub_next() {
     const auto next = group_ == 0 ? std::next(groups_.begin(), static_cast<ptrdiff_t>(random % groups_.size()))
                                   : groups_.upper_bound(group_);
     group_ = next == groups_.end() ? *groups_.begin() : *next;
-    const auto work = [this, group = group_, random] { has_found_damage_ = is_damaged(group, random >> 32); };
+    std::vector<uint32_t> to_measure;
+    if (rate_.automatic && unmeasured_turns_-- == 0) {
+        to_measure.assign(groups_.begin(), groups_.end());
+        unmeasured_turns_ = groups_.size() - 1;
+    }
+    const auto work = [this, group = group_, random, to_measure = std::move(to_measure)] {
+        if (!to_measure.empty()) measure(to_measure);
+        has_found_damage_ = is_damaged(group, random >> 32);
+    };
     pool_.post(WorkerPool::Lane::kBackground, work, [this] {
         if (has_found_damage_ && groups_.contains(group_)) ask_to_verify(group_);
         scrub_next();
@@ -68,6 +86,20 @@ void SegmentScrubber::ask_to_verify(uint32_t group) {
     call->mutable_shard_call()->set_kind(pb::ShardCall::MAINTAIN);
     call.payload = Payload(ShardRequest{ShardRequest::Kind::kVerify, 0, {}, {}}.encode());
     dispatcher_.ask(pb::ACTOR_SHARDS, std::move(call), kScrubVerifyTimeoutUs, [](const Message&) {});
+}
+
+void SegmentScrubber::measure(const std::vector<uint32_t>& groups) {
+    DiskFileSystem files(std::bind_front(&DiskFiles::execute, &disk_));
+    pass_bytes_ = 0;
+    for (const uint32_t group : groups) {
+        try {
+            for (const FileSystem::Entry& file : files.list(ReplicaFiles(files, group).path())) {
+                pass_bytes_ += file.bytes + kScrubReadBytesMin;
+            }
+        } catch (const std::exception&) {
+            continue;  // The replica was removed.
+        }
+    }
 }
 
 bool SegmentScrubber::is_damaged(uint32_t group, uint64_t first_file) {
@@ -91,11 +123,13 @@ pb::DiskReply SegmentScrubber::read_slowly(const pb::DiskRequest& request, const
     return disk_.execute(uncached, in, out);
 }
 
-// Waits as long as `bytes` take at the scrub rate. Throws when the node stops.
+// Waits as long as `bytes` take at the scrub rate, less what the last read took. Throws when the node stops.
 void SegmentScrubber::pause(uint64_t bytes) {
-    const std::chrono::microseconds delay(std::max<uint64_t>(bytes * 1'000'000 / bytes_per_s_, 1'000));
     std::unique_lock lock(mutex_);
-    if (stopped_.wait_for(lock, delay, [this] { return is_stopping_; })) fail(503, kIoFailure, "the node is stopping");
+    const uint64_t delay_us = std::max<uint64_t>(bytes * 1'000'000 / rate_.bytes_per_s_for(pass_bytes_), 1'000);
+    if (stopped_.wait_until(lock, resumed_at_ + std::chrono::microseconds(delay_us), [this] { return is_stopping_; }))
+        fail(503, kIoFailure, "the node is stopping");
+    resumed_at_ = std::chrono::steady_clock::now();
 }
 
 }  // namespace sandstore::search
