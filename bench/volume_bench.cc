@@ -21,11 +21,24 @@
 namespace sandstore {
 namespace {
 
-constexpr uint64_t kChunkBytes = 4096;
+constexpr uint64_t kChunkBytes = 100'000;
 
 uint64_t chunks() {
     const char* given = std::getenv("BENCH_CHUNKS");
     return given == nullptr ? 1'000'000 : std::strtoull(given, nullptr, 10);
+}
+
+// Every tenth id, from three gateways that use up their batches side by side.
+uint64_t interleaved_number(uint64_t count) {
+    constexpr uint64_t kGateways = 3, kBatch = 16, kRound = kGateways * kBatch;
+    return 10 * (count / kRound * kRound + count % kGateways * kBatch + count % kRound / kGateways);
+}
+
+double bytes_read_by_process() {
+    std::string name;
+    double bytes = 0;
+    std::ifstream("/proc/self/io") >> name >> bytes;
+    return bytes;
 }
 
 class Directory {
@@ -64,14 +77,15 @@ void write_volumes(const std::string& directory, uint64_t count) {
         for (; next <= count && offset + record_bytes(kChunkBytes) <= kVolumeBytesDefault; next++) {
             VolumeIndexEntry entry;
             entry.offset = offset;
-            entry.record.key = {1, next};
+            entry.record.key = {1, interleaved_number(next)};
             entry.record.length = kChunkBytes;
-            entry.record.allocated_at_us = 1'600'000'000'000'000 + next;
+            entry.record.allocated_at_us = 1'600'000'000'000'000 + entry.record.key.number * 100'000;
             batch.entries.push_back(entry);
             offset += record_bytes(kChunkBytes);
-            if (batch.entries.size() == VolumeStore::kIndexEveryEntries) write_batch();
+            if (offset - batch.covered_from >= VolumeStore::kIndexEveryBytes) write_batch();
         }
         write_batch();
+        index << std::string(VolumeStore::kIndexRoomBytesMax, '\0');
         std::ofstream(directory + "/" + volume_file(number), std::ios::binary) << encode_volume_header(header);
         std::filesystem::resize_file(directory + "/" + volume_file(number), offset);
     }
@@ -94,6 +108,7 @@ void start_with_many_chunks(benchmark::State& state) {
     const Directory directory;
     write_volumes(directory.path(), chunks());
     double index_bytes = 0;
+    const double read_before = bytes_read_by_process();
     for (auto _ : state) {
         Logger logger;
         MetricsRegistry metrics;
@@ -120,6 +135,7 @@ void start_with_many_chunks(benchmark::State& state) {
         state.ResumeTiming();
     }
     state.counters["chunks"] = static_cast<double>(chunks());
+    state.counters["read_bytes_per_chunk"] = (bytes_read_by_process() - read_before) / static_cast<double>(chunks());
     state.counters["index_bytes_per_chunk"] = index_bytes / static_cast<double>(chunks());
 }
 BENCHMARK(start_with_many_chunks)->Unit(benchmark::kMillisecond)->UseRealTime()->Iterations(1);

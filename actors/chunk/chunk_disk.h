@@ -55,6 +55,7 @@ class ChunkDisk {
     bool take_out(const std::string& why, Context& context);          // False: it cannot be spared.
     void take_out_or_stop(const std::string& why, Context& context);  // The disk, or else the node.
     bool is_out() const { return out_; }
+    bool is_busy() const { return !requests_.empty(); }
     // Into the log, but not of a disk that is taken out: that was said.
     void warn(const std::string& text, Context& context) const;
 

@@ -1,6 +1,8 @@
 #include "actors/chunk/chunk_index.h"
 
 #include <algorithm>
+#include <iterator>
+#include <span>
 #include <utility>
 
 #include "actors/chunk/chunk_digests.h"
@@ -10,68 +12,79 @@ namespace sandstore {
 
 namespace {
 
-constexpr size_t kFewEntries = ChunkIndex::kBlockEntries / 4;  // A block with fewer is joined with the one before it.
+// Neighbours with no more entries than this are joined. The rest of a block keeps them from being split again soon.
+constexpr size_t kJoinedEntriesMax = ChunkIndex::kBlockEntries * 3 / 4;
 
-template <typename Block>
-auto position_in(Block& block, ChunkKey key) {
-    return std::lower_bound(block.begin(), block.end(), key,
-                            [](const ChunkIndex::Entry& entry, ChunkKey wanted) { return entry.key < wanted; });
+constexpr size_t kMapLinkBytes = 4 * sizeof(void*);  // Three pointers and a colour.
+constexpr size_t kBlockNodeBytes = allocation_bytes(kMapLinkBytes + sizeof(ChunkKey) + sizeof(IndexBlock));
+constexpr size_t kDigestNodeBytes = allocation_bytes(kMapLinkBytes + sizeof(ChunkKey) + sizeof(uint64_t));
+
+// The block that has the key, or would get it. end() if the key is before all blocks.
+template <typename Blocks>
+auto block_of(Blocks& blocks, ChunkKey key) {
+    if (blocks.empty()) return blocks.end();
+    if (const auto last = std::prev(blocks.end()); last->first <= key) return last;  // As for most new ids.
+    const auto after = blocks.upper_bound(key);
+    return after == blocks.begin() ? blocks.end() : std::prev(after);
+}
+
+bool has_key_at(const IndexBlock& block, size_t position, ChunkKey key) {
+    return position < block.size() && block.key_at(position) == key;
 }
 
 }  // namespace
 
-ChunkIndex::Blocks::iterator ChunkIndex::block_of(ChunkKey key) {
-    const auto after = blocks_.upper_bound(key);
-    return after == blocks_.begin() ? blocks_.end() : std::prev(after);
+// --- Reading
+
+std::optional<ChunkIndex::Entry> ChunkIndex::find(ChunkKey key) const {
+    const auto block = block_of(blocks_, key);
+    if (block == blocks_.end()) return std::nullopt;
+    const size_t position = block->second.lower_bound(key);
+    if (!has_key_at(block->second, position, key)) return std::nullopt;
+    return block->second.at(position);
 }
 
-ChunkIndex::Blocks::const_iterator ChunkIndex::block_of(ChunkKey key) const {
-    const auto after = blocks_.upper_bound(key);
-    return after == blocks_.begin() ? blocks_.end() : std::prev(after);
+ChunkIndex::Cursor ChunkIndex::cursor_after(ChunkKey key) const {
+    const auto block = block_of(blocks_, key);
+    if (block == blocks_.end()) return {blocks_.begin(), 0};
+    size_t position = block->second.lower_bound(key);
+    if (has_key_at(block->second, position, key)) position++;
+    return position < block->second.size() ? Cursor{block, position} : Cursor{std::next(block), 0};
 }
 
-// What is handed out next comes behind all others; so do most entries when an index file is read.
-bool ChunkIndex::is_behind_all(ChunkKey key) const {
-    if (blocks_.empty()) return true;
-    const Block& last = blocks_.rbegin()->second;
-    return !last.empty() && last.back().key < key;
+std::optional<ChunkIndex::Entry> ChunkIndex::first_after(ChunkKey key) const {
+    const Cursor next = cursor_after(key);
+    if (next.block == blocks_.end()) return std::nullopt;
+    return next.block->second.at(next.position);
 }
 
-const ChunkIndex::Entry* ChunkIndex::find(ChunkKey key) const {
-    if (is_behind_all(key)) return nullptr;
-    const auto block = block_of(key);
-    if (block == blocks_.end()) return nullptr;
-    const auto entry = position_in(block->second, key);
-    return entry != block->second.end() && entry->key == key ? &*entry : nullptr;
+std::vector<ChunkIndex::Entry> ChunkIndex::some_after(ChunkKey key) const {
+    std::vector<Entry> entries;
+    const Cursor next = cursor_after(key);
+    if (next.block != blocks_.end()) next.block->second.append_to(&entries, next.position);
+    return entries;
 }
 
-ChunkIndex::Entry* ChunkIndex::find_mutable(ChunkKey key) {
-    return const_cast<Entry*>(std::as_const(*this).find(key));
+std::vector<ChunkKey> ChunkIndex::keys_in_volume(uint32_t volume) const {
+    std::vector<ChunkKey> keys;
+    for (const auto& [first, block] : blocks_) {
+        if (!block.may_have_volume(volume)) continue;
+        for (size_t position = 0; position < block.size(); position++) {
+            if (const Entry entry = block.at(position); entry.volume == volume) keys.push_back(entry.key);
+        }
+    }
+    return keys;
 }
 
-const ChunkIndex::Entry* ChunkIndex::first_after(ChunkKey key) const {
-    auto block = block_of(key);
-    if (block == blocks_.end()) return nullptr;
-    auto entry = position_in(block->second, key);
-    if (entry != block->second.end() && entry->key == key) ++entry;
-    if (entry != block->second.end()) return &*entry;
-    ++block;
-    return block == blocks_.end() ? nullptr : &block->second.front();
-}
-
-std::span<const ChunkIndex::Entry> ChunkIndex::some_after(ChunkKey key) const {
-    const Entry* first = first_after(key);
-    if (first == nullptr) return {};
-    const Block& block = block_of(first->key)->second;
-    return {first, block.data() + block.size()};
-}
+// --- Changing
 
 void ChunkIndex::count(const Entry& entry, int sign) {
     size_ += static_cast<size_t>(sign);
     ++version_;
     const uint64_t change = static_cast<uint64_t>(sign) * digest_of(entry.key, entry.damaged);
     const auto add = [change](ChunkKey bucket, std::map<ChunkKey, uint64_t>* digests) {
-        const auto digest = digests->try_emplace(digests->end(), bucket);
+        const bool is_last = !digests->empty() && digests->rbegin()->first == bucket;
+        const auto digest = is_last ? std::prev(digests->end()) : digests->try_emplace(digests->end(), bucket);
         digest->second += change;
         if (digest->second == 0) digests->erase(digest);
     };
@@ -83,82 +96,128 @@ void ChunkIndex::count(const Entry& entry, int sign) {
 }
 
 void ChunkIndex::put(const Entry& entry) {
-    if (Entry* there = find_mutable(entry.key)) {
-        count(*there, -1);
-        *there = entry;
-    } else {
-        insert(entry);
-    }
+    if (const std::optional<Entry> replaced = store(entry)) count(*replaced, -1);
     count(entry, 1);
 }
 
-void ChunkIndex::insert(const Entry& entry) {
-    if (blocks_.empty()) blocks_[ChunkKey()];
-    if (is_behind_all(entry.key)) {
-        Block& last = blocks_.rbegin()->second;
-        if (last.size() < kBlockEntries) return last.push_back(entry);
-        blocks_.emplace_hint(blocks_.end(), entry.key, Block{entry});  // The full block stays full.
-        return;
+// Returns the entry that had the key before.
+std::optional<ChunkIndex::Entry> ChunkIndex::store(const Entry& entry) {
+    const auto found = block_of(blocks_, entry.key);
+    if (found == blocks_.end()) {
+        add_block(ChunkKey(), IndexBlock(std::span(&entry, 1)));
+        return std::nullopt;
     }
-    auto block = block_of(entry.key);
-    if (block->second.size() >= kBlockEntries) {
-        const auto split = block->second.begin() + kBlockEntries / 2;
-        Block upper(split, block->second.end());
-        block->second.erase(split, block->second.end());
-        const ChunkKey first = upper.front().key;
-        const auto next = blocks_.emplace(first, std::move(upper)).first;
-        if (entry.key >= first) block = next;
+    IndexBlock& block = found->second;
+    const size_t position = block.lower_bound(entry.key);
+    std::optional<Entry> replaced;
+    if (has_key_at(block, position, entry.key)) replaced = block.at(position);
+    if (!replaced && block.size() == kBlockEntries) {
+        insert_into_full(found, position, entry);
+        return std::nullopt;
     }
-    block->second.insert(position_in(block->second, entry.key), entry);
+    heap_bytes_ -= block.heap_bytes();
+    if (replaced) {
+        block.replace(position, entry);
+    } else {
+        block.insert(position, entry);
+    }
+    heap_bytes_ += block.heap_bytes();
+    return replaced;
+}
+
+// Ids that rise leave full blocks behind. Any other id halves the block, so that no order of ids leaves tiny ones.
+void ChunkIndex::insert_into_full(Blocks::iterator block, size_t position, const Entry& entry) {
+    if (position == kBlockEntries && std::next(block) == blocks_.end()) {
+        // The ids in between belong to the new block, which has room for them.
+        const ChunkKey last = block->second.key_at(position - 1);
+        const ChunkKey first = last.term == entry.key.term ? ChunkKey{last.term, last.number + 1} : entry.key;
+        return add_block(first, IndexBlock(std::span(&entry, 1)));
+    }
+    std::vector<Entry> entries;
+    block->second.append_to(&entries);
+    entries.insert(entries.begin() + static_cast<ptrdiff_t>(position), entry);
+    const ChunkKey first = block->first;
+    remove_block(block);
+    constexpr size_t kHalf = kBlockEntries / 2;
+    add_block(first, IndexBlock(std::span(entries).first(kHalf)));
+    add_block(entries[kHalf].key, IndexBlock(std::span(entries).subspan(kHalf)));
+}
+
+void ChunkIndex::add_block(ChunkKey key, IndexBlock block) {
+    heap_bytes_ += block.heap_bytes();
+    const bool is_new = blocks_.emplace(key, std::move(block)).second;
+    SANDSTORE_CHECK(is_new, "chunk=", to_string(key));
+}
+
+void ChunkIndex::remove_block(Blocks::iterator block) {
+    heap_bytes_ -= block->second.heap_bytes();
+    blocks_.erase(block);
 }
 
 void ChunkIndex::erase(ChunkKey key) {
-    const auto block = block_of(key);
-    if (block == blocks_.end()) return;
-    Block& entries = block->second;
-    const auto entry = position_in(entries, key);
-    if (entry == entries.end() || entry->key != key) return;
-    count(*entry, -1);
-    entries.erase(entry);
-    if (block == blocks_.begin()) {
-        if (entries.empty() && blocks_.size() == 1) blocks_.clear();
-        return;
-    }
-    Block& before = std::prev(block)->second;
-    if (entries.empty() || (entries.size() < kFewEntries && before.size() + entries.size() <= kBlockEntries)) {
-        before.insert(before.end(), entries.begin(), entries.end());
-        blocks_.erase(block);
-    }
+    const auto found = block_of(blocks_, key);
+    if (found == blocks_.end()) return;
+    IndexBlock& block = found->second;
+    const size_t position = block.lower_bound(key);
+    if (!has_key_at(block, position, key)) return;
+    count(block.at(position), -1);
+    if (block.size() == 1) return remove_block(found);
+    heap_bytes_ -= block.heap_bytes();
+    block.erase(position);
+    heap_bytes_ += block.heap_bytes();
+    if (!join_with_next(found) && found != blocks_.begin()) join_with_next(std::prev(found));
+}
+
+// Joined rows may be wider. Deleting must never take memory, so such blocks stay apart.
+bool ChunkIndex::join_with_next(Blocks::iterator block) {
+    const auto next = std::next(block);
+    if (next == blocks_.end() || block->second.size() + next->second.size() > kJoinedEntriesMax) return false;
+    std::vector<Entry> entries;
+    block->second.append_to(&entries);
+    next->second.append_to(&entries);
+    IndexBlock joined(entries);
+    if (joined.heap_bytes() > block->second.heap_bytes() + next->second.heap_bytes() + kBlockNodeBytes) return false;
+    const ChunkKey first = block->first;
+    remove_block(block);
+    remove_block(next);
+    add_block(first, std::move(joined));
+    return true;
 }
 
 void ChunkIndex::set_damaged(ChunkKey key, bool damaged) {
-    Entry* entry = find_mutable(key);
-    SANDSTORE_CHECK(entry != nullptr, "chunk=", to_string(key));
-    count(*entry, -1);
+    std::optional<Entry> entry = find(key);
+    SANDSTORE_CHECK(entry.has_value(), "chunk=", to_string(key));
     entry->damaged = damaged;
-    count(*entry, 1);
+    put(*entry);
 }
 
 void ChunkIndex::set_time(ChunkKey key, uint64_t allocated_at_us) {
-    Entry* entry = find_mutable(key);
-    SANDSTORE_CHECK(entry != nullptr, "chunk=", to_string(key));
+    std::optional<Entry> entry = find(key);
+    SANDSTORE_CHECK(entry.has_value(), "chunk=", to_string(key));
     entry->allocated_at_us = allocated_at_us;
     entry->time_known = true;
+    store(*entry);
 }
 
 void ChunkIndex::clear() {
     blocks_.clear();
-    size_ = 0;
+    size_ = heap_bytes_ = 0;
     intact_ = intact_bytes_ = 0;
     digests_.clear();
     coarse_digests_.clear();
     ++version_;
 }
 
+// --- Memory
+
 size_t ChunkIndex::memory_bytes() const {
-    size_t bytes = 0;
-    for (const auto& [key, block] : blocks_) bytes += sizeof(key) + sizeof(block) + block.capacity() * sizeof(Entry);
-    return bytes;
+    return heap_bytes_ + blocks_.size() * kBlockNodeBytes +
+           (digests_.size() + coarse_digests_.size()) * kDigestNodeBytes;
+}
+
+// At worst a block gets the widest rows and is split, and the id is the first in both of its buckets.
+size_t ChunkIndex::put_bytes_max() const {
+    return IndexBlock::heap_bytes_max(std::min(size_, kBlockEntries) + 1) + kBlockNodeBytes + 2 * kDigestNodeBytes;
 }
 
 }  // namespace sandstore

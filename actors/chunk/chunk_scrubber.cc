@@ -1,6 +1,7 @@
 #include "actors/chunk/chunk_scrubber.h"
 
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <sstream>
 #include <utility>
@@ -32,9 +33,9 @@ std::string problem_in(const Payload& blocks, uint64_t wanted_bytes, std::span<c
 
 }  // namespace
 
-void ChunkScrubber::start(uint64_t bytes_per_s, Owner owner, Context& context) {
-    if (bytes_per_s == 0) return;
-    bytes_per_s_ = bytes_per_s;
+void ChunkScrubber::start(ScrubRate rate, Owner owner, Context& context) {
+    if (rate.bytes_per_s == 0) return;
+    pacer_.set_rate(rate);
     owner_ = std::move(owner);
     saved_at_us_ = context.now_us();
     MetricsRegistry& metrics = context.metrics();
@@ -67,7 +68,15 @@ pb::ScrubState ChunkScrubber::tell_state() {
     state.set_damaged(mark_.found + mark_.found_before);
     state.set_checked_bytes(mark_.checked_bytes);
     state.set_total_bytes(mark_.checked_bytes + left_bytes_);
+    update_pass_bytes();
+    state.set_pass_us(pacer_.pass_us());
     return state;
+}
+
+// As the rate counts them, at most. Deleting chunks that the pass has verified does not slow down the rest of it.
+void ChunkScrubber::update_pass_bytes() {
+    const uint64_t bytes = std::max(index_.intact_bytes(), mark_.checked_bytes + left_bytes_);
+    pacer_.set_pass_bytes(bytes + index_.intact() * kChunkCostBytes);
 }
 
 // --- One thing after the other
@@ -78,17 +87,15 @@ void ChunkScrubber::pause(uint64_t pause_us, Context& context) {
 
 void ChunkScrubber::on_timer(Context& context) {
     if (!is_told_) return pause(kUntoldUs, context);
-    if (!looking_ && owner_.is_busy() && yields_ < kYieldsMax) {
-        yields_++;
-        return pause(kYieldUs, context);
-    }
-    yields_ = 0;
+    if (looking_) return look_for_places(context);
+    if (unsorted_ > 0) return sort_places(context);
+    if (std::exchange(is_resting_, false)) pacer_.begin_pass(context.now_us());
+    if (disk_.is_busy() && pacer_.may_yield(context.now_us())) return pause(kYieldUs, context);
     go_on(context);
 }
 
 void ChunkScrubber::go_on(Context& context) {
-    piece_began_us_ = context.now_us();
-    if (looking_) return look_for_places(context);
+    update_pass_bytes();
     if (!single_ && !doubtful_.empty()) {
         single_ = Single{doubtful_.front(), {}, 0, true};
         doubtful_.pop_front();
@@ -100,9 +107,7 @@ void ChunkScrubber::go_on(Context& context) {
 void ChunkScrubber::end_piece(uint64_t bytes, Context& context) {
     const bool all_judged = !single_ && doubtful_.empty();
     if (all_judged && context.now_us() - saved_at_us_ >= kSaveEveryUs) save(context);
-    const uint64_t due_us = bytes * 1'000'000 / bytes_per_s_;
-    const uint64_t took_us = context.now_us() - piece_began_us_;
-    pause(due_us - std::min(due_us, took_us), context);
+    pause(pacer_.charge(bytes, context.now_us()), context);
 }
 
 void ChunkScrubber::end_pass(Context& context) {
@@ -119,6 +124,7 @@ void ChunkScrubber::end_pass(Context& context) {
         mark_.found_before = found;
         if (context.now_us() - saved_at_us_ >= kSaveEveryUs) save(context);
     }
+    is_resting_ = true;
     begin_looking();
     pause(kRestUs, context);
 }
@@ -126,8 +132,8 @@ void ChunkScrubber::end_pass(Context& context) {
 // --- Which ones come next
 
 bool ChunkScrubber::is_there(const Entry& entry) const {
-    const Entry* there = index_.find(entry.key);
-    return there != nullptr && there->place() == entry.place() && !there->damaged;
+    const std::optional<Entry> there = index_.find(entry.key);
+    return there && there->place() == entry.place() && !there->damaged;
 }
 
 void ChunkScrubber::begin_looking() {
@@ -136,17 +142,18 @@ void ChunkScrubber::begin_looking() {
     last_ = {};
     more_ = false;
     left_bytes_ = 0;
+    window_chunks_ = window_chunks(index_.size());
     places_.clear();
 }
 
 // The index is in the order of the ids. Some of its blocks at a time: others wait for their turn.
 void ChunkScrubber::look_for_places(Context& context) {
     for (int i = 0; i < kBlocksPerTurn; i++) {
-        const std::span<const Entry> some = index_.some_after(looked_at_);
+        const std::vector<Entry> some = index_.some_after(looked_at_);
         if (some.empty()) {
             looking_ = false;
             if (mark_.end == Position{}) mark_.end = last_;
-            std::ranges::make_heap(places_, std::greater<>());
+            unsorted_ = places_.size();
             return pause(0, context);
         }
         for (const Entry& entry : some) note_place(entry);
@@ -161,7 +168,7 @@ void ChunkScrubber::note_place(const Entry& entry) {
     if (position <= mark_.at || is_later || entry.damaged) return;
     last_ = std::max(last_, position);
     left_bytes_ += entry.length;
-    if (places_.size() < kWindowChunks) {
+    if (places_.size() < window_chunks_) {
         places_.push_back(position);
         std::ranges::push_heap(places_);
         return;
@@ -173,18 +180,21 @@ void ChunkScrubber::note_place(const Entry& entry) {
     std::ranges::push_heap(places_);
 }
 
-// What was moved or removed since is left out.
-const ChunkScrubber::Entry* ChunkScrubber::next_chunk() {
-    for (; !places_.empty(); drop_next()) {
-        const Entry* entry = index_.find(places_.front().key);
-        if (entry != nullptr && position_of(*entry) == places_.front() && !entry->damaged) return entry;
+// A heap sort, in turns: a window may have millions of places.
+void ChunkScrubber::sort_places(Context& context) {
+    for (size_t i = 0; i < kSortedPerTurn && unsorted_ > 0; i++) {
+        std::pop_heap(places_.begin(), places_.begin() + static_cast<ptrdiff_t>(unsorted_--));
     }
-    return nullptr;
+    pause(unsorted_ > 0 ? kTurnUs : 0, context);
 }
 
-void ChunkScrubber::drop_next() {
-    std::ranges::pop_heap(places_, std::greater<>());
-    places_.pop_back();
+// What was moved or removed since is left out.
+std::optional<ChunkScrubber::Entry> ChunkScrubber::next_chunk() {
+    for (; !places_.empty(); places_.pop_front()) {
+        const std::optional<Entry> entry = index_.find(places_.front().key);
+        if (entry && position_of(*entry) == places_.front() && !entry->damaged) return entry;
+    }
+    return std::nullopt;
 }
 
 void ChunkScrubber::count(const Entry& entry) {
@@ -204,15 +214,16 @@ void ChunkScrubber::read_several(Context& context) {
     std::vector<uint64_t> positions;  // In what is read: seals are not part of it.
     uint64_t length = 0;
     SealedParts sealed;
-    for (const Entry* next = next_chunk(); next != nullptr && entries.size() < kPieceChunks; next = next_chunk()) {
+    const uint64_t piece_bytes = pacer_.piece_bytes();
+    for (std::optional<Entry> next = next_chunk(); next && entries.size() < kPieceChunks; next = next_chunk()) {
         const VolumeStore::Place place = volumes_.place_of(*next);
         const uint64_t next_end = place.offset_of(place.head_bytes + next->length);
         const bool joins = !entries.empty() && place.file == file && place.head_at >= end &&
-                           place.head_at - end <= kGapBytes && next_end - begin <= kPieceBytes;
+                           place.head_at - end <= kGapBytes && next_end - begin <= piece_bytes;
         if (!entries.empty() && !joins) break;
-        if (next_end - place.head_at > kPieceBytes) {  // The first one, and a long one.
+        if (next_end - place.head_at > piece_bytes) {  // The first one, and a long one.
             single_ = Single{*next, {}, 0, false};
-            drop_next();
+            places_.pop_front();
             return read_single(context);
         }
         if (entries.empty()) {
@@ -224,7 +235,7 @@ void ChunkScrubber::read_several(Context& context) {
         length = positions.back() + place.head_bytes + next->length;
         end = next_end;
         entries.push_back(*next);
-        drop_next();
+        places_.pop_front();
     }
     if (entries.empty()) {
         if (!more_) return end_pass(context);
@@ -245,10 +256,7 @@ void ChunkScrubber::read_several(Context& context) {
 void ChunkScrubber::on_several_read(const std::vector<Entry>& entries, const std::vector<uint64_t>& positions,
                                     DiskOutcome& outcome, Context& context) {
     if (!outcome.answered || is_passing_disk_error(outcome.error())) {
-        for (const Entry& entry : entries) {
-            places_.push_back(position_of(entry));
-            std::ranges::push_heap(places_, std::greater<>());
-        }
+        for (size_t i = entries.size(); i-- > 0;) places_.push_front(position_of(entries[i]));
         return pause(kLaterUs, context);
     }
     for (size_t i = 0; i < entries.size(); i++) {
@@ -275,46 +283,49 @@ std::string ChunkScrubber::problem_of(const Entry& entry, const Payload& record)
 void ChunkScrubber::read_single(Context& context) {
     const Single& single = *single_;
     const Entry& entry = single.entry;
-    if (!is_there(entry)) return end_single("", context);
+    if (!is_there(entry)) return end_single("", 0, context);
     const VolumeStore::Place place = volumes_.place_of(entry);
     const uint64_t head_bytes = single.done_bytes == 0 ? place.head_bytes : 0;
     const uint64_t from = head_bytes > 0 ? 0 : place.head_bytes + single.done_bytes;
+    const uint64_t wanted = std::min(pacer_.piece_bytes(), entry.length - single.done_bytes);
     DiskCall call;
-    place.read(from, head_bytes + std::min(kPieceBytes, entry.length - single.done_bytes), true, &call);
+    place.read(from, head_bytes + wanted, true, &call);
     disk_.ask(
         std::move(call),
-        [this, head_bytes](DiskOutcome& outcome, Context& now) { on_single_read(head_bytes, outcome, now); }, context);
+        [this, head_bytes, wanted](DiskOutcome& outcome, Context& now) {
+            on_single_read(head_bytes, wanted, outcome, now);
+        },
+        context);
 }
 
-void ChunkScrubber::on_single_read(uint64_t head_bytes, DiskOutcome& outcome, Context& context) {
+void ChunkScrubber::on_single_read(uint64_t head_bytes, uint64_t wanted, DiskOutcome& outcome, Context& context) {
     Single& single = *single_;
     const Entry entry = single.entry;
     if (!outcome.answered || is_passing_disk_error(outcome.error())) return pause(kLaterUs, context);
-    if (!is_there(entry)) return end_single("", context);
+    if (!is_there(entry)) return end_single("", 0, context);
     if (is_not_found(outcome.error())) {
         single_.reset();
         owner_.on_lost(entry.key, context);
         return end_piece(0, context);
     }
-    if (!outcome.ok()) return end_single(outcome.status("read the chunk").message(), context);
+    if (!outcome.ok()) return end_single(outcome.status("read the chunk").message(), wanted, context);
     if (head_bytes > 0) {
         const Payload head = outcome.payload.slice(0, head_bytes).flat();
         DecodedHead decoded = volumes_.decode_head_of(head.flat_view(), entry);
         if (decoded.problem == HeadProblem::kUnknownVersion) decoded.why.clear();
-        if (decoded.problem != HeadProblem::kNone) return end_single(std::move(decoded.why), context);
+        if (decoded.problem != HeadProblem::kNone) return end_single(std::move(decoded.why), wanted, context);
         single.block_crc32c = std::move(decoded.head.block_crc32c);
     }
-    const uint64_t wanted = std::min(kPieceBytes, entry.length - single.done_bytes);
     const uint64_t first = single.done_bytes / kChunkBlockBytes;
     const Payload blocks = outcome.payload.slice(head_bytes, wanted);
     std::string problem = problem_in(blocks, wanted, std::span(single.block_crc32c).subspan(first), first);
     single.done_bytes += wanted;
-    if (!problem.empty() || single.done_bytes == entry.length) return end_single(std::move(problem), context);
+    if (!problem.empty() || single.done_bytes == entry.length) return end_single(std::move(problem), wanted, context);
     end_piece(outcome.payload.size(), context);
 }
 
 // Nobody is accused for a single look.
-void ChunkScrubber::end_single(std::string problem, Context& context) {
+void ChunkScrubber::end_single(std::string problem, uint64_t read_bytes, Context& context) {
     const Single single = std::move(*std::exchange(single_, std::nullopt));
     if (!single.again) count(single.entry);
     if (!problem.empty() && !single.again) {
@@ -324,7 +335,7 @@ void ChunkScrubber::end_single(std::string problem, Context& context) {
         damaged_total_->add();
         owner_.on_damage(single.entry.key, problem, context);
     }
-    end_piece(std::min<uint64_t>(single.entry.length, kPieceBytes), context);
+    end_piece(read_bytes, context);
 }
 
 // --- What a new process goes on from

@@ -7,10 +7,14 @@
 // itself, before its owner is told. The next place is written down now and then (kFile): a new process goes on from it,
 // and does at most the last kSaveEveryUs again.
 //
-// Foreground work goes first: one small piece is read at a time, at no more than the rate asked for, and while others
-// store or read chunks it waits a little before each; never for long, so that a busy disk is checked, too.
+// One piece is read at a time, at the pace of scrub_pacer.h. While the disk has other work, a piece waits a little for
+// it, but only as long as the pass stays on schedule.
+//
+// The index is sorted by id, so the next places are found by a walk over all of it. Each walk yields a window that
+// grows with the index, so a pass walks it at most kWindowsMax times.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -21,7 +25,9 @@
 
 #include "actors/chunk/chunk_disk.h"
 #include "actors/chunk/chunk_index.h"
+#include "actors/chunk/scrub_pacer.h"
 #include "actors/chunk/volume_store.h"
+#include "actors/log/scrub_rate.h"
 #include "messages/chunk.pb.h"
 #include "runtime/actor.h"
 
@@ -32,22 +38,21 @@ class Counter;
 class ChunkScrubber {
  public:
     static constexpr std::string_view kFile = "chunks/scrub";
-    static constexpr uint64_t kPieceBytes = 256 * 1024;  // Read at once,
-    static constexpr size_t kPieceChunks = 256;          // with so many chunks at most,
-    static constexpr uint64_t kGapBytes = 16 * 1024;     // and no more than this of something else between two.
-    static constexpr uint64_t kChunkCostBytes = 1024;    // A smaller chunk counts as this large towards the rate.
-    static constexpr size_t kWindowChunks = 32 * 1024;   // Places known in advance: 24 bytes each.
-    static constexpr int kBlocksPerTurn = 32;            // Of the index, when it is looked through for them.
-    static constexpr uint64_t kUntoldUs = 100'000;       // Between looks whether somebody was told of it.
-    static constexpr uint64_t kTurnUs = 1'000;           // Between such turns.
-    static constexpr uint64_t kYieldUs = 10'000;         // Others are busy: so long a pause,
-    static constexpr int kYieldsMax = 25;                // and so many before it goes on all the same.
-    static constexpr uint64_t kLaterUs = 1'000'000;      // The disk does not answer, or something is short.
-    static constexpr uint64_t kRestUs = 1'000'000;       // Between two passes.
+    static constexpr size_t kPieceChunks = 256;            // Read at once, at most,
+    static constexpr uint64_t kGapBytes = 16 * 1024;       // with no more than this of something else between two.
+    static constexpr uint64_t kChunkCostBytes = 1024;      // A smaller chunk counts as this large towards the rate.
+    static constexpr size_t kWindowChunksMin = 32 * 1024;  // Places known in advance: 24 bytes each.
+    static constexpr size_t kWindowsMax = 64;
+    static constexpr int kBlocksPerTurn = 32;        // Of the index, when it is looked through for them.
+    static constexpr size_t kSortedPerTurn = 1024;   // Of the places found.
+    static constexpr uint64_t kUntoldUs = 100'000;   // Between looks whether somebody was told of it.
+    static constexpr uint64_t kTurnUs = 1'000;       // Between such turns.
+    static constexpr uint64_t kYieldUs = 10'000;     // Between looks whether the disk is still busy.
+    static constexpr uint64_t kLaterUs = 1'000'000;  // The disk does not answer, or something is short.
+    static constexpr uint64_t kRestUs = 1'000'000;   // Between two passes.
     static constexpr uint64_t kSaveEveryUs = 300'000'000;
 
     struct Owner {
-        std::function<bool()> is_busy;  // With work that somebody waits for.
         std::function<void(ChunkKey, const std::string& why, Context&)> on_damage;
         std::function<void(ChunkKey, Context&)> on_lost;  // Its file is gone.
     };
@@ -57,14 +62,16 @@ class ChunkScrubber {
         : disk_(disk), index_(index), volumes_(volumes), timer_tag_(timer_tag) {}
 
     // When the index stands. 0 bytes a second: it never does anything.
-    void start(uint64_t bytes_per_s, Owner owner, Context& context);
-    void set_rate(uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }  // Not 0 once it runs.
+    void start(ScrubRate rate, Owner owner, Context& context);
+    void set_rate(ScrubRate rate) { pacer_.set_rate(rate); }  // Not 0 once it runs.
     void on_timer(Context& context);
     // Whether it is known where an earlier process was.
     bool is_known() const { return is_known_; }
     // The first pass begins when this was told once: so nothing that it finds can be taken for something older.
     pb::ScrubState tell_state();
     uint64_t passes() const { return passes_; }  // Completed by this process while the disk had chunks.
+
+    static size_t window_chunks(size_t indexed) { return std::max(kWindowChunksMin, indexed / kWindowsMax + 1); }
 
     // Where a pass is. Chunks with a file of their own stand before all volumes, by their ids.
     struct Position {
@@ -106,17 +113,18 @@ class ChunkScrubber {
     void begin_looking();
     void look_for_places(Context& context);
     void note_place(const Entry& entry);
-    const Entry* next_chunk();  // Null: none of those known is left.
-    void drop_next();
+    std::optional<Entry> next_chunk();  // Nothing: none of those known is left.
+    void sort_places(Context& context);
+    void update_pass_bytes();
     void end_pass(Context& context);
 
     void read_several(Context& context);
     void on_several_read(const std::vector<Entry>& entries, const std::vector<uint64_t>& positions,
                          DiskOutcome& outcome, Context& context);
     void read_single(Context& context);
-    void on_single_read(uint64_t head_bytes, DiskOutcome& outcome, Context& context);
+    void on_single_read(uint64_t head_bytes, uint64_t wanted, DiskOutcome& outcome, Context& context);
     std::string problem_of(const Entry& entry, const Payload& record) const;  // Empty: it is intact.
-    void end_single(std::string problem, Context& context);
+    void end_single(std::string problem, uint64_t read_bytes, Context& context);
     void count(const Entry& entry);
     void end_piece(uint64_t bytes, Context& context);
     void save(Context& context);
@@ -125,7 +133,7 @@ class ChunkScrubber {
     const ChunkIndex& index_;
     const VolumeStore& volumes_;
     const uint32_t timer_tag_;
-    uint64_t bytes_per_s_ = 0;
+    ScrubPacer pacer_;
     Owner owner_;
     Counter* checked_total_ = nullptr;
     Counter* damaged_total_ = nullptr;
@@ -136,8 +144,7 @@ class ChunkScrubber {
     Mark mark_;
     uint64_t passes_ = 0;
     uint64_t saved_at_us_ = 0;
-    uint64_t piece_began_us_ = 0;
-    int yields_ = 0;
+    bool is_resting_ = true;  // No piece of this pass has been read by this process.
 
     // Looking for the next places: the nearest ones are kept, as a heap with the farthest one on top.
     bool looking_ = false;
@@ -145,7 +152,9 @@ class ChunkScrubber {
     Position last_;       // Of all chunks seen.
     bool more_ = false;   // Behind those kept.
     uint64_t left_bytes_ = 0;
-    std::vector<Position> places_;  // Once that has ended: a heap with the nearest one on top.
+    size_t window_chunks_ = 0;
+    std::deque<Position> places_;  // Once that has ended, they are sorted,
+    size_t unsorted_ = 0;          // and meanwhile the first so many are still the heap.
 
     std::deque<Entry> doubtful_;  // Have failed once.
     std::optional<Single> single_;

@@ -1,6 +1,7 @@
 #include "actors/chunk/chunk_service.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "actors/log/disk_reserve.h"
 #include "runtime/check.h"
@@ -68,9 +69,12 @@ void ChunkService::dispatch(Message message, Context& context) {
 void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& context) {
     // A repeated start changes only the rates, and cancels the debt at the old repair rate.
     repair_budget_ = RepairBudget();
-    repair_budget_.set_rate(start.repair_bytes_per_s());
-    scrub_bytes_per_s_ = start.scrub_bytes_per_s();
-    if (phase_ != Phase::kNew) return disks_.set_rates(start.vacuum_bytes_per_s(), scrub_bytes_per_s_);
+    repair_bytes_per_s_ = start.repair_bytes_per_s();
+    repair_auto_ = start.repair_auto();
+    link_bytes_per_s_ = start.link_bytes_per_s();
+    update_repair_rate();
+    scrub_rate_ = {start.scrub_bytes_per_s(), start.scrub_auto()};
+    if (phase_ != Phase::kNew) return disks_.set_rates(start.vacuum_bytes_per_s(), scrub_rate_);
     if (!is_node_id(start.node_id()) || start.chunk_bytes_max() == 0 || start.chunk_bytes_max() > kChunkBytesLimit) {
         return context.fail_stop(str_cat("chunk service: node id \"", start.node_id(), "\" or chunk size ",
                                          start.chunk_bytes_max(), " is out of range (1 to ", kChunkBytesLimit,
@@ -79,7 +83,6 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     node_id_ = start.node_id();
     chunk_bytes_max_ = start.chunk_bytes_max();
     if (start.memory_bytes() != 0) memory_bytes_ = start.memory_bytes();
-    disks_.set_chunk_count_max(start.chunk_count_max());
     tables_ = TableCache(memory_bytes_ / kTableCacheShare);
     stats_interval_us_ = start.stats_interval_ms() * 1000;
     if (start.disks_size() > static_cast<int>(DiskSet::kDisksMax)) {
@@ -92,6 +95,7 @@ void ChunkService::on_start_chunks(const pb::StartChunks& start, Context& contex
     options.volumes.vacuum_bytes_per_s = start.vacuum_bytes_per_s();
     options.reserve_bytes = start.disk_reserve_bytes();
     options.chunk_bytes_max = start.chunk_bytes_max();
+    options.index_bytes_max = start.index_bytes_max();
     options.directories.assign(start.disks().begin(), start.disks().end());
     options.on_damage = [this](ChunkKey key, const std::string& why, Context& now) { set_damaged(key, why, now); };
     options.on_news = [this](Context& now) { tell_stats(now); };
@@ -241,8 +245,8 @@ void ChunkService::on_request_failed(Message message, Context& context) {
 
 // It is kept: its intact blocks are good for something, and a person may still get something out of it.
 void ChunkService::set_damaged(ChunkKey key, const std::string& why, Context& context) {
-    const Entry* entry = disks_.find(key);
-    if (entry == nullptr || entry->damaged) return;
+    const std::optional<Entry> entry = disks_.find(key);
+    if (!entry || entry->damaged) return;
     const VolumeStore::Place place = disks_.place_of(*entry);
     context.error("Chunk is damaged",
                   {{"chunk", to_string(key)}, {"file", place.file}, {"offset", place.head_at}, {"reason", why}});
@@ -253,8 +257,8 @@ void ChunkService::set_damaged(ChunkKey key, const std::string& why, Context& co
 }
 
 void ChunkService::lose(ChunkKey key, Context& context) {
-    const Entry* entry = disks_.find(key);
-    if (entry == nullptr) return;
+    const std::optional<Entry> entry = disks_.find(key);
+    if (!entry) return;
     context.error("Chunk file is missing", {{"chunk", to_string(key)}, {"file", disks_.place_of(*entry).file}});
     tables_.erase(key);
     losses_++;

@@ -39,6 +39,7 @@
 #include "actors/chunk/disk_set.h"
 #include "actors/chunk/repair_budget.h"
 #include "actors/chunk/table_cache.h"
+#include "actors/log/scrub_rate.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/request_metrics.h"
@@ -51,10 +52,10 @@ class ChunkService final : public Actor {
     // What was fetched is not deleted for so long: longer than an audit takes from its question to what it deletes.
     static constexpr uint64_t kFetchedKeptUs = 180'000'000;
     static constexpr uint64_t kMemoryBytesDefault = 256 * 1024 * 1024;  // See memory_bytes_.
-    static constexpr size_t kForwardsMax = 4096;         // Puts with an answer of another node outstanding.
-    static constexpr size_t kWaitingRequestsMax = 1024;  // Before the index stands.
-    static constexpr size_t kWaitingListsMax = 16;       // Before the headers are read.
-    static constexpr size_t kFetchesMax = 16;
+    static constexpr size_t kForwardsMax = 4096;               // Puts with an answer of another node outstanding.
+    static constexpr size_t kWaitingRequestsMax = 1024;        // Before the index stands.
+    static constexpr size_t kWaitingListsMax = 16;             // Before the headers are read.
+    static constexpr size_t kFetchesMax = 16;                  // For each working disk.
     static constexpr size_t kFetchWaitersMax = 16;             // Requests for one and the same fetch.
     static constexpr uint64_t kFetchPieceBytes = 1024 * 1024;  // Whole blocks.
     static constexpr size_t kFetchFailuresBytes = 1024;        // Of what went wrong, for a person.
@@ -126,8 +127,8 @@ class ChunkService final : public Actor {
         uint64_t chunk_length = 0;     // As the first answer says, 0 before it,
         uint32_t table_crc32c = 0;     // and this.
         bool all_from_here = true;
-        bool rebuilding = false;     // Nobody has it: it is computed from the other parts of its stripe.
-        uint64_t charged_bytes = 0;  // To the repair budget.
+        bool rebuilding = false;  // Nobody has it: it is computed from the other parts of its stripe.
+        RepairBudget::Charge charged;
         Payload data;
         std::string failures;
     };
@@ -241,7 +242,7 @@ class ChunkService final : public Actor {
     void on_chunk_get(const Message& message, Context& context);
     void read_range(ReadWork work, const Entry& entry, Context& context);
     void on_range_read(ReadWork& work, DiskOutcome& outcome, Context& context);
-    const Entry* same_place(const ReadWork& work) const;          // Null: the chunk is not there any more.
+    std::optional<Entry> same_place(const ReadWork& work) const;  // Nothing: the chunk is not there any more.
     bool read_where_it_is_now(ReadWork* work, Context& context);  // False: it has not been moved.
     void end_failed_read(ReadWork& work, const DiskOutcome& outcome, Context& context);
     void end_damaged_read(ReadWork& work, const std::string& why, pb::Status status, Context& context);
@@ -249,6 +250,8 @@ class ChunkService final : public Actor {
     std::string take_head(ReadWork* work, const DecodedHead& decoded);  // Empty, or what is wrong with it.
     static std::optional<Payload> verified_range(const ReadWork& work, const Payload& blocks, std::string* why);
     void on_chunk_fetch(const Message& message, Context& context);
+    bool has_room_for_fetch(uint64_t bytes) const;
+    void update_repair_rate();
     void on_repair_traffic(const Message& message, Context& context);
     void fetch_piece(ChunkKey key, Context& context);
     void fetch_here(ChunkKey key, uint64_t offset, uint64_t length, Context& context);
@@ -280,7 +283,7 @@ class ChunkService final : public Actor {
 
     DiskSet disks_;
     ChunkParts parts_{disks_};
-    uint64_t scrub_bytes_per_s_ = 0;
+    ScrubRate scrub_rate_;
     bool has_disk_account_ = false;  // The node runs a ResourceMonitor.
     TableCache tables_{kMemoryBytesDefault / kTableCacheShare};
 
@@ -310,6 +313,9 @@ class ChunkService final : public Actor {
     std::deque<std::pair<uint64_t, ChunkKey>> fetched_;  // and in that order.
     std::map<ChunkKey, Fetch> fetches_;
     RepairBudget repair_budget_;
+    uint64_t repair_bytes_per_s_ = 0;  // These three are as in StartChunks.
+    bool repair_auto_ = false;
+    uint64_t link_bytes_per_s_ = 0;
 
     // Requests without an answer.
     std::map<RequestId, PeerPut> peer_puts_;

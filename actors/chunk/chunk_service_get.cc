@@ -1,5 +1,6 @@
 // ChunkService: reading ranges, and fetching whole chunks from other nodes.
 #include <algorithm>
+#include <optional>
 
 #include "actors/chunk/chunk_service.h"
 #include "runtime/check.h"
@@ -16,6 +17,8 @@ namespace sandstore {
 
 void ChunkService::on_chunk_get(const Message& message, Context& context) {
     const pb::ChunkGet& get = message->chunk_get();
+    // Another node's ChunkService reads only to copy the chunk.
+    if (message->from_actor() != pb::ACTOR_CHUNKS) repair_budget_.note_client(context.now_us());
     ReadWork work;
     work.reply = reply_to(message);
     work.since_us = context.now_us();
@@ -28,8 +31,8 @@ void ChunkService::on_chunk_get(const Message& message, Context& context) {
     };
     if (!is_valid(work.key))
         return fail(pb::STATUS_INVALID_ARGUMENT, "invalid chunk id: its term and number must not be 0");
-    const Entry* found = disks_.find(work.key);
-    if (found == nullptr) return fail(pb::STATUS_ENOENT, str_cat(chunk, " is not on node ", node_id_));
+    const std::optional<Entry> found = disks_.find(work.key);
+    if (!found) return fail(pb::STATUS_ENOENT, str_cat(chunk, " is not on node ", node_id_));
     const Entry entry = *found;
     if (entry.damaged && entry.length == 0) {
         return fail(pb::STATUS_CORRUPTED, str_cat(chunk, " is damaged on node ", node_id_));
@@ -80,15 +83,15 @@ void ChunkService::read_range(ReadWork work, const Entry& entry, Context& contex
         context);
 }
 
-const ChunkService::Entry* ChunkService::same_place(const ReadWork& work) const {
-    const Entry* entry = disks_.find(work.key);
-    return entry != nullptr && entry->place() == work.entry.place() ? entry : nullptr;
+std::optional<ChunkService::Entry> ChunkService::same_place(const ReadWork& work) const {
+    const std::optional<Entry> entry = disks_.find(work.key);
+    return entry && entry->place() == work.entry.place() ? entry : std::nullopt;
 }
 
 // What was read at the old place may be anything.
 bool ChunkService::read_where_it_is_now(ReadWork* work, Context& context) {
-    const Entry* entry = disks_.find(work->key);
-    if (entry == nullptr || same_place(*work) != nullptr || work->moves++ >= kMovesMax) return false;
+    const std::optional<Entry> entry = disks_.find(work->key);
+    if (!entry || same_place(*work) || work->moves++ >= kMovesMax) return false;
     if (entry->length != work->chunk_length) return false;
     const Entry now = *entry;
     read_range(std::move(*work), now, context);
@@ -126,7 +129,7 @@ std::string ChunkService::take_head(ReadWork* work, const DecodedHead& decoded) 
     const auto first = table.begin() + static_cast<ptrdiff_t>(work->offset / kChunkBlockBytes);
     work->block_crc32c.assign(first, first + static_cast<ptrdiff_t>(block_count(work->read_bytes)));
     work->table_crc32c = table_checksum(table);
-    if (same_place(*work) != nullptr) tables_.put(work->key, table);
+    if (same_place(*work)) tables_.put(work->key, table);
     return decoded.why;
 }
 
@@ -136,7 +139,7 @@ void ChunkService::end_failed_read(ReadWork& work, const DiskOutcome& outcome, C
     if (is_not_found(error) && read_where_it_is_now(&work, context)) return;
     pb::Status status = outcome.status(str_cat("read chunk ", to_string(work.key)));
     const std::string why = status.message();
-    if (const Entry* entry = same_place(work); is_unreadable(error) && entry != nullptr && !work.again) {
+    if (const std::optional<Entry> entry = same_place(work); is_unreadable(error) && entry && !work.again) {
         work.again = true;
         const Entry there = *entry;
         return read_range(std::move(work), there, context);
@@ -170,11 +173,11 @@ std::optional<Payload> ChunkService::verified_range(const ReadWork& work, const 
 // The chunk may have been deleted, moved or stored anew since: then nothing is wrong with what stands there now.
 void ChunkService::end_damaged_read(ReadWork& work, const std::string& why, pb::Status status, Context& context) {
     if (read_where_it_is_now(&work, context)) return;
-    if (same_place(work) != nullptr && status.code() == pb::STATUS_ENOENT) {
+    if (same_place(work) && status.code() == pb::STATUS_ENOENT) {
         lose(work.key, context);
-    } else if (same_place(work) != nullptr) {
+    } else if (same_place(work)) {
         set_damaged(work.key, why, context);
-    } else if (disks_.find(work.key) == nullptr) {
+    } else if (!disks_.find(work.key)) {
         status = status_of(pb::STATUS_ENOENT, str_cat("chunk ", to_string(work.key), " is not on node ", node_id_));
     } else {
         status.set_code(pb::STATUS_UNAVAILABLE);
@@ -212,6 +215,24 @@ void ChunkService::on_repair_traffic(const Message& message, Context& context) {
     context.reply(reply_to(message), message_of(std::move(answer)));
 }
 
+void ChunkService::update_repair_rate() {
+    repair_budget_.set_rate(
+        repair_auto_ ? auto_repair_bytes_per_s(repair_bytes_per_s_, disks_.working_disks(), link_bytes_per_s_)
+                     : repair_bytes_per_s_);
+}
+
+// Beyond the fetches of one disk, the memory must also hold what has not arrived yet.
+bool ChunkService::has_room_for_fetch(uint64_t bytes) const {
+    if (fetches_.size() >= kFetchesMax * disks_.working_disks()) return false;
+    uint64_t arrived_bytes = 0;
+    uint64_t expected_bytes = bytes;
+    for (const auto& [key, fetch] : fetches_) {
+        arrived_bytes += fetch.data.size();
+        expected_bytes += fetch.charged.bytes;
+    }
+    return fetches_.size() < kFetchesMax ? arrived_bytes < memory_bytes_ / 2 : expected_bytes <= memory_bytes_ / 2;
+}
+
 void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     const pb::ChunkPlace& place = message->chunk_fetch().place();
     const ChunkKey key = key_of(place.id());
@@ -223,8 +244,8 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     if (const pb::Status status = check_place(place, node_id_); !is_ok(status)) {
         return refuse(message, status.code(), status.message(), context);
     }
-    const Entry* entry = disks_.find(key);
-    if (entry != nullptr && !entry->damaged) {
+    const std::optional<Entry> entry = disks_.find(key);
+    if (entry && !entry->damaged) {
         note_fetched(key, context);  // Whoever asked counts on it from now on.
         return context.reply(reply_to(message), message_of(pb::StatusReply()));
     }
@@ -239,12 +260,14 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     if (!disks_.has_room(record_bytes(chunk_bytes_max_), context)) {
         return refuse(message, pb::STATUS_ENOSPC, no_room().message(), context);
     }
-    uint64_t fetched_bytes = 0;
-    for (const auto& [other_key, other] : fetches_) fetched_bytes += other.data.size();
-    if (fetches_.size() >= kFetchesMax || fetched_bytes >= memory_bytes_ / 2) {
+    const uint64_t told_bytes = std::min<uint64_t>(message->chunk_fetch().bytes(), kChunkBytesLimit);
+    const uint64_t bytes = told_bytes == 0 ? RepairBudget::kAssumedChunkBytes : told_bytes;
+    if (!has_room_for_fetch(bytes)) {
         return refuse(message, pb::STATUS_RESOURCE_EXHAUSTED, "too many chunks are being fetched", context);
     }
-    if (const uint64_t ahead_us = repair_budget_.ahead_us(context.now_us()); ahead_us > RepairBudget::kBurstUs) {
+    const bool yields = message->chunk_fetch().rebalances() && repair_budget_.has_clients(context.now_us());
+    if (const uint64_t ahead_us = repair_budget_.ahead_us(context.now_us(), yields);
+        ahead_us > RepairBudget::kBurstUs) {
         pb::StatusReply answer;
         *answer.mutable_status() = status_of(pb::STATUS_RESOURCE_EXHAUSTED, "the node is at its --repair-rate");
         const uint64_t wait_us = std::min(ahead_us - RepairBudget::kBurstUs, kFetchRetryMaxUs);
@@ -253,13 +276,12 @@ void ChunkService::on_chunk_fetch(const Message& message, Context& context) {
     }
     Fetch& fetch = fetches_[key];
     fetch.place = place;
-    const uint64_t bytes = std::min<uint64_t>(message->chunk_fetch().bytes(), kChunkBytesLimit);
-    repair_budget_.correct(&fetch.charged_bytes, bytes == 0 ? RepairBudget::kAssumedChunkBytes : bytes,
-                           context.now_us());
+    fetch.charged.yields = yields;
+    repair_budget_.correct(&fetch.charged, bytes, context.now_us());
     fetch.waiters.push_back(reply_to(message));
     // What is intact here costs nobody anything. Then in the order of the list, beginning behind this node, so that the
     // nodes share the work of serving.
-    if (entry != nullptr && entry->length > 0) fetch.sources.emplace_back(kHere);
+    if (entry && entry->length > 0) fetch.sources.emplace_back(kHere);
     const auto& replicas = place.replicas();
     const auto self = std::find(replicas.begin(), replicas.end(), node_id_);
     fetch.sources.insert(fetch.sources.end(), self + 1, replicas.end());
@@ -283,9 +305,8 @@ void ChunkService::fetch_piece(ChunkKey key, Context& context) {
 }
 
 void ChunkService::fetch_here(ChunkKey key, uint64_t offset, uint64_t length, Context& context) {
-    const Entry* entry = disks_.find(key);
-    const bool usable =
-        entry != nullptr && entry->damaged && offset < entry->length && get_bytes_ + length <= memory_bytes_;
+    const std::optional<Entry> entry = disks_.find(key);
+    const bool usable = entry && entry->damaged && offset < entry->length && get_bytes_ + length <= memory_bytes_;
     if (!usable) return drop_source(key, "the local replica cannot be read at the moment", context);
     ReadWork work;
     work.key = key;
@@ -318,7 +339,7 @@ void ChunkService::rebuild(ChunkKey key, Context& context) {
     Fetch& fetch = fetches_.at(key);
     fetch.rebuilding = true;
     // A reconstruction reads as many fragments as the stripe has data fragments.
-    repair_budget_.correct(&fetch.charged_bytes, fetch.charged_bytes * fetch.place.stripe().data(), context.now_us());
+    repair_budget_.correct(&fetch.charged, fetch.charged.bytes * fetch.place.stripe().data(), context.now_us());
     pb::ChunkGet get;
     *get.mutable_id() = id_of(key);
     get.set_length(kChunkBytesStored);
@@ -334,7 +355,7 @@ void ChunkService::on_rebuilt(ChunkKey key, const pb::ChunkGetReply& answer, con
         str_append(&fetch.failures, "; reconstruction from the other fragments: ", answer.status().message());
         return on_no_source(key, context);
     }
-    repair_budget_.correct(&fetch.charged_bytes, bytes.size() * fetch.place.stripe().data(), context.now_us());
+    repair_budget_.correct(&fetch.charged, bytes.size() * fetch.place.stripe().data(), context.now_us());
     fetch.chunk_length = bytes.size();
     fetch.table_crc32c = answer.table_crc32c();
     fetch.all_from_here = false;
@@ -377,7 +398,7 @@ void ChunkService::on_piece(ChunkKey key, const pb::ChunkGetReply& answer, const
     if (fetch.table_crc32c != 0 && answer.table_crc32c() != 0 && fetch.table_crc32c != answer.table_crc32c()) {
         return drop_source(key, "returned different checksums for the chunk", context);
     }
-    repair_budget_.correct(&fetch.charged_bytes, length, context.now_us());
+    repair_budget_.correct(&fetch.charged, length, context.now_us());
     fetch.chunk_length = length;
     if (answer.table_crc32c() != 0) fetch.table_crc32c = answer.table_crc32c();
     fetch.all_from_here = fetch.all_from_here && fetch.sources[fetch.source] == kHere;
@@ -428,8 +449,8 @@ void ChunkService::end_fetched(ChunkKey key, Context& context) {
 // --- Damage that was none
 
 void ChunkService::restore(ChunkKey key, Context& context) {
-    const Entry* entry = disks_.find(key);
-    if (entry == nullptr || !entry->damaged || stores_.contains(key)) {
+    const std::optional<Entry> entry = disks_.find(key);
+    if (!entry || !entry->damaged || stores_.contains(key)) {
         return end_fetch(key, status_of(pb::STATUS_EBUSY, "the chunk is being stored or removed, try again"), context);
     }
     context.info("Chunk marked as damaged is intact", {{"chunk", to_string(key)}});
@@ -457,7 +478,7 @@ void ChunkService::end_fetch(ChunkKey key, const pb::Status& status, Context& co
     const auto found = fetches_.find(key);
     SANDSTORE_CHECK(found != fetches_.end(), "chunk=", to_string(key));
     const std::vector<ReplyTo> waiters = std::move(found->second.waiters);
-    if (found->second.all_from_here) repair_budget_.correct(&found->second.charged_bytes, 0, context.now_us());
+    if (found->second.all_from_here) repair_budget_.correct(&found->second.charged, 0, context.now_us());
     if (is_ok(status)) note_fetched(key, context);
     if (is_ok(status) && !found->second.all_from_here) metrics_.repaired_bytes->add(found->second.chunk_length);
     fetches_.erase(found);

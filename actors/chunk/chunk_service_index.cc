@@ -1,5 +1,6 @@
 // ChunkService: what is on disk at start, list and delete.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "actors/chunk/chunk_service.h"
@@ -60,7 +61,7 @@ void ChunkService::note_file(const pb::DiskFile& file) {
     entry.length = static_cast<uint32_t>(length.value_or(0));
     entry.damaged = set_aside;
     entry.time_known = set_aside;
-    if (disks_.find(name.key) != nullptr) {
+    if (disks_.find(name.key)) {
         // A good copy came after the damaged one; the node stopped before it removed that.
         leftovers_.push_back(damaged_chunk_path(name.key));
         if (set_aside) return;
@@ -80,13 +81,14 @@ void ChunkService::end_listing(Context& context) {
 
 void ChunkService::on_opened(Context& context) {
     phase_ = Phase::kServing;
+    update_repair_rate();
     context.info("chunks found", {{"count", disks_.intact()},
                                   {"bytes", disks_.intact_bytes()},
                                   {"volumes", disks_.volumes()},
                                   {"leftovers", leftovers_.size()}});
     for (const ChunkKey key : misshapen_) {
-        const Entry* entry = disks_.find(key);
-        const bool still_there = entry != nullptr && entry->volume == ChunkIndex::kOwnFile && entry->length == 0;
+        const std::optional<Entry> entry = disks_.find(key);
+        const bool still_there = entry && entry->volume == ChunkIndex::kOwnFile && entry->length == 0;
         if (still_there) set_damaged(key, "the file size is invalid for a chunk", context);
     }
     misshapen_.clear();
@@ -101,13 +103,12 @@ void ChunkService::on_opened(Context& context) {
 
 void ChunkService::start_scrub(Context& context) {
     ChunkScrubber::Owner owner;
-    owner.is_busy = [this] { return !stores_.empty() || get_bytes_ > 0; };
     owner.on_damage = [this](ChunkKey key, const std::string& why, Context& now) {
         set_damaged(key, why, now);
         disks_.ask_space(now);  // So that people hear of it soon, with the statistics.
     };
     owner.on_lost = [this](ChunkKey key, Context& now) { lose(key, now); };
-    disks_.start_scrub(scrub_bytes_per_s_, std::move(owner), context);
+    disks_.start_scrub(scrub_rate_, std::move(owner), context);
 }
 
 // Puts that an earlier process did not finish: nobody was told that they are stored.
@@ -135,8 +136,8 @@ void ChunkService::read_headers(Context& context) {
     DiskCall call;
     for (; !headers_to_read_.empty() && keys.size() < kHeadersPerRequest; headers_to_read_.pop_front()) {
         const ChunkKey key = headers_to_read_.front();
-        const Entry* entry = disks_.find(key);
-        if (entry == nullptr || entry->time_known || entry->damaged) continue;
+        const std::optional<Entry> entry = disks_.find(key);
+        if (!entry || entry->time_known || entry->damaged) continue;
         call.read(chunk_path(key), 0, kChunkHeaderBytes);
         keys.push_back(key);
     }
@@ -159,9 +160,9 @@ void ChunkService::on_headers(const std::vector<ChunkKey>& keys, DiskOutcome& ou
         const uint64_t length = outcome.reply.read_lengths(static_cast<int>(i));
         const Payload bytes = outcome.payload.slice(at, length).flat();
         at += length;
-        const Entry* entry = disks_.find(key);
+        const std::optional<Entry> entry = disks_.find(key);
         // Deleted, moved, stored anew or found damaged since the read began.
-        if (entry == nullptr || entry->time_known || entry->damaged) continue;
+        if (!entry || entry->time_known || entry->damaged) continue;
         const DecodedHead decoded = decode_header(bytes.flat_view(), key, entry->length);
         if (stop_on_unknown_version(decoded, key, context)) return;
         if (decoded.problem == HeadProblem::kNone) {
@@ -184,8 +185,8 @@ void ChunkService::on_header_error(ChunkKey key, const DiskOutcome& outcome, Con
 }
 
 void ChunkService::skip_header(ChunkKey key, const DiskOutcome& outcome, Context& context) {
-    const Entry* entry = disks_.find(key);
-    if (entry == nullptr || entry->damaged || entry->time_known) return;
+    const std::optional<Entry> entry = disks_.find(key);
+    if (!entry || entry->damaged || entry->time_known) return;
     const std::string why = outcome.status("read the chunk header").message();
     if (is_unreadable(outcome.error())) return set_damaged(key, why, context);
     if (is_not_found(outcome.error())) return lose(key, context);
@@ -213,8 +214,8 @@ void ChunkService::answer_list(const pb::ChunkList& list, const ReplyTo& reply, 
         return context.reply(reply, message_of(std::move(answer)));
     }
     std::vector<ChunkKey> listed;
-    const Entry* entry = disks_.first_after(list.has_after() ? key_of(list.after()) : ChunkKey());
-    for (; entry != nullptr; entry = disks_.first_after(entry->key)) {
+    std::optional<Entry> entry = disks_.first_after(list.has_after() ? key_of(list.after()) : ChunkKey());
+    for (; entry; entry = disks_.first_after(entry->key)) {
         if (list.has_until() && entry->key > key_of(list.until())) break;
         if (static_cast<uint32_t>(answer.chunks_size()) == limit) {
             answer.set_more(true);
@@ -245,7 +246,7 @@ void ChunkService::on_chunk_delete(const Message& message, Context& context) {
     std::vector<ChunkKey> keys;
     for (const pb::ChunkId& id : request.ids()) {
         const ChunkKey key = key_of(id);
-        if (disks_.find(key) == nullptr || stores_.contains(key)) continue;
+        if (!disks_.find(key) || stores_.contains(key)) continue;
         // An audit that was asked before this node became a home of the chunk does not know of that.
         const auto fetched = fetched_at_us_.find(key);
         const bool is_new = fetched != fetched_at_us_.end() && context.now_us() - fetched->second < kFetchedKeptUs;

@@ -1,5 +1,6 @@
 // ChunkService: storing chunks here and on the other replicas.
 #include <algorithm>
+#include <optional>
 
 #include "actors/chunk/chunk_service.h"
 #include "runtime/check.h"
@@ -26,6 +27,7 @@ void ChunkService::on_chunk_put(Message message, Context& context) {
     if (const pb::Status status = check_put(put, message.payload, node_id_, chunk_bytes_max_, &head); !is_ok(status)) {
         return refused(status.code(), status.message());
     }
+    repair_budget_.note_client(context.now_us());
     const uint64_t bytes = message.payload.size();
     // What a chunk takes that comes in parts was counted when it began, or it could fill the memory and never end.
     const uint64_t held_bytes = is_part(put) && parts_.has_memory(head.key) ? 0 : store_bytes_ + parts_.bytes_held();
@@ -43,8 +45,8 @@ void ChunkService::on_chunk_put(Message message, Context& context) {
 // What stands here already needs no parts: what ends them is compared with it.
 void ChunkService::take_part(const ChunkHead& head, uint64_t offset, Payload data, Waiter waiter, Context& context) {
     const ChunkKey key = head.key;
-    const Entry* entry = disks_.find(key);
-    if ((entry != nullptr && !entry->damaged) || stores_.contains(key)) return tell_waiter(waiter, key, {}, context);
+    const std::optional<Entry> entry = disks_.find(key);
+    if ((entry && !entry->damaged) || stores_.contains(key)) return tell_waiter(waiter, key, {}, context);
     parts_.take(
         key, head.length, offset, std::move(data),
         [this, waiter = std::move(waiter), key](const pb::Status& status, Context& now) {
@@ -177,8 +179,8 @@ void ChunkService::store(ChunkHead head, Payload data, bool came_in_parts, Waite
                                                                 " is already being written with different content")),
                            context);
     }
-    const Entry* entry = disks_.find(key);
-    const bool stands_there = entry != nullptr && !entry->damaged;
+    const std::optional<Entry> entry = disks_.find(key);
+    const bool stands_there = entry && !entry->damaged;
     std::optional<uint32_t> disk;
     if (!stands_there && !came_in_parts) {
         disk = disks_.choose(record_bytes(head.length), 0, context);
@@ -212,8 +214,8 @@ void ChunkService::compare(ChunkKey key, bool again, Context& context) {
 
 void ChunkService::on_head_read(ChunkKey key, bool again, const Entry& entry, DiskOutcome& outcome, Context& context) {
     if (!outcome.answered) return end_store(key, outcome.status("read the stored chunk"), context);
-    const Entry* there = disks_.find(key);
-    if (there == nullptr || there->damaged) return write(key, context);
+    const std::optional<Entry> there = disks_.find(key);
+    if (!there || there->damaged) return write(key, context);
     if (there->place() != entry.place()) return compare(key, false, context);
     const int error = outcome.error();
     if (is_unreadable(error) && !again) return compare(key, true, context);
@@ -270,6 +272,7 @@ void ChunkService::on_stored(ChunkKey key, const pb::Status& status, Context& co
         disks_.keep_one_copy({key}, context);  // A damaged one may be on another disk.
         return end_store(key, status, context);
     }
+    if (status.code() == pb::STATUS_ENOSPC && disks_.is_index_full()) return end_store(key, no_room(), context);
     if (store.came_in_parts) return end_store(key, status, context);
     store.tried |= 1u << *store.disk;
     store.disk = disks_.choose(record_bytes(store.head.length), store.tried, context);

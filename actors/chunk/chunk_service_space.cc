@@ -7,7 +7,9 @@
 namespace sandstore {
 
 void ChunkService::tell_stats(Context& context) {
+    update_repair_rate();  // A disk may have been taken out.
     pb::ChunkStats stats;
+    stats.set_repair_bytes_per_s(repair_budget_.rate());
     disks_.describe(&stats);
     disks_.show(context.metrics());
     metrics_.store_free->set(static_cast<double>(stats.disk_free_bytes()));

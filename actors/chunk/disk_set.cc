@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -31,6 +32,11 @@ VolumeStore::Removed when_all_end(size_t count, VolumeStore::Removed removed) {
     };
 }
 
+// A chunk that the full index refused says nothing against its disk.
+bool was_written(const pb::Status& status, int error) {
+    return is_ok(status) || (status.code() == pb::STATUS_ENOSPC && error == 0);
+}
+
 template <typename Disks, typename Figure>
 uint64_t sum(const Disks& disks, Figure figure) {
     uint64_t all = 0;
@@ -53,6 +59,7 @@ DiskSet::DiskSet() {
 
 void DiskSet::begin(Options options) {
     options_ = std::move(options);
+    options_.volumes.is_index_full = [this] { return is_index_full(); };
     for (const std::string& directory : options_.directories) {
         const auto number = static_cast<uint32_t>(disks_.size());
         const auto broken = [this, number](const std::string& why, Context& context) {
@@ -70,11 +77,11 @@ void DiskSet::begin(Options options) {
     }
 }
 
-void DiskSet::set_rates(uint64_t vacuum_bytes_per_s, uint64_t scrub_bytes_per_s) {
+void DiskSet::set_rates(uint64_t vacuum_bytes_per_s, ScrubRate scrub_rate) {
     options_.volumes.vacuum_bytes_per_s = vacuum_bytes_per_s;
     for (const auto& disk : disks_) {
         disk->volumes.set_vacuum_rate(vacuum_bytes_per_s);
-        if (scrub_bytes_per_s != 0) disk->scrubber.set_rate(scrub_bytes_per_s);
+        if (scrub_rate.bytes_per_s != 0) disk->scrubber.set_rate(scrub_rate);
     }
 }
 
@@ -92,6 +99,11 @@ pb::ChunkStats DiskSet::garbage_in_data_directory() const {
 // With several, the data directory keeps what it has.
 bool DiskSet::takes_chunks(const Disk& disk) const {
     return disk.state == State::kServing && (!has_several() || &disk != disks_.front().get());
+}
+
+size_t DiskSet::working_disks() const {
+    if (!has_several()) return 1;
+    return sum(std::span(disks_).subspan(1), [](const Disk& disk) { return disk.state == State::kOut ? 0 : 1; });
 }
 
 // --- Answers
@@ -151,29 +163,29 @@ bool DiskSet::on_broken(uint32_t number, const std::string& why, Context& contex
 
 // --- Chunks
 
-const DiskSet::Entry* DiskSet::find(ChunkKey key) const {
-    const Entry* found = nullptr;
+std::optional<DiskSet::Entry> DiskSet::find(ChunkKey key) const {
+    std::optional<Entry> found;
     for (const auto& disk : disks_) {
-        const Entry* entry = disk->index.find(key);
-        if (entry != nullptr && (found == nullptr || found->damaged)) found = entry;
+        const std::optional<Entry> entry = disk->index.find(key);
+        if (entry && (!found || found->damaged)) found = entry;
     }
     return found;
 }
 
-const DiskSet::Entry* DiskSet::first_after(ChunkKey key) const {
-    const Entry* first = nullptr;
+std::optional<DiskSet::Entry> DiskSet::first_after(ChunkKey key) const {
+    std::optional<Entry> first;
     for (const auto& disk : disks_) {
-        const Entry* entry = disk->index.first_after(key);
-        if (entry == nullptr) continue;
-        const bool better = first == nullptr || entry->key < first->key || (entry->key == first->key && first->damaged);
+        const std::optional<Entry> entry = disk->index.first_after(key);
+        if (!entry) continue;
+        const bool better = !first || entry->key < first->key || (entry->key == first->key && first->damaged);
         if (better) first = entry;
     }
     return first;
 }
 
 void DiskSet::set_time(ChunkKey key, uint64_t allocated_at_us) {
-    const Entry* entry = find(key);
-    SANDSTORE_CHECK(entry != nullptr, "chunk=", to_string(key));
+    const std::optional<Entry> entry = find(key);
+    SANDSTORE_CHECK(entry, "chunk=", to_string(key));
     at(*entry).index.set_time(key, allocated_at_us);
 }
 
@@ -191,6 +203,26 @@ uint64_t DiskSet::damaged() const {
 
 size_t DiskSet::memory_bytes() const {
     return sum(disks_, [](const Disk& disk) { return disk.index.memory_bytes(); });
+}
+
+// The memory that is left after the largest step by which one more chunk can grow an index.
+std::optional<uint64_t> DiskSet::spare_index_bytes() const {
+    uint64_t step_bytes = 0;
+    for (const auto& disk : disks_) step_bytes = std::max<uint64_t>(step_bytes, disk->index.put_bytes_max());
+    const uint64_t needed_bytes = memory_bytes() + step_bytes;
+    if (needed_bytes > options_.index_bytes_max) return std::nullopt;
+    return options_.index_bytes_max - needed_bytes;
+}
+
+// An estimate from the memory that the present chunks take. It is reached exactly when the index is full.
+uint64_t DiskSet::chunk_count_max() const {
+    if (options_.index_bytes_max == 0) return 0;
+    const uint64_t count = intact();
+    const std::optional<uint64_t> spare_bytes = spare_index_bytes();
+    if (!spare_bytes) return std::max<uint64_t>(count, 1);
+    uint64_t bytes_each = ChunkIndex::kPlannedBytesPerChunk;
+    if (count > 0) bytes_each = std::min(bytes_each, memory_bytes() / count + 1);
+    return count + 1 + *spare_bytes / bytes_each;
 }
 
 void DiskSet::fill_digests(ChunkKey after, DigestLevel level, pb::ChunkDigests* page) const {
@@ -253,7 +285,7 @@ void DiskSet::put(uint32_t number, ChunkHead head, Payload data, VolumeStore::Re
     disk.volumes.put(
         std::move(head), std::move(data),
         [&disk, bytes, stored = std::move(stored)](const pb::Status& status, int error, Context& now) {
-            disk.space.end_store(bytes, is_ok(status), error, now);
+            disk.space.end_store(bytes, was_written(status, error), error, now);
             stored(status, now);
         },
         context);
@@ -285,7 +317,7 @@ void DiskSet::put_in_room(const Room& room, ChunkHead head, VolumeStore::Removed
     disk.volumes.put_in_room(
         room.place, std::move(head),
         [&disk, bytes, stored = std::move(stored)](const pb::Status& status, int error, Context& now) {
-            disk.space.end_store(bytes, is_ok(status), error, now);
+            disk.space.end_store(bytes, was_written(status, error), error, now);
             stored(status, now);
         },
         context);
@@ -313,11 +345,11 @@ void DiskSet::keep_one_copy(const std::vector<ChunkKey>& keys, Context& context)
     if (!has_several()) return;
     std::map<uint32_t, std::vector<ChunkKey>> extra;
     for (const ChunkKey key : keys) {
-        const Entry* kept = find(key);
-        if (kept == nullptr || kept->damaged) continue;
+        const std::optional<Entry> kept = find(key);
+        if (!kept || kept->damaged) continue;
         for (const auto& disk : disks_) {
-            const Entry* copy = disk->index.find(key);
-            if (copy != nullptr && copy != kept) extra[copy->disk].push_back(key);
+            const std::optional<Entry> copy = disk->index.find(key);
+            if (copy && copy->disk != kept->disk) extra[copy->disk].push_back(key);
         }
     }
     for (const auto& [number, copies] : extra) disks_[number]->volumes.remove(copies, {}, context);
@@ -328,7 +360,7 @@ void DiskSet::set_damaged(ChunkKey key, bool damaged, Context& context) {
 }
 
 void DiskSet::forget(ChunkKey key) {
-    if (const Entry* entry = find(key)) at(*entry).volumes.forget(key);
+    if (const std::optional<Entry> entry = find(key)) at(*entry).volumes.forget(key);
 }
 
 void DiskSet::flush(VolumeStore::Removed done, Context& context) {
@@ -354,7 +386,7 @@ void DiskSet::try_again(Context& context) {
 
 // --- Scrub
 
-void DiskSet::start_scrub(uint64_t bytes_per_s, ChunkScrubber::Owner owner, Context& context) {
+void DiskSet::start_scrub(ScrubRate rate, ChunkScrubber::Owner owner, Context& context) {
     for (const auto& disk : disks_) {
         if (disk->state == State::kOut) continue;
         // Another disk may have the chunk, too, and intact: then this copy alone is given up.
@@ -368,7 +400,7 @@ void DiskSet::start_scrub(uint64_t bytes_per_s, ChunkScrubber::Owner owner, Cont
             if (&at(*find(key)) == &disk) return told(key, now);
             disk.volumes.forget(key);
         };
-        disk->scrubber.start(bytes_per_s, std::move(own), context);
+        disk->scrubber.start(rate, std::move(own), context);
     }
 }
 
@@ -388,6 +420,7 @@ std::optional<pb::ScrubState> DiskSet::tell_scrub() {
     for (const pb::ScrubState& state : std::span(states).subspan(1)) {
         all.set_passes(std::min(all.passes(), state.passes()));
         all.set_ended_wall_us(std::min(all.ended_wall_us(), state.ended_wall_us()));
+        all.set_pass_us(std::max(all.pass_us(), state.pass_us()));
         all.set_damaged(all.damaged() + state.damaged());
         all.set_checked_bytes(all.checked_bytes() + state.checked_bytes());
         all.set_total_bytes(all.total_bytes() + state.total_bytes());
@@ -470,7 +503,9 @@ void DiskSet::describe(pb::ChunkStats* stats) const {
     stats->set_disk_free_bytes(free);
     // With a full index none of the free space is for chunks, so placement and rebalancing avoid the node.
     stats->set_disk_reserve_bytes(is_index_full() ? std::max(reserve, free) : reserve);
-    stats->set_chunk_count_max(chunk_count_max_);
+    stats->set_chunk_count_max(chunk_count_max());
+    stats->set_index_bytes(memory_bytes());
+    stats->set_index_bytes_max(options_.index_bytes_max);
 }
 
 void DiskSet::show(MetricsRegistry& metrics) const {

@@ -21,6 +21,7 @@
 #include "actors/chunk/disk_mark.h"
 #include "actors/chunk/disk_space.h"
 #include "actors/chunk/volume_store.h"
+#include "actors/log/scrub_rate.h"
 
 namespace sandstore {
 
@@ -40,6 +41,7 @@ class DiskSet {
         VolumeStore::Options volumes;
         uint64_t reserve_bytes = 0;  // Of each disk.
         uint64_t chunk_bytes_max = 0;
+        uint64_t index_bytes_max = 0;          // For the indexes of all disks. 0: no limit.
         std::vector<std::string> directories;  // Empty: chunks stand in the data directory.
         VolumeStore::OnDamage on_damage;
         Then on_news;  // There are new figures, or a disk was taken out.
@@ -54,9 +56,9 @@ class DiskSet {
     bool on_failure(uint64_t request_id, const pb::Status& status, Context& context);  // False: no request of these.
     bool on_timer(const pb::TimerFired& fired, Context& context);                      // Likewise.
 
-    // --- Chunks. An entry is valid until the next one is stored or removed.
-    const Entry* find(ChunkKey key) const;  // An intact one, where two disks have it.
-    const Entry* first_after(ChunkKey key) const;
+    // --- Chunks
+    std::optional<Entry> find(ChunkKey key) const;  // An intact one, where two disks have it.
+    std::optional<Entry> first_after(ChunkKey key) const;
     void set_time(ChunkKey key, uint64_t allocated_at_us);
     uint64_t intact() const;
     uint64_t intact_bytes() const;
@@ -65,9 +67,9 @@ class DiskSet {
     void keep_free(uint64_t bytes);  // In the data directory, for the replicated state.
     pb::ChunkStats garbage_in_data_directory() const;
 
-    // The indexes of all disks hold at most so many chunks; beyond that no disk has room. 0: no limit.
-    void set_chunk_count_max(uint64_t count) { chunk_count_max_ = count; }
-    bool is_index_full() const { return chunk_count_max_ != 0 && intact() >= chunk_count_max_; }
+    // One more chunk might take the indexes over Options::index_bytes_max. Then no disk has room.
+    bool is_index_full() const { return options_.index_bytes_max != 0 && !spare_index_bytes(); }
+    size_t working_disks() const;  // That take chunks, or will when they are open. At least 1.
     // One page of digests, from the bucket of `after` on. A chunk that is on two disks counts twice.
     void fill_digests(ChunkKey after, DigestLevel level, pb::ChunkDigests* page) const;
     uint64_t holdings_version() const;  // ChunkStats.holdings_version
@@ -95,8 +97,8 @@ class DiskSet {
     void try_again(Context& context);
 
     // Verifies all chunks in the background, those of each disk by themselves and at this rate. When they are open.
-    void start_scrub(uint64_t bytes_per_s, ChunkScrubber::Owner owner, Context& context);
-    void set_rates(uint64_t vacuum_bytes_per_s, uint64_t scrub_bytes_per_s);  // Scrubbing neither starts nor stops.
+    void start_scrub(ScrubRate rate, ChunkScrubber::Owner owner, Context& context);
+    void set_rates(uint64_t vacuum_bytes_per_s, ScrubRate scrub_rate);  // Scrubbing neither starts nor stops.
     std::optional<pb::ScrubState> tell_scrub();  // Of all disks; a pass has ended when the last one's has.
 
     // Where a chunk is, and reading there.
@@ -135,6 +137,8 @@ class DiskSet {
     bool has_several() const { return disks_.size() > 1; }
     bool takes_chunks(const Disk& disk) const;
     Disk& at(const Entry& entry) const { return *disks_[entry.disk]; }
+    std::optional<uint64_t> spare_index_bytes() const;
+    uint64_t chunk_count_max() const;  // ChunkStats.chunk_count_max
     bool on_broken(uint32_t number, const std::string& why, Context& context);
 
     // disk_set_open.cc
@@ -151,7 +155,6 @@ class DiskSet {
 
     Options options_;
     std::vector<std::unique_ptr<Disk>> disks_;  // By number, which is the port's instance. 0: the data directory.
-    uint64_t chunk_count_max_ = 0;
     Then opened_;
     uint64_t scrub_passes_ = 0;  // Over all disks that had chunks at the time. It never decreases.
 

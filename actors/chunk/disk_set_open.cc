@@ -1,5 +1,6 @@
 // DiskSet: whose disks are there, and what is on them.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "actors/chunk/chunk_checks.h"
@@ -24,8 +25,8 @@ void DiskSet::open_volumes(uint32_t number, Context& context) {
             end_open_when_all_are(now);
         },
         [this, number](ChunkKey key, const std::string& why, Context& now) {
-            const Entry* entry = find(key);  // Another disk may have it intact.
-            if (entry != nullptr && entry->disk == number) options_.on_damage(key, why, now);
+            const std::optional<Entry> entry = find(key);  // Another disk may have it intact.
+            if (entry && entry->disk == number) options_.on_damage(key, why, now);
         },
         context);
 }

@@ -1,5 +1,6 @@
 // VolumeStore: what is found at start.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "actors/chunk/volume_store.h"
@@ -81,14 +82,15 @@ void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, boo
     stored.disk = disk_.number();
     stored.offset_8 = static_cast<uint32_t>(entry.offset / 8);
     stored.damaged = entry.kind == VolumeIndexEntry::Kind::kDamaged;
-    const ChunkIndex::Entry* there = index_.find(stored.key);
-    const bool same_place = there != nullptr && there->place() == stored.place();
+    const std::optional<ChunkIndex::Entry> there = index_.find(stored.key);
+    const bool same_place = there && there->place() == stored.place();
     if (entry.kind == VolumeIndexEntry::Kind::kGone) {
         if (!same_place || there->length != stored.length) return;
         volume.live--;
         volume.live_bytes -= volume.bytes_of(there->length);
         if (volume.bytes_of(there->length) >= kPunchBytes) {
             volume.holes.emplace_back(entry.offset, entry.offset + volume.bytes_of(there->length));
+            volume.holes_bytes += volume.bytes_of(there->length);
         }
         index_.erase(stored.key);
         return;
@@ -99,7 +101,7 @@ void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, boo
             volume.live++;
             volume.live_bytes += volume.bytes_of(stored.length);
         }
-        if (there != nullptr) superseded_[{there->key, there->place()}] = *there;
+        if (there) superseded_[{there->key, there->place()}] = *there;
     }
     index_.put(stored);
 }
@@ -188,10 +190,10 @@ void VolumeStore::end_open(Context& context) {
     open_ = garbage_came_ = true;
     for (const uint32_t number : numbers) {
         Volume& volume = volumes_.at(number);
-        punch_holes(number, context);
         if (volume.live == 0) emptied_.insert(number);
         if (!volume.pending.empty()) write_index(number, false, {}, context);
     }
+    punch_holes_from(0, context);
     const Opened opened = std::move(opened_);
     opened(context);
     consider_vacuum(context);

@@ -1,6 +1,7 @@
 // VolumeStore: removing chunks, and the index files that remember it.
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "actors/chunk/chunk_checks.h"
@@ -28,14 +29,28 @@ struct Countdown {
     }
 };
 
+// Each hole costs the file system a change of its journal, for which others wait: neighbours become one.
+std::vector<std::pair<uint64_t, uint64_t>> merged_ranges(std::vector<std::pair<uint64_t, uint64_t>> holes) {
+    std::ranges::sort(holes);
+    std::vector<std::pair<uint64_t, uint64_t>> merged;
+    for (const auto& hole : holes) {
+        if (!merged.empty() && merged.back().second >= hole.first) {
+            merged.back().second = std::max(merged.back().second, hole.second);
+        } else {
+            merged.push_back(hole);
+        }
+    }
+    return merged;
+}
+
 }  // namespace
 
 void VolumeStore::remove(const std::vector<ChunkKey>& keys, Removed removed, Context& context) {
     std::set<uint32_t> volumes;
     bool moving = false;
     for (const ChunkKey key : keys) {
-        const ChunkIndex::Entry* there = index_.find(key);
-        if (there == nullptr) continue;
+        const std::optional<ChunkIndex::Entry> there = index_.find(key);
+        if (!there) continue;
         moving = moving || (vacuum_ && vacuum_->moving.contains(key));
         const ChunkIndex::Entry entry = *there;
         index_.erase(key);
@@ -230,26 +245,24 @@ void VolumeStore::end_waiting(uint32_t number, Context& context) {
     write_index(number, true, std::move(one), context);
 }
 
-// Each costs the file system a change of its journal, for which others wait: neighbours become one.
-void VolumeStore::punch_holes(uint32_t number, Context& context) {
-    Volume& volume = volumes_.at(number);
-    std::vector<std::pair<uint64_t, uint64_t>> holes = std::exchange(volume.holes, {});
-    volume.holes_bytes = 0;
-    std::ranges::sort(holes);
-    std::vector<std::pair<uint64_t, uint64_t>> merged;
-    for (const auto& hole : holes) {
-        if (!merged.empty() && merged.back().second >= hole.first) {
-            merged.back().second = std::max(merged.back().second, hole.second);
-        } else {
-            merged.push_back(hole);
-        }
+// One request at a time: after a start, each of a drive's thousands of volumes may have its holes made again.
+void VolumeStore::punch_holes_from(uint32_t number, Context& context) {
+    is_punching_ = true;
+    for (auto at = volumes_.lower_bound(number); at != volumes_.end(); ++at) {
+        Volume& volume = at->second;
+        if (volume.holes.empty() || volume.dropping) continue;
+        volume.holes_bytes = 0;
+        const auto go_on = [this, next = at->first + 1](Context& now) { punch_holes_from(next, now); };
+        if (punch(at->first, merged_ranges(std::exchange(volume.holes, {})), go_on, context)) return;
+        garbage_came_ = true;  // They were not counted as garbage.
     }
-    punch(number, merged, context);
+    is_punching_ = false;
 }
 
 // Whole pages of it, as far as the file system can.
-void VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges, Context& context) {
-    if (!can_punch_ || ranges.empty()) return;
+bool VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges,
+                        std::function<void(Context&)> done, Context& context) {
+    if (!can_punch_) return false;
     DiskCall call;
     uint64_t bytes = 0;
     for (const auto& [from, to] : ranges) {
@@ -259,17 +272,19 @@ void VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, u
         call.punch(volume_file(number), begin, end - begin);
         bytes += end - begin;
     }
-    if (call.request.operations_size() == 0) return;
+    if (call.request.operations_size() == 0) return false;
     disk_.ask(
         std::move(call),
-        [this, number, bytes](DiskOutcome& outcome, Context& now) {
+        [this, number, bytes, done = std::move(done)](DiskOutcome& outcome, Context& now) {
             const auto volume = volumes_.find(number);
             if (outcome.ok() && volume != volumes_.end()) volume->second.returned_bytes += bytes;
-            if (outcome.ok()) return;
             if (outcome.error() == kUnsupported) can_punch_ = false;  // Vacuum gives it back, later.
-            if (can_punch_) disk_.warn(outcome.status("reclaim space in a volume").message(), now);
+            garbage_came_ = garbage_came_ || !outcome.ok();
+            if (!outcome.ok() && can_punch_) disk_.warn(outcome.status("reclaim space in a volume").message(), now);
+            if (done) done(now);
         },
         context);
+    return true;
 }
 
 void VolumeStore::drop_when_empty(uint32_t number, Context& context) {
@@ -309,8 +324,8 @@ void VolumeStore::try_again(Context& context) {
     std::vector<uint32_t> numbers;
     for (const auto& [number, volume] : volumes_) {
         if (volume.gone_pending && !volume.index_busy) numbers.push_back(number);
-        if (!volume.holes.empty() && !volume.dropping) punch_holes(number, context);
     }
+    if (!is_punching_) punch_holes_from(0, context);
     for (const uint32_t number : numbers) write_index(number, true, {}, context);
     own_removals_.insert(own_removals_.end(), own_stuck_.begin(), own_stuck_.end());
     own_stuck_.clear();

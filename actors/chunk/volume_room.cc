@@ -157,7 +157,7 @@ void VolumeStore::end_rooms(std::vector<Put> puts, DiskOutcome& outcome, Context
     }
     garbage_came_ = garbage_came_ || volumes_.at(number).sealed;  // It was passed over as long as it was written to.
     write_index_when_behind(volumes_.at(number), context);
-    for (Put& put : puts) put.stored(status, outcome.error(), context);
+    for (const Put& put : puts) end_put(put, status, outcome.error(), context);
     consider_vacuum(context);
     drop_when_empty(number, context);
     start_writes(context);

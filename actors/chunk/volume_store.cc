@@ -2,6 +2,7 @@
 #include "actors/chunk/volume_store.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "actors/chunk/chunk_checks.h"
@@ -221,7 +222,7 @@ void VolumeStore::end_group(Group& group, DiskOutcome& outcome, Context& context
             offset += volume.bytes_of(put.head.length);
         }
         write_index_when_behind(volume, context);
-        for (Put& put : group.puts) put.stored({}, 0, context);
+        for (const Put& put : group.puts) end_put(put, {}, 0, context);
         consider_vacuum(context);
     } else {
         fail_group(group, outcome, context);
@@ -276,9 +277,11 @@ void VolumeStore::take_stored(Volume& volume, uint64_t offset, Put& put, Context
     written.record.key = put.head.key;
     written.record.length = put.head.length;
     written.record.allocated_at_us = put.head.allocated_at_us;
-    const ChunkIndex::Entry* there = index_.find(put.head.key);
-    if (put.moved_from && (there == nullptr || there->place() != *put.moved_from)) {
-        // Deleted, or stored anew, while it was being moved.
+    const std::optional<ChunkIndex::Entry> there = index_.find(put.head.key);
+    put.is_refused = !put.moved_from && options_.is_index_full();
+    garbage_came_ = garbage_came_ || put.is_refused;
+    // Or it was deleted, or stored anew, while it was being moved.
+    if (put.is_refused || (put.moved_from && (!there || there->place() != *put.moved_from))) {
         written.kind = VolumeIndexEntry::Kind::kGone;
         volume.pending.push_back(written);
         volume.gone_pending = true;
@@ -287,7 +290,7 @@ void VolumeStore::take_stored(Volume& volume, uint64_t offset, Put& put, Context
     volume.pending.push_back(written);
     volume.live++;
     volume.live_bytes += volume.bytes_of(put.head.length);
-    if (there != nullptr) drop_place(*there, context);
+    if (there) drop_place(*there, context);
     ChunkIndex::Entry entry;
     entry.key = put.head.key;
     entry.allocated_at_us = put.head.allocated_at_us;
@@ -296,6 +299,10 @@ void VolumeStore::take_stored(Volume& volume, uint64_t offset, Put& put, Context
     entry.disk = disk_.number();
     entry.offset_8 = static_cast<uint32_t>(offset / 8);
     index_.put(entry);
+}
+
+void VolumeStore::end_put(const Put& put, const pb::Status& status, int error, Context& context) {
+    put.stored(put.is_refused ? status_of(pb::STATUS_ENOSPC, "the chunk index is full") : status, error, context);
 }
 
 // What the index has had there is garbage now.
@@ -323,7 +330,7 @@ void VolumeStore::drop_place(const ChunkIndex::Entry& entry, Context& context) {
 
 void VolumeStore::set_damaged(ChunkKey key, bool damaged, Context& context) {
     index_.set_damaged(key, damaged);
-    const ChunkIndex::Entry* entry = index_.find(key);
+    const std::optional<ChunkIndex::Entry> entry = index_.find(key);
     if (entry->volume == ChunkIndex::kOwnFile) {
         if (!damaged) own_files_.push_back(key);
         return consider_vacuum(context);
@@ -348,17 +355,13 @@ void VolumeStore::note_own_file(ChunkKey key, bool set_aside) {
 }
 
 void VolumeStore::forget(ChunkKey key) {
-    const ChunkIndex::Entry* entry = index_.find(key);
-    if (entry == nullptr) return;
+    const std::optional<ChunkIndex::Entry> entry = index_.find(key);
+    if (!entry) return;
     const uint32_t number = entry->volume;
     index_.erase(key);
     set_aside_.erase(key);
     if (number == ChunkIndex::kOwnFile) return;
-    std::vector<ChunkKey> lost;
-    for (entry = index_.first_after({}); entry != nullptr; entry = index_.first_after(entry->key)) {
-        if (entry->volume == number) lost.push_back(entry->key);
-    }
-    for (const ChunkKey one : lost) index_.erase(one);
+    for (const ChunkKey lost : index_.keys_in_volume(number)) index_.erase(lost);
     const auto volume = volumes_.find(number);
     if (volume == volumes_.end()) return;
     volume->second.live = volume->second.live_bytes = 0;

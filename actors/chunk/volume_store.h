@@ -65,6 +65,8 @@ class VolumeStore {
         uint64_t volume_bytes = kVolumeBytesDefault;
         uint32_t vacuum_percent = 30;     // 0: no volume is rewritten.
         uint64_t vacuum_bytes_per_s = 0;  // 0: as fast as it goes.
+        // Asked when a new chunk is durable, since others may have filled the index while it was written.
+        std::function<bool()> is_index_full = [] { return false; };
     };
     // `error`: the disk's, 0 when there was none or no answer.
     using Stored = std::function<void(const pb::Status&, int error, Context&)>;
@@ -169,6 +171,7 @@ class VolumeStore {
         Stored stored;
         std::optional<uint64_t> moved_from;  // The place that the index must still have. Nothing: it is new.
         bool alone = false;                  // Its group failed: written by itself, so that only the guilty one fails.
+        bool is_refused = false;             // It was written, but the index had no memory for it.
         std::optional<Room> room;            // Where its data stands already: only what goes around it is written.
     };
     struct WriteLane {
@@ -206,6 +209,7 @@ class VolumeStore {
     void end_group(Group& group, DiskOutcome& outcome, Context& context);
     void fail_group(Group& group, DiskOutcome& outcome, Context& context);
     void take_stored(Volume& volume, uint64_t offset, Put& put, Context& context);
+    static void end_put(const Put& put, const pb::Status& status, int error, Context& context);
     static void add_record(const Volume& volume, uint64_t offset, const Put& put, DiskCall* call);
     void drop_place(const ChunkIndex::Entry& entry, Context& context);
     void seal(Volume& volume, Context& context);
@@ -226,8 +230,10 @@ class VolumeStore {
     void end_index_write(uint32_t number, uint64_t covers_to, uint64_t length, std::vector<VolumeIndexEntry> entries,
                          bool written, DiskOutcome& outcome, Context& context);
     void end_waiting(uint32_t number, Context& context);
-    void punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges, Context& context);
-    void punch_holes(uint32_t number, Context& context);
+    // False: there is nothing to do, and `done` is not called.
+    bool punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges,
+               std::function<void(Context&)> done, Context& context);
+    void punch_holes_from(uint32_t number, Context& context);
     void drop_when_empty(uint32_t number, Context& context);
 
     // --- volume_vacuum.cc
@@ -258,6 +264,7 @@ class VolumeStore {
     uint32_t last_number_ = 0;
     std::set<uint32_t> taken_;  // Numbers of files that were found, whatever is in them.
     bool can_punch_ = true;
+    bool is_punching_ = false;  // Volume::holes, of one volume after the other.
     bool encrypts_ = false;
     std::deque<ChunkKey> own_files_;     // To be moved,
     bool own_files_later_ = false;       // but not now.

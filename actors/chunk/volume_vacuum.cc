@@ -1,5 +1,6 @@
 // VolumeStore: rewriting volumes with much garbage or without encryption, and moving single files into volumes.
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "actors/chunk/chunk_checks.h"
@@ -84,8 +85,8 @@ void VolumeStore::begin_vacuum(uint32_t number, Context& context) {
     vacuum_->begun_at_us = context.now_us();
     if (number == ChunkIndex::kOwnFile) {
         for (; !own_files_.empty() && vacuum_->left.size() < kOwnFilesPerVacuum; own_files_.pop_front()) {
-            const ChunkIndex::Entry* entry = index_.find(own_files_.front());
-            if (entry != nullptr && entry->volume == number) vacuum_->left.push_back(*entry);
+            const std::optional<ChunkIndex::Entry> entry = index_.find(own_files_.front());
+            if (entry && entry->volume == number) vacuum_->left.push_back(*entry);
         }
         return vacuum_on(context);
     }
@@ -94,8 +95,8 @@ void VolumeStore::begin_vacuum(uint32_t number, Context& context) {
     vacuum_loader_.load(
         files,
         [this](const VolumeIndexEntry& entry, bool) {
-            const ChunkIndex::Entry* there = index_.find(entry.record.key);
-            const bool lives = there != nullptr && there->volume == vacuum_->volume && there->offset() == entry.offset;
+            const std::optional<ChunkIndex::Entry> there = index_.find(entry.record.key);
+            const bool lives = there && there->volume == vacuum_->volume && there->offset() == entry.offset;
             if (lives && entry.kind != VolumeIndexEntry::Kind::kGone) vacuum_->left.push_back(*there);
         },
         [this](const VolumeLoader::Result&, Context& now) {
@@ -124,8 +125,8 @@ void VolumeStore::vacuum_on(Context& context) {
     vacuum.begun_at_us = context.now_us();
     while (!vacuum.left.empty() && entries.size() < kVacuumPieceRecords) {
         const ChunkIndex::Entry entry = vacuum.left.back();
-        const ChunkIndex::Entry* there = index_.find(entry.key);
-        const bool lives = there != nullptr && there->place() == entry.place();
+        const std::optional<ChunkIndex::Entry> there = index_.find(entry.key);
+        const bool lives = there && there->place() == entry.place();
         const Place place = place_of(entry);
         const uint64_t bytes = place.head_bytes + entry.length;
         if (lives && !there->damaged) {
@@ -161,8 +162,9 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
         }
         if (passing) return put_off_vacuum(context);
         // Where a chunk was that has been removed since there may be a hole, which no seal fits.
-        const ChunkIndex::Entry* there = guilty < entries.size() ? index_.find(entries[guilty].key) : nullptr;
-        if (there == nullptr || there->place() != entries[guilty].place()) return vacuum_on(context);
+        const std::optional<ChunkIndex::Entry> there =
+            guilty < entries.size() ? index_.find(entries[guilty].key) : std::nullopt;
+        if (!there || there->place() != entries[guilty].place()) return vacuum_on(context);
         vacuum.keep_piece();
         if (is_unreadable(outcome.error())) on_damage_(there->key, status.message(), context);
         return vacuum_on(context);
@@ -175,8 +177,8 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
         const uint64_t head = place_of(entry).head_bytes;
         const Payload record = outcome.payload.slice(at, length);
         at += length;
-        const ChunkIndex::Entry* there = index_.find(entry.key);
-        if (there == nullptr || there->place() != entry.place()) continue;  // Removed, or stored anew, since.
+        const std::optional<ChunkIndex::Entry> there = index_.find(entry.key);
+        if (!there || there->place() != entry.place()) continue;  // Removed, or stored anew, since.
         DecodedHead decoded = decode_head_of(record.slice(0, head).flat().flat_view(), entry);
         Payload data = record.slice(head, length - std::min(length, head));
         const bool whole = decoded.problem == HeadProblem::kNone && data.size() == entry.length &&
@@ -234,7 +236,7 @@ void VolumeStore::end_vacuum_piece(const pb::Status& status, Context& context) {
         Volume& volume = found->second;
         const uint64_t from = std::max(volume.emptied_to, vacuum.stuck_to);
         if (vacuum.all_known && from < vacuum.piece_end) {
-            punch(vacuum.volume, {{from, vacuum.piece_end}}, context);
+            punch(vacuum.volume, {{from, vacuum.piece_end}}, {}, context);
             volume.emptied_to = vacuum.piece_end;
         }
         if (!can_punch_ && !is_worth_compacting(volume) && !is_to_be_encrypted(volume)) return put_off_vacuum(context);

@@ -223,5 +223,35 @@ TEST_F(ChunkFetchTest, refuses_what_it_must_not_do) {
     EXPECT_EQ(status_answer(fetch(place_of(kKey), repairer_)).code(), pb::STATUS_RESOURCE_EXHAUSTED);
 }
 
+TEST_F(ChunkFetchTest, rebalancing_gets_a_quarter_of_the_rate_while_clients_are_served) {
+    settings.set_repair_bytes_per_s(1'000'000);
+    start();
+    store(kKey, "x");
+    uint64_t number = 0;
+    // Fetches of 10,000 bytes that begin within 10 seconds, while `reader` keeps reading.
+    const auto count_fetches = [&](bool rebalances, const Address& reader) {
+        kit->advance(2'000'000);
+        int begun = 0;
+        for (int tick = 0; tick < 100; tick++) {
+            pb::ChunkGet get;
+            *get.mutable_id() = id_of(kKey);
+            kit->request(message_of(get), reader);
+            pb::Status status;
+            while ((status = begin_fetch(++number, 10'000, rebalances)).code() == pb::STATUS_OK) {
+                begun++;
+                serve_piece(*last_piece, std::string(10'000, 'x'));
+                run_disk();
+            }
+            EXPECT_GT(status.retry_after_ms(), 0u);
+            kit->advance(100'000);
+            kit->drop_effects();
+        }
+        return begun;
+    };
+    EXPECT_NEAR(count_fetches(true, client_), 260, 15);
+    EXPECT_NEAR(count_fetches(false, client_), 1040, 30);
+    EXPECT_NEAR(count_fetches(true, {"node-2", pb::ACTOR_CHUNKS}), 1040, 30);
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -5,6 +5,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -65,7 +66,12 @@ class ChunkServiceTest : public testing::Test {
     // A new process on the same disk; the one before was killed.
     void boot() {
         kit = std::make_unique<StepKit>(std::make_unique<ChunkService>(), LocalAddress{pb::ACTOR_CHUNKS, 0});
-        pb::StartChunks start;
+        send_start();
+    }
+
+    // To a process that runs, it is a reload.
+    void send_start() {
+        pb::StartChunks start = settings;
         start.set_node_id("node-1");
         start.set_chunk_bytes_max(kChunkBytesMax);
         start.set_stats_interval_ms(5000);
@@ -176,6 +182,24 @@ class ChunkServiceTest : public testing::Test {
         return kit->take_answer(id)->chunk_list_reply();
     }
 
+    pb::ChunkStats fresh_stats() {
+        kit->drop_effects();
+        kit->deliver(message_of(pb::ClusterView()));
+        run_disk();
+        return kit->take(pb::Envelope::kChunkStats)->chunk_stats();
+    }
+
+    // Asks for a copy of a chunk that no other node ever sends. Returns the refusal, or OK if the fetch has begun.
+    pb::Status begin_fetch(uint64_t number, uint64_t bytes, bool rebalances = false) {
+        pb::ChunkFetch request;
+        *request.mutable_place() = place_of({9, number});
+        request.set_bytes(bytes);
+        request.set_rebalances(rebalances);
+        const uint64_t id = kit->request(message_of(request), {"node-2", pb::ACTOR_MOVER});
+        last_piece = kit->try_take(pb::Envelope::kChunkGet);
+        return last_piece ? pb::Status() : status_answer(id);
+    }
+
     pb::ChunkPutReply peer_ok(const std::string& node_id) {
         pb::ChunkPutReply reply;
         reply.add_stored_on(node_id);
@@ -187,6 +211,8 @@ class ChunkServiceTest : public testing::Test {
     std::vector<std::string> directories;        // With --chunk-dirs,
     std::map<uint32_t, MemoryDisk> chunk_disks;  // and the disks there, from 1 on.
     uint64_t scrub_bytes_per_s = 0;
+    pb::StartChunks settings;           // All others.
+    std::optional<Message> last_piece;  // That begin_fetch() caused.
     MemoryDisk disk;
     std::unique_ptr<StepKit> kit;
 };

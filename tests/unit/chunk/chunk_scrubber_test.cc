@@ -76,12 +76,12 @@ TEST_F(ChunkScrubberTest, a_pass_reads_every_chunk_from_the_disk_itself_and_accu
 
 TEST_F(ChunkScrubberTest, finds_damage_in_small_and_in_long_chunks_and_in_what_describes_them) {
     for (uint64_t number = 1; number <= 5; number++) store({1, number}, sample_bytes(3'000, number));
-    store({1, 6}, sample_bytes(700'000));
+    store({1, 6}, sample_bytes(ScrubPacer::kPieceBytesMax + 700'000));
     store({1, 7}, sample_bytes(700'000, 2));
     run_passes(1);
     disk.flip_bit(record_of({1, 2}).file, record_of({1, 2}).data() + 2'999);
     disk.flip_bit(record_of({1, 4}).file, record_of({1, 4}).offset + 57);  // Of the table of checksums.
-    disk.flip_bit(record_of({1, 6}).file, record_of({1, 6}).data() + 699'999);
+    disk.flip_bit(record_of({1, 6}).file, record_of({1, 6}).data() + ScrubPacer::kPieceBytesMax + 699'999);
     run_passes(2);
     EXPECT_EQ(damaged(), (Keys{{1, 2}, {1, 4}, {1, 6}}));
     EXPECT_EQ(kit->metrics().counter("sandstore_scrub_damaged_total", "").value(), 3u);
@@ -140,39 +140,24 @@ TEST_F(ChunkScrubberTest, reads_no_faster_than_it_is_told) {
     disk.bytes_read_from_disk = 0;
     run(10 * kSecondUs);
     EXPECT_GT(disk.bytes_read_from_disk, 500'000u);
-    EXPECT_LE(disk.bytes_read_from_disk, 1'000'000u + 2 * ChunkScrubber::kPieceBytes);
+    EXPECT_LE(disk.bytes_read_from_disk, 1'000'000u + 2 * ScrubPacer::kPieceBytesMin);
 }
 
-TEST_F(ChunkScrubberTest, waits_for_others_but_not_for_ever) {
-    for (uint64_t number = 1; number <= 20; number++) store({1, number}, sample_bytes(300'000, number));
-    const auto reads_in_a_while = [&] {
-        uint64_t reads = 0;
-        for (const uint64_t end_us = kit->now_us() + 5 * kSecondUs; kit->now_us() < end_us; kit->fire_next_timer()) {
-            while (const std::optional<Message> asked = kit->try_take(pb::Envelope::kDiskRequest)) {
-                reads += (*asked)->disk_request().operations(0).read().from_disk();
-                answer_disk(*asked);
-            }
-        }
-        return reads;
-    };
-    EXPECT_GT(reads_in_a_while(), 100u);
+TEST_F(ChunkScrubberTest, waits_for_others_only_while_it_is_on_schedule) {
+    scrub_bytes_per_s = 1'000'000;
+    start();
+    for (uint64_t number = 1; number <= 60; number++) store({1, number}, sample_bytes(100'000, number));
+    run(ChunkScrubber::kRestUs + kSecondUs / 2);
     pb::ChunkGet get;
     *get.mutable_id() = id_of({1, 1});
     get.set_length(10);
     kit->request(message_of(get), client_);
-    Message slow = kit->take(pb::Envelope::kDiskRequest);  // Somebody reads, and the disk takes its time.
-    const auto is_for_get = [](const pb::DiskOperation& first) {
-        return first.has_read() && !first.read().from_disk();
-    };
-    while (!is_for_get(slow->disk_request().operations(0))) {
-        answer_disk(slow);
-        slow = kit->take(pb::Envelope::kDiskRequest);
-    }
-    const uint64_t beside = reads_in_a_while();
-    EXPECT_GT(beside, 0u);
-    EXPECT_LE(beside, 5 * kSecondUs / (ChunkScrubber::kYieldsMax * ChunkScrubber::kYieldUs) + 1);
-    answer_disk(slow);
-    EXPECT_GT(reads_in_a_while(), 100u);
+    kit->take(pb::Envelope::kDiskRequest);  // Somebody reads, and the disk takes its time.
+    disk.bytes_read_from_disk = 0;
+    run(ScrubPacer::kYieldMaxUs - 2 * ChunkScrubber::kYieldUs);
+    EXPECT_EQ(disk.bytes_read_from_disk, 0u);
+    run(3 * kSecondUs);
+    EXPECT_GT(disk.bytes_read_from_disk, 2'500'000u);
 }
 
 TEST_F(ChunkScrubberTest, what_is_removed_or_moved_while_it_is_read_is_not_damaged) {

@@ -174,5 +174,40 @@ TEST_F(ChunkSpaceTest, after_a_chunk_that_could_not_be_stored_it_is_found_out_at
     EXPECT_EQ(kit->take_to(Body::kChunkStats, "")->chunk_stats().problem(), "") << "a chunk was stored";
 }
 
+TEST_F(ChunkServiceTest, writes_in_flight_do_not_take_the_index_over_its_limit) {
+    constexpr uint64_t kLimit = 16 << 10;
+    constexpr uint64_t kPuts = 3'000;
+    settings.set_index_bytes_max(kLimit);
+    start();
+    EXPECT_GT(fresh_stats().chunk_count_max(), kLimit / 40);
+    std::vector<uint64_t> ids;
+    for (uint64_t i = 1; i <= kPuts; i++) ids.push_back(send_put(put_of({1, i * 50}, "x"), "x", client_));
+    run_disk();
+    uint64_t stored = 0;
+    for (const uint64_t id : ids) {
+        const pb::Status status = put_answer(id).status();
+        stored += status.code() == pb::STATUS_OK;
+        if (status.code() == pb::STATUS_OK) continue;
+        ASSERT_EQ(status.code(), pb::STATUS_ENOSPC);
+        ASSERT_NE(status.message().find("--chunk-index-memory"), std::string::npos);
+    }
+    const pb::ChunkStats full = fresh_stats();
+    EXPECT_LT(stored, kPuts);
+    EXPECT_EQ(full.chunk_count(), stored);
+    EXPECT_EQ(full.chunk_count_max(), stored);
+    EXPECT_LE(full.index_bytes(), kLimit);
+    EXPECT_EQ(full.index_bytes_max(), kLimit);
+    EXPECT_EQ(full.problem(), "");
+    stop();
+    start();
+    EXPECT_EQ(fresh_stats().chunk_count(), stored) << "a refused chunk has come back";
+    pb::ChunkDelete request;
+    for (uint64_t i = 1; i <= 200; i++) *request.add_ids() = id_of({1, i * 50});
+    kit->request(message_of(request), repairer_);
+    run_disk();
+    EXPECT_GT(fresh_stats().chunk_count_max(), stored - 200);
+    store({2, 1}, "x");
+}
+
 }  // namespace
 }  // namespace sandstore

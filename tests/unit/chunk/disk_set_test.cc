@@ -338,5 +338,36 @@ TEST_F(DiskSetTest, with_no_disk_left_at_the_start_the_node_says_why) {
     EXPECT_NE(kit->stopped()->find("/disk2 is empty, but this node stored chunks there"), std::string::npos);
 }
 
+TEST_F(DiskSetTest, the_automatic_repair_rate_follows_the_working_disks_and_the_link) {
+    EXPECT_TRUE(fresh_stats().has_repair_bytes_per_s());
+    settings.set_repair_auto(true);
+    settings.set_repair_bytes_per_s(kAutoRepairBytesPerSecondMin);
+    use({"/disk1"});
+    EXPECT_EQ(fresh_stats().repair_bytes_per_s(), 64u << 20);
+    use({"/disk1", "/disk2", "/disk3", "/disk4"});
+    EXPECT_EQ(fresh_stats().repair_bytes_per_s(), 128u << 20);
+    chunk_disks[2].broken = ENODEV;
+    store_some();
+    EXPECT_EQ(fresh_stats().repair_bytes_per_s(), 96u << 20);
+    settings.set_link_bytes_per_s(125'000'000);
+    send_start();
+    EXPECT_EQ(fresh_stats().repair_bytes_per_s(), 62'500'000u);
+    settings.set_repair_auto(false);
+    settings.set_repair_bytes_per_s(1 << 30);
+    send_start();
+    EXPECT_EQ(fresh_stats().repair_bytes_per_s(), 1u << 30);
+}
+
+TEST_F(DiskSetTest, concurrent_fetches_are_bounded_per_disk_and_by_memory) {
+    const auto count_fetches = [&](uint64_t bytes) {
+        use({"/disk1", "/disk2", "/disk3", "/disk4"});
+        uint64_t begun = 0;
+        while (begin_fetch(begun + 1, bytes).code() == pb::STATUS_OK) begun++;
+        return begun;
+    };
+    EXPECT_EQ(count_fetches(100'000), 4 * ChunkService::kFetchesMax);
+    EXPECT_EQ(count_fetches(4 << 20), ChunkService::kMemoryBytesDefault / 2 / (4 << 20));
+}
+
 }  // namespace
 }  // namespace sandstore

@@ -595,13 +595,13 @@ class LargeRepairerTest : public RepairerTest {
     void answer_audit(const Message& asked) {
         const pb::ChunkAudit& audit = asked->chunk_audit();
         std::vector<ChunkKey> keys;
-        const ChunkIndex::Entry* entry =
-            audit.candidates().empty() ? wanted.first_after(key_of(audit.after())) : nullptr;
-        for (; entry != nullptr && keys.size() < audit.limit(); entry = wanted.first_after(entry->key)) {
+        std::optional<ChunkIndex::Entry> entry =
+            audit.candidates().empty() ? wanted.first_after(key_of(audit.after())) : std::nullopt;
+        for (; entry && keys.size() < audit.limit(); entry = wanted.first_after(entry->key)) {
             keys.push_back(entry->key);
         }
         listed += keys.size();
-        pb::ChunkAuditReply reply = page(keys, entry == nullptr ? ChunkKey() : keys.back());
+        pb::ChunkAuditReply reply = page(keys, !entry ? ChunkKey() : keys.back());
         if (has_digests && audit.digests() && !reply.done()) fill_digests(wanted, keys.back(), reply.mutable_digests());
         reply.set_clock_us(kit.wall_us());
         for (int i = 0; i < audit.candidates_size(); i++) reply.add_verdicts(pb::CHUNK_UNKNOWN);
@@ -610,8 +610,8 @@ class LargeRepairerTest : public RepairerTest {
     void answer_list(const Message& asked) {
         const pb::ChunkList& list = asked->chunk_list();
         std::vector<Local> chunks;
-        const ChunkIndex::Entry* entry = list.digests() ? nullptr : held.first_after(key_of(list.after()));
-        for (; entry != nullptr; entry = held.first_after(entry->key)) {
+        std::optional<ChunkIndex::Entry> entry = list.digests() ? std::nullopt : held.first_after(key_of(list.after()));
+        for (; entry; entry = held.first_after(entry->key)) {
             if (list.has_until() && entry->key > key_of(list.until())) break;
             chunks.push_back({entry->key, true, entry->damaged});
         }

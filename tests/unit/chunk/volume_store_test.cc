@@ -1,5 +1,6 @@
 // Volumes as ChunkService uses them: filled one after the other, found again after every kind of end, rewritten when
 // much of them is garbage.
+#include <algorithm>
 #include <cerrno>
 #include <map>
 #include <set>
@@ -655,6 +656,20 @@ TEST_F(VolumeTest, records_stand_where_they_may_after_a_silent_disk_and_whatever
     kit->fail(kit->take(pb::Envelope::kDiskRequest), pb::STATUS_DEADLINE_EXCEEDED, "no answer");
     store({1, 3}, sample_bytes(100));
     EXPECT_EQ(get_code({1, 3}), pb::STATUS_OK);
+}
+
+TEST_F(VolumeTest, a_start_makes_the_holes_of_one_volume_at_a_time) {
+    store_some(1, 60, 100'000);
+    std::vector<ChunkKey> keys;
+    for (uint64_t number = 1; number <= 60; number += 2) keys.push_back({1, number});
+    ASSERT_EQ(remove(keys).code(), pb::STATUS_OK);
+    boot();
+    disk.punches = 0;
+    const auto is_punch = [](const StepEffect& effect) {
+        return effect.message->has_disk_request() && effect.message->disk_request().operations(0).has_punch();
+    };
+    while (run_disk_once()) ASSERT_LE(std::ranges::count_if(kit->effects(), is_punch), 1);
+    EXPECT_EQ(disk.punches, keys.size());
 }
 
 }  // namespace
