@@ -86,6 +86,7 @@ struct NodeOptions {
     uint32_t vacuum_percent = 30;            // A volume with more garbage than this is rewritten. 0: none ever is.
     uint64_t vacuum_bytes_per_s = 64 << 20;  // How fast at most. 0: as fast as it goes.
     uint64_t scrub_bytes_per_s = 1 << 20;    // How fast all chunks are verified in the background. 0: they are not.
+    bool scrub_auto = true;                  // That is only the minimum (actors/log/scrub_rate.h).
     bool chunks_on_disk = true;
 
     std::optional<uint64_t> memory_limit_bytes;  // Absent: what the system grants the process.
@@ -106,8 +107,11 @@ struct NodeOptions {
     uint64_t chunk_index_bytes = 0;            // Memory limit of the chunk index. 0: none.
     uint64_t code_after_us = 3600'000'000;   // A file that has not changed for so long is coded, where it is asked for.
     uint64_t repair_delay_us = 600'000'000;  // A node away for longer gets its chunks' copies made elsewhere.
-    uint64_t repair_interval_us = 10'000'000;  // Between rounds of the chunk audit, repair and erasure coding.
-    uint64_t repair_bytes_per_s = 64 << 20;    // Of copies, to each node that gets some. 0: no limit.
+    uint64_t repair_interval_us = 10'000'000;    // Between rounds of the chunk audit, repair and erasure coding.
+    uint64_t repair_bytes_per_s = 64 << 20;      // Of copies, to each node that gets some. 0: no limit.
+    bool repair_auto = true;                     // That is only the minimum (actors/chunk/repair_budget.h).
+    uint64_t link_bytes_per_s = 0;               // Of the interface that peers reach. 0: unknown.
+    uint64_t rebalance_after_us = 3600'000'000;  // Of imbalance, before a rebalance starts. 0: never.
 };
 
 }  // namespace sandstore

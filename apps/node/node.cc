@@ -15,6 +15,7 @@
 
 #include "actors/chunk/chunk_key.h"
 #include "actors/chunk/chunk_service.h"
+#include "actors/chunk/repair_budget.h"
 #include "actors/chunk/repairer.h"
 #include "actors/cluster/bootstrap.h"
 #include "actors/cluster/member_record.h"
@@ -211,6 +212,7 @@ void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
     pb::StartSnapshots snapshots;
     snapshots.set_has_state_port(true);
     snapshots.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
+    snapshots.set_scrub_auto(options.scrub_auto);
     send(snapshots);
     pb::StartChunks chunks;
     chunks.set_chunk_bytes_max(kChunkBytesStored);
@@ -221,9 +223,12 @@ void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
     chunks.set_vacuum_bytes_per_s(options.vacuum_bytes_per_s);
     chunks.mutable_disks()->Assign(options.chunk_directories.begin(), options.chunk_directories.end());
     if (options.chunks_on_disk) chunks.set_scrub_bytes_per_s(options.scrub_bytes_per_s);
+    chunks.set_scrub_auto(options.scrub_auto);
     chunks.set_repair_bytes_per_s(options.repair_bytes_per_s);
+    chunks.set_repair_auto(options.repair_auto);
+    chunks.set_link_bytes_per_s(options.link_bytes_per_s);
     chunks.set_memory_bytes(node_memory().share(MemoryUse::kChunks));
-    chunks.set_chunk_count_max(options.chunk_index_bytes / sizeof(ChunkIndex::Entry));
+    chunks.set_index_bytes_max(options.chunk_index_bytes);
     send(chunks);
     pb::StartMover mover;
     mover.set_copies(options.copies);
@@ -232,13 +237,17 @@ void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
     mover.set_interval_ms(options.repair_interval_us / 1000);
     mover.set_repair_delay_us(options.repair_delay_us);
     mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
+    mover.set_rebalance_after_us(options.rebalance_after_us);
     send(mover);
     pb::StartCoder coder;
     coder.set_copies(options.copies);
     coder.set_interval_ms(options.repair_interval_us / 1000);
     coder.set_after_us(options.code_after_us);
     coder.set_chunk_bytes_max(options.chunk_bytes_max);
-    coder.set_bytes_per_s(options.repair_bytes_per_s);
+    coder.set_bytes_per_s(options.repair_auto
+                              ? auto_repair_bytes_per_s(options.repair_bytes_per_s, options.chunk_directories.size(),
+                                                        options.link_bytes_per_s)
+                              : options.repair_bytes_per_s);
     coder.set_part_bytes_min(kCodedPartBytesMin);
     send(coder);
 }
@@ -628,6 +637,7 @@ void Node::reload() {
         send_reloadable(dispatcher, options_);
         pb::ScrubRate scrub;
         scrub.set_bytes_per_s(options_.scrub_bytes_per_s);
+        scrub.set_automatic(options_.scrub_auto);
         if (options_.has_search) dispatcher.send(pb::PORT_SEARCH, message_of(std::move(scrub)));
         parts_->memory_limit->set_state_memory(options_.state_memory_bytes);
     }

@@ -23,6 +23,7 @@
 #include "apps/common/server_socket.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/config/config_file.h"
+#include "apps/node/link_speed.h"
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
 #include "apps/node/minio_data.h"
@@ -34,6 +35,7 @@
 #include "apps/node/settings_reload.h"
 #include "apps/terminal/units.h"
 #include "client/client.h"
+#include "net/address.h"
 #include "net/channel.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
@@ -67,8 +69,9 @@ DEFINE_string(volume_size, "1GiB", "size of the volume files in which chunks are
 DEFINE_uint32(vacuum_garbage, 30,
               "percentage of deleted data above which a volume is compacted; 0: never compact, even on a full disk");
 DEFINE_string(vacuum_rate, "64MiB", "rate limit for volume compaction, in bytes per second; 0: no limit");
-DEFINE_string(scrub_rate, "1MiB",
-              "rate of background checksum verification (scrubbing), in bytes per second; 0: no scrubbing");
+DEFINE_string(scrub_rate, "auto",
+              "rate of background checksum verification (scrubbing) of each disk, in bytes per second; auto: all its "
+              "data in 14 days, at least 1MiB; 0: no scrubbing");
 DEFINE_string(chunk_size, "8MiB", "maximum size of a chunk of file data");
 DEFINE_string(inline_size, "4KiB",
               "writes up to this size are stored inline in the Raft log, which saves a round trip; 0: never inline");
@@ -92,12 +95,14 @@ DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exc
 DEFINE_uint64(range_rows, 0, "split a table's key range when it exceeds this number of rows; 0: no row limit");
 DEFINE_string(repair_interval, "10s", "pause between rounds of the chunk audit, replica repair and erasure coding");
 DEFINE_string(repair_delay, "10m", "how long a node may be down before its chunks are re-replicated on other nodes");
-// Half of what a hard disk or a network of 1 Gbit/s does: the rest is left to clients.
-DEFINE_string(repair_rate, "64MiB",
-              "rate limit for repair and rebalancing traffic into each node, in bytes per second; 0: no limit");
+DEFINE_string(repair_rate, "auto",
+              "rate limit for repair and rebalancing traffic into each node, in bytes per second; auto: 32MiB for each "
+              "chunk disk, at least 64MiB, at most half of the network link; 0: no limit");
+DEFINE_string(rebalance_after, "1h",
+              "how long the nodes may be unevenly filled before chunks are rebalanced automatically; 0: never");
 DEFINE_string(chunk_index_memory, "auto",
-              "memory limit of the chunk index, which takes 40 bytes for each chunk on this node; auto: a third of "
-              "--memory-limit; 0: no limit");
+              "memory limit of the chunk index, which takes up to 20 bytes for each chunk on this node; auto: a third "
+              "of --memory-limit; 0: no limit");
 DEFINE_string(io_threads, "auto",
               "number of threads for hashes, TLS, checksums and large transfers; auto: none below 4 CPUs, otherwise "
               "half of the CPUs, at most 16; 0: the event loop does this work");
@@ -134,6 +139,26 @@ std::optional<size_t> io_threads_from(std::string_view text) {
     return threads;
 }
 
+ValueRule auto_or_rate() {
+    return {"auto, or a size of at most 1024GiB", [](std::string_view text) {
+                return text == "auto" || parse_size(text).value_or(UINT64_MAX) <= uint64_t{1} << 40;
+            }};
+}
+
+// Where other nodes reach this one, the most specific first.
+std::vector<std::string> own_hosts(const NodeOptions& options) {
+    std::vector<std::string> addresses{options.listen, options.address};
+    for (const pb::Member& peer : options.peers) {
+        if (peer.id() == options.node_id) addresses.push_back(peer.address());
+    }
+    std::vector<std::string> hosts;
+    std::string ignored;
+    for (const std::string& address : addresses) {
+        if (const std::optional<HostPort> parsed = parse_address(address, &ignored)) hosts.push_back(parsed->host);
+    }
+    return hosts;
+}
+
 const FlagRule kNodeIdRule("node_id", {"letters, digits, '-', '_', '.'; at most 63",
                                        [](std::string_view id) { return id.empty() || is_node_name(id); }});
 const FlagRule kClusterIdRule("cluster_id", {"letters, digits, '-', '_', '.'",
@@ -148,7 +173,7 @@ const FlagRule kDiskReserveRule("disk_reserve", size_between(0, uint64_t{1} << 4
 const FlagRule kVolumeSizeRule("volume_size", size_between(16 << 20, kVolumeBytesMax));
 const FlagRule kVacuumGarbageRule("vacuum_garbage", number_between(0, 95));
 const FlagRule kVacuumRateRule("vacuum_rate", size_between(0, uint64_t{1} << 40));
-const FlagRule kScrubRateRule("scrub_rate", size_between(0, uint64_t{1} << 40));
+const FlagRule kScrubRateRule("scrub_rate", auto_or_rate());
 const FlagRule kChunkSizeRule("chunk_size", size_between(64 << 10, kChunkBytesStored));
 const FlagRule kInlineSizeRule("inline_size", size_between(0, kInlineExtentBytesMax));
 const FlagRule kMemoryLimitRule("memory_limit", {"auto, or a size of at least 128MiB", [](std::string_view text) {
@@ -168,7 +193,8 @@ const FlagRule kCodeAfterRule("code_after", duration_between(0, 365 * 86'400'000
 const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
 const FlagRule kRepairDelayRule("repair_delay", duration_between(1'000'000, 86'400'000'000));
-const FlagRule kRepairRateRule("repair_rate", size_between(0, uint64_t{1} << 40));
+const FlagRule kRepairRateRule("repair_rate", auto_or_rate());
+const FlagRule kRebalanceAfterRule("rebalance_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kChunkIndexMemoryRule("chunk_index_memory",
                                      {"auto, 0, or a size of at least 1KiB", [](std::string_view text) {
                                           const uint64_t bytes = parse_size(text).value_or(1);
@@ -208,11 +234,13 @@ const CommandSpec& spec() {
                          {"peers", "advertise", "rejoin_removed", "zone", "rack", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
-                         {"snapshot_log_size",  "disk_reserve",       "chunk_size",         "inline_size",
-                          "volume_size",        "vacuum_garbage",     "vacuum_rate",        "scrub_rate",
-                          "code_after",         "range_size",         "range_rows",         "repair_interval",
-                          "repair_delay",       "repair_rate",        "memory_limit",       "memory_budget",
-                          "state_memory",       "state_cache",        "read_damaged_state", "spin",
+                         {"snapshot_log_size",  "disk_reserve",       "chunk_size",
+                          "inline_size",        "volume_size",        "vacuum_garbage",
+                          "vacuum_rate",        "scrub_rate",         "code_after",
+                          "range_size",         "range_rows",         "repair_interval",
+                          "repair_delay",       "repair_rate",        "rebalance_after",
+                          "memory_limit",       "memory_budget",      "state_memory",
+                          "state_cache",        "read_damaged_state", "spin",
                           "keep_copy_on_write", "chunk_index_memory", "io_threads"}),
                    group("Logging", {&communicator_module(), &trace_module(), &tools_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
@@ -303,6 +331,7 @@ int run_with_parsed_flags(SettingsReload settings) {
     }
     NodeOptions options = node_options(std::move(peers));
     settings.fill_reloadable(&options);
+    options.link_bytes_per_s = link_bytes_per_s(own_hosts(options), network_interfaces());
     options.insecure = FLAGS_insecure;
     options.open_to_all =
         options.identities != IdentityUse::kRequired && !FLAGS_insecure &&

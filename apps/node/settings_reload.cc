@@ -7,6 +7,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "actors/chunk/repair_budget.h"
+#include "actors/log/scrub_rate.h"
 #include "apps/common/files.h"
 #include "apps/common/settings_file.h"
 #include "apps/terminal/units.h"
@@ -17,9 +19,9 @@
 namespace sandstore {
 namespace {
 
-constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format",  "log_file_size", "log_files",
-                                                 "repair_rate", "code_after",  "state_memory",  "vacuum_rate",
-                                                 "scrub_rate",  "repair_delay"};
+constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format",   "log_file_size",  "log_files",
+                                                 "repair_rate", "code_after",   "state_memory",   "vacuum_rate",
+                                                 "scrub_rate",  "repair_delay", "rebalance_after"};
 
 // A process's variables cannot change. So ExecReload= of sandstore.service writes those that a new start would get to
 // the first file, separated by null bytes, and waits for the second.
@@ -125,9 +127,12 @@ LogOptions SettingsReload::log_options() const {
 }
 
 void SettingsReload::fill_reloadable(NodeOptions* options) const {
-    options->repair_bytes_per_s = parse_size(values_.at("repair_rate")).value();
+    options->repair_auto = values_.at("repair_rate") == "auto";
+    options->repair_bytes_per_s = parse_size(values_.at("repair_rate")).value_or(kAutoRepairBytesPerSecondMin);
     options->vacuum_bytes_per_s = parse_size(values_.at("vacuum_rate")).value();
-    options->scrub_bytes_per_s = parse_size(values_.at("scrub_rate")).value();
+    options->scrub_auto = values_.at("scrub_rate") == "auto";
+    options->scrub_bytes_per_s = parse_size(values_.at("scrub_rate")).value_or(kAutoScrubBytesPerSecondMin);
+    options->rebalance_after_us = parse_duration_us(values_.at("rebalance_after")).value();
     options->repair_delay_us = parse_duration_us(values_.at("repair_delay")).value();
     options->code_after_us = parse_duration_us(values_.at("code_after")).value();
     options->state_memory_bytes = parse_size(values_.at("state_memory"));  // Absent for "auto".

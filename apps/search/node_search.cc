@@ -201,7 +201,8 @@ std::shared_ptr<void> open_search(const NodeDoors& node, s3::ObjectStore& store,
                                .faults = node.options.faults,
                                .cache_bytes = share_from_flag(MemoryUse::kSearchCache, "search_cache"),
                                .indexing_bytes = node_memory().share(MemoryUse::kIndexing),
-                               .scrub_bytes_per_s = node.options.scrub_bytes_per_s});
+                               .scrub_bytes_per_s = node.options.scrub_bytes_per_s,
+                               .scrub_auto = node.options.scrub_auto});
     using Parts = std::pair<std::shared_ptr<void>, std::shared_ptr<void>>;
     return std::make_shared<Parts>(std::move(service), search::IndexNamer::attach(node.http, store.router(), pool));
 }

@@ -25,6 +25,7 @@ class NodeProblems {
     std::vector<Problem> collect() && {
         add_space();
         add_disks();
+        add_scrub();
         add_links();
         add_probation();
         add_clock();
@@ -111,6 +112,15 @@ class NodeProblems {
                 : str_cat("the disk ", measures_.slowest_disk(), " of ", id_, " is slow: a request takes ",
                           measures_.disk_latency_us() / 1000, " ms"),
             "Check the device and what else uses it, and replace it if this lasts.");
+    }
+
+    void add_scrub() {
+        constexpr uint64_t kDayUs = 86'400'000'000, kPassDaysMax = 45;
+        const uint64_t pass_us = node_.chunks().scrub().pass_us();
+        if (pass_us <= kPassDaysMax * kDayUs) return;
+        add("slow_scrub",
+            str_cat("scrubbing a disk of ", id_, " takes ", pass_us / kDayUs, " days, so damage is found late"),
+            "Set --scrub-rate=auto, or a higher rate. If it is set already, the disk is too slow or too busy.");
     }
 
     void add_links() {

@@ -214,6 +214,8 @@ class Reload(FilesTest):
         wait_until("the chunks have three replicas again", lambda: total("store_bytes") >= 3 * size)
         wait_until("the table has a new replica", lambda: table_nodes() - hosts)
         wait_until("the chunks are scrubbed", lambda: total("scrub_checked_bytes_total") >= 3 * size)
+        self.write("rebalance-after: 0\nrepair-delay: 1s\nvacuum-rate: 1MiB\n")
+        self.reload(others[0], 'changed="rebalance-after=0,scrub-rate=auto"')
         self.write("scrub-rate: 0\nrepair-delay: 1s\nvacuum-rate: 1MiB\n")
         self.reload(others[0], "Settings need a restart settings=scrub-rate\n")
 

@@ -135,17 +135,19 @@ class OneNode(S3Test):
     def test_health_warns_before_the_chunk_index_is_full_and_deleting_frees_it(self):
         def index_problems():
             return [one["kind"] for one in self.node.status()["problems"] if "chunk index" in one["message"]]
-        self.start(**{"chunk-index-memory": "1KiB", "repair-interval": "100ms"})  # 25 chunks.
-        content = bytes(10_000)
-        for numbers, kind in ((range(20), "low_space"), (range(20, 25), "disk_full")):
-            for number in numbers:
-                self.nodes.put(f"/{number}", content)
-            wait_until(kind, lambda kind=kind: index_problems() == [kind])
-        refused = self.nodes.sandstore("fs", "put", "-", "/more", input=content)
+        self.start(**{"chunk-index-memory": "16KiB", "chunk-size": "64KiB", "repair-interval": "100ms"})
+        content = bytes(MIB)  # 16 chunks, of several hundred that fit.
+        files = 0
+        while (refused := self.nodes.sandstore("fs", "put", "-", f"/{files}", input=content)).returncode == 0:
+            files += 1
+            self.assertLess(files, 200)
+        wait_until("disk_full", lambda: index_problems() == ["disk_full"])
         self.assertIn(b"--chunk-index-memory", refused.stderr)
-        self.assertEqual(self.s3.ask("PUT", "bucket/key", None, content).status, 507)
+        self.assertEqual(self.s3.ask("PUT", "bucket/key", None, content[:10_000]).status, 507)
         self.assertEqual(self.nodes.cat("/0"), content)
-        self.nodes.fs("rm", *(f"/{number}" for number in range(10)))
+        self.nodes.fs("rm", *(f"/{number}" for number in range(files // 8)))
+        wait_until("low_space", lambda: index_problems() == ["low_space"])
+        self.nodes.fs("rm", *(f"/{number}" for number in range(files // 8, files)))
         wait_until("the index has room", lambda: not index_problems())
         self.nodes.put("/more", content)
 

@@ -131,6 +131,8 @@ TEST(Problems, each_kind_names_its_node_and_a_remedy) {
         {"disk_full", true, [](Node& node) { node.mutable_raft()->set_disk_full(true); }},
         {"low_space", true, fill_data_directory},
         {"low_space", true, crowd_search},
+        {"slow_scrub", true,
+         [](Node& node) { node.mutable_chunks()->mutable_scrub()->set_pass_us(46 * 86'400'000'000); }},
         {"clock_offset", true, [](Node& node) { node.mutable_view()->mutable_measures()->set_clock_disputed(true); }},
         {"certificate_expires", true, [](Node& node) { node.add_problems()->set_kind(Report::CERTIFICATE_EXPIRES); }},
         {"memory_exhausted", false, [](Node& node) { node.mutable_memory()->set_full(true); }},
