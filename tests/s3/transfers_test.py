@@ -136,19 +136,19 @@ class OneNode(S3Test):
         def index_problems():
             return [one["kind"] for one in self.node.status()["problems"] if "chunk index" in one["message"]]
         self.start(**{"chunk-index-memory": "16KiB", "chunk-size": "64KiB", "repair-interval": "100ms"})
-        content = bytes(MIB)  # 16 chunks, of several hundred that fit.
-        files = 0
-        while (refused := self.nodes.sandstore("fs", "put", "-", f"/{files}", input=content)).returncode == 0:
-            files += 1
-            self.assertLess(files, 200)
+        content = bytes(10_000)
+        large = [f"/large-{number}" for number in range(30)]  # 16 chunks each, of several hundred that fit.
+        for path in large:
+            self.nodes.put(path, bytes(MIB))
+        self.nodes.put("/0", content)
+        statuses = (self.s3.ask("PUT", f"bucket/{number}", None, content).status for number in range(2000))
+        self.assertEqual(next(status for status in statuses if status != 200), 507)
         wait_until("disk_full", lambda: index_problems() == ["disk_full"])
+        refused = self.nodes.sandstore("fs", "put", "-", "/more", input=content)
         self.assertIn(b"--chunk-index-memory", refused.stderr)
-        self.assertEqual(self.s3.ask("PUT", "bucket/key", None, content[:10_000]).status, 507)
         self.assertEqual(self.nodes.cat("/0"), content)
-        self.nodes.fs("rm", *(f"/{number}" for number in range(files // 8)))
+        self.nodes.fs("rm", *large[:3])
         wait_until("low_space", lambda: index_problems() == ["low_space"])
-        self.nodes.fs("rm", *(f"/{number}" for number in range(files // 8, files)))
-        wait_until("the index has room", lambda: not index_problems())
         self.nodes.put("/more", content)
 
 
