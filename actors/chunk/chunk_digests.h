@@ -16,6 +16,13 @@ namespace sandstore {
 inline constexpr uint64_t kDigestBucketIds = 4096;
 inline constexpr int kDigestsPerPageMax = 2048;
 
+inline constexpr ChunkKey kLastChunkKey{UINT64_MAX, UINT64_MAX};
+
+// The id after which a page has to begin so that `key` is its first possible chunk. No chunk has the number 0.
+inline ChunkKey key_before(ChunkKey key) {
+    return {key.term, key.number == 0 ? 0 : key.number - 1};
+}
+
 enum class DigestLevel : uint8_t { kFine, kCoarse };
 
 // Powers of two.

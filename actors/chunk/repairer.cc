@@ -215,6 +215,7 @@ void Repairer::ask_audit(Context& context) {
     if (round_->after != ChunkKey{}) *audit.mutable_after() = id_of(round_->after);
     audit.set_limit(kPageChunks);
     audit.set_digests(!round_->comparison.covers(round_->after));
+    audit.set_coarse_digests(!round_->coarse_comparison.covers(round_->after));
     const std::string node = leader_id_ == node_id_ ? "" : leader_id_;
     const RequestId id = context.ask(Address(node, pb::ACTOR_FILES), message_of(std::move(audit)), kAuditTimeoutUs);
     asked_[id] = Asked{round_number_, Step::kAudit, 0, {}};
@@ -255,6 +256,7 @@ std::string Repairer::take_page(const pb::ChunkAuditReply& reply) {
     round.listed = round.after;
     round.all_listed = false;
     if (reply.has_digests()) round.digests = reply.digests();
+    if (reply.has_coarse_digests()) round.coarse_digests = reply.coarse_digests();
     for (const pb::ChunkPlace& place : reply.chunks()) {
         const ChunkKey key = key_of(place.id());
         if (key <= round.after || (!round.done && key > round.last)) {
@@ -418,15 +420,18 @@ void Repairer::on_status(const Message& message, const pb::Status& status, Conte
 
 void Repairer::next_page(Context& context) {
     Round& round = *round_;
-    if (round.digests) {
+    if (round.digests || round.coarse_digests) {
         pb::ChunkList list;
         *list.mutable_after() = id_of(round.last);
         list.set_digests(true);
+        list.set_coarse(round.coarse_digests.has_value());
         const RequestId id = context.ask(pb::ACTOR_CHUNKS, message_of(std::move(list)), kLocalTimeoutUs);
         asked_[id] = Asked{round_number_, Step::kDigests, 0, {}};
         return;
     }
-    if (const std::optional<ChunkKey> after = round.comparison.skip_equal(round.last)) {
+    std::optional<ChunkKey> after = round.coarse_comparison.skip_equal(round.last);
+    if (after) after = round.comparison.skip_equal(*after);
+    if (after) {
         round.after = *after;
         return ask_audit(context);
     }
@@ -438,8 +443,10 @@ void Repairer::next_page(Context& context) {
 // round sees it.
 void Repairer::compare_digests(const pb::ChunkListReply& held, Context& context) {
     Round& round = *round_;
-    round.comparison = DigestComparison(round.digests.value_or(pb::ChunkDigests()), held.digests());
-    round.digests.reset();
+    const bool is_coarse = round.coarse_digests.has_value();
+    const std::optional<pb::ChunkDigests> wanted = std::exchange(is_coarse ? round.coarse_digests : round.digests, {});
+    (is_coarse ? round.coarse_comparison : round.comparison) =
+        DigestComparison(wanted.value_or(pb::ChunkDigests()), held.digests());
     round.total = held.total_chunks();
     next_page(context);
 }

@@ -109,8 +109,10 @@ class Repairer final : public Actor {
         bool done = false;
         ChunkKey listed;  // This node's chunks have been compared up to here.
         bool all_listed = false;
-        std::optional<pb::ChunkDigests> digests;  // From the leader, with the page at hand; not compared yet.
+        std::optional<pb::ChunkDigests> digests;         // From the leader, with the page at hand; not compared yet.
+        std::optional<pb::ChunkDigests> coarse_digests;  // Likewise.
         DigestComparison comparison;
+        DigestComparison coarse_comparison;
         uint64_t total = 0;  // Chunks that are here, those in skipped ranges included; 0 if none were skipped.
         std::deque<Candidate> candidates;  // Not judged yet.
         std::vector<Candidate> judging;    // Asked about.

@@ -446,6 +446,7 @@ void FileService::on_chunk_audit(const Message& message, Context& context) {
     chunks.set_limit(std::min(audit.limit(), kAuditChunksMax));
     *chunks.mutable_candidates() = audit.candidates();
     chunks.set_digests(audit.digests());
+    chunks.set_coarse_digests(audit.coarse_digests());
     pb::ReadIndex read;
     read.set_leader_only(true);
     ask(pb::ACTOR_RAFT, message_of(read), std::move(pending), context);

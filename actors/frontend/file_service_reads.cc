@@ -192,6 +192,9 @@ void FileService::answer_audit(pb::QueryResult* result, const Pending& pending, 
     reply.set_began_us(result->began_us());
     *reply.mutable_verdicts() = std::move(*result->mutable_verdicts());
     if (result->has_chunk_digests()) *reply.mutable_digests() = std::move(*result->mutable_chunk_digests());
+    if (result->has_coarse_chunk_digests()) {
+        *reply.mutable_coarse_digests() = std::move(*result->mutable_coarse_chunk_digests());
+    }
     for (pb::ChunkPlace& place : *result->mutable_chunks()) {
         fill_addresses(&place);
         *reply.add_chunks() = std::move(place);

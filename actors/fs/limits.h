@@ -137,5 +137,6 @@ inline constexpr size_t kExtentsReclaimedPerCommand = 2048;
 inline constexpr size_t kCollectedForgottenPerCommand = 512;
 // Of removed trees, by a command that does nothing else: a name costs one, and more in a directory far below.
 inline constexpr size_t kNamesRemovedPerHousekeeping = 2048;
+inline constexpr size_t kChunksCountedPerHousekeeping = 4096;  // While the census is being built.
 
 }  // namespace sandstore

@@ -127,7 +127,7 @@ bool Namespace::discard_detached(size_t* nodes) {
 
 uint64_t Namespace::work_due_us() const {
     if (level_0_) return 0;  // It has no housekeeping.
-    if (!detached_.empty() || removed_trees_ != 0 || locks_.has_ended()) return 1;
+    if (!detached_.empty() || removed_trees_ != 0 || locks_.has_ended() || chunks_.census().is_building()) return 1;
     uint64_t first_us = UINT64_MAX;
     const uint64_t leases_us = leases_.empty() ? 0 : std::max<uint64_t>(1, no_lease_ends_before_us_);
     for (const uint64_t due_us : {chunks_due_us(), leases_us, open_files_.due_us(), trash_.due_us()}) {
@@ -615,6 +615,7 @@ void Namespace::check_invariants() const {
         SANDSTORE_CHECK(inline_.find(key)->references == count, "content ", key.number);
     }
     SANDSTORE_CHECK(hash() == walk_hash(), "the running hash is wrong");
+    SANDSTORE_CHECK(chunks_.is_census_right(), "the census of the chunks is wrong");
 }
 
 }  // namespace sandstore

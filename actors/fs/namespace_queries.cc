@@ -231,6 +231,21 @@ void Namespace::fill_jobs(pb::QueryResult* result) const {
     }
 }
 
+static void fill_chunk_digests(const ChunkTable& chunks, const pb::ChunksOfNode& query, const ChunkKey& after,
+                               pb::QueryResult* result) {
+    if (query.digests() && !query.every_node()) {
+        chunks.fill_digests(query.node_id(), after, result->mutable_chunk_digests());
+    }
+    if (!chunks.census().is_complete()) return;
+    if (query.digests() && query.every_node()) {
+        chunks.census().fill_digests("", DigestLevel::kFine, after, result->mutable_chunk_digests());
+    }
+    if (query.coarse_digests()) {
+        chunks.census().fill_digests(query.node_id(), DigestLevel::kCoarse, after,
+                                     result->mutable_coarse_chunk_digests());
+    }
+}
+
 void Namespace::chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* result) const {
     result->set_clock_us(clock_us_);
     result->set_began_us(began_us());
@@ -244,18 +259,29 @@ void Namespace::chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* r
         }
         return;
     }
+    if (query.only_digests()) return fill_chunk_digests(chunks_, query, key_of(query.after()), result);
+    if (query.has_census_after()) {
+        chunks_.fill_census(query.census_after(), result->mutable_census());
+        if (result->census().complete()) return;
+    }
     const uint32_t limit = query.limit() == 0 ? kAuditChunksDefault : query.limit();
     uint32_t scanned = 0;
     ChunkKey stripe_end;
-    for (auto at = chunks_.chunks().upper_bound(key_of(query.after())); at.valid(); at.next()) {
+    auto at = chunks_.chunks().upper_bound(key_of(query.after()));
+    if (query.has_until() && at.valid() && at.key() <= key_of(query.until())) {
+        if (const auto stripe = chunks_.stripe_of(at.key()); stripe.valid())
+            at = chunks_.chunks().lower_bound(stripe.key());
+    }
+    for (; at.valid(); at.next()) {
+        if (query.has_until() && at.key() > std::max(key_of(query.until()), stripe_end)) {
+            result->set_more(true);
+            return fill_chunk_id(std::max(key_of(query.until()), stripe_end), result->mutable_last_chunk());
+        }
         // The parts of a stripe stay together.
         const bool full = scanned >= kAuditScanMax || static_cast<uint32_t>(result->chunks_size()) >= limit;
         if (full && at.key() > stripe_end) {
             result->set_more(true);
-            if (query.digests()) {
-                chunks_.fill_digests(query.node_id(), key_of(result->last_chunk()), result->mutable_chunk_digests());
-            }
-            return;
+            return fill_chunk_digests(chunks_, query, key_of(result->last_chunk()), result);
         }
         ++scanned;
         if (const auto stripe = chunks_.stripe_of(at.key()); stripe.valid() && at.key() == stripe.key()) {

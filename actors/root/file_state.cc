@@ -21,6 +21,7 @@
 #include "actors/state/change_feed.h"
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
+#include "runtime/features/membership.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
 
@@ -166,6 +167,11 @@ void FileState::pass_time() {
     groups_.remove_gone(applied_index_, clock_us_);
 }
 
+void FileState::note_level(uint32_t level) {
+    entry_level_ = level;
+    if (level >= feature::kCensus) namespace_.chunks_.store_census();
+}
+
 void FileState::keep_house() {
     FileJournal(&namespace_).record_quiet_files();
     try_cleanup([](Namespace& files) { files.empty_trash(kFilesForgottenPerCommand); });
@@ -185,6 +191,7 @@ void FileState::keep_house() {
         cleanup_after_us_ = 0;
     }
     try_cleanup([](Namespace& files) { files.forget_removed_files(kNamesRemovedPerHousekeeping); });
+    try_cleanup([](Namespace& files) { files.chunks_.build_census(kChunksCountedPerHousekeeping); });
 }
 
 void FileState::end_session(uint64_t session) {
@@ -207,6 +214,9 @@ uint64_t FileState::work_due_us() const {
 Outcome FileState::check(const pb::Mutation& mutation) const {
     // Level 0 allows more extents in a commit, and the leader has checked them.
     if (is_at_level_0() && mutation.commit_extents().extents_size() > kExtentsPerCommandMax) return {};
+    // The Mover's own. A FileService lets no client's through without a session.
+    const bool is_automatic = mutation.session_id() == 0 && mutation.start_job().kind() == pb::JOB_REBALANCE;
+    if (is_automatic && entry_level_ >= feature::kCensus) return {};
     return check_mutation(mutation);
 }
 
@@ -227,6 +237,8 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
         fill_status(groups_.merge(mutation.merge_group(), when.index, when.clock_us, result), result->mutable_status());
     } else if (mutation.has_change_identities()) {
         fill_status(identities_.change(mutation.change_identities(), when.index), result->mutable_status());
+    } else if (mutation.has_start_job() && mutation.session_id() == 0) {
+        fill_status(namespace_.start_job(mutation.start_job(), when, result), result->mutable_status());
     } else if (mutation.has_end_job() && mutation.session_id() == 0) {
         fill_status(namespace_.end_job(mutation.end_job()), result->mutable_status());
     } else {
@@ -546,10 +558,12 @@ std::unique_ptr<ReplicatedState> FileState::copy() const {
 
 void FileState::persist(PageEncoder& archive) {
     archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_);
-    const bool ends_with_grants = namespace_.journal_.empty() && leader_notes_.empty();
+    const bool has_census = namespace_.chunks_.census().is_stored();
+    const bool ends_with_grants = namespace_.journal_.empty() && leader_notes_.empty() && !has_census;
     grants_.persist(archive, ends_with_grants);
     if (!ends_with_grants) archive(namespace_.journal_.entries);
-    if (!leader_notes_.empty()) archive(leader_notes_);
+    if (!leader_notes_.empty() || has_census) archive(leader_notes_);
+    if (has_census) namespace_.chunks_.persist_census(archive);
 }
 
 void FileState::persist(PageDecoder& archive) {
@@ -559,11 +573,14 @@ void FileState::persist(PageDecoder& archive) {
     if (!archive.at_end()) archive(namespace_.journal_.entries);
     leader_notes_.clear();
     if (!archive.at_end()) archive(leader_notes_);
+    namespace_.chunks_.drop_census();
+    if (!archive.at_end()) namespace_.chunks_.persist_census(archive);
 }
 
 void FileState::persist(NodeLister& archive) {
     archive(applied_index_, clock_us_, sessions_, namespace_, groups_, identities_, grants_,
             namespace_.journal_.entries);
+    if (namespace_.chunks_.census().is_stored()) namespace_.chunks_.persist_census(archive);
 }
 
 std::unique_ptr<StateWriter> FileState::freeze() const {

@@ -73,6 +73,7 @@ class FileState final : public SessionedState {
     void end_entry() override;
     void begin_life(uint64_t life) override;
     void pass_time() override;
+    void note_level(uint32_t level) override;
     void keep_house() override;
     template <typename Work>
     bool try_cleanup(const Work& work);
@@ -111,6 +112,7 @@ class FileState final : public SessionedState {
     GrantTable grants_;
     std::string leader_notes_;   // Not part of exports.
     uint64_t moved_before_ = 0;  // The entry under way. Not part of the state.
+    uint32_t entry_level_ = 0;   // Likewise.
     // After avoid_damage(). Not part of the state.
     uint64_t careful_index_ = 0;  // This entry leaves out the cleanup that needs a lost page.
     uint64_t cleanup_after_us_ = 0;

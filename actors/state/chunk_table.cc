@@ -58,13 +58,16 @@ void ChunkTable::set_copies(const ChunkKey& key, uint32_t copies) {
     const uint32_t* before = own_copies_.find(key);
     if ((before == nullptr ? 0 : *before) == copies) return;
     SANDSTORE_CHECK(chunks_.find(key) != nullptr, "chunk ", key.term, "-", key.number, " is not known");
+    count_in_row(key, -1);
     if (before != nullptr) {
         hash_ -= hash_of_copies(key, *before);
         own_copies_.erase(key);
     }
-    if (copies == 0) return;
-    own_copies_.insert(key, copies);
-    hash_ += hash_of_copies(key, copies);
+    if (copies != 0) {
+        own_copies_.insert(key, copies);
+        hash_ += hash_of_copies(key, copies);
+    }
+    count_in_row(key, 1);
 }
 
 uint32_t ChunkTable::factor_of(const ChunkKey& key) const {
@@ -91,6 +94,8 @@ bool ChunkTable::restore(const ChunkKey& key, const Chunk& chunk) {
     if (list == nullptr || !chunks_.insert(key, chunk)) return false;
     ++list->chunks;
     count_in_digests(key, list->nodes, 1);
+    count_on_nodes(key, chunk, 1);
+    count_in_row(key, 1);
     hash_ += hash_of(key, chunk);
     return true;
 }
@@ -260,7 +265,12 @@ void ChunkTable::move(const ChunkKey& key, std::vector<std::string> replicas) {
     const uint64_t before = chunk->replica_list;
     count_in_digests(key, replicas_of(*chunk), -1);
     count_in_digests(key, replicas, 1);
+    count_on_nodes(key, *chunk, -1);
+    count_in_row(key, -1);
     chunk->replica_list = list_of(std::move(replicas));
+    count_on_nodes(key, *chunk, 1);
+    count_in_row(key, 1);
+    census_.count_move();
     ++replica_lists_.edit(chunk->replica_list)->chunks;
     hash_ += hash_of(key, *chunk);
     leave_list(before);
@@ -271,6 +281,8 @@ void ChunkTable::erase(const ChunkKey& key) {
     set_copies(key, 0);
     const uint64_t id = chunks_.find(key)->replica_list;
     count_in_digests(key, replica_lists_.find(id)->nodes, -1);
+    count_on_nodes(key, *find(key), -1);
+    count_in_row(key, -1);
     chunks_.erase(key);
     leave_list(id);
 }
@@ -328,9 +340,11 @@ bool ChunkTable::is_parity(const ChunkKey& key) const {
 }
 
 void ChunkTable::add_stripe(const ChunkKey& first, const Stripe& stripe) {
+    for (uint32_t i = 0; i < stripe.parts; ++i) count_in_row({first.term, first.number + i}, -1);
     const bool inserted = stripes_.insert(first, stripe);
     SANDSTORE_CHECK(inserted && stripe.data > 0 && stripe.parts > stripe.data, "stripe ", first.term, "-",
                     first.number);
+    count_in_row(first, 1);
     hash_ += hash_of_stripe(first, stripe);
     const uint64_t part_bytes = find(first)->length;
     coded_bytes_ += stripe.data * part_bytes;
@@ -344,7 +358,9 @@ void ChunkTable::erase_stripe(const ChunkKey& first) {
     coded_bytes_ -= stripe.data * part_bytes;
     parity_bytes_ -= (stripe.parts - stripe.data) * part_bytes;
     hash_ -= hash_of_stripe(first, stripe);
+    count_in_row(first, -1);
     stripes_.erase(first);
+    for (uint32_t i = 0; i < stripe.parts; ++i) count_in_row({first.term, first.number + i}, 1);
 }
 
 void ChunkTable::fill_stripe(const Stripes::Cursor& stripe, pb::Stripe* filled) const {

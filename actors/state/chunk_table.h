@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "actors/chunk/chunk_key.h"
+#include "actors/state/chunk_census.h"
 #include "actors/state/cow_map.h"
 #include "messages/chunk.pb.h"
 #include "messages/fs.pb.h"
@@ -119,6 +120,16 @@ class ChunkTable {
     // One page of the digests of the chunks assigned to `node`, from the bucket of `after` on (chunk_digests.h).
     void fill_digests(const std::string& node, const ChunkKey& after, pb::ChunkDigests* page) const;
 
+    // --- The census (chunk_table_census.cc)
+    const ChunkCensus& census() const { return census_; }
+    void store_census() { census_.store(); }  // In checkpoints from now on. An incomplete one is then built.
+    void build_census(size_t chunks_max);     // Counts further chunks, if the census is being built.
+    bool is_census_right() const;             // Compares a complete census with a walk over all chunks.
+    void fill_census(const pb::Census::Row& after, pb::Census* page) const;
+    // The census is stored apart from the table, at the end of the state's page, which earlier releases do not read.
+    void persist_census(auto& archive) { archive(census_); }
+    void drop_census();  // After reading a checkpoint that has none.
+
     size_t size() const { return chunks_.size(); }
     const Chunks& chunks() const { return chunks_; }                 // In id order.
     const UnusedChunks& unused() const { return unused_; }           // In the order in which they were released.
@@ -148,7 +159,7 @@ class ChunkTable {
     bool discard(size_t* nodes) {
         return chunks_.discard(nodes) && replica_lists_.discard(nodes) && list_ids_.discard(nodes) &&
                unused_.discard(nodes) && collected_.discard(nodes) && own_copies_.discard(nodes) &&
-               stripes_.discard(nodes) && digests_.discard(nodes);
+               stripes_.discard(nodes) && digests_.discard(nodes) && census_.discard(nodes);
     }
 
  private:
@@ -162,6 +173,10 @@ class ChunkTable {
 
     // Adds the chunk to the digests of the nodes (`sign` 1) or takes it out (-1).
     void count_in_digests(const ChunkKey& key, const std::vector<std::string>& nodes, int sign);
+    // Likewise in the census: for the chunk's nodes, and for the row of the chunk or of its whole stripe. A change of
+    // places, factors or stripes takes the chunk out before, and adds it again after.
+    void count_on_nodes(const ChunkKey& key, const Chunk& chunk, int sign);
+    void count_in_row(const ChunkKey& key, int sign);
     uint64_t hash_of(const ChunkKey& key, const Chunk& chunk) const;
     static uint64_t hash_of(const Collected& collected);
     static uint64_t hash_of_copies(const ChunkKey& key, uint32_t copies);
@@ -182,6 +197,7 @@ class ChunkTable {
     OwnCopies own_copies_;
     Stripes stripes_;
     CowMap<NodeBucket, uint64_t> digests_;  // Derived from the chunks: in neither the hash nor a snapshot.
+    ChunkCensus census_;                    // Likewise.
     uint64_t coded_bytes_ = 0;              // Both follow from the stripes.
     uint64_t parity_bytes_ = 0;
     uint64_t commit_floor_us_ = 0;

@@ -70,6 +70,7 @@ std::string SessionedState::apply(uint64_t index, std::string_view command_bytes
         return result_of(outcome);
     }
     begin_life(term / kTermsOfALife);
+    note_level(command.level());
     set_clock(command);
     std::string result = carry_out(command, index, term);
     end_entry();

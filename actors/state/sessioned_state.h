@@ -33,6 +33,7 @@ class SessionedState : public ReplicatedState {
     virtual void begin_entry(uint64_t index) = 0;
     virtual void end_entry() = 0;
     virtual void begin_life(uint64_t) {}  // Of the group, by the entry's term: 0 is the first (kTermsOfALife).
+    virtual void note_level(uint32_t) {}  // The feature level by whose rules the entry's command is carried out.
     // Of a session that this entry opens: never given twice.
     virtual uint64_t session_number(uint64_t index) const { return index; }
     virtual void pass_time() = 0;  // The clock may be later: what is over ends.
