@@ -67,7 +67,8 @@ sandstore_library(actors/table USES actors/state)
 sandstore_library(actors/objects USES actors/table)
 sandstore_library(actors/keyspace USES actors/table)
 sandstore_library(actors/placement COLD USES actors/fs actors/table
-                  HOT chunk_nodes copy_plan copy_queue failure_domains mover placement placement_strategy)
+                  HOT chunk_count chunk_nodes chunk_page copy_plan copy_queue failure_domains mover mover_census
+                  mover_copies page_review placement placement_strategy space_draw)
 sandstore_library(actors/stripe USES actors/fs ALONE erasure_code)
 sandstore_library(actors/mount USES actors/objects)
 sandstore_library(actors/range USES actors/journal actors/keyspace actors/objects)

@@ -178,6 +178,9 @@ sandstore_test(sim_week_test sim/week sim LINK sandstore_sim sandstore_services_
 # An operator who destroys nodes in turn and trusts the health checks.
 sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 
+# The leader's count of replicas beside the disks, and the reference cluster's rebuild.
+sandstore_test(sim_census_test sim/census sim LINK sandstore_planted)
+
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
 sandstore_hot_objects(hot_objects sandstore_sim)

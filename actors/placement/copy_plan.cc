@@ -117,6 +117,12 @@ bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes) {
     return chunk.places.size() == nodes.copies_of(chunk) && std::ranges::all_of(chunk.places, is_intact);
 }
 
+bool is_readable_without(const ChunkCopies& chunk, std::string_view but, const std::set<std::string>& ignored) {
+    return std::ranges::any_of(chunk.places, [&](const std::string& node) {
+        return node != but && chunk.holders.contains(node) && !ignored.contains(node);
+    });
+}
+
 bool has_too_few_copies(const ChunkCopies& chunk, const CopyHomes& nodes) {
     const auto counts = [&](const std::string& node) {
         if (nodes.gone.contains(node) || node == nodes.standby) return false;

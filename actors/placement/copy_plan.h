@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace sandstore {
@@ -60,6 +61,9 @@ std::vector<std::string> next_places(const ChunkCopies& chunk, const CopyHomes& 
 
 // Returns whether the chunk has exactly the places that it should, each with an intact replica on a node that stays.
 bool is_whole(const ChunkCopies& chunk, const CopyHomes& nodes);
+
+// Returns whether a node other than `but` and those in `ignored` has both a place and an intact replica.
+bool is_readable_without(const ChunkCopies& chunk, std::string_view but, const std::set<std::string>& ignored);
 
 // Whether fewer copies than promised are where they should be. A node counts that is away for a short time.
 bool has_too_few_copies(const ChunkCopies& chunk, const CopyHomes& nodes);

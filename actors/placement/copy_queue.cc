@@ -13,6 +13,17 @@ constexpr uint64_t kSecondUs = 1'000'000;
 
 }  // namespace
 
+void CopyQueue::set_node(const std::string& node, std::optional<uint64_t> bytes_per_s, size_t disks) {
+    nodes_[node].bytes_per_s = bytes_per_s;
+    // An earlier release, which reports no rate, accepts no more copies at once for having more disks.
+    nodes_[node].disks = bytes_per_s ? std::max<size_t>(disks, 1) : 1;
+}
+
+uint64_t CopyQueue::rate_of(const std::string& node) const {
+    const auto found = nodes_.find(node);
+    return found == nodes_.end() ? bytes_per_s_ : found->second.bytes_per_s.value_or(bytes_per_s_);
+}
+
 void CopyQueue::add(Copy copy) {
     bytes_ += copy.bytes;
     nodes_[copy.node].waiting.push_back(std::move(copy));
@@ -22,16 +33,16 @@ void CopyQueue::add(Copy copy) {
 std::optional<CopyQueue::Copy> CopyQueue::begin(uint64_t now_us, uint64_t* wait_us) {
     *wait_us = 0;
     for (auto& [name, node] : nodes_) {
-        if (node.waiting.empty() || node.under_way >= kCopiesMax) continue;
+        if (node.waiting.empty() || node.under_way >= kCopiesMax * node.disks) continue;
         const uint64_t bytes = node.waiting.front().bytes;
-        if (node.under_way > 0 && node.bytes_under_way + bytes > kBytesMax) continue;
+        if (node.under_way > 0 && node.bytes_under_way + bytes > kBytesMax * node.disks) continue;
         if (node.paid_until_us > now_us + kAheadUs) {
             const uint64_t left_us = node.paid_until_us - kAheadUs - now_us;
             *wait_us = *wait_us == 0 ? left_us : std::min(*wait_us, left_us);
             continue;
         }
-        if (bytes_per_s_ > 0) {
-            node.paid_until_us = std::max(node.paid_until_us, now_us) + bytes * kSecondUs / bytes_per_s_;
+        if (const uint64_t rate = node.bytes_per_s.value_or(bytes_per_s_); rate > 0) {
+            node.paid_until_us = std::max(node.paid_until_us, now_us) + bytes * kSecondUs / rate;
         }
         Copy copy = std::move(node.waiting.front());
         node.waiting.pop_front();

@@ -16,7 +16,7 @@ namespace sandstore {
 
 class CopyQueue {
  public:
-    // To one node at once. Its ChunkService fetches some more, for its own Repairer.
+    // To each working disk of a node at once. Its ChunkService fetches some more, for its own Repairer.
     static constexpr size_t kCopiesMax = 8;
     static constexpr uint64_t kBytesMax = 64 * 1024 * 1024;  // Of those; a single one may have more.
     static constexpr uint64_t kAheadUs = 50'000;             // Of the rate: many small chunks need no timer each.
@@ -27,7 +27,11 @@ class CopyQueue {
         uint64_t bytes = 0;
     };
 
-    void set_rate(uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }  // 0: as fast as it goes.
+    // For nodes that report no rate of their own. 0: as fast as it goes.
+    void set_rate(uint64_t bytes_per_s) { bytes_per_s_ = bytes_per_s; }
+    // What the node reports: its --repair-rate, and how many of its disks work.
+    void set_node(const std::string& node, std::optional<uint64_t> bytes_per_s, size_t disks);
+    uint64_t rate_of(const std::string& node) const;
     void add(Copy copy);
     // One that may begin now, and counts as begun. Nothing, and `wait_us` is not 0: the rate lets one begin after so
     // long.
@@ -47,6 +51,8 @@ class CopyQueue {
  private:
     struct Node {
         std::deque<Copy> waiting;
+        std::optional<uint64_t> bytes_per_s;
+        size_t disks = 1;
         size_t under_way = 0;
         uint64_t bytes_under_way = 0;
         uint64_t paid_until_us = 0;  // What it has got so far is as much as the rate allows until then.

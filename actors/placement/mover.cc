@@ -4,6 +4,7 @@
 
 #include "actors/state/state_hasher.h"
 #include "runtime/check.h"
+#include "runtime/features/membership.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
@@ -15,6 +16,15 @@
 
 namespace sandstore {
 
+namespace {
+
+size_t disks_out(const pb::ChunkStats& stats) {
+    const auto is_out = [](const pb::ChunkDiskStats& disk) { return !disk.problem().empty(); };
+    return static_cast<size_t>(std::ranges::count_if(stats.disks(), is_out));
+}
+
+}  // namespace
+
 void Mover::receive(Message message, Context& context) {
     using Body = pb::Envelope;
     if (notes_request_ != 0 && message->reply_to() == notes_request_) {
@@ -22,6 +32,8 @@ void Mover::receive(Message message, Context& context) {
         return plan_notes(context);
     }
     if (const auto absent_chunks = standby_poll_.on_answer(message)) return on_standby_backlog(*absent_chunks, context);
+    if (round_ && round_->census && round_->census->survey.on_answer(message, context))
+        return on_survey_answer(context);
     switch (message->body_case()) {
         case Body::kStartMover:
             return on_start_mover(message->start_mover(), context);
@@ -71,7 +83,8 @@ void Mover::receive(Message message, Context& context) {
 void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
     copies_.set_rate(start.repair_bytes_per_s());
     settings_.set_repair_delay_us(start.repair_delay_us());
-    if (started_) return;  // A repeated start changes only these two.
+    settings_.set_rebalance_after_us(start.rebalance_after_us());
+    if (started_) return;  // A repeated start changes only these three.
     started_ = true;
     settings_ = start;
     MetricsRegistry& metrics = context.metrics();
@@ -84,6 +97,8 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
         "sandstore_stripes_exposed", "On the leader: stripes with too many fragments in one node, rack or zone.");
     metrics_.moved =
         &metrics.counter("sandstore_chunks_moved_total", "Chunks whose placement this node changed as leader.");
+    metrics_.listed = &metrics.counter("sandstore_mover_listed_chunks_total",
+                                       "Chunks whose replicas this node has listed on all nodes as leader.");
     metrics_.made =
         &metrics.counter("sandstore_mover_copies_total", "Chunk replicas created at this node's request as leader.");
     metrics_.copied = &metrics.counter("sandstore_mover_copied_bytes_total",
@@ -114,6 +129,8 @@ void Mover::on_role_changed(const pb::RoleChanged& role, Context& context) {
     has_current_notes_ = false;
     copied_bytes_ = balanced_bytes_ = 0;
     job_.reset();
+    has_refused_move_ = false;
+    unbalanced_since_us_.reset();
     if (started_) leads_ ? export_counts(report_, 0) : report(context);
     begin_anew(kEarlyRoundUs, context);
 }
@@ -144,6 +161,23 @@ void Mover::on_cluster_view(const pb::ClusterView& view, Context& context) {
     recount_if_relabeled(context);
 }
 
+// The Balancer needs the labels that nodes report, but none of the figures that come with them every second.
+void Mover::note_labels(const pb::ChunkStats& before, const pb::ChunkStats& stats, Context& context) {
+    if (before.zone() != stats.zone() || before.rack() != stats.rack()) {
+        pb::ChunkStats labels;
+        labels.set_node_id(stats.node_id());
+        labels.set_zone(stats.zone());
+        labels.set_rack(stats.rack());
+        context.send(pb::ACTOR_BALANCER, message_of(std::move(labels)));
+    }
+    recount_if_relabeled(context);
+}
+
+void Mover::recount_if_relabeled(Context& context) {
+    const uint64_t version = nodes_.labels_version();
+    if (std::exchange(labels_version_, version) != version) begin_anew(kEarlyRoundUs, context);
+}
+
 // A node may lose copies without going away: with one of its disks, or as its scrub finds out.
 void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
     nodes_.set_stats(stats);
@@ -151,10 +185,10 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
     const pb::ChunkStats before = std::exchange(stats_[stats.node_id()], stats);
     note_labels(before, stats, context);
     if (stats.problem().empty()) without_disk_.note_working(stats.node_id());
-    const auto disks_out = [](const pb::ChunkStats& of) {
-        return std::ranges::count_if(of.disks(), [](const auto& disk) { return !disk.problem().empty(); });
-    };
-    if (disks_out(stats) > disks_out(before)) {
+    const std::optional<uint64_t> rate =
+        stats.has_repair_bytes_per_s() ? std::optional(stats.repair_bytes_per_s()) : std::nullopt;
+    copies_.set_node(stats.node_id(), rate, static_cast<size_t>(stats.disks_size()) - disks_out(stats));
+    if (disks_out(stats) > disks_out(before) && !planted("failed-disk-keeps-attestation")) {
         report_.set_outdated(true);
         return begin_anew(kEarlyRoundUs, context);
     }
@@ -168,6 +202,7 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
 void Mover::on_peer(const std::string& node, bool up, Context& context) {
     if (node == settings_.node_id()) return;
     nodes_.set_up(node, up);
+    if (planted("attestation-outlives-restart") && report_.current()) return;
     if (up) {
         up_.insert(node);
         // It may have come back with an empty disk.
@@ -255,6 +290,7 @@ void Mover::begin_round(Context& context) {
     round_->began_us = context.now_us();
     round_->intact_max = next_intact_max_;
     round_->balancing = plan_.has_value();
+    round_->count = ChunkCount(settings_.copies(), {});
     count_again_ = false;
     pb::ReadIndex read;
     read.set_leader_only(true);
@@ -267,7 +303,16 @@ void Mover::on_read_index_reply(const Message& message, Context& context) {
     if (reply.status().code() != pb::STATUS_OK) return fail_round("read index", reply.status(), context);
     round_->index = reply.index();
     if (changed_index_ == 0) changed_index_ = reply.index();
-    ask_page(context);
+    round_->page_began_us = context.now_us();
+    // Without a complete census, the answer is the first page of chunks.
+    pb::Query query;
+    query.set_minimum_index(round_->index);
+    query.mutable_chunks_of_node()->set_every_node(true);
+    query.mutable_chunks_of_node()->set_limit(kPageChunks);
+    if (configuration_.configuration().feature_level() >= feature::kCensus) {
+        query.mutable_chunks_of_node()->mutable_census_after();
+    }
+    ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {Step::kFirstPage}, context);
 }
 
 void Mover::know_nodes(Round& round, Context& context) {
@@ -283,6 +328,9 @@ void Mover::know_nodes(Round& round, Context& context) {
     }
     for (const std::string& node : members.leaving()) nodes.homes.erase(node);
     nodes.answering = up_;
+    for (const auto& [node, stats] : stats_) {
+        if (disks_out(stats) > 0 && stats.problem().empty()) round.relieved.insert(node);
+    }
     nodes.standby = standby_with_copies(members);
     nodes.copies = std::min(settings_.copies(), static_cast<uint32_t>(nodes.homes.size()));
 }
@@ -290,7 +338,8 @@ void Mover::know_nodes(Round& round, Context& context) {
 // A node's statistics may be older than the count. Its version never returns to an earlier value, so the next
 // statistics reveal any change that the count has missed.
 uint64_t Mover::fingerprint(const pb::QueryResult& first_page) const {
-    if (!first_page.more() || first_page.fingerprint() == 0) return 0;
+    const bool has_several_pages = first_page.more() || is_large(first_page.census());
+    if (!has_several_pages || first_page.fingerprint() == 0) return 0;
     StateHasher hasher(StateHasher::Kind::kChunk);
     hasher.add(first_page.fingerprint());
     for (const std::string& node : up_) {
@@ -314,7 +363,7 @@ bool Mover::is_count_current(const Round& round, Context& context) const {
 
 void Mover::end_round(Context& context) {
     Round& round = *round_;
-    pb::CopiesReport& report = round.report;
+    pb::CopiesReport report = round.count.finish(round.nodes);
     report.set_rounds(report_.rounds() + 1);
     report.set_current(!count_again_ && !round.misses_blobs);
     report.set_copies(round.nodes.copies);
@@ -323,38 +372,34 @@ void Mover::end_round(Context& context) {
     if (report.chunks() > 0 || !separates_roles(configuration_.configuration())) {
         demand_for(pb::NodeDemand::CHUNKS, kDataPool, settings_.copies(), report.mutable_demands());
     }
-    for (const std::string& node : round.nodes.answering) {
-        round.counts[node].set_counted(true);
-    }
-    for (auto& [node, count] : round.counts) {
-        count.set_node_id(node);
-        *report.add_nodes() = std::move(count);
-    }
     if (report.fewer() != report_.fewer() || report.none() != report_.none()) {
         context.info("Replica count updated", {{"chunks", report.chunks()},
                                                {"too_few", report.fewer()},
                                                {"none", report.none()},
                                                {"problem", report.problem().empty() ? "none" : report.problem()}});
     }
-    plan_balance(round, context);
+    plan_balance(round, report, context);
+    start_rebalance_when_due(round, report, context);
     const bool leaving = !configuration_.configuration().leaving().empty();
     // A node that is connected but did not respond is probably still starting, and cannot be stopped until it is
     // counted.
     const bool lacks_list = round.nodes.answering != up_;
     const bool urgent =
         lacks_list || round.misses_blobs || report.fewer() > 0 || leaving || job_ || !report.problem().empty();
-    const bool more = round.changed > 0 || count_again_ || round.least_left > 0 || plan_;
+    const bool has_deferred = round.census && round.census->only_counts;
+    const bool more = round.changed > 0 || count_again_ || round.least_left > 0 || plan_ || has_deferred;
     const uint64_t next_us = more ? kSoonUs : urgent ? kRetryUs : settings_.interval_ms() * 1000;
     const uint64_t took_us = context.now_us() - round.began_us;
     rests_until_us_ = more ? 0 : context.now_us() + took_us * (urgent ? 1 : kRestTimes);
     // Replicas that are missing because their node is down, or that exist nowhere, do not return through counting.
     const bool has_failed = !report.problem().empty() && report.none() == 0;
     settled_inputs_ = more || leaving || job_ || has_failed || report.copies_to_make() > 0 ? 0 : round.inputs;
-    if (round.misses_blobs || report.lost_on_standby() > 0) settled_inputs_ = 0;
+    if (round.misses_blobs || report.lost_on_standby() > 0 || unbalanced_since_us_) settled_inputs_ = 0;
     recount_at_us_ = context.now_us() + kRecountUs;
-    next_intact_max_ = std::max<size_t>(round.least_left, 1);
+    next_intact_max_ = has_deferred ? 1 : std::max<size_t>(round.least_left, 1);
     counted_ = std::move(round.nodes);
     has_counted_ = true;
+    has_refused_move_ = false;
     report_ = std::move(report);
     drop_round(context);
     this->report(context);
@@ -371,66 +416,82 @@ void Mover::fail_round(std::string_view doing, const pb::Status& status, Context
 
 void Mover::ask_page(Context& context) {
     Round& round = *round_;
-    round.page_began_us = context.now_us();
     pb::Query query;
     query.set_minimum_index(round.index);
     pb::ChunksOfNode& chunks = *query.mutable_chunks_of_node();
     chunks.set_every_node(true);
+    size_t gathered = 0;
+    if (round.census) {
+        const std::optional<IdRanges::Range> ids = round.census->to_list.next_after(round.after);
+        SANDSTORE_CHECK(ids, "nothing is to be listed after chunk ", to_string(round.after));
+        round.after = std::max(round.after, key_before(ids->first));
+        *chunks.mutable_until() = id_of(ids->last);
+        gathered = round.census->batch.chunks.size();
+    }
+    if (gathered == 0) round.page_began_us = context.now_us();
     if (round.after != ChunkKey{}) *chunks.mutable_after() = id_of(round.after);
-    chunks.set_limit(kPageChunks);
+    chunks.set_limit(kPageChunks - static_cast<uint32_t>(gathered));
     ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {Step::kPage}, context);
 }
 
 void Mover::on_query_result(const Message& message, Context& context) {
-    if (!take_asked(message)) return;
+    const std::optional<Asked> asked = take_asked(message);
+    if (!asked) return;
     const pb::QueryResult& result = message->query_result();
     if (result.status().code() != pb::STATUS_OK) return fail_round("query", result.status(), context);
-    Round& round = *round_;
     has_current_notes_ = true;
-    if (round.after == ChunkKey{}) know_nodes(round, context);
+    if (asked->step == Step::kFirstPage) know_nodes(*round_, context);
     note_jobs(result, context);
-    if (round.after == ChunkKey{}) {
-        // Counting many chunks takes long. While nothing has happened that could have changed the count, a round ends
-        // here: it has looked for jobs, and for nodes that have been away for too long.
-        round.inputs = fingerprint(result);
-        if (is_count_current(round, context)) {
-            drop_round(context);
-            return plan_round(settings_.interval_ms() * 1000, context);
-        }
-        has_losses_ = false;
-        round.misses_blobs = std::ranges::any_of(result.blocks(), [this](const pb::BlobBlock& block) {
-            return block.index() <= changed_index_ && !planted("drain-misses-unregistered-blob");
-        });
-        settled_inputs_ = 0;
-        // All are on this page, which puts them in their order.
-        if (!result.more()) round.intact_max = SIZE_MAX;
-        if (result.more()) resume_at_bookmark(round);
-        if (round.after != ChunkKey{}) return ask_page(context);
+    round_->clock_us = result.clock_us();
+    if (asked->step == Step::kFirstPage) return on_first_page(result, context);
+    if (asked->step == Step::kPage) return on_page(result, context);
+    if (asked->step == Step::kCensus) round_->count.set_places(result.census());
+    on_census_page(result.census(), context);
+}
+
+void Mover::on_first_page(const pb::QueryResult& result, Context& context) {
+    Round& round = *round_;
+    if (result.has_census() && !result.census().complete() && !result.census().building() && result.more()) {
+        starts_census_ = true;
+        plan_notes(context);
     }
-    round.page.clear();
+    // While nothing has happened that could have changed the count, a round ends here: it has looked for jobs, and for
+    // nodes that have been away for too long.
+    round.inputs = fingerprint(result);
+    if (is_count_current(round, context)) {
+        drop_round(context);
+        return plan_round(settings_.interval_ms() * 1000, context);
+    }
+    has_losses_ = false;
+    round.misses_blobs = std::ranges::any_of(result.blocks(), [this](const pb::BlobBlock& block) {
+        return block.index() <= changed_index_ && !planted("drain-misses-unregistered-blob");
+    });
+    settled_inputs_ = 0;
+    if (result.census().complete()) return begin_survey(result.census(), context);
+    // All are on this page, which puts them in their order.
+    if (!result.more()) round.intact_max = SIZE_MAX;
+    if (result.more()) resume_at_bookmark(round);
+    round.after != ChunkKey{} ? ask_page(context) : on_page(result, context);
+}
+
+void Mover::on_page(const pb::QueryResult& result, Context& context) {
+    Round& round = *round_;
+    round.page = {};
     round.page_changed = false;
     round.steps = 0;
-    for (const pb::ChunkPlace& place : result.chunks()) {
-        Chunk& chunk = round.page[key_of(place.id())];
-        chunk.copies.places.assign(place.replicas().begin(), place.replicas().end());
-        chunk.copies.own_number = place.copies();
-        chunk.allocated_at_us = place.allocated_at_us();
-        if (place.has_stripe()) {
-            chunk.stripe = key_of(place.stripe().first());
-            chunk.data = place.stripe().data();
-            chunk.parts = static_cast<uint32_t>(place.stripe().parts_size());
-        }
-    }
+    for (const pb::ChunkPlace& place : result.chunks()) round.page.add(place);
+    metrics_.listed->add(round.page.chunks.size());
     round.last = key_of(result.last_chunk());
-    round.done = !result.more();
-    round.clock_us = result.clock_us();
-    if (round.page.empty()) return end_page(context);
-    ask_lists(context);
+    round.done = !result.more() || (round.census && !round.census->to_list.next_after(round.last));
+    if (!round.page.chunks.empty()) return ask_lists(context);
+    round.census ? gather_page(context) : end_page(context);
 }
 
 void Mover::ask_lists(Context& context) {
     Round& round = *round_;
-    for (const std::string& node : round.nodes.answering) round.listing.emplace(node, round.after);
+    // A page that has skipped ids may begin in the middle of a stripe, and then has its earlier fragments too.
+    const ChunkKey start = round.census ? key_before(round.page.chunks.begin()->first) : round.after;
+    for (const std::string& node : round.nodes.answering) round.listing.emplace(node, start);
     for (const auto& [node, after] : round.listing) ask_list(node, after, context);
 }
 
@@ -454,8 +515,8 @@ void Mover::on_chunk_list_reply(const Message& message, Context& context) {
             return fail_round(str_cat("list of ", asked->node, ": out of order"), {}, context);
         }
         listed = key;
-        const auto chunk = round.page.find(key);
-        if (chunk == round.page.end() || status.damaged()) continue;
+        const auto chunk = round.page.chunks.find(key);
+        if (chunk == round.page.chunks.end() || status.damaged()) continue;
         chunk->second.copies.holders.insert(asked->node);
         chunk->second.bytes = std::max(chunk->second.bytes, status.length());
     }
@@ -466,18 +527,19 @@ void Mover::on_chunk_list_reply(const Message& message, Context& context) {
 // A node that does not tell counts as one that does not answer, for all of the round.
 void Mover::end_listing(const std::string& node, Context& context) {
     round_->listing.erase(node);
-    if (round_->listing.empty()) make_copies(context);
+    if (round_->listing.empty()) round_->census ? gather_page(context) : make_copies(context);
 }
 
 void Mover::end_page(Context& context) {
     count_page();
     Round& round = *round_;
-    advance_bookmark(round, context);
+    advance_bookmark(round, round.done, context);
+    if (yields_to_count(context)) return;
     if (round.is_resumed && (round.done || context.now_us() - round.began_us >= RepairBookmark::kResumeForUs)) {
         drop_round(context);
         return plan_round(kSoonUs, context);
     }
-    if (round.done) return end_round(context);
+    if (round.done) return round.census ? ask_census({}, context) : end_round(context);
     round.after = round.last;
     if (round.page_changed) return ask_page(context);
     const uint64_t took_us = std::min(context.now_us() - round.page_began_us, kPageTookMaxUs);
@@ -509,7 +571,7 @@ void Mover::on_request_failed(const Message& message, Context& context) {
     switch (asked->step) {
         case Step::kList:
             // What was counted on earlier pages would not be true any more.
-            if (round_->after != ChunkKey{}) return fail_round("list", status, context);
+            if (round_->census || round_->after != ChunkKey{}) return fail_round("list", status, context);
             round_->nodes.answering.erase(asked->node);
             return end_listing(asked->node, context);
         case Step::kFetch:

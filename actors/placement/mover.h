@@ -8,22 +8,27 @@
 //       LeaderNotes      from the StateMachine
 //       ReadIndexReply, QueryResult, ChunkListReply, StatusReply, ProposeReply, RequestFailed    to its own requests
 //       TimerFired
-// Out   ReadIndex and Propose (MoveChunks) to RaftNode; Query to the StateMachine; ChunkList and ChunkFetch to the
-//       ChunkServices of all nodes that are up; CopiesReport to the StatusService of its node
+// Out   ReadIndex and Propose (MoveChunks, StartJob, EndJob) to RaftNode; Query to the StateMachine; ChunkList and
+//       ChunkFetch to the ChunkServices of all nodes that are up; CopiesReport to the StatusService of its node
 //       ChunkStats with only the labels that a node reports, to the Balancer of its node
 //       Mutation (LeaderNotes) to the FileService of its node
 // Disk  nothing
 //
-// A round walks all chunks of the namespace, page by page. For each page all nodes are asked what they hold, whoever
-// lacks a copy that it should have is made to fetch it, and then the places of the page are changed through the log
-// where they must be (copy_plan.h), until there is nothing left to do on that page. All that counts is in the log and
-// on the nodes: a round that is broken off has done no harm, and the next leader goes on from what is there. The log
-// also has how long each node has been down (outages.h) and how far a long repair has come (repair_bookmark.h).
+// A round reads the census (actors/state/chunk_census.h), and compares each node's digests with the namespace's
+// (chunk_survey.h). It then lists, page by page, the ids where a node differs or where the census shows work
+// (census_plan.h). Without a census it lists all ids. For each page all nodes are asked what they hold, whoever lacks a
+// copy that it should have is made to fetch it, and then the places of the page are changed through the log where they
+// must be (copy_plan.h), until there is nothing left to do on that page. All that counts is in the log and on the
+// nodes: a round that is broken off has done no harm, and the next leader goes on from what is there. The log also has
+// how long each node has been down (outages.h) and how far a long repair has come (repair_bookmark.h).
+//
+// The first round after a change among the nodes leaves long work to the next one, so that health need not wait for it.
+// If a node lacks many chunks, that round estimates their number and assumes that the node holds none (chunk_count.h).
 //
 // The most endangered chunks come first, over the whole namespace and without a list of them: a round leaves those
-// alone that have more intact copies than it is for, and the next round is for the least of what was left. A namespace
-// of one page needs one round for all. When nothing is to be done, counting takes a tenth of the time at most, however
-// many chunks there are. A count of several pages that left nothing to do is not repeated while the namespace's
+// alone that have more intact copies than it is for, and the next round is for the least of what was left. Work that
+// fits on one page needs one round for all. When nothing is to be done, counting takes a tenth of the time at most,
+// however many chunks there are. A count of several pages that left nothing to do is not repeated while the namespace's
 // chunks, the nodes and what they hold stay the same, except once in kRecountUs.
 //
 // A place is added before the copy is made, so that the new home's own audit wants it from then on; it is taken away
@@ -42,7 +47,10 @@
 #include "actors/chunk/chunk_key.h"
 #include "actors/fs/limits.h"
 #include "actors/placement/balance_plan.h"
+#include "actors/placement/census_plan.h"
+#include "actors/placement/chunk_count.h"
 #include "actors/placement/chunk_nodes.h"
+#include "actors/placement/chunk_survey.h"
 #include "actors/placement/copy_plan.h"
 #include "actors/placement/copy_queue.h"
 #include "actors/placement/outages.h"
@@ -59,7 +67,11 @@ class Mover final : public Actor {
  public:
     // A turn of a millisecond or two. All of them can be moved by one command, with the rest of a stripe.
     static constexpr uint32_t kPageChunks = kMovesPerCommandMax - (kCodedDataMax + kCodedParityMax);
-    static constexpr int kPageStepsMax = 8;  // Rounds of copying and moving on one page, before the next one.
+    static constexpr size_t kBatchChunksMin = kPageChunks * 3 / 4;  // With work, before copying begins,
+    static constexpr int kBatchPagesMax = 10;                       // unless so many pages have been listed for it.
+    static constexpr uint64_t kUncountedMaxUs = 10'000'000;         // A longer round gives way to a count that is due.
+    static constexpr uint64_t kRefillMaxS = 3600;  // A node that would need longer shares its refill with the others.
+    static constexpr int kPageStepsMax = 8;        // Rounds of copying and moving on one page, before the next one.
     static constexpr uint64_t kEarlyRoundUs = 1'000'000;  // From a change among the nodes to the round that it causes,
     static constexpr uint64_t kSoonUs = 200'000;          // from a round that changed something to the next,
     static constexpr uint64_t kRetryUs = 2'000'000;       // and from one that could not, or has leavers to wait for.
@@ -82,32 +94,36 @@ class Mover final : public Actor {
 
  private:
     enum TimerTag : uint32_t { kRoundTimer = 1, kPageTimer = 2, kRateTimer = 3, kNotesTimer = 4, kStandbyTimer = 5 };
-    enum class Step { kIndex, kPage, kList, kFetch, kMove };
+    enum class Step { kIndex, kFirstPage, kPage, kCensus, kMoreCensus, kList, kFetch, kMove };
     struct Asked {
         Step step = Step::kIndex;
         std::string node = {};      // kList
         CopyQueue::Copy copy = {};  // kFetch
         uint64_t round = 0;
     };
-    struct Chunk {
-        ChunkCopies copies;
-        uint64_t allocated_at_us = 0;
-        uint64_t bytes = 0;             // As the holders say.
-        std::set<std::string> refused;  // Nodes that could not get a copy in this round.
-        uint32_t homeless = 0;          // Copies that need a new home, which a later round looks for.
-        bool lacks_node = false;        // It needs another place, and no node can take it.
-        std::string giver;              // It is moved away from there.
-        // The stripe that it is a part of, all of which is on the page.
-        ChunkKey stripe;
-        uint32_t data = 0;
-        uint32_t parts = 0;  // 0: there is none.
-
-        // A fragment with several replicas (actors/fs/protection.h) is placed like any replicated chunk.
-        bool is_single_fragment() const { return parts > 0 && copies.own_number <= 1; }
+    // What a round with a census has beyond one that walks.
+    struct CensusRound {
+        enum class Stage : uint8_t { kComparing, kPlanning, kLocating, kListing };
+        struct Lack {
+            uint64_t chunks = 0;  // At least.
+            uint64_t bytes = 0;   // At their average size.
+        };
+        Stage stage = Stage::kComparing;
+        pb::Census first_page;  // From before the survey.
+        ChunkSurvey survey;
+        CensusPlan plan;
+        bool only_counts = false;           // The plan and the nodes in `lacks` are left to the next round.
+        std::map<std::string, Lack> lacks;  // Of the nodes that lack too much to list it first.
+        IdRanges to_list;
+        ChunkPage batch;  // The chunks with work from the last `batch_pages` pages.
+        int batch_pages = 0;
+        bool had_batch = false;
     };
     struct Round {
         uint64_t index = 0;
         CopyHomes nodes;
+        std::set<std::string> relieved;  // Nodes whose missing chunks get new homes, except for their own share.
+        std::optional<CensusRound> census;
         uint64_t began_us = 0;
         uint64_t inputs = 0;        // fingerprint() at the first page.
         bool misses_blobs = false;  // A block from before the last change among the nodes is still open.
@@ -117,7 +133,7 @@ class Mover final : public Actor {
         bool balancing = false;     // It follows a plan,
         uint64_t balanced = 0;      // and began to move so many chunks.
         ChunkKey after;             // Everything up to here has been looked at.
-        std::map<ChunkKey, Chunk> page;
+        ChunkPage page;
         ChunkKey last;
         bool done = false;                        // The page is the last one.
         std::map<std::string, ChunkKey> listing;  // Nodes that have yet to tell what they hold of the page; up to where
@@ -126,17 +142,15 @@ class Mover final : public Actor {
         uint64_t copies_began_us = 0;
         int steps = 0;  // On this page.
         bool page_changed = false;
-        std::map<ChunkKey, std::vector<std::string>> moving;  // Their new places: proposed,
-        bool telling = false;                                 // or about to be.
-        uint64_t changed = 0;                                 // Copies made and chunks moved.
-        uint64_t copies = 0;                                  // That were made,
-        uint64_t copied = 0;                                  // and their bytes.
-        uint64_t clock_us = 0;                                // The cluster's clock when the page was read.
-        bool told = false;                                    // That copies are being made.
-        bool skips_standby = false;                           // It is full, or does not respond.
-        pb::CopiesReport report;
-        std::map<std::string, pb::CopiesReport::Node> counts;
-        std::map<std::string, uint64_t> bytes;  // Of the chunks that have a place there.
+        bool telling = false;        // The page's moves are about to be proposed.
+        uint64_t moved = 0;          // Chunks whose places the round has changed.
+        uint64_t changed = 0;        // Copies made and chunks moved.
+        uint64_t copies = 0;         // That were made,
+        uint64_t copied = 0;         // and their bytes.
+        uint64_t clock_us = 0;       // The cluster's clock when the page was read.
+        bool told = false;           // That copies are being made.
+        bool skips_standby = false;  // It is full, or does not respond.
+        ChunkCount count;
     };
 
     void on_start_mover(const pb::StartMover& start, Context& context);
@@ -149,6 +163,10 @@ class Mover final : public Actor {
     void on_timer_fired(const pb::TimerFired& fired, Context& context);
     void on_read_index_reply(const Message& message, Context& context);
     void on_query_result(const Message& message, Context& context);
+    void on_first_page(const pb::QueryResult& result, Context& context);
+    void on_page(const pb::QueryResult& result, Context& context);
+    void note_labels(const pb::ChunkStats& before, const pb::ChunkStats& stats, Context& context);
+    void recount_if_relabeled(Context& context);
     void on_chunk_list_reply(const Message& message, Context& context);
     void on_status(const Message& message, const pb::Status& status, Context& context);
     void on_propose_reply(const Message& message, Context& context);
@@ -172,50 +190,46 @@ class Mover final : public Actor {
     void fail_round(std::string_view doing, const pb::Status& status, Context& context);
 
     // --- mover_copies.cc: copies, and then places
-    bool is_for_later(const Chunk& chunk) const;
+    PageReview review(const ChunkPage& page) const { return {page, round_->nodes, nodes_, placement_}; }
+    bool is_for_later(const PageChunk& chunk) const;
+    bool relieve(const ChunkKey& key, PageChunk& chunk);
     void make_copies(Context& context);
     void fetch_next(Context& context);
     void end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Context& context);
     void change_places(Context& context);
     void move_chunks(Context& context);
-    std::vector<std::string> places_for(const ChunkKey& key, Chunk& chunk, Context& context);
+    std::vector<std::string> places_for(const ChunkKey& key, PageChunk& chunk, Context& context);
+    void spread(const ChunkKey& key, PageChunk& chunk, std::vector<std::string>* places, Context& context);
     void propose(pb::Mutation mutation, Context& context);
-    std::string why_no_node(const Chunk& chunk) const;
     void count_page();
-    void count(const ChunkKey& key, const Chunk& chunk);
     void plan_standby_poll(Context& context);
     void poll_standby_backlog(Context& context);
     void on_standby_backlog(uint64_t absent_chunks, Context& context);
-    bool takes_standby_copy(const Chunk& chunk);
-    void on_standby_copy_made(const Chunk& chunk, Context& context);
+    bool takes_standby_copy(const PageChunk& chunk);
+    void on_standby_copy_made(const PageChunk& chunk, Context& context);
     void on_standby_copy_failed(const pb::Status& status);
 
-    // --- mover_stripes.cc
-    // How many parts of its stripe are intact somewhere; with `but`, where readers look for them, and on other nodes.
-    uint32_t parts_there(const Chunk& chunk, std::string_view but = "") const;
-    uint64_t bytes_of_others(const Chunk& chunk) const;
-    std::vector<ChunkKey> single_fragments(const Chunk& chunk) const;                          // Of its stripe.
-    std::vector<std::string> places_of_others(const ChunkKey& key, const Chunk& chunk) const;  // In its stripe.
-    void fill_stripe(const Chunk& chunk, pb::Stripe* stripe) const;
-
-    // --- mover_domains.cc: failure domains
-    void note_labels(const pb::ChunkStats& before, const pb::ChunkStats& stats, Context& context);
-    void recount_if_relabeled(Context& context);
-    SpreadRule spread_rule(const Chunk& chunk) const;
-    // Returns the locations of `places` except `without`; for a fragment, those of the stripe's other fragments.
-    Locations neighbors_of(const ChunkKey& key, const Chunk& chunk, const std::vector<std::string>& places,
-                           std::string_view without) const;
-    // Returns the candidates, which are places of the chunk, whose removal leaves it best spread.
-    std::vector<std::string> most_crowded(const ChunkKey& key, const Chunk& chunk,
-                                          const std::vector<std::string>& candidates) const;
-    bool keeps_spread(const ChunkKey& key, const Chunk& chunk, const std::string& from, const std::string& to) const;
-    void spread(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places, Context& context);
-    void count_exposure(const ChunkKey& key, const Chunk& chunk);
+    // --- mover_census.cc
+    static bool is_large(const pb::Census& census);
+    void begin_survey(const pb::Census& first_page, Context& context);
+    void on_survey_answer(Context& context);
+    void end_comparison(Context& context);
+    void restart_count();
+    void ask_census(const pb::Census::Row& after, Context& context);
+    void on_census_page(const pb::Census& page, Context& context);
+    void locate_work(Context& context);
+    void begin_listing(Context& context);
+    void gather_page(Context& context);
+    bool yields_to_count(Context& context);
+    void end_census_round(Context& context);
 
     // --- mover_jobs.cc: rebalancing, reports, and notes for the next leader
     void note_jobs(const pb::QueryResult& page, Context& context);
-    void balance(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places);
-    void plan_balance(Round& round, Context& context);
+    void balance(const ChunkKey& key, PageChunk& chunk, std::vector<std::string>* places);
+    std::optional<BalancePlan> shares_of(const Round& round) const;
+    void plan_balance(const Round& round, const pb::CopiesReport& report, Context& context);
+    bool may_start_rebalance(const Round& round) const;
+    void start_rebalance_when_due(const Round& round, const pb::CopiesReport& report, Context& context);
     void export_counts(const pb::CopiesReport& report, uint64_t to_drain) const;
     void report(Context& context);
     void on_leader_notes(const pb::LeaderNotes& notes, Context& context);
@@ -223,7 +237,7 @@ class Mover final : public Actor {
     void plan_notes(Context& context);
     void write_notes(Context& context);
     void resume_at_bookmark(Round& round);
-    void advance_bookmark(const Round& round, Context& context);
+    void advance_bookmark(const Round& round, bool is_last_page, Context& context);
 
     Address chunks_of(const std::string& node) const;
     std::optional<Asked> take_asked(const Message& message);
@@ -246,8 +260,10 @@ class Mover final : public Actor {
     bool has_current_notes_ = false;  // The state machine has applied the entries of earlier leaders.
     TimerId notes_timer_ = 0;
     RequestId notes_request_ = 0;
+    bool starts_census_ = false;  // The next notes are written even if empty: any command starts the census.
     StandbyPoll standby_poll_{kStandbyTimer};
-    bool has_counted_ = false;  // A round has ended since the last change among the nodes.
+    bool has_refused_move_ = false;  // Since the last complete round. Copies that need no new place still work then.
+    bool has_counted_ = false;       // A round has ended since the last change among the nodes.
 
     TimerId timer_ = 0;
     uint64_t timer_due_us_ = 0;
@@ -273,7 +289,8 @@ class Mover final : public Actor {
     std::optional<pb::Job> job_;  // The rebalancing that is under way.
     bool maintenance_ = false;
     std::optional<BalancePlan> plan_;
-    uint64_t balanced_bytes_ = 0;  // For the job at hand.
+    uint64_t balanced_bytes_ = 0;                  // For the job at hand.
+    std::optional<uint64_t> unbalanced_since_us_;  // Every count since then has found that a rebalance would help.
 
     struct {
         Gauge* too_few = nullptr;
@@ -281,6 +298,7 @@ class Mover final : public Actor {
         Gauge* exposed_chunks = nullptr;
         Gauge* exposed_stripes = nullptr;
         Counter* moved = nullptr;
+        Counter* listed = nullptr;
         Counter* made = nullptr;
         Counter* copied = nullptr;
         Gauge* to_make = nullptr;

@@ -5,10 +5,9 @@
 #include "actors/chunk/chunk_file.h"
 #include "actors/chunk/chunk_service.h"
 #include "actors/placement/mover.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
-#include "runtime/node_pools.h"
 #include "runtime/planted.h"
-#include "runtime/redundancy.h"
 #include "runtime/standby.h"
 #include "runtime/text.h"
 
@@ -16,16 +15,36 @@ namespace sandstore {
 
 // --- Copies ----------------------------------------------------------------------------------------------------------
 
-bool Mover::is_for_later(const Chunk& chunk) const {
+bool Mover::is_for_later(const PageChunk& chunk) const {
     return chunk.copies.holders.size() > round_->intact_max && chunk.giver.empty();
+}
+
+// Refilling one node takes as long as its own rate allows, however large the cluster is. So the node keeps its share of
+// what it has lost, and the rest gets new homes. Its empty place is released when the new replica has been seen.
+// Returns whether the chunk needs a new home now.
+bool Mover::relieve(const ChunkKey& key, PageChunk& chunk) {
+    const Round& round = *round_;
+    if (round.relieved.empty() || round.steps > 0 || has_refused_move_) return false;
+    const bool is_own_share = digest_of(key) % std::max<size_t>(round.nodes.answering_homes(), 1) == 0;
+    for (const std::string& node : copies_to_make(chunk.copies, round.nodes)) {
+        const auto known = nodes_.all().find(node);
+        if (!round.relieved.contains(node) || known == nodes_.all().end()) continue;
+        if ((is_own_share && !known->second.nearly_full()) || !review(round.page).has_substitute(key, chunk, node))
+            continue;
+        chunk.refused.insert(node);
+        chunk.copies.unable.insert(node);
+    }
+    return !chunk.copies.unable.empty() && review(round.page).needs(key, chunk).homeless > 0;
 }
 
 void Mover::make_copies(Context& context) {
     std::vector<std::pair<size_t, CopyQueue::Copy>> wanted;  // With the number of intact copies.
     round_->copies_began_us = context.now_us();
-    for (auto& [key, chunk] : round_->page) {
-        chunk.copies.computable = chunk.parts > 0 && parts_there(chunk) >= chunk.data;
-        if (chunk.bytes == 0) chunk.bytes = bytes_of_others(chunk);
+    round_->page.derive_from_stripes();
+    bool needs_homes = false;
+    for (auto& [key, chunk] : round_->page.chunks) needs_homes |= !is_for_later(chunk) && relieve(key, chunk);
+    if (needs_homes) return change_places(context);  // Then all nodes copy at the same time.
+    for (auto& [key, chunk] : round_->page.chunks) {
         if (takes_standby_copy(chunk)) {
             wanted.emplace_back(chunk.copies.holders.size(), CopyQueue::Copy{key, round_->nodes.standby, chunk.bytes});
         }
@@ -44,9 +63,10 @@ void Mover::make_copies(Context& context) {
 void Mover::fetch_next(Context& context) {
     uint64_t wait_us = 0;
     while (std::optional<CopyQueue::Copy> copy = copies_.begin(context.now_us(), &wait_us)) {
-        const Chunk& chunk = round_->page.at(copy->key);
+        const PageChunk& chunk = round_->page.chunks.at(copy->key);
         pb::ChunkFetch fetch;
         fetch.set_bytes(copy->bytes);
+        fetch.set_rebalances(round_->balancing && !chunk.giver.empty());
         pb::ChunkPlace& place = *fetch.mutable_place();
         *place.mutable_id() = id_of(copy->key);
         place.set_allocated_at_us(chunk.allocated_at_us);
@@ -56,7 +76,7 @@ void Mover::fetch_next(Context& context) {
         std::erase(holders, copy->node);
         const size_t first = holders.empty() ? 0 : copy->key.number % holders.size();
         std::ranges::rotate(holders, holders.begin() + static_cast<ptrdiff_t>(first));
-        if (chunk.parts > 0) fill_stripe(chunk, place.mutable_stripe());
+        if (chunk.parts > 0) round_->page.fill_stripe(chunk, place.mutable_stripe());
         for (const std::string& holder : holders) {
             if (static_cast<size_t>(place.replicas_size()) < kChunkReplicasMax) place.add_replicas(holder);
         }
@@ -80,7 +100,7 @@ void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Con
     }
     Round& round = *round_;
     copies_.end(copy);
-    Chunk& chunk = round.page.at(copy.key);
+    PageChunk& chunk = round.page.chunks.at(copy.key);
     if (status.code() == pb::STATUS_OK && !chunk.copies.holders.insert(copy.node).second) {
         // It has been told that its copy counts.
     } else if (status.code() == pb::STATUS_OK) {
@@ -96,7 +116,7 @@ void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Con
         if (context.now_us() - told_at_us_ >= kTellEveryUs) report(context);
     } else if (copy.node == round.nodes.standby) {
         chunk.refused.insert(copy.node);
-        round.moving.erase(copy.key);
+        round.page.moving.erase(copy.key);
         on_standby_copy_failed(status);
     } else {
         chunk.refused.insert(copy.node);
@@ -104,8 +124,8 @@ void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Con
         const bool is_unable =
             status.code() == pb::STATUS_ENOSPC || (node != nodes_.all().end() && !node->second.takes_writes);
         if (is_unable && !chunk.copies.holders.contains(copy.node)) chunk.copies.unable.insert(copy.node);
-        round.moving.erase(copy.key);
-        round.report.set_problem(str_cat(copy.node, ": ", status.message()));
+        round.page.moving.erase(copy.key);
+        round.count.report().set_problem(str_cat(copy.node, ": ", status.message()));
     }
     if (copies_.idle() && rate_timer_ != 0) {
         context.cancel_timer(rate_timer_);
@@ -116,7 +136,7 @@ void Mover::end_fetch(const CopyQueue::Copy& copy, const pb::Status& status, Con
 
 // --- Places ----------------------------------------------------------------------------------------------------------
 
-std::vector<std::string> Mover::places_for(const ChunkKey& key, Chunk& chunk, Context& context) {
+std::vector<std::string> Mover::places_for(const ChunkKey& key, PageChunk& chunk, Context& context) {
     const bool later = is_for_later(chunk);
     chunk.homeless = 0;
     const auto random = [&context] { return context.random(); };
@@ -131,16 +151,15 @@ std::vector<std::string> Mover::places_for(const ChunkKey& key, Chunk& chunk, Co
             return std::nullopt;
         }
         // A crowded piece is better than a missing one.
-        std::optional<std::string> another = placement_.choose_another(
-            {key, chunk.bytes, taken, round_->nodes.gone, spread_rule(chunk), neighbors_of(key, chunk, taken, "")},
-            random);
+        std::optional<std::string> another =
+            placement_.choose_another(review(round_->page).vacancy(key, chunk, taken), random);
         chunk.lacks_node = !another;
         return another;
     };
     // Who gives up a place: as the plan of a job wants it, or else the one that the placement misses least.
     const auto choose_surplus = [&](const std::vector<std::string>& surplus) -> std::optional<std::string> {
         if (std::ranges::count(surplus, chunk.giver) > 0) return chunk.giver;
-        const std::vector<std::string> places = most_crowded(key, chunk, surplus);
+        const std::vector<std::string> places = review(round_->page).most_crowded(key, chunk, surplus);
         const std::vector<std::string> kept = placement_.choose_kept(key, places, places.size() - 1, random);
         if (kept.size() != places.size() - 1) return std::nullopt;  // Some of the nodes are not known yet.
         return *std::ranges::find_if(places, [&](const auto& node) { return std::ranges::count(kept, node) == 0; });
@@ -151,13 +170,28 @@ std::vector<std::string> Mover::places_for(const ChunkKey& key, Chunk& chunk, Co
     return places;
 }
 
+// As in rebalancing, the chunk gets one more place, and the giver loses its own when the new replica is on disk.
+void Mover::spread(const ChunkKey& key, PageChunk& chunk, std::vector<std::string>* places, Context& context) {
+    const std::optional<PageReview::Crowded> crowded = review(round_->page).crowded_place(key, chunk);
+    if (!crowded) return;
+    if (round_->intact_max != SIZE_MAX) {  // Missing replicas come first; the last round is for everything else.
+        if (round_->least_left == 0) round_->least_left = SIZE_MAX;
+        return;
+    }
+    const std::optional<std::string> another =
+        placement_.choose_another(crowded->vacancy, [&context] { return context.random(); });
+    if (!another) return;
+    chunk.giver = crowded->giver;
+    places->push_back(*another);
+}
+
 // A node that has a copy and no place may have heard a moment ago that the copy can go, and be about to delete it. So
 // it is told first, by asking it to get what it has, that somebody counts on it.
 void Mover::change_places(Context& context) {
     Round& round = *round_;
-    round.moving.clear();
+    round.page.moving.clear();
     round.telling = true;
-    for (auto& [key, chunk] : round.page) {
+    for (auto& [key, chunk] : round.page.chunks) {
         std::vector<std::string> places = places_for(key, chunk, context);
         if (places == chunk.copies.places) continue;
         for (const std::string& node : places) {
@@ -166,7 +200,7 @@ void Mover::change_places(Context& context) {
                 copies_.add({key, node, 0});
             }
         }
-        round.moving.emplace(key, std::move(places));
+        round.page.moving.emplace(key, std::move(places));
     }
     fetch_next(context);
 }
@@ -174,10 +208,10 @@ void Mover::change_places(Context& context) {
 void Mover::move_chunks(Context& context) {
     Round& round = *round_;
     round.telling = false;
-    if (round.moving.empty()) return end_page(context);
+    if (round.page.moving.empty()) return end_page(context);
     pb::Mutation mutation;
-    for (const auto& [key, places] : round.moving) {
-        const std::vector<std::string>& before = round.page.at(key).copies.places;
+    for (const auto& [key, places] : round.page.moving) {
+        const std::vector<std::string>& before = round.page.chunks.at(key).copies.places;
         pb::MoveChunks::Move& move = *mutation.mutable_move_chunks()->add_moves();
         *move.mutable_id() = id_of(key);
         move.mutable_from()->Add(before.begin(), before.end());
@@ -190,6 +224,7 @@ void Mover::propose(pb::Mutation mutation, Context& context) {
     pb::Command command;
     command.set_time_us(context.wall_us());
     command.set_clock_us(round_->clock_us);  // No wall clock moves the cluster's.
+    if (mutation.has_start_job()) command.set_level(feature::kCensus);
     *command.mutable_mutation() = std::move(mutation);
     ask(pb::ACTOR_RAFT, message_of(pb::Propose(), Payload(command.SerializeAsString())), kRaftTimeoutUs, {Step::kMove},
         context);
@@ -199,6 +234,7 @@ void Mover::propose(pb::Mutation mutation, Context& context) {
 void Mover::on_propose_reply(const Message& message, Context& context) {
     if (!take_asked(message)) return;
     const pb::ProposeReply& reply = message->propose_reply();
+    has_refused_move_ = has_refused_move_ || reply.status().code() != pb::STATUS_OK;
     if (reply.status().code() != pb::STATUS_OK) return fail_round("move", reply.status(), context);
     pb::MutationResult result;
     if (!result.ParseFromString(reply.result()) || result.status().code() != pb::STATUS_OK) {
@@ -208,9 +244,12 @@ void Mover::on_propose_reply(const Message& message, Context& context) {
     round.page_changed = true;
     round.changed += result.moved() + 1;  // Also when somebody else was faster: it has to be looked at again.
     metrics_.moved->add(result.moved());
-    const bool all = result.moved() == round.moving.size();
-    for (auto& [key, places] : round.moving) {
-        Chunk& chunk = round.page.at(key);
+    round.moved += result.moved();
+    const bool all = result.moved() == round.page.moving.size();
+    // It is not known which of the places below are the real ones, so the page cannot correct the census.
+    if (!all && round.census) count_again_ = true;
+    for (auto& [key, places] : round.page.moving) {
+        PageChunk& chunk = round.page.chunks.at(key);
         const bool given = std::ranges::count(places, chunk.giver) == 0;
         if (given && std::ranges::count(chunk.copies.places, chunk.giver) > 0) {
             balanced_bytes_ += chunk.bytes;
@@ -227,82 +266,15 @@ void Mover::on_propose_reply(const Message& message, Context& context) {
 
 // --- Counting --------------------------------------------------------------------------------------------------------
 
-// Names the members that could take a replica of the chunk if they were up and had free space.
-std::string Mover::why_no_node(const Chunk& chunk) const {
-    constexpr size_t kNamedMax = 5;
-    std::string causes;
-    size_t found = 0;
-    for (const auto& [id, node] : nodes_.all()) {
-        if (!node.is_member || chunk.copies.holders.contains(id)) continue;
-        std::string_view cause;
-        if (node.nearly_full()) cause = " is full or nearly full";
-        if (!node.takes_writes) cause = " cannot write to its disk";
-        if (!round_->nodes.answers(id)) cause = " is down";
-        if (!cause.empty() && ++found <= kNamedMax) str_append(&causes, causes.empty() ? "" : ", ", id, cause);
-    }
-    if (found > kNamedMax) str_append(&causes, ", and ", found - kNamedMax, " more");
-    return causes.empty() ? causes : str_cat("too few nodes can take a replica: ", causes);
-}
-
 void Mover::count_page() {
-    for (const auto& [key, chunk] : round_->page) count(key, chunk);
-}
-
-void Mover::count(const ChunkKey& key, const Chunk& chunk) {
     Round& round = *round_;
-    const ChunkCopies& copies = chunk.copies;
-    const size_t intact = copies.holders.size();
-    round.report.set_chunks(round.report.chunks() + 1);
-    const auto wanted = static_cast<uint32_t>(round.nodes.copies_of(copies));
-    round.report.set_most_copies(std::max(round.report.most_copies(), wanted));
-    const bool is_fragment = chunk.is_single_fragment();
-    const uint32_t factor = copies.own_number == 0 ? settings_.copies() : copies.own_number;
-    pb::NodeDemand& demand = demand_for(is_fragment ? pb::NodeDemand::STRIPES : pb::NodeDemand::CHUNKS, kDataPool,
-                                        is_fragment ? chunk.parts : factor, round.report.mutable_demands());
-    demand.set_count(demand.count() + 1);
-    if (has_too_few_copies(copies, round.nodes)) {
-        round.report.set_fewer(round.report.fewer() + 1);
+    for (const auto& [key, chunk] : round.page.chunks) {
+        if (!is_for_later(chunk) || (chunk.homeless == 0 && copies_to_make(chunk.copies, round.nodes).empty()))
+            continue;
+        const size_t intact = chunk.copies.holders.size();
+        round.least_left = round.least_left == 0 ? intact : std::min(round.least_left, intact);
     }
-    if (const size_t missing = copies_to_make(copies, round.nodes).size() + chunk.homeless; missing > 0) {
-        round.report.set_copies_to_make(round.report.copies_to_make() + missing);
-        round.report.set_bytes_to_copy(round.report.bytes_to_copy() + missing * chunk.bytes);
-        if (is_for_later(chunk)) round.least_left = round.least_left == 0 ? intact : std::min(round.least_left, intact);
-    }
-    if (intact == 0 && !copies.computable) {
-        round.report.set_none(round.report.none() + 1);
-        if (round.report.problem().empty()) {
-            round.report.set_problem(str_format("no reachable node has an intact replica of chunk %llx-%llx",
-                                                static_cast<unsigned long long>(key.term),
-                                                static_cast<unsigned long long>(key.number)));
-        }
-    }
-    const auto leaves = [&](const std::string& node) {
-        return !round.nodes.homes.contains(node) && node != round.nodes.standby;
-    };
-    if (chunk.lacks_node && round.report.problem().empty() && std::ranges::any_of(copies.places, leaves)) {
-        round.report.set_problem(why_no_node(chunk));
-    }
-    if (is_lost_on_standby(copies, round.nodes)) round.report.set_lost_on_standby(round.report.lost_on_standby() + 1);
-    count_exposure(key, chunk);
-    for (const std::string& node : copies.places) {
-        pb::CopiesReport::Node& line = round.counts[node];
-        line.set_places(line.places() + 1);
-        round.bytes[node] += chunk.bytes;
-    }
-    if (chunk.parts > 0) {
-        for (const std::string& node : copies.holders) {
-            const bool needed = parts_there(chunk, node) < chunk.data && !planted("stripes-without-parity-counted");
-            if (needed) round.counts[node].set_last(round.counts[node].last() + 1);
-        }
-        return;
-    }
-    // Readers go to the places. What others still hold helps only whoever makes another copy.
-    std::vector<std::string> readable;
-    std::ranges::copy_if(copies.places, std::back_inserter(readable),
-                         [&](const std::string& node) { return copies.holders.contains(node); });
-    if (readable.size() != 1 && intact != 1) return;
-    pb::CopiesReport::Node& line = round.counts[readable.size() == 1 ? readable.front() : *copies.holders.begin()];
-    line.set_last(line.last() + 1);
+    round.census ? round.count.add_listed(review(round.page)) : round.count.add_walked(review(round.page));
 }
 
 // --- Copies on the standby
@@ -331,7 +303,7 @@ void Mover::on_standby_backlog(uint64_t absent_chunks, Context& context) {
 
 // Health waits for the first count after a change among the nodes, and copying may take hours. So that round only
 // counts, and the next one follows at once.
-bool Mover::takes_standby_copy(const Chunk& chunk) {
+bool Mover::takes_standby_copy(const PageChunk& chunk) {
     Round& round = *round_;
     if (!needs_standby_copy(chunk.copies, round.nodes) || chunk.refused.contains(round.nodes.standby)) return false;
     if (!has_counted_) ++round.changed;
@@ -340,7 +312,7 @@ bool Mover::takes_standby_copy(const Chunk& chunk) {
 
 // The standby's Repairer deletes an old chunk that stays without a place for long. So a page that takes long is copied
 // in batches, which also lets the status show the progress.
-void Mover::on_standby_copy_made(const Chunk& chunk, Context& context) {
+void Mover::on_standby_copy_made(const PageChunk& chunk, Context& context) {
     Round& round = *round_;
     const bool has_place = std::ranges::count(chunk.copies.places, round.nodes.standby) > 0;
     if (round.telling || has_place || context.now_us() - round.copies_began_us < kStandbyBatchUs) return;
@@ -349,11 +321,11 @@ void Mover::on_standby_copy_made(const Chunk& chunk, Context& context) {
 
 // Each further copy to a standby that is full or silent would fail too, and delay the rest of the round.
 void Mover::on_standby_copy_failed(const pb::Status& status) {
-    round_->report.set_standby_problem(status.message().empty() ? pb::StatusCode_Name(status.code())
-                                                                : status.message());
+    round_->count.report().set_standby_problem(status.message().empty() ? pb::StatusCode_Name(status.code())
+                                                                        : status.message());
     if (status.code() != pb::STATUS_ENOSPC && status.code() != pb::STATUS_DEADLINE_EXCEEDED) return;
     round_->skips_standby = true;
-    for (const CopyQueue::Copy& copy : copies_.take_waiting(round_->nodes.standby)) round_->moving.erase(copy.key);
+    for (const CopyQueue::Copy& copy : copies_.take_waiting(round_->nodes.standby)) round_->page.moving.erase(copy.key);
 }
 
 }  // namespace sandstore

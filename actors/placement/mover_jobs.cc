@@ -63,41 +63,72 @@ void Mover::note_jobs(const pb::QueryResult& page, Context& context) {
 }
 
 // A chunk that has all its copies gets one more home; when it is there, the giver's place is one too many.
-void Mover::balance(const ChunkKey& key, Chunk& chunk, std::vector<std::string>* places) {
+void Mover::balance(const ChunkKey& key, PageChunk& chunk, std::vector<std::string>* places) {
     if (!round_->balancing || !plan_ || !chunk.giver.empty() || !is_whole(chunk.copies, round_->nodes)) return;
     const auto allows = [&](const std::string& from, const std::string& to) {
-        return keeps_spread(key, chunk, from, to);
+        return review(round_->page).keeps_spread(key, chunk, from, to);
     };
     const std::optional<BalancePlan::Move> move =
-        plan_->move(*places, chunk.bytes, places_of_others(key, chunk), allows);
+        plan_->move(*places, chunk.bytes, round_->page.places_of_others(key, chunk), allows);
     if (!move) return;
     chunk.giver = move->from;
     places->push_back(move->to);
     if (planted("place-taken-before-copied")) std::erase(*places, move->from);
 }
 
-// After a complete count. What lacks copies goes first, and nothing is planned without knowing how much there is on
-// each node. The job is done when the nodes are balanced, or when no chunk could be found whose move would help.
-void Mover::plan_balance(Round& round, Context& context) {
-    const bool found_none = round.balancing && round.balanced == 0 && round.report.problem().empty();
-    plan_.reset();
-    if (!job_ || round.least_left > 0) return;
+// Nothing is planned without knowing how much there is on each node.
+std::optional<BalancePlan> Mover::shares_of(const Round& round) const {
     std::map<std::string, BalancePlan::Node> nodes;
     for (const std::string& name : round.nodes.homes) {
         if (!round.nodes.stays(name)) continue;
         const auto stats = stats_.find(name);
-        if (stats == stats_.end() || !round.nodes.answers(name)) return;
+        if (stats == stats_.end() || !round.nodes.answers(name)) return std::nullopt;
         BalancePlan::Node& node = nodes[name];
-        node.chunk_bytes = round.bytes[name];
+        if (const auto bytes = round.count.bytes().find(name); bytes != round.count.bytes().end()) {
+            node.chunk_bytes = bytes->second;
+        }
         node.space_bytes = chunk_space_bytes(stats->second);
         const auto known = nodes_.all().find(name);
         if (known == nodes_.all().end()) continue;
         node.zone = known->second.zone;
         node.takes_more = known->second.takes_writes && !known->second.nearly_full();
     }
-    BalancePlan plan(nodes);
+    return BalancePlan(nodes);
+}
+
+// A ring or a modulus decides where chunks belong, whatever the nodes hold.
+bool Mover::may_start_rebalance(const Round& round) const {
+    const bool follows_space =
+        settings_.placement() == pb::PLACEMENT_LOAD || settings_.placement() == pb::PLACEMENT_ZONE;
+    return settings_.rebalance_after_us() != 0 && follows_space && !job_ && !maintenance_ && round.nodes.gone.empty() &&
+           configuration_.configuration().leaving().empty();
+}
+
+// The census has shown that a move would help, so no job starts that would list all chunks in vain.
+void Mover::start_rebalance_when_due(const Round& round, const pb::CopiesReport& report, Context& context) {
+    if (!round.census || !round.census->plan.can_balance() || !may_start_rebalance(round)) {
+        return unbalanced_since_us_.reset();
+    }
+    const uint64_t since_us = unbalanced_since_us_.value_or(context.now_us());
+    unbalanced_since_us_ = since_us;
+    if (context.now_us() - since_us < settings_.rebalance_after_us() || report.copies_to_make() > 0) return;
+    context.info("Rebalance started automatically", {{"unbalanced_s", (context.now_us() - since_us) / 1'000'000}});
+    pb::Mutation mutation;
+    mutation.mutable_start_job()->set_kind(pb::JOB_REBALANCE);
+    propose(std::move(mutation), context);  // If this is lost, the next round repeats it.
+}
+
+// After a complete count. What lacks copies goes first. The job is done when the nodes are balanced, or when no chunk
+// could be found whose move would help.
+void Mover::plan_balance(const Round& round, const pb::CopiesReport& report, Context& context) {
+    const bool found_none = round.balancing && round.balanced == 0 && report.problem().empty();
+    plan_.reset();
+    if (!job_ || round.least_left > 0 || (round.census && round.census->only_counts)) return;
+    const std::optional<BalancePlan> shares = shares_of(round);
+    if (!shares) return;
+    const BalancePlan& plan = *shares;
     if (!found_none && !plan.is_balanced()) {
-        plan_ = std::move(plan);
+        plan_ = shares;
         return;
     }
     context.info("Rebalance finished", {{"moved_bytes", balanced_bytes_}, {"left_bytes", plan.left_bytes()}});
@@ -132,7 +163,7 @@ void Mover::observe_nodes(Context& context) {
 void Mover::plan_notes(Context& context) {
     if (!started_ || !leads_ || notes_timer_ != 0 || notes_request_ != 0) return;
     if (configuration_.configuration().feature_level() < feature::kLeaderNotes) return;
-    if (down_.empty() && without_disk_.empty() && !bookmark_.next_record()) return;
+    if (down_.empty() && without_disk_.empty() && !bookmark_.next_record() && !starts_census_) return;
     notes_timer_ = context.arm_timer(kNotesEveryUs, kNotesTimer);
 }
 
@@ -148,7 +179,7 @@ void Mover::write_notes(Context& context) {
     if (auto record = without_disk_.next_record(members, settings_.repair_delay_us(), context.now_us()))
         *notes.mutable_without_disk() = std::move(*record);
     if (auto record = bookmark_.next_record()) *notes.mutable_repair() = std::move(*record);
-    if (notes.ByteSizeLong() == 0) return plan_notes(context);
+    if (!std::exchange(starts_census_, false) && notes.ByteSizeLong() == 0) return plan_notes(context);
     notes_request_ = context.ask(pb::ACTOR_FILES, message_of(std::move(mutation)), kRaftTimeoutUs);
 }
 
@@ -161,7 +192,8 @@ void Mover::resume_at_bookmark(Round& round) {
     round.least_left = position->least_left();
 }
 
-void Mover::advance_bookmark(const Round& round, Context& context) {
+void Mover::advance_bookmark(const Round& round, bool is_last_page, Context& context) {
+    if (round.census && round.census->only_counts) return;
     // A mere count leaves no bookmark, so that an idle cluster writes nothing.
     const bool has_work = round.intact_max > 1 || round.least_left > 0 || round.copies > 0 || bookmark_.is_set();
     const bool loses_node = !round.nodes.gone.empty() || !configuration_.configuration().leaving().empty();
@@ -171,7 +203,7 @@ void Mover::advance_bookmark(const Round& round, Context& context) {
         reached.set_intact_max(round.intact_max);
         *reached.mutable_after() = id_of(round.last);
         reached.set_least_left(round.least_left);
-        bookmark_.advance(std::move(reached), round.done, context.now_us());
+        bookmark_.advance(std::move(reached), is_last_page, context.now_us());
         plan_notes(context);
     }
 }
@@ -187,10 +219,13 @@ void Mover::report(Context& context) {
     };
     told.set_copies_to_make(left(told.copies_to_make(), round_ ? round_->copies : 0, copies_.copies()));
     told.set_bytes_to_copy(left(told.bytes_to_copy(), round_ ? round_->copied : 0, copies_.bytes()));
+    if (round_ && round_->census && told.fewer() > 0) {
+        told.set_fewer(left(told.fewer(), round_->copies, std::max<uint64_t>(told.none(), 1)));
+    }
     if (!copies_.idle()) {
         const auto lacks = [this](const auto& chunk) { return has_too_few_copies(chunk.second.copies, round_->nodes); };
-        const auto here = static_cast<uint64_t>(std::ranges::count_if(round_->page, lacks));
-        told.set_fewer(std::max(told.fewer(), round_->report.fewer() + here));
+        const auto here = static_cast<uint64_t>(std::ranges::count_if(round_->page.chunks, lacks));
+        told.set_fewer(std::max(told.fewer(), round_->count.report().fewer() + here));
     }
     told.set_maintenance(maintenance_ && leads_);
     told.set_copied_bytes(copied_bytes_);
@@ -199,7 +234,7 @@ void Mover::report(Context& context) {
     uint64_t moved_bytes = balanced_bytes_;
     uint64_t left_bytes = plan_ ? plan_->left_bytes() : 0;
     if (round_ && round_->balancing) {
-        for (const auto& [key, chunk] : round_->page) {
+        for (const auto& [key, chunk] : round_->page.chunks) {
             const ChunkCopies& copies = chunk.copies;
             if (std::ranges::count(copies.places, chunk.giver) == 0) continue;
             const auto holds = [&](const std::string& node) { return copies.holders.contains(node); };

@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "actors/placement/space_draw.h"
+#include "runtime/random.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -23,8 +25,21 @@ Location location_of_home(const Home& home) {
     return {home.id, home.zone, home.rack};
 }
 
-bool can_fill(const Placement::Vacancy& vacancy, std::string_view id, const ChunkNodes::Node& node) {
-    return node.is_member && node.serves() && !node.nearly_full() && !is_among(vacancy.taken, id);
+bool can_fill(const std::vector<std::string>& taken, std::string_view id, const ChunkNodes::Node& node) {
+    return node.is_member && node.serves() && !node.nearly_full() && !is_among(taken, id);
+}
+
+uint64_t hash_of_name(std::string_view name) {
+    uint64_t hash = 0;
+    for (const char letter : name) hash = mix64(hash ^ static_cast<unsigned char>(letter));
+    return hash;
+}
+
+NodeSpace space_of(const ChunkNodes::Node& node) {
+    if (!node.has_stats) return {};
+    const auto usable = [&](uint64_t bytes) { return bytes - std::min(bytes, node.disk_reserve_bytes); };
+    const uint64_t free = usable(node.disk_free_bytes);
+    return {usable(node.disk_total_bytes), free - std::min(free, node.promised_bytes)};
 }
 
 // Takes the free homes out of the choice that would crowd the pieces more than necessary. Whether a nearly full home is
@@ -71,6 +86,29 @@ std::vector<Home> Placement::homes(const Random& random) const {
     return homes;
 }
 
+void Placement::draw(size_t pieces, uint64_t pattern, std::vector<Home>* homes) const {
+    std::vector<Home*> drawn;
+    std::vector<NodeSpace> spaces;
+    for (Home& home : *homes) {
+        if (home.state != Home::State::kFree) continue;
+        drawn.push_back(&home);
+        spaces.push_back(space_of(nodes_.all().find(home.id)->second));
+    }
+    const std::vector<double> chances = chances_by_space(spaces, pieces);
+    const bool has_patterns = homes->size() > kMembersWithoutPatternsMax;
+    for (size_t i = 0; i < chances.size(); ++i) {
+        const uint64_t lot = has_patterns ? mix64(mix64(pattern) ^ hash_of_name(drawn[i]->id)) : mix64(drawn[i]->lot);
+        drawn[i]->draw = draw_by_chance(chances[i], lot);
+    }
+}
+
+std::optional<std::string> Placement::any_fit(const std::vector<std::string>& taken) const {
+    for (const auto& [id, node] : nodes_.all()) {
+        if (can_fill(taken, id, node)) return id;
+    }
+    return std::nullopt;
+}
+
 Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::ChunkPlace* place, std::string* why) {
     std::vector<Home> homes = this->homes(random);
     size_t up = 0;
@@ -106,6 +144,10 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     const ChunkKey chunk = key_of(place->id());
     const SpreadRule rule = wish.parity > 0 ? nodes_.domains().rule_for_stripe(wish.copies - wish.parity, wish.parity)
                                             : nodes_.domains().rule_for_replicas(wanted);
+    for (size_t at = 0; at < homes.size(); ++at) {
+        if (std::get<0>(shortcomings[at]) || std::get<1>(shortcomings[at])) homes[at].state = Home::State::kOut;
+    }
+    draw(wanted, homes.front().lot % kPatterns, &homes);
     Locations locations;
     for (size_t i = 0; i < wanted; ++i) {
         std::tuple best(true, true, true);
@@ -140,7 +182,7 @@ std::optional<std::string> Placement::choose_another(const Vacancy& vacancy, con
     const std::optional<Crowding> least = least_crowding(vacancy);
     if (!least) return std::nullopt;
     for (Home& home : homes) {
-        const bool is_fit = can_fill(vacancy, home.id, nodes_.all().find(home.id)->second);
+        const bool is_fit = can_fill(vacancy.taken, home.id, nodes_.all().find(home.id)->second);
         if (is_fit && vacancy.rule.crowding(location_of_home(home), vacancy.neighbors) == *least) continue;
         const bool has_piece =
             is_among(vacancy.taken, home.id) || std::ranges::count(vacancy.neighbors, home.id, &Location::node) > 0;
@@ -148,6 +190,11 @@ std::optional<std::string> Placement::choose_another(const Vacancy& vacancy, con
             has_piece && !vacancy.gone.contains(std::string(home.id)) ? Home::State::kTaken : Home::State::kOut;
     }
     exclude_avoided(nodes_, &homes);
+    // Chunks that were on one set of nodes stay together, so a repair adds no rows to the census.
+    uint64_t pattern = 0;
+    for (const std::string& node : vacancy.taken) pattern += hash_of_name(node);
+    for (const Location& neighbor : vacancy.neighbors) pattern += hash_of_name(neighbor.node);
+    draw(1, pattern, &homes);
     const std::string chosen(homes[strategy_->choose(vacancy.chunk, homes)].id);
     nodes_.promise(chosen, vacancy.chunk_bytes);
     return chosen;
@@ -156,7 +203,7 @@ std::optional<std::string> Placement::choose_another(const Vacancy& vacancy, con
 std::optional<Crowding> Placement::least_crowding(const Vacancy& vacancy) const {
     std::optional<Crowding> least;
     for (const auto& [id, node] : nodes_.all()) {
-        if (!can_fill(vacancy, id, node)) continue;
+        if (!can_fill(vacancy.taken, id, node)) continue;
         const Crowding crowding = vacancy.rule.crowding({id, node.zone, node.rack}, vacancy.neighbors);
         if (!least || crowding < *least) least = crowding;
     }
@@ -192,6 +239,11 @@ std::vector<std::string> Placement::choose_kept(const ChunkKey& chunk, const std
                                                 size_t count, const Random& random) const {
     std::vector<Home> homes = this->homes(random);
     for (Home& home : homes) home.state = is_among(holders, home.id) ? Home::State::kFree : Home::State::kOut;
+    for (Home& home : homes) {  // The fullest node gives up its place.
+        const NodeSpace space = space_of(nodes_.all().find(home.id)->second);
+        if (space.total_bytes > 0)
+            home.draw = 1 - static_cast<double>(space.free_bytes) / static_cast<double>(space.total_bytes);
+    }
     const auto free = static_cast<size_t>(
         std::ranges::count_if(homes, [](const Home& home) { return home.state == Home::State::kFree; }));
     std::vector<std::string> chosen;

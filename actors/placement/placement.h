@@ -27,6 +27,11 @@ class Placement {
  public:
     using Random = std::function<uint64_t()>;
 
+    // The census has a row for each set of nodes that is in use (actors/state/chunk_census.h). With more members than
+    // this, each chunk is therefore drawn by one of a bounded number of patterns.
+    static constexpr size_t kMembersWithoutPatternsMax = 16;
+    static constexpr uint64_t kPatterns = 4096;
+
     explicit Placement(ChunkNodes& nodes) : nodes_(nodes) {}  // Which outlive it.
     void set_strategy(pb::PlacementStrategy which) { strategy_ = make_placement_strategy(which); }
 
@@ -52,6 +57,8 @@ class Placement {
     };
     // Another home for a chunk that these nodes have: up and with room. Nothing when there is none.
     std::optional<std::string> choose_another(const Vacancy& vacancy, const Random& random);
+    // Returns any node that choose_another() could return for a chunk with these places.
+    std::optional<std::string> any_fit(const std::vector<std::string>& taken) const;
     // Returns the crowding of the node that choose_another() would return, without choosing it.
     std::optional<Crowding> least_crowding(const Vacancy& vacancy) const;
 
@@ -66,6 +73,9 @@ class Placement {
 
  private:
     std::vector<Home> homes(const Random& random) const;
+    // Sets the draws with which `pieces` of the homes that are not out of the choice are chosen. In a large cluster
+    // they follow from `pattern`.
+    void draw(size_t pieces, uint64_t pattern, std::vector<Home>* homes) const;
 
     ChunkNodes& nodes_;
     std::unique_ptr<PlacementStrategy> strategy_ = make_placement_strategy(pb::PLACEMENT_LOAD);

@@ -41,7 +41,8 @@ size_t LoadPlacement::choose(const ChunkKey&, const std::vector<Home>& homes) co
     const std::vector<const Home*> taken = taken_of(homes);
     return least(homes, [&](const Home& home) {
         const auto same_zone = [&](const Home* other) { return !home.zone.empty() && other->zone == home.zone; };
-        return std::tuple(home.nearly_full, std::ranges::count_if(taken, same_zone), home.load_bytes, home.lot);
+        return std::tuple(home.nearly_full, std::ranges::count_if(taken, same_zone), home.draw, home.load_bytes,
+                          home.lot);
     });
 }
 
@@ -81,7 +82,7 @@ size_t ZonePlacement::choose(const ChunkKey&, const std::vector<Home>& homes) co
         const auto same_zone = [&](const Home* other) { return other->zone == home.zone; };
         const auto same_rack = [&](const Home* other) { return same_zone(other) && other->rack == home.rack; };
         return std::tuple(std::ranges::count_if(taken, same_zone), std::ranges::count_if(taken, same_rack),
-                          home.nearly_full, home.load_bytes, home.lot);
+                          home.nearly_full, home.draw, home.load_bytes, home.lot);
     });
 }
 

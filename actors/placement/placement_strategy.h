@@ -35,6 +35,7 @@ struct Home {
     uint64_t load_bytes = 0;
     uint64_t lot = 0;  // Drawn for this chunk: decides between equals.
     State state = State::kFree;
+    double draw = 0;  // Drawn for this chunk by free space (space_draw.h): the lowest come first.
 };
 
 class PlacementStrategy {
@@ -44,7 +45,7 @@ class PlacementStrategy {
     virtual size_t choose(const ChunkKey& chunk, const std::vector<Home>& homes) const = 0;
 };
 
-// The emptiest first, each in another zone as far as zones are known.
+// Drawn by free space, each in another zone as far as zones are known.
 class LoadPlacement final : public PlacementStrategy {
  public:
     size_t choose(const ChunkKey& chunk, const std::vector<Home>& homes) const override;
@@ -72,8 +73,8 @@ class ModuloPlacement final : public PlacementStrategy {
     size_t choose(const ChunkKey& chunk, const std::vector<Home>& homes) const override;
 };
 
-// Each copy in another zone, then in another rack, as long as there are enough, whatever it costs in balance; then the
-// emptiest first. Nodes of which no zone is known count as being together in one.
+// Each copy in another zone, then in another rack, as long as there are enough, whatever it costs in balance; then by
+// free space. Nodes of which no zone is known count as being together in one.
 class ZonePlacement final : public PlacementStrategy {
  public:
     size_t choose(const ChunkKey& chunk, const std::vector<Home>& homes) const override;

@@ -254,6 +254,7 @@ int cluster_rebalance(int argc, char** argv) {
         .groups = {cluster_flags(), {"Options", {"dry_run", "cancel", "json"}}},
         .notes =
             "Each chunk is copied to its new node before the old replica is deleted, within the nodes' --repair-rate.\n"
+            "A rebalance also starts automatically after the nodes' --rebalance-after, even if one was cancelled.\n"
             "Exit status: 0 success, 1 failure, 2 usage error.",
     };
     const ParsedCommandLine parsed = parse_flags(argc, argv, kSpec);

@@ -114,8 +114,8 @@ std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
                        std::max(own->places(), node.chunks().chunk_count()), " chunks");
     }
     if (own->last() > 0) {
-        return str_cat(node.id(), " holds the only reachable intact replica of ", own->last(),
-                       own->last() == 1 ? " chunk" : " chunks");
+        return str_cat(node.id(), report.estimated() ? " may hold" : " holds", " the only reachable intact replica of ",
+                       own->last(), own->last() == 1 ? " chunk" : " chunks");
     }
     for (const pb::CopiesReport::Node& other : report.nodes()) {
         if (!other.counted() || other.node_id() == node.id()) continue;
@@ -255,8 +255,9 @@ class ChunkData final : public ReplicatedData {
         const pb::CopiesReport& report = cluster.leader.copies_report();
         if (report.rounds() == 0) return counts_no_chunks(cluster.leader) ? "" : kChunksUncounted;
         if (report.fewer() == 0) return report.outdated() ? kChunksUncounted : "";
-        std::string text = str_cat(report.fewer(), " of ", report.chunks(), " chunks have fewer than ", report.copies(),
-                                   report.copies() == 1 ? " replica" : " replicas");
+        std::string text =
+            str_cat(report.estimated() ? "about " : "", report.fewer(), " of ", report.chunks(),
+                    " chunks have fewer than ", report.copies(), report.copies() == 1 ? " replica" : " replicas");
         if (report.none() > 0) {
             str_append(&text, ", and ", report.none(),
                        " of them have no reachable replica: their data is unreadable until a node with a replica "

@@ -119,6 +119,7 @@ Json::Value copies_json(const pb::ClusterStatus& status, const pb::NodeStatus& l
     Json::Value json(Json::objectValue);
     json["rounds"] = number(report.rounds());
     json["current"] = report.current();
+    json["estimated"] = report.estimated();
     json["chunks"] = number(report.chunks());
     json["promised"] = std::max(report.copies(), report.rounds() == 0 ? 0 : std::min(leader.copies(), data_nodes));
     json["fewer"] = number(std::max(report.fewer(), under_replicated_chunks(status)));

@@ -58,6 +58,18 @@ pb::StartLog log_settings_of(uint64_t segment_bytes, const SimOptions& options) 
     return log;
 }
 
+pb::StartMover mover_settings_of(const SimOptions& options) {
+    pb::StartMover mover;
+    mover.set_copies(kSimCopies);
+    mover.set_placement(options.placement);
+    mover.set_chunk_bytes_max(256 * 1024);
+    mover.set_interval_ms(options.mover_interval_ms);
+    mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
+    mover.set_repair_delay_us(options.repair_delay_us);
+    mover.set_rebalance_after_us(options.rebalance_after_us);
+    return mover;
+}
+
 pb::ResourceLimits resource_limits_of(const std::string& id, const SimOptions& options) {
     pb::ResourceLimits limits;
     if (const auto limit = options.memory_limits.find(id); limit != options.memory_limits.end()) {
@@ -314,17 +326,12 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     chunks.set_vacuum_percent(options_.vacuum_percent);
     for (uint32_t number = 1; number <= options_.chunk_disks; number++) chunks.add_disks(str_cat("/disk", number));
     chunks.set_scrub_bytes_per_s(options_.scrub_bytes_per_s);
+    chunks.set_repair_bytes_per_s(options_.repair_bytes_per_s);
     pb::StartRepairer repairer;
-    repairer.set_interval_ms(2000);
+    repairer.set_interval_ms(options_.repairer_interval_ms);
     repairer.set_orphan_grace_us(options_.orphan_grace_us);
     repairer.set_chunk_commit_window_us(options_.chunk_commit_window_us);
-    pb::StartMover mover;
-    mover.set_copies(kSimCopies);
-    mover.set_placement(options_.placement);
-    mover.set_chunk_bytes_max(256 * 1024);
-    mover.set_interval_ms(options_.mover_interval_ms);
-    mover.set_repair_bytes_per_s(options_.repair_bytes_per_s);
-    mover.set_repair_delay_us(3'000'000);
+    pb::StartMover mover = mover_settings_of(options_);
     pb::StartCoder coder;
     coder.set_copies(kSimCopies);
     coder.set_interval_ms(options_.mover_interval_ms);

@@ -65,7 +65,10 @@ struct SimOptions {
     pb::PlacementStrategy placement = pb::PLACEMENT_LOAD;
     uint64_t zones = 0;  // Over which nodes are spread; 0: all are in the same.
     uint64_t mover_interval_ms = 2000;
-    uint64_t repair_bytes_per_s = 0;  // Of the Mover's copies. 0: no limit.
+    uint64_t repair_bytes_per_s = 0;  // Of the copies that each node receives. 0: no limit.
+    uint64_t repairer_interval_ms = 2000;
+    uint64_t repair_delay_us = 3'000'000;
+    uint64_t rebalance_after_us = 0;
     uint64_t code_after_us = 500'000;
     uint64_t inline_bytes = 0;  // That clients may put into the log.
     uint64_t part_bytes = 0;    // Of a chunk that does not come whole.

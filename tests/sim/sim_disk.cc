@@ -390,6 +390,21 @@ std::optional<uint64_t> SimDisk::delay_us(const pb::DiskRequest& request) {
     return delay + (delays_.jitter_us == 0 ? 0 : random_.below(delays_.jitter_us + 1));
 }
 
+uint64_t SimDisk::queue_on_drive(const pb::DiskRequest& request, uint64_t now_us) {
+    if (drive_.bytes_per_s == 0) return 0;
+    drive_busy_until_us_ = std::max(drive_busy_until_us_, now_us);
+    for (const pb::DiskOperation& operation : request.operations()) {
+        uint64_t bytes = operation.write().length();
+        if (const auto file = names_.find(operation.read().file()); file != names_.end()) {
+            const uint64_t size = file->second->live.size();
+            bytes = std::min(operation.read().length(), size - std::min(size, operation.read().offset()));
+        }
+        drive_busy_until_us_ += bytes * 1'000'000 / drive_.bytes_per_s;
+        if (operation.has_read() || operation.has_sync()) drive_busy_until_us_ += drive_.seek_us;
+    }
+    return drive_busy_until_us_ - now_us;
+}
+
 // --- Looking and preparing
 
 uint64_t SimDisk::used_bytes() const {

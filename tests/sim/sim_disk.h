@@ -86,6 +86,14 @@ class SimDisk {
         uint64_t jitter_us = 0;  // At most so much more, uniformly.
     };
     void set_delays(Delays delays) { delays_ = delays; }
+    // A spinning drive, which serves one request at a time. Each read and each sync costs a seek.
+    struct Drive {
+        uint64_t seek_us = 0;
+        uint64_t bytes_per_s = 0;  // 0: the disk is no such drive.
+    };
+    void set_drive(Drive drive) { drive_ = drive; }
+    // Queues the request on the drive, and returns the time until it is done.
+    uint64_t queue_on_drive(const pb::DiskRequest& request, uint64_t now_us);
     void set_hung(bool hung) { hung_ = hung; }
     // Though it hangs, so many requests that sync are carried out.
     void let_pass(uint64_t requests) { passes_ = requests; }
@@ -153,6 +161,8 @@ class SimDisk {
     bool lose_write_ = false;
     std::string lie_prefix_;
     Delays delays_;
+    Drive drive_;
+    uint64_t drive_busy_until_us_ = 0;
     bool hung_ = false;
     uint64_t passes_ = 0;
     uint64_t operations_ = 0;

@@ -51,7 +51,9 @@ void SimDiskPort::begin(Message message) {
 void SimDiskPort::try_later(std::shared_ptr<Message> message) {
     DiskCall similar;
     if (serve) ordered_ ? similar.sync("") : similar.read("", 0, 0);
-    const std::optional<uint64_t> delay_us = disk_.delay_us(serve ? similar.request : (*message)->disk_request());
+    const pb::DiskRequest& request = serve ? similar.request : (*message)->disk_request();
+    std::optional<uint64_t> delay_us = disk_.delay_us(request);
+    if (delay_us) *delay_us += disk_.queue_on_drive(request, runtime_.now_us());
     runtime_.schedule(
         delay_us.value_or(kHungRetryUs),
         [this, message, delay_us] {

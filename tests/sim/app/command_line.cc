@@ -29,6 +29,7 @@ std::string sim_usage() {
 
     --nodes N          instead of what the seed says: 3, 5 or 7
     --ops N            instead of what the seed says: operations of clients
+    --small-buckets    digest buckets of 4 chunk ids, as if the namespace were large; such traces do not replay
     --messages         with one seed or a schedule: print each message as it is handled
     --trace-dir DIR    traces of all nodes of a failing run (default: sim-traces)
     --help
@@ -46,6 +47,7 @@ std::string SimCommand::limits_text() const {
     std::string text;
     if (limits.nodes) str_append(&text, " --nodes ", *limits.nodes);
     if (limits.operations) str_append(&text, " --ops ", *limits.operations);
+    if (small_buckets) text += " --small-buckets";
     if (!planted.empty()) str_append(&text, " --plant ", planted);
     return text;
 }
@@ -86,6 +88,10 @@ std::optional<SimCommand> parse_sim_command(int count, char** words, std::string
         if (word == "--help" || word == "-h") return SimCommand();
         if (word == "--keep-going") {
             command.keep_going = true;
+            continue;
+        }
+        if (word == "--small-buckets") {
+            command.small_buckets = true;
             continue;
         }
         if (word == "--messages") {

@@ -19,6 +19,7 @@ struct SimCommand {
     uint64_t seconds = 0;  // Stop after so many; 0: never.
     bool keep_going = false;
     bool print_messages = false;
+    bool small_buckets = false;
     SwarmLimits limits;
     std::string trace_directory;
     std::string schedule_file;

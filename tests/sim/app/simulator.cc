@@ -7,6 +7,7 @@
 #include <iostream>
 #include <sstream>
 
+#include "actors/chunk/chunk_digests.h"
 #include "messages/envelope.pb.h"
 #include "runtime/planted.h"
 #include "runtime/text.h"
@@ -165,5 +166,6 @@ int main(int count, char** words) {
         std::cerr << "sim: " << error << "; --help says more\n";
         return 2;
     }
+    if (command->small_buckets) sandstore::digest_bucket_sizes = {4, 16};
     return sandstore::run(*command);
 }

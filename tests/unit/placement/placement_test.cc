@@ -138,9 +138,9 @@ TEST_F(PlacementTest, without_members_there_is_no_place) {
     EXPECT_FALSE(refusal().empty());
 }
 
-TEST_F(PlacementTest, the_least_loaded_nodes_are_chosen_least_loaded_first) {
+TEST_F(PlacementTest, without_disk_sizes_the_least_loaded_nodes_are_chosen_least_loaded_first) {
     members(5);
-    for (int i = 1; i <= 5; ++i) stats(i, static_cast<uint64_t>(6 - i) * 10'000);
+    for (int i = 1; i <= 5; ++i) stats(i, static_cast<uint64_t>(6 - i) * 10'000, 0, 0);
     const pb::ChunkPlace place = choose();
     EXPECT_EQ(place.replicas(0), "node-5");
     EXPECT_EQ(place.replicas(1), "node-4");
@@ -149,14 +149,15 @@ TEST_F(PlacementTest, the_least_loaded_nodes_are_chosen_least_loaded_first) {
 
 TEST_F(PlacementTest, what_was_placed_counts_until_the_node_reports) {
     members(4);
-    for (int i = 1; i <= 4; ++i) stats(i, 1000);
-    std::map<std::string, int> given;
-    for (int i = 0; i < 40; ++i) {
-        for (const std::string& node : nodes(choose())) ++given[node];
-    }
-    for (const auto& [node, count] : given) EXPECT_EQ(count, 30) << node;
-    stats(1, 1000);
-    for (int i = 0; i < 20; ++i) EXPECT_EQ(choose().replicas(0), "node-1") << "the others hold 3,000 more";
+    for (int i = 1; i <= 4; ++i) stats(i, 0, 100 * kChunkBytes, 100 * kChunkBytes);
+    const auto given_to_first = [this](int chunks) {
+        int given = 0;
+        for (int i = 0; i < chunks; ++i) given += static_cast<int>(std::ranges::count(choose().replicas(), "node-1"));
+        return given;
+    };
+    EXPECT_NEAR(given_to_first(120), 90, 5);
+    stats(1, 0, 100 * kChunkBytes, 100 * kChunkBytes);
+    EXPECT_EQ(given_to_first(10), 10) << "the others have a tenth of its space left";
 }
 
 TEST_F(PlacementTest, equal_loads_are_drawn_by_lot) {
@@ -181,7 +182,12 @@ TEST_F(PlacementTest, nearly_full_nodes_come_last) {
     stats(1, 0, 100'000, 4'999);
     for (int i = 0; i < 10; ++i) EXPECT_EQ(nodes(choose()), (Nodes{"node-2", "node-3", "node-4"}));
     stats(1, 0, 100'000, 5'000);
-    EXPECT_EQ(choose().replicas(0), "node-1");
+    int given = 0;
+    for (int i = 0; i < 30; ++i) {
+        given += static_cast<int>(std::ranges::count(choose().replicas(), "node-1"));
+        stats(1, 0, 100'000, 5'000);
+    }
+    EXPECT_GT(given, 0);
     stats(1, 0, 100'000, 10);
     known_.set_up("node-2", false);
     EXPECT_EQ(choose().replicas(2), "node-1") << "a full node that is up before one that is down";
