@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 import make_backup_lineages
+import make_census
 import make_grants
 import make_held_deletes
 import make_identities
@@ -306,6 +307,17 @@ class StoredData(CompatTest):
             with self.subTest(variant):
                 cli = Cli(SANDSTORE, start(self.cluster_from(make_mounts.NAME, variant, 1)))
                 self.assertIn(make_mounts.HOST.encode(), cli("cluster", "mounts"))
+
+    def test_a_recorded_census_is_used_and_follows_changes(self):
+        cluster = start(self.cluster_from(make_census.NAME, "pages", 3, **make_census.FLAGS))
+        cli, leader = Cli(SANDSTORE, cluster), cluster.await_leader()
+        wait_until("it is healthy", lambda: leader.get("/health")[0] == 200)
+        self.assertEqual(cli.json("status")["copies"]["chunks"], make_census.CHUNKS)
+        self.assertIn(b"\nsandstore_mover_listed_chunks_total 0\n", leader.get("/metrics")[1])
+        for path, content in make_census.FILES.items():
+            self.assertEqual(cli("fs", "cat", path), content)
+            cli("fs", "rm", path)
+        wait_until("no chunk is left", lambda: cli.json("status")["copies"]["chunks"] == 0)
 
     def test_a_recorded_outage_continues(self):
         for variant in make_grants.VARIANTS:

@@ -1,0 +1,32 @@
+"""The rows of cost_test.py for a restart, an election, a failed drive and a drain, with N and 10 N chunks."""
+import harness
+from chunk_events import ChunkEvents
+
+CHUNKS = 3000  # N
+PAGE = 1000  # Chunks that the leader lists at once.
+
+
+class CostOfEventsTest(harness.ClusterTest):
+    def events(self, **flags):
+        return ChunkEvents(self.cluster(size=4, **{"repair-interval": "10m", **flags}), 4 * harness.PATIENCE_S)
+
+    def test_a_restart_and_an_election_cost_the_same_with_ten_times_the_chunks(self):
+        events, rows = self.events(), {}
+        for chunks in CHUNKS, 10 * CHUNKS:
+            events.grow_to(chunks)
+            for event in events.restart, events.election:
+                cost = event()
+                self.assertEqual(cost.listed, 0, event.__name__)
+                rows.setdefault(event.__name__, []).append(cost.rows)
+        for event, (small, large) in rows.items():
+            self.assertLess(large - small, 9 * CHUNKS, f"{event}: less than one row for each further chunk")
+
+    def test_a_failed_drive_and_a_drain_list_each_chunk_about_once(self):
+        for chunks in CHUNKS, 10 * CHUNKS:
+            with self.subTest(chunks):
+                events = self.events()
+                events.grow_to(chunks)
+                first, rest = events.lose_drive()
+                self.assertLessEqual(first.listed + rest.listed, 2 * chunks + 10 * PAGE)
+                self.assertLessEqual(events.drain(events.follower()).listed, 2 * chunks)
+                events.cluster.close()
