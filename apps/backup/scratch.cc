@@ -12,7 +12,6 @@
 namespace sandstore {
 namespace {
 
-constexpr size_t kScratchBufferBytes = size_t{2} << 20;
 constexpr size_t kScratchCacheBytes = size_t{1} << 20;
 constexpr int kScratchTablesOpenMax = 500;
 constexpr leveldb::ReadOptions kScratchRead = [] {
@@ -25,22 +24,26 @@ void check_scratch(const leveldb::Status& status) {
     if (!status.ok()) throw std::runtime_error("cannot read a temporary file: " + status.ToString());
 }
 
+void check_scratch_write(const leveldb::Status& status) {
+    if (!status.ok()) throw std::runtime_error(status.ToString());
+}
+
 }  // namespace
 
 struct ScratchStore::Database {
-    Database() {
+    explicit Database(const ScratchOptions& wanted) : env(make_scratch_env(wanted.needs_disk)) {
         leveldb::Options options;
         options.env = env.get();
         options.block_cache = cache.get();
         options.create_if_missing = options.paranoid_checks = true;
-        options.write_buffer_size = kScratchBufferBytes;
+        options.write_buffer_size = options.max_file_size = wanted.buffer_bytes;
         options.max_open_files = kScratchTablesOpenMax;
         leveldb::DB* opened = nullptr;
         check_scratch(leveldb::DB::Open(options, "", &opened));
         db.reset(opened);
     }
 
-    std::unique_ptr<leveldb::Env> env = make_scratch_env();
+    std::unique_ptr<leveldb::Env> env;
     std::unique_ptr<leveldb::Cache> cache{leveldb::NewLRUCache(kScratchCacheBytes)};
     std::unique_ptr<leveldb::DB> db;
 };
@@ -55,12 +58,12 @@ std::optional<std::string> ScratchStore::find(const std::string& key) const {
 }
 
 void ScratchStore::put(const std::string& key, const std::string& value) {
-    if (database_ == nullptr) database_ = std::make_shared<Database>();
-    check_scratch(database_->db->Put({}, key, value));
+    if (database_ == nullptr) database_ = std::make_shared<Database>(options_);
+    check_scratch_write(database_->db->Put({}, key, value));
 }
 
 void ScratchStore::erase(const std::string& key) {
-    if (database_ != nullptr) check_scratch(database_->db->Delete({}, key));
+    if (database_ != nullptr) check_scratch_write(database_->db->Delete({}, key));
 }
 
 void ScratchStore::for_each(const std::function<bool(const std::string&, const std::string&)>& visit) const {

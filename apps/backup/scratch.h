@@ -1,4 +1,4 @@
-// Containers for what a backup command remembers about each file or chunk. Each keeps a few MiB in memory and the rest
+// Containers for what backup and fsck remember about each file or chunk. Each keeps a few MiB in memory and the rest
 // in a temporary file (scratch_env.h). Values are numbers, strings or protobuf messages, and are returned as copies.
 // All functions throw std::runtime_error if the file cannot be read.
 #pragma once
@@ -14,9 +14,15 @@
 
 namespace sandstore {
 
+struct ScratchOptions {
+    size_t buffer_bytes = size_t{2} << 20;  // So much is sorted in memory before it is written.
+    bool needs_disk = false;  // If the file cannot be written, put() and erase() throw instead of using more memory.
+};
+
 class ScratchStore {
  public:
     ScratchStore() = default;
+    explicit ScratchStore(ScratchOptions options) : options_(options) {}
     ScratchStore(ScratchStore&&) = default;
     ScratchStore& operator=(ScratchStore&&) = default;
 
@@ -27,6 +33,7 @@ class ScratchStore {
 
  private:
     struct Database;
+    ScratchOptions options_;
     std::shared_ptr<Database> database_;  // Null until the first put.
 };
 

@@ -82,7 +82,7 @@ class ScratchEnv final : public leveldb::EnvWrapper {
  public:
     using Status = leveldb::Status;
 
-    ScratchEnv() : EnvWrapper(Default()) {}
+    explicit ScratchEnv(bool needs_disk) : EnvWrapper(Default()), needs_disk_(needs_disk) {}
     ~ScratchEnv() override {
         files_.clear();
         if (descriptor_ >= 0) ::close(descriptor_);
@@ -131,10 +131,7 @@ class ScratchEnv final : public leveldb::EnvWrapper {
             if (!name_.ends_with(".log")) file_->size = file_->bytes.append(bytes.data(), bytes.size()).size();
             return {};
         }
-        Status Close() override {
-            if (name_.ends_with(".ldb")) env_->move_to_disk(file_.get());
-            return {};
-        }
+        Status Close() override { return name_.ends_with(".ldb") ? env_->move_to_disk(file_.get()) : Status(); }
         Status Flush() override { return {}; }
         Status Sync() override { return {}; }
 
@@ -155,7 +152,7 @@ class ScratchEnv final : public leveldb::EnvWrapper {
     }
 
     // Only the background thread writes tables.
-    void move_to_disk(ScratchFile* file) {
+    Status move_to_disk(ScratchFile* file) {
         const char* chosen = std::getenv("TMPDIR");
         const std::string folder = chosen == nullptr || *chosen == 0 ? "/var/tmp" : chosen;
         std::string sealed;
@@ -168,18 +165,23 @@ class ScratchEnv final : public leveldb::EnvWrapper {
             if (descriptor_ >= 0) ::unlink(path.c_str());
         }
         if (const int error = descriptor_ < 0 ? errno : write_all(descriptor_, stored); descriptor_ < 0 || error != 0) {
+            const std::string why = str_cat("cannot write a temporary file in ", folder, " (", strerror(error), ")");
+            constexpr std::string_view kRemedy = "; TMPDIR selects another directory";
+            if (needs_disk_) return Status::IOError(str_cat(why, kRemedy));
             static std::atomic_flag has_warned;
-            if (has_warned.test_and_set()) return;
-            return backup_says(str_cat("warning: cannot write a temporary file in ", folder, " (", strerror(error),
-                                       "), so memory is used instead; TMPDIR selects another directory"));
+            if (!has_warned.test_and_set())
+                backup_says(str_cat("warning: ", why, ", so memory is used instead", kRemedy));
+            return {};
         }
         file->stored_bytes = static_cast<off_t>(stored.size());
         file->begin = ::lseek(descriptor_, 0, SEEK_CUR) - file->stored_bytes;
         file->descriptor = descriptor_;
         file->cipher = cipher_.get();
         std::string().swap(file->bytes);
+        return {};
     }
 
+    const bool needs_disk_;
     const std::shared_ptr<const BackupCipher> cipher_ = scratch_cipher();
     int descriptor_ = -1;
     std::mutex mutex_;
@@ -188,8 +190,8 @@ class ScratchEnv final : public leveldb::EnvWrapper {
 
 }  // namespace
 
-std::unique_ptr<leveldb::Env> make_scratch_env() {
-    return std::make_unique<ScratchEnv>();
+std::unique_ptr<leveldb::Env> make_scratch_env(bool needs_disk) {
+    return std::make_unique<ScratchEnv>(needs_disk);
 }
 
 void encrypt_scratch_files(std::shared_ptr<const BackupCipher> cipher) {

@@ -49,7 +49,12 @@ bool ChunkReport::any() const {
 
 ChunkReport ChunkCheck::run() {
     std::vector<ChunkFinding> found;
-    bool read = read_totals() && look_at_all(&found);
+    bool read = read_totals();
+    if (read) {
+        const pb::QueryResult census = read_census();
+        read = look_at_all(&found);
+        if (read) report_.census = compare_census(census, walked_);
+    }
     const uint64_t until_us = cluster_.now_us() + options_.settle_us;
     while (read && !found.empty() && cluster_.now_us() < until_us) {
         cluster_.pause(std::min(kAgainEveryUs, until_us - cluster_.now_us()));
@@ -110,6 +115,17 @@ bool ChunkCheck::read_totals() {
     return report_.problem.empty();
 }
 
+// A failure only prevents the comparison.
+pb::QueryResult ChunkCheck::read_census() {
+    pb::Query query;
+    query.mutable_chunks_of_node()->set_every_node(true);
+    query.mutable_chunks_of_node()->mutable_census_after();
+    query.mutable_chunks_of_node()->set_limit(1);  // An earlier release responds with chunks.
+    std::vector<FsckCluster::Question> questions;
+    questions.push_back({"", message_of(std::move(query))});
+    return ask(std::move(questions)).front()->query_result();
+}
+
 // --- Looking
 
 bool ChunkCheck::look_at_all(std::vector<ChunkFinding>* found) {
@@ -124,6 +140,7 @@ bool ChunkCheck::look_at_all(std::vector<ChunkFinding>* found) {
             if (found->size() < kSuspectsMax) {
                 found->push_back(std::move(finding));
             } else {
+                together_.erase(finding.chunk);
                 settle(std::move(finding));
             }
         }
@@ -171,6 +188,7 @@ bool ChunkCheck::look(const Range& range, Looked* looked) {
         report_.problem = "the namespace cannot be read: pagination made no progress";
         return false;
     }
+    if (range.only.empty()) walked_.add_page(result);
     Page page;
     for (pb::ChunkPlace& place : *result.mutable_chunks()) {
         const ChunkKey key = key_of(place.id());

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "actors/chunk/chunk_key.h"
+#include "apps/fsck/census_check.h"
 #include "apps/fsck/fsck_cluster.h"
 #include "messages/envelope.pb.h"
 
@@ -44,6 +45,7 @@ struct ChunkReport {
     std::set<std::string> nodes;                // That have to do with any of them.
     std::map<std::string, std::string> silent;  // Nodes that could not be looked at, and why.
     std::string problem;                        // Why the namespace could not be read to its end; empty: it was.
+    CensusVerdict census;
 
     uint64_t count(ChunkFault fault) const { return counts[static_cast<size_t>(fault)]; }
     bool any() const;
@@ -95,6 +97,7 @@ class ChunkCheck {
     };
 
     bool read_totals();
+    pb::QueryResult read_census();
     bool look(const Range& range, Looked* looked);  // False: the namespace does not answer.
     bool look_at_all(std::vector<ChunkFinding>* found);
     bool look_again(std::vector<ChunkFinding>* found);
@@ -112,6 +115,7 @@ class ChunkCheck {
     std::map<ChunkKey, std::vector<ChunkKey>> together_;  // Of what was found last: the parts of its stripe.
     const Options options_;
     ChunkReport report_;
+    WalkTotals walked_;
     uint32_t copies_ = 0;
     uint64_t total_ = 0;
     uint64_t clock_us_ = 0;  // The cluster's, as last heard.

@@ -67,7 +67,7 @@ struct FsckOutcome {
 
     bool any() const {
         return report.any() || objects.any() || !indices.findings.empty() || protection.weakened > 0 ||
-               !pages.damaged.empty();
+               !pages.damaged.empty() || report.census.is_wrong();
     }
     bool complete() const {
         const bool has_protection = protection.status.ok() || protection.status.code == pb::STATUS_EOPNOTSUPP;
@@ -133,6 +133,7 @@ FsckOutcome look(RunningCluster& cluster, uint64_t settle_min_us) {
 
 std::string summary(const ChunkReport& report, uint64_t weakened = 0) {
     if (!report.any() && weakened == 0) {
+        if (report.census.is_wrong()) return str_cat(counted(report.chunks, "chunk"), ", no problems with replicas");
         const std::string_view verdict =
             report.complete() ? ", no problems found" : ", no problems found in what was checked";
         return str_cat(counted(report.chunks, "chunk"), verdict);
@@ -221,6 +222,7 @@ void print(const FsckOutcome& outcome) {
     if (outcome.more_files) std::puts("and possibly more files: the search was incomplete");
     print_protection(outcome.protection, kShownMax);
     std::printf("%s\n", summary(report, outcome.protection.weakened).c_str());
+    if (report.census.is_wrong()) std::puts(one_line(sentence_of(report.census)).c_str());
     print_objects(outcome.objects);
     print_indices(outcome.indices, kShownMax);
     for (const auto& [replica, damage] : outcome.pages.damaged) std::puts(one_line(damage).c_str());
@@ -252,6 +254,9 @@ void print_json(const FsckOutcome& outcome) {
     for (const auto& [name, reason] : outcome.pages.lost) json["pages"]["lost"][name] = reason;
     json["pages"]["unchecked"] = Json::Value(Json::arrayValue);
     for (const std::string& why : outcome.pages.unchecked) json["pages"]["unchecked"].append(why);
+    json["census"]["compared"] = report.census.is_compared;
+    json["census"]["differences"] = Json::Value(Json::arrayValue);
+    for (const std::string& difference : report.census.differences) json["census"]["differences"].append(difference);
     json["problem"] = report.problem;
     for (size_t i = 0; i < kChunkFaults; ++i) {
         json[std::string(name_of(static_cast<ChunkFault>(i)))] = number(report.counts[i]);

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "actors/objects/object_keys.h"
+#include "apps/backup/scratch.h"
+#include "apps/fsck/blob_ledger.h"
 #include "client/table.h"
 #include "messages/buckets.pb.h"
 #include "runtime/hex.h"
@@ -18,9 +20,9 @@ namespace sandstore {
 
 namespace {
 
-// A scan reads the rows of one key in one page unless they fill a page. Only then can it miss a blob that moves to an
-// earlier row, and the blob would have to do so in each of these scans.
-constexpr int kScansForUnnamedBlobs = 3;
+// A scan reads the rows of one key in one page unless they fill a page. Only then, and only beside a write, can it miss
+// a blob that moves to an earlier row. The blob would have to do so again in each further read of that key.
+constexpr int kRereadsOfTornKeys = 2;
 constexpr uint32_t kBlobsPerPage = 5000;
 constexpr const char* kFirstBucketName = "0";  // Earlier rows of the buckets table mark a restore in progress.
 
@@ -83,12 +85,6 @@ std::optional<Value> if_present(Result<Value> result) {
     return std::move(result).take();
 }
 
-struct BlobUse {
-    std::string name;  // Of the file.
-    uint64_t size = 0;
-    bool is_needed = false;  // False: it is reserved or garbage, and the file may or may not exist.
-};
-
 struct RowContent {
     std::vector<BlobUse> blobs;
     std::string version;
@@ -102,7 +98,7 @@ RowContent content_of(const pb::TableRow& row) {
     const std::string rest = row.key().substr(std::min(row.key().size(), home_of(row.key()).size() + 2));
     pb::ObjectVersion object;
     if (kind == RowKind::kLoose) {
-        content.blobs.push_back({to_hex(rest), 0, false});
+        content.blobs.push_back({.name = to_hex(rest)});
     } else if (kind == RowKind::kPart && object.add_parts()->ParseFromString(row.value())) {
         content.upload = to_hex(rest.substr(0, sizeof(uint64_t)));
         content.is_object = true;
@@ -111,7 +107,8 @@ RowContent content_of(const pb::TableRow& row) {
         content.is_object = !object.marker();
     }
     for (const pb::ObjectPart& part : object.parts()) {
-        if (!part.blob().empty()) content.blobs.push_back({to_hex(part.blob()), part.size(), true});
+        if (!part.blob().empty())
+            content.blobs.push_back({to_hex(part.blob()), part.size(), row.key(), object.sequence()});
     }
     return content;
 }
@@ -130,17 +127,7 @@ class ObjectCheck {
     }
 
  private:
-    struct Blob {
-        uint64_t size = 0;
-        bool is_named = false;
-    };
-    // The files with names in (after, last]. An empty `last` stands for the end of the directory.
-    struct Slice {
-        std::string after;
-        std::string last;
-        std::map<std::string, Blob> blobs;
-        bool covers(const std::string& name) const { return name > after && (last.empty() || name <= last); }
-    };
+    using RowVisitor = std::function<void(const pb::TableRow&)>;
 
     void attempt(const std::string& table, const std::function<void()>& check) {
         try {
@@ -148,6 +135,8 @@ class ObjectCheck {
         } catch (const ReadFailure& failure) {
             report_.is_denied = failure.code == pb::STATUS_EACCES || failure.code == pb::STATUS_EPERM;
             if (!report_.is_denied) report_.unchecked[table] = failure.what();
+        } catch (const std::runtime_error& failure) {  // Of a temporary file.
+            report_.unchecked[table] = failure.what();
         }
     }
 
@@ -160,23 +149,44 @@ class ObjectCheck {
         return table.substr(kObjectTables.size(), table.rfind('.') - kObjectTables.size());
     }
 
-    // Returns false if the table does not exist.
-    bool scan(const std::string& table, const std::function<void(const pb::TableRow&)>& visit) {
+    // Visits each row once. Adds to `torn` the keys whose rows were not read at one point in time.
+    void scan(const std::string& table, const RowVisitor& visit, ScratchStore* torn = nullptr) {
         pb::KeyRange rest;
-        while (true) {
-            const std::optional<pb::RowsRead> page = if_present(source_.read_rows(table, rest));
-            if (!page) return false;
+        while (const std::optional<pb::RowsRead> page = if_present(source_.read_rows(table, rest))) {
             const auto& rows = page->rows();
             // The rows of the last key are read again with the next page: a blob moves among them.
             const std::string last_home(page->more() ? home_of(rows.rbegin()->key()) : "");
-            const bool reads_again = page->more() && home_of(rows.begin()->key()) != last_home;
+            if (page->more() && home_of(rows.begin()->key()) == last_home) {
+                if (!scan_key(table, last_home, *page, visit) && torn != nullptr) torn->put(last_home, "");
+                rest.set_from(behind_home(last_home));
+                continue;
+            }
             for (const pb::TableRow& row : rows) {
-                if (reads_again && home_of(row.key()) == last_home) break;
+                if (page->more() && home_of(row.key()) == last_home) break;
                 visit(row);
             }
-            if (!page->more()) return true;
-            rest.set_from(reads_again ? last_home : rows.rbegin()->key() + '\0');
+            if (!page->more()) return;
+            rest.set_from(last_home);
         }
+    }
+
+    static pb::KeyRange rows_of_key(const std::string& home) {
+        pb::KeyRange range;
+        range.set_from(home);
+        range.set_to(behind_home(home));
+        return range;
+    }
+
+    // Visits the rows of one key, from their first page on. Returns false if their range has changed meanwhile.
+    bool scan_key(const std::string& table, const std::string& home, std::optional<pb::RowsRead> page,
+                  const RowVisitor& visit) {
+        const uint64_t version = page ? page->version() : 0;
+        for (pb::KeyRange rest = rows_of_key(home); page; page = if_present(source_.read_rows(table, rest))) {
+            for (const pb::TableRow& row : page->rows()) visit(row);
+            if (!page->more()) return page->version() == version;
+            rest.set_from(page->rows().rbegin()->key() + '\0');
+        }
+        return true;
     }
 
     // The table of every bucket of which anything exists: its row, its table or its directory.
@@ -243,78 +253,85 @@ class ObjectCheck {
                            " has objects; run `sandstore s3 reattach s3://", bucket_of(table),
                            "`, or restore the bucket from a backup"));
         }
+        check_blobs(table);
+    }
+
+    // The files are listed before the rows are read, so each one that still exists afterwards must have had a row.
+    void check_blobs(const std::string& table) {
+        BlobLedger ledger(options_.blobs_in_memory_max);
         for (std::string after;;) {
-            Slice slice = list_slice(directory, after);
-            check_slice(table, &slice);
-            if (slice.last.empty()) break;
-            after = slice.last;
+            const std::optional<pb::QueryResult> page = if_present(source_.list(blob_directory(table), after));
+            if (!page) break;
+            for (const pb::DirectoryEntry& entry : page->entries())
+                ledger.add_file(after = entry.name(), entry.attributes().size());
+            if (!page->more()) break;
         }
-    }
-
-    Slice list_slice(const std::string& directory, const std::string& after) {
-        Slice slice{after, after, {}};
-        while (slice.blobs.size() < options_.blobs_in_memory_max) {
-            const std::optional<pb::QueryResult> page = if_present(source_.list(directory, slice.last));
-            if (page) {
-                for (const pb::DirectoryEntry& entry : page->entries()) {
-                    slice.blobs[slice.last = entry.name()].size = entry.attributes().size();
-                }
+        ScratchStore torn(ScratchOptions{.needs_disk = true});
+        const auto note_row = [&](const pb::TableRow& row) {
+            const RowContent content = content_of(row);
+            report_.objects += content.is_object;
+            for (const BlobUse& use : content.blobs) {
+                ledger.add_use(use);
+                if (!use.row.empty() && is_damaged(table, use)) ledger.add_suspect(use);
             }
-            if (page && page->more()) continue;
-            slice.last.clear();
-            break;
-        }
-        return slice;
+        };
+        scan(table, note_row, &torn);
+        ledger.match();
+        std::string reported_row;  // One finding for an object with many missing parts.
+        ledger.for_each_suspect([&](const BlobUse& use) {
+            if (use.row != reported_row && check_use(table, use)) reported_row = use.row;
+        });
+        if (ledger.has_unnamed()) check_unnamed(table, torn, &ledger);
     }
 
-    // The files were listed before the rows are read, so each one that still exists afterwards must have had a row.
-    void check_slice(const std::string& table, Slice* slice) {
-        const std::string directory = blob_directory(table);
-        for (int scans = 0; scans < kScansForUnnamedBlobs && (scans == 0 || !slice->blobs.empty()); ++scans) {
-            scan(table, [&](const pb::TableRow& row) {
-                const RowContent content = content_of(row);
-                if (scans == 0 && slice->after.empty() && content.is_object) ++report_.objects;
-                bool is_reported = false;  // One finding for an object with many missing parts.
-                for (const BlobUse& use : content.blobs) {
-                    const auto blob = slice->blobs.find(use.name);
-                    const bool is_listed = blob != slice->blobs.end();
-                    if (is_listed) blob->second.is_named = true;
-                    if (scans > 0 || is_reported || !use.is_needed || !slice->covers(use.name)) continue;
-                    is_reported = check_use(table, row, content, use, is_listed && blob->second.size >= use.size);
-                }
-            });
-            std::erase_if(slice->blobs, [](const auto& blob) { return blob.second.is_named; });
-        }
-        if (slice->blobs.empty()) return;
+    void check_unnamed(const std::string& table, const ScratchStore& torn, BlobLedger* ledger) {
+        const auto note_row = [ledger](const pb::TableRow& row) {
+            for (const BlobUse& use : content_of(row).blobs) ledger->add_use(use);
+        };
+        torn.for_each([&](const std::string& home, const std::string&) {
+            for (int reads = 0; reads < kRereadsOfTornKeys; ++reads) {
+                if (scan_key(table, home, if_present(source_.read_rows(table, rows_of_key(home))), note_row)) break;
+            }
+            return true;
+        });
         const std::optional<pb::Bucket> bucket = bucket_row(table);
         if (bucket && bucket->deleted()) return;  // Its table is removed before its files.
-        for (const auto& [name, blob] : slice->blobs) {
-            std::string path = str_cat(directory, "/", name);
-            if (!if_present(source_.stat(path))) continue;
+        ledger->for_each_unnamed([&](const std::string& name) {
+            std::string path = str_cat(blob_directory(table), "/", name);
+            if (!if_present(source_.stat(path))) return;
             add({.fault = ObjectFault::kNoObject, .bucket = bucket_of(table), .path = std::move(path)});
-        }
+        });
+    }
+
+    bool is_damaged(const std::string& table, const BlobUse& use) const {
+        return !options_.damaged_files.empty() &&
+               options_.damaged_files.contains(str_cat(blob_directory(table), "/", use.name));
     }
 
     // A blob is complete before a row needs it, and is never needed again once it has become garbage. So if a row
     // needs it both before and after it is found missing, it is lost. Returns whether a finding was added.
-    bool check_use(const std::string& table, const pb::TableRow& row, const RowContent& content, const BlobUse& use,
-                   bool was_whole) {
+    bool check_use(const std::string& table, const BlobUse& use) {
         std::string path = str_cat(blob_directory(table), "/", use.name);
-        const bool is_damaged = options_.damaged_files.contains(path);
-        if (was_whole && !is_damaged) return false;
         const std::optional<pb::Attributes> file = if_present(source_.stat(path));
         const bool is_whole = file && file->size() >= use.size;
-        if (is_whole && !is_damaged) return false;
-        const std::optional<pb::RowsRead> again = if_present(source_.read_rows(table, Table::only(row.key())));
-        if (!again || again->rows().empty()) return false;
-        if (std::ranges::count(content_of(again->rows(0)).blobs, use.name, &BlobUse::name) == 0) return false;
-        add({.fault = is_whole ? ObjectFault::kDamagedContent : ObjectFault::kNoContent,
-             .bucket = bucket_of(table),
-             .key = object_key_of(row.key()),
-             .version = content.version,
-             .upload = content.upload,
-             .path = std::move(path)});
-        return true;
+        if (is_whole && !is_damaged(table, use)) return false;
+        // Since the scan, an upload may have been completed, and a version superseded or become current again.
+        const std::string home(home_of(use.row));
+        const std::string other = use.row == home ? row_of(home, RowKind::kVersion, use.sequence) : home;
+        for (const std::string& row : {use.row, other}) {
+            const std::optional<pb::RowsRead> again = if_present(source_.read_rows(table, Table::only(row)));
+            if (!again || again->rows().empty()) continue;
+            const RowContent content = content_of(again->rows(0));
+            if (std::ranges::count(content.blobs, use.name, &BlobUse::name) == 0) continue;
+            add({.fault = is_whole ? ObjectFault::kDamagedContent : ObjectFault::kNoContent,
+                 .bucket = bucket_of(table),
+                 .key = object_key_of(row),
+                 .version = content.version,
+                 .upload = content.upload,
+                 .path = std::move(path)});
+            return true;
+        }
+        return false;
     }
 
     ObjectSource& source_;

@@ -3,6 +3,7 @@
 // Every blob (a file under /.objects) is named by exactly one row of its bucket's table, from before the file is
 // created until after it is removed (actors/objects/object_rows.h). Neither can be read at one point in time with the
 // other, so a mismatch is only a suspicion until it has been confirmed in an order that a correct writer cannot cause.
+// Each directory is listed once and each table is read once, whatever their size (blob_ledger.h).
 //
 // Not covered: the bytes of the content (the chunk check and the scrub do that), and content stored in the row.
 #pragma once
@@ -64,7 +65,7 @@ struct ObjectReport {
 
 struct ObjectCheckOptions {
     std::set<std::string> damaged_files = {};  // Paths, from the chunk check.
-    size_t blobs_in_memory_max = 1'000'000;    // A bucket with more is read once for each so many.
+    size_t blobs_in_memory_max = 200'000;      // About so many. The rest is sorted in a temporary file.
 };
 
 ObjectReport check_objects(ObjectSource& source, const ObjectCheckOptions& options);

@@ -3,10 +3,13 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <functional>
 #include <map>
+#include <utility>
 
 #include "actors/objects/object_keys.h"
+#include "apps/fsck/census_check.h"
 #include "apps/fsck/file_search.h"
 #include "apps/fsck/object_check.h"
 #include "messages/buckets.pb.h"
@@ -61,6 +64,7 @@ class FakeCluster final : public FsckCluster {
     int leaderless = 0;  // So many questions find no leader.
     uint32_t page = 3;   // Whatever is asked for.
     size_t questions = 0;
+    pb::Census census;  // Unless it is complete, the server is of an earlier release.
 
  private:
     Message answer_query(const pb::Query& query) {
@@ -80,7 +84,10 @@ class FakeCluster final : public FsckCluster {
                                 : used                    ? pb::CHUNK_ELSEWHERE
                                                           : pb::CHUNK_UNKNOWN);
         }
-        if (!query.has_chunks_of_node() || result.verdicts_size() > 0) return message_of(std::move(result));
+        result.set_fingerprint(wanted.size());
+        if (query.chunks_of_node().has_census_after() && census.complete()) *result.mutable_census() = census;
+        if (result.has_census() || !query.has_chunks_of_node() || result.verdicts_size() > 0)
+            return message_of(std::move(result));
         for (auto at = wanted.upper_bound(key_of(query.chunks_of_node().after())); at != wanted.end(); ++at) {
             if (static_cast<uint32_t>(result.chunks_size()) == page) {
                 result.set_more(true);
@@ -240,8 +247,62 @@ TEST_F(ChunkCheckTest, what_is_left_is_looked_at_again_without_going_through_eve
     cluster.nodes["node-3"].erase({1, 4});
     cluster.page = 1;
     check();
-    const size_t of_first_look = 1 + cluster.wanted.size() + 1;
+    const size_t of_first_look = 2 + cluster.wanted.size() + 1;
     EXPECT_LE(cluster.questions, of_first_look + kSettleUs / ChunkCheck::kAgainEveryUs + 1);
+}
+
+pb::Census census_of(uint64_t chunks, const std::map<std::string, uint64_t>& by_node) {
+    pb::Census census;
+    census.set_complete(true);
+    census.set_chunks(chunks);
+    for (const auto& [node, count] : by_node) {
+        census.add_nodes()->set_node_id(node);
+        census.mutable_nodes()->rbegin()->set_chunks(count);
+    }
+    return census;
+}
+
+TEST_F(ChunkCheckTest, the_census_is_compared_with_the_first_walk_alone) {
+    EXPECT_FALSE(check().census.is_compared);
+    cluster.nodes["node-3"].erase({1, 4});  // It is looked at again.
+    cluster.census = census_of(20, {{"node-1", 20}, {"node-2", 20}, {"node-3", 20}});
+    EXPECT_TRUE(check().census.is_compared);
+    EXPECT_FALSE(check().census.is_wrong());
+    cluster.census.set_chunks(21);
+    EXPECT_TRUE(check().census.is_wrong());
+}
+
+TEST(CensusCheck, totals_that_differ_count_only_if_no_chunk_has_changed) {
+    pb::QueryResult page;
+    page.set_fingerprint(7);
+    page.add_chunks()->add_replicas("a");
+    page.mutable_chunks(0)->add_replicas("b");
+    WalkTotals walk;
+    walk.add_page(page);
+    walk.add_page(page);
+    pb::QueryResult counted;
+    counted.set_fingerprint(7);
+    EXPECT_FALSE(compare_census(counted, walk).is_compared) << "an earlier release";
+    *counted.mutable_census() = census_of(2, {{"a", 2}, {"b", 2}, {"empty", 0}});
+    EXPECT_TRUE(compare_census(counted, walk).is_compared);
+    EXPECT_FALSE(compare_census(counted, walk).is_wrong());
+
+    *counted.mutable_census() = census_of(3, {{"a", 2}, {"c", 1}});
+    EXPECT_EQ(compare_census(counted, walk).differences,
+              (std::vector<std::string>{"3 chunks instead of 2", "0 on b instead of 2", "1 on c instead of 0"}));
+    EXPECT_TRUE(sentence_of(compare_census(counted, walk)).starts_with("the census of chunks is wrong: it has 3 "));
+
+    counted.mutable_census()->set_complete(false);
+    EXPECT_FALSE(compare_census(counted, walk).is_compared);
+    counted.mutable_census()->set_complete(true);
+    counted.set_fingerprint(8);
+    EXPECT_FALSE(compare_census(counted, walk).is_compared) << "a change before the walk";
+    counted.set_fingerprint(7);
+    for (const uint64_t fingerprint : {8, 7}) {
+        page.set_fingerprint(fingerprint);
+        walk.add_page(page);
+    }
+    EXPECT_FALSE(compare_census(counted, walk).is_compared) << "a change that was undone";
 }
 
 // A file in the root, of which the leader that is asked knows nothing any more.
@@ -302,10 +363,13 @@ class ObjectCheckTest : public testing::Test, public ObjectSource {
         if (failure_ != pb::STATUS_OK) return ClientStatus(failure_);
         if (!tables_.contains(table)) return ClientStatus(pb::STATUS_ENOENT);
         pb::RowsRead page;
-        for (const auto& [key, value] : tables_[table]) {
-            if (key < range.from() || (!range.to().empty() && key >= range.to())) continue;
+        page.set_version(next_step_ + 1);
+        for (auto row = tables_[table].lower_bound(range.from()); row != tables_[table].end(); ++row) {
+            const auto& [key, value] = *row;
+            if (!range.to().empty() && key >= range.to()) break;
             page.set_more(page.rows_size() == 3);
             if (page.more()) break;
+            if (table == table_) ++reads_of_row_[key];
             page.add_rows()->set_key(key);
             page.mutable_rows()->rbegin()->set_value(value);
         }
@@ -372,6 +436,7 @@ class ObjectCheckTest : public testing::Test, public ObjectSource {
     const std::string table_ = bucket_table("b", "0123456789abcdef");
     std::map<std::string, std::map<std::string, std::string>> tables_;
     std::map<std::string, uint64_t> files_;
+    std::map<std::string, int> reads_of_row_;
     bool has_directory_ = true;
     pb::StatusCode failure_ = pb::STATUS_OK;
     std::vector<std::function<void()>> steps_;
@@ -426,6 +491,62 @@ TEST_F(ObjectCheckTest, an_overwrite_at_any_moment_is_no_finding) {
             idle_reads_ = moment;
             EXPECT_EQ(check(), "") << moment;
         }
+    }
+}
+
+TEST_F(ObjectCheckTest, each_row_is_read_at_most_twice_however_many_blobs_there_are) {
+    for (int i = 0; i < 5000; ++i) add(str_cat("k", i), RowKind::kCurrent, str_cat(i * 7919 % 5000));
+    for (int i = 0; i < 20; ++i) add("busy", RowKind::kLoose, str_cat("garbage", i));
+    files_[to_hex("leaked")] = 1;
+    files_.erase(to_hex("0"));
+    EXPECT_EQ(check({.blobs_in_memory_max = 100}), "without_content k0@null; unreferenced_content ; ");
+    EXPECT_EQ(report_.objects, 5000u);
+    EXPECT_EQ(reads_of_row_.size(), tables_[table_].size());
+    for (const auto& [row, reads] : reads_of_row_) ASSERT_LE(reads, 2) << row;
+}
+
+TEST_F(ObjectCheckTest, a_bucket_is_unchecked_if_its_temporary_file_cannot_be_written) {
+    for (int i = 0; i < 5000; ++i) add(str_cat("k", i), RowKind::kCurrent, str_cat(i));
+    // NOLINTBEGIN(concurrency-mt-unsafe): no other thread runs before or after the check.
+    const char* chosen = std::getenv("TMPDIR");
+    const std::string before = chosen == nullptr ? "" : chosen;
+    ::setenv("TMPDIR", "/dev/null", 1);
+    EXPECT_EQ(check({.blobs_in_memory_max = 100}), "");
+    chosen == nullptr ? ::unsetenv("TMPDIR") : ::setenv("TMPDIR", before.c_str(), 1);
+    // NOLINTEND(concurrency-mt-unsafe)
+    EXPECT_EQ(report_.unchecked[table_],
+              "IO error: cannot write a temporary file in /dev/null (Not a directory); TMPDIR selects another "
+              "directory");
+}
+
+TEST_F(ObjectCheckTest, a_blob_that_moves_among_the_pages_of_one_key_is_no_finding) {
+    for (int i = 0; i < 8; ++i) add("k", RowKind::kLoose, str_cat("garbage", i));
+    add("k", RowKind::kPart, "moves");
+    const auto rows_before = tables_;
+    steps_ = {[&] {
+        tables_[table_].erase(part_row("k", 6, 1));
+        add("k", RowKind::kCurrent, "moves");
+    }};
+    for (int moment = 0; moment < 20; ++moment) {
+        tables_ = rows_before;
+        next_step_ = 0;
+        idle_reads_ = moment;
+        EXPECT_EQ(check(), "") << moment;
+    }
+}
+
+TEST_F(ObjectCheckTest, a_lost_blob_is_found_although_its_version_is_superseded_meanwhile) {
+    for (const char* key : {"a", "x", "y", "z"}) add(key, RowKind::kCurrent, key);
+    files_.erase(to_hex("a"));
+    const auto rows_before = tables_;
+    steps_ = {[&] {
+        tables_[table_][row_of("a", RowKind::kVersion, uint64_t{5})] = std::exchange(tables_[table_]["a"], "");
+    }};
+    for (int moment = 0; moment < 15; ++moment) {
+        tables_ = rows_before;
+        next_step_ = 0;
+        idle_reads_ = moment;
+        EXPECT_EQ(check(), "without_content a@null; ") << moment;
     }
 }
 
