@@ -1,5 +1,8 @@
 #include "services/objects/anti_entropy.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "actors/objects/object_keys.h"
 #include "runtime/check.h"
 #include "runtime/metrics.h"
@@ -29,11 +32,11 @@ Task<pb::QueryResult> ask_replica(Router& router, std::string node, uint32_t gro
     }
 }
 
-// Nodes of earlier releases ignore `rehash`: they return one key, no damage and no next page.
-Task<std::set<std::string>> damaged_keys(Router& router, std::string node, uint32_t group, pb::KeyRange keys,
-                                         uint64_t pages_max) {
-    std::set<std::string> damaged;
-    for (uint64_t pages = 0; pages < pages_max && damaged.size() < kDamagedKeysMax; ++pages) {
+// Adds to `damaged`, and returns whether pages are left. Nodes of earlier releases ignore `rehash`: they return one
+// key, no damage and no next page.
+Task<bool> find_damaged_keys(Router& router, std::string node, uint32_t group, pb::KeyRange keys, uint64_t pages_max,
+                             std::set<std::string>* damaged) {
+    for (uint64_t pages = 0; pages < pages_max && damaged->size() < kDamagedKeysMax; ++pages) {
         Message question;
         pb::ReadRows& read = *question->mutable_query()->mutable_read_rows();
         *read.mutable_range() = keys;
@@ -41,11 +44,42 @@ Task<std::set<std::string>> damaged_keys(Router& router, std::string node, uint3
         read.set_keys_only(true);
         read.set_limit(1);
         const pb::QueryResult result = co_await ask_replica(router, node, group, std::move(question));
-        damaged.insert(result.rows().damaged().begin(), result.rows().damaged().end());
-        if (result.rows().rehash_next().empty()) break;
+        damaged->insert(result.rows().damaged().begin(), result.rows().damaged().end());
+        if (result.rows().rehash_next().empty()) co_return false;
         keys.set_from(result.rows().rehash_next());
     }
-    co_return damaged;
+    co_return true;
+}
+
+Task<pb::RowsDigest> digest_on(Router& router, std::string node, uint32_t group, pb::KeyRange keys) {
+    Message question;
+    *question->mutable_query()->mutable_digest_rows() = std::move(keys);
+    const pb::QueryResult result = co_await ask_replica(router, std::move(node), group, std::move(question));
+    co_return result.digest();
+}
+
+// With fewer rows than slices, neighbouring slices are the same.
+Task<pb::KeyRange> slice_of(Router& router, std::string node, uint32_t group, pb::KeyRange keys, uint64_t slice) {
+    for (uint64_t half = RehashSchedule::kSlices / 2; half > 0; half /= 2) {
+        const pb::RowsDigest digest = co_await digest_on(router, node, group, keys);
+        const std::string& middle = digest.middle();  // It may itself be damaged.
+        if (digest.rows() < 2 || middle <= keys.from() || (!keys.to().empty() && middle >= keys.to())) break;
+        (slice & half) == 0 ? keys.set_to(middle) : keys.set_from(middle);
+    }
+    co_return keys;
+}
+
+using DamagedKeys = std::map<std::string, std::set<std::string>>;  // By node.
+
+Task<> rehash_due_slices(Router& router, const std::vector<std::string>& nodes, uint32_t group, pb::KeyRange all,
+                         RehashSchedule* schedule, DamagedKeys* damaged) {
+    for (; schedule->next < schedule->end; ++schedule->next) {
+        pb::KeyRange keys = co_await slice_of(router, nodes.front(), group, all, schedule->next);
+        if (schedule->next_key > all.from() && schedule->next_key < keys.from()) keys.set_from(schedule->next_key);
+        for (const std::string& node : nodes)
+            co_await find_damaged_keys(router, node, group, keys, kRehashAllPages, &(*damaged)[node]);
+        schedule->next_key = keys.to();
+    }
 }
 
 class Pair {
@@ -87,16 +121,9 @@ class Pair {
 
     Task<Digests> digests(const pb::KeyRange& keys) {
         Digests both;
-        both.one = co_await digest(who_.node, keys);
-        both.other = co_await digest(who_.other_node, keys);
+        both.one = co_await digest_on(router_, who_.node, who_.group, keys);
+        both.other = co_await digest_on(router_, who_.other_node, who_.group, keys);
         co_return both;
-    }
-
-    Task<pb::RowsDigest> digest(const std::string& node, const pb::KeyRange& keys) {
-        Message question;
-        *question->mutable_query()->mutable_digest_rows() = keys;
-        const pb::QueryResult result = co_await ask_replica(router_, node, who_.group, std::move(question));
-        co_return result.digest();
     }
 
     Router& router_;
@@ -251,17 +278,32 @@ std::string outvoted_table(uint32_t group) {
     return str_cat(kObjectTables, "outvoted-", group);
 }
 
+RehashSchedule::RehashSchedule(uint64_t started_wall_us)
+    : next((started_wall_us - std::min(started_wall_us, kCatchUpUs)) / kSliceUs) {}
+
+// A clock that jumps costs one pass at most.
+void RehashSchedule::advance_to(uint64_t wall_us) {
+    end = wall_us / kSliceUs + 1;
+    next = std::clamp(next, end - std::min(end, kSlices), end);
+}
+
 // In a ring: of three, the one that is wrong is named twice.
-Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages) {
+Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages,
+                        RehashSchedule* schedule) {
     std::vector<std::string> nodes;
     for (const pb::GroupReplica& replica : group.replicas()) {
         if (replica.phase() != pb::GroupReplica::COMES) nodes.push_back(replica.node());
     }
-    std::map<std::string, std::set<std::string>> damaged;
+    DamagedKeys damaged;
+    bool has_more = false;
     for (const std::string& node : nodes) {
-        std::set<std::string> rows = co_await damaged_keys(router, node, group.id(), keys, rehash_pages);
-        if (!rows.empty()) found->damaged[node] = damaged[node] = std::move(rows);
+        const bool is_left = co_await find_damaged_keys(router, node, group.id(), keys, rehash_pages, &damaged[node]);
+        has_more = has_more || is_left;
     }
+    if (schedule != nullptr && !has_more) schedule->next = schedule->end;
+    if (schedule != nullptr) co_await rehash_due_slices(router, nodes, group.id(), keys, schedule, &damaged);
+    std::erase_if(damaged, [](const auto& of_node) { return of_node.second.empty(); });
+    for (const auto& [node, rows] : damaged) found->damaged[node] = rows;
     // A single replica can differ only from itself.
     if (nodes.size() > 2 || (nodes.size() == 1 && !damaged.empty())) nodes.push_back(nodes.front());
     for (size_t i = 1; i < nodes.size(); ++i) {
@@ -276,9 +318,10 @@ Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comp
     ++found->groups;
 }
 
-Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages) {
+Task<> compare_and_mend(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages,
+                        RehashSchedule* schedule) {
     Comparison own;
-    co_await compare_replicas(router, group, keys, &own, rehash_pages);
+    co_await compare_replicas(router, group, keys, &own, rehash_pages, schedule);
     found->damaged.insert(own.damaged.begin(), own.damaged.end());
     found->groups += own.groups;
     found->rows += own.rows;
@@ -300,11 +343,23 @@ Task<> AntiEntropy::compare(bool all_groups) {
     Dispatcher& dispatcher = router_.world().dispatcher;
     Comparison found;
     const std::vector<pb::Group> groups = co_await router_.groups("");
+    std::map<uint32_t, RehashSchedule> schedules;
     for (const pb::Group& group : groups) {
         if (group.gone_at_us() != 0 || !(all_groups || group.replicas(0).node() == dispatcher.node_id())) continue;
         const size_t differences = found.differences.size();
+        // Damage that was found would otherwise seem to be gone with the next slice.
+        const bool rehashes_all =
+            all_groups || std::ranges::count(last_.differences, group.id(), &Difference::group) > 0;
+        RehashSchedule* schedule = nullptr;
+        if (!rehashes_all) {
+            const auto known = schedules_.find(group.id());
+            const RehashSchedule fresh(std::max(started_wall_us_, last_.ended_us));
+            schedule = &schedules.emplace(group.id(), known == schedules_.end() ? fresh : known->second).first->second;
+            schedule->advance_to(router_.wall_us());
+        }
+        const uint64_t pages = rehashes_all ? kRehashAllPages : 1;
         try {
-            co_await compare_and_mend(router_, group, group.range(), &found);
+            co_await compare_and_mend(router_, group, group.range(), &found, pages, schedule);
         } catch (const Error& error) {
             ++found.undecided;
             if (found.differences.size() == differences) continue;
@@ -326,6 +381,7 @@ Task<> AntiEntropy::compare(bool all_groups) {
     dispatcher.metrics()
         .gauge("sandstore_replicas_differing", "Pairs of replicas with different rows in this node's last comparison.")
         .set(static_cast<double>(found.differences.size()));
+    if (!all_groups) schedules_ = std::move(schedules);
     found.ended_us = router_.wall_us();
     last_ = std::move(found);
 }

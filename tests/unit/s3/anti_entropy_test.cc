@@ -28,6 +28,7 @@ class Replicas : public ::testing::Test, public Port {
         pb::QueryResult* result = reply->mutable_query_result();
         if (question->query().has_read_rows()) {
             EXPECT_TRUE(table.read(question->query().read_rows(), result).ok());
+            note_rehashed(question->query().read_rows().range(), result->rows(), table);
         } else {
             before_each(++questions);
             EXPECT_TRUE(table.digest(question->query().digest_rows(), result->mutable_digest()).ok());
@@ -39,15 +40,24 @@ class Replicas : public ::testing::Test, public Port {
         runtime.dispatcher().deliver(std::move(reply));
     }
 
-    std::string compare() {
+    void note_rehashed(const pb::KeyRange& range, const pb::RowsRead& page, const RowTable& table) {
+        pb::KeyRange done = range;
+        if (!page.rehash_next().empty()) done.set_to(page.rehash_next());
+        pb::RowsDigest digest;
+        EXPECT_TRUE(table.digest(done, &digest).ok());
+        rehashed += digest.rows();
+    }
+
+    std::string compare(RehashSchedule* schedule = nullptr) {
         const std::map<std::string, std::string> nodes;
         Router router({runtime.dispatcher(), nodes, nullptr, nullptr, nullptr});
         pb::Group group;
         for (const auto& replica : rows) group.add_replicas()->set_node(replica.first);
         Comparison found;
-        Task<> work = compare_replicas(router, group, {}, &found);
+        Task<> work = compare_replicas(router, group, {}, &found, schedule == nullptr ? kRehashAllPages : 1, schedule);
         runtime.run_until([&work] { return work.is_done(); }, UINT64_MAX);
         work.take();
+        last = found;
         std::string text;
         for (const Difference& one : found.differences) str_append(&text, one.node, one.other_node, " ", one.row, "; ");
         return text;
@@ -57,7 +67,9 @@ class Replicas : public ::testing::Test, public Port {
     MetricsRegistry metrics;
     EventRuntime runtime{{.node_id = "asks"}, logger, metrics};
     std::map<std::string, RowTable> rows;
+    Comparison last;
     uint64_t questions = 0;
+    uint64_t rehashed = 0;  // Rows.
     std::function<void(uint64_t)> before_each = [](uint64_t) {};
 };
 
@@ -111,6 +123,40 @@ TEST_F(Replicas, a_bit_that_flipped_in_memory_is_found_on_any_page) {
     rows.erase("a");
     rows.erase("c");
     EXPECT_EQ(compare(), "bb key-9999; ");
+}
+
+TEST_F(Replicas, hourly_slices_cover_all_rows_in_14_days_although_the_node_restarts_daily) {
+    constexpr uint64_t kHourUs = 3600'000'000, kFirstHour = 490'000;
+    rows.erase("b");
+    rows.erase("c");
+    std::set<std::string> unseen;  // One or more in each slice behind the first page.
+    for (size_t place = RowTable::kRehashRowsMax + 1; place < 10'000; place += 13)
+        unseen.emplace(rows["a"].rows().nth(place).key().view());
+    for (const std::string& key : unseen) const_cast<char&>(rows["a"].rows().find(key)->unpack().value.front()) ^= 1;
+    for (uint64_t day = 0; day < 14; ++day) {
+        // It is down for an hour, and makes its first comparison an hour after its start.
+        RehashSchedule schedule((kFirstHour + 24 * day + 1) * kHourUs);
+        for (uint64_t hour = 2; hour < 24; ++hour) {
+            schedule.advance_to((kFirstHour + 24 * day + hour) * kHourUs);
+            rehashed = 0;
+            compare(&schedule);
+            ASSERT_LE(rehashed, RowTable::kRehashRowsMax + 5 * 40) << "the first page, and at most five slices";
+            for (const std::string& key : last.damaged["a"]) unseen.erase(key);
+        }
+    }
+    EXPECT_EQ(unseen, std::set<std::string>());
+}
+
+TEST_F(Replicas, a_small_table_is_rehashed_completely_each_time) {
+    rows.clear();
+    for (int i = 0; i < 100; ++i) rows["a"].put_unwatched(str_cat("key-", i), "value", 1);
+    const_cast<char&>(rows["a"].rows().find(std::string("key-99"))->unpack().value.front()) ^= 1;
+    RehashSchedule schedule(0);
+    for (int i = 0; i < 2; ++i) {
+        schedule.advance_to(1);
+        EXPECT_EQ(compare(&schedule), "aa key-99; ");
+    }
+    EXPECT_EQ(questions, 0u) << "no slice is looked for";
 }
 
 }  // namespace
