@@ -422,6 +422,8 @@ class Namespace {
     // Writes extents of unknown chunks to a file, whose size stays. With `data_fragments` they form a stripe. Returns
     // whether they need more replicas than they were given.
     bool add_new_chunks(uint64_t id, RequestedExtents extents, uint32_t data_fragments, const Occasion& when);
+    void describe_settings(pb::QueryResult* result) const;
+    void ranges_of_files(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const;
     bool add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query, uint32_t default_copies,
                     uint64_t* offset, uint32_t* looked_at, pb::QueryResult* result) const;
     void fill_jobs(pb::QueryResult* result) const;

@@ -6,6 +6,7 @@
 #include "actors/fs/extent_digest.h"
 #include "actors/fs/limits.h"
 #include "actors/fs/namespace.h"
+#include "actors/state/state_hasher.h"
 #include "runtime/planted.h"
 
 namespace sandstore {
@@ -26,6 +27,41 @@ uint64_t find_widest_setting(const InodeTable& inodes, pb::QueryResult* result) 
         result->mutable_widest_setting()->set_parity(nodes > copies_in(at.value()) ? coding.parity : 0);
     }
     return widest;
+}
+
+// Changes with every setting but those of snapshots, which the Coder learns of as copied directories. 0: nothing asks
+// for erasure coding. With too many settings to compare, it changes with every file.
+uint64_t fingerprint_of_settings(const InodeTable& inodes) {
+    if (inodes.wishes().size() > kSettingsComparedMax) return inodes.hash() | 1;
+    uint64_t sum = 0;
+    bool has_coding = false;
+    for (auto at = inodes.wishes().begin(); at.valid(); at.next()) {
+        const bool wants_coding = is_coded(coding_in(at.value()));
+        has_coding = has_coding || wants_coding;
+        if (!wants_coding || !inodes.at(at.key()).is_frozen())
+            sum += StateHasher(StateHasher::Kind::kOwnCopies).add(at.key()).add(at.value()).value();
+    }
+    return has_coding ? sum | 1 : 0;
+}
+
+// The Coder looks at it later: a directory, or a file that has changed too recently.
+void add_skipped(uint64_t id, const Inode& inode, pb::QueryResult* result) {
+    pb::Attributes& skipped = *result->add_entries()->mutable_attributes();
+    skipped.set_inode(id);
+    skipped.set_type(file_type_of(inode.kind));
+    skipped.set_change_time_us(inode.change_time_us);
+}
+
+bool is_page_full(const pb::RangesToCode& query, uint32_t looked_at, const pb::QueryResult& result) {
+    return looked_at >= kCodingScanMax ||
+           static_cast<uint32_t>(result.ranges_size()) >= std::clamp<uint32_t>(query.limit(), 1, kRangesToCodeMax);
+}
+
+void continue_at(uint64_t directory, const std::string& name, uint64_t offset, pb::QueryResult* result) {
+    result->set_more(true);
+    result->mutable_next()->set_directory(directory);
+    result->mutable_next()->set_name(name);
+    result->mutable_next()->set_offset(offset);
 }
 
 }  // namespace
@@ -62,11 +98,51 @@ pb::Coding Namespace::coding_for_file(const pb::At& at, uint32_t default_copies)
     return wanted && wanted->parity <= coding.parity() ? coding : pb::Coding();
 }
 
+// The query has four forms:
+//   no `inodes`                      a page of the walk over all coded directories
+//   `inodes` is {0}                  only the settings: `fingerprint` and `widest_setting`
+//   `inodes` is {from.directory}     a page of that directory, with its subdirectories in `entries`
+//   other `inodes`                   those files, the first from `from.offset` on; `next.directory` is the next of them
+// Files that have changed too recently are in `entries`.
 void Namespace::ranges_to_code(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const {
     result->set_clock_us(clock_us_);
     if (!has_own_copies()) return;
-    result->set_fingerprint(inodes_.hash() + extents_hash_);
-    const uint64_t widest = query.from().directory() == 0 ? find_widest_setting(inodes_, result) : 0;
+    if (!query.inodes().empty() && query.inodes(0) == 0) return describe_settings(result);
+    if (!query.inodes().empty() && query.from().directory() == 0) return ranges_of_files(query, default_copies, result);
+    const EntryView from{query.from().directory(), query.from().name()};
+    const bool is_one_directory = !query.inodes().empty();
+    const Inode* only = is_one_directory ? inodes_.find(from.directory) : nullptr;
+    if (is_one_directory && (only == nullptr || !only->is_directory() || is_removed(from.directory))) return;
+    // A snapshot can have coded directories below one that is not.
+    const bool seeks_directories = is_one_directory && only->is_frozen();
+    uint64_t directory = 0;
+    FileCoding coding;
+    uint32_t looked_at = 0;
+    auto at = inodes_.entries().lower_bound(from);
+    while (at.valid() && (!is_one_directory || at.key().directory == from.directory)) {
+        const EntryKey& entry = at.key();
+        if (is_page_full(query, looked_at, *result)) return continue_at(entry.directory, entry.name, 0, result);
+        if (entry.directory != directory) coding = coding_at(directory = entry.directory);
+        if (!is_coded(coding) && !seeks_directories) {
+            ++looked_at;
+            at = inodes_.entries().lower_bound(EntryView{directory + 1, ""});
+            continue;
+        }
+        if (is_one_directory && inodes_.at(at.value()).is_directory())
+            add_skipped(at.value(), inodes_.at(at.value()), result);
+        uint64_t offset = entry.directory == from.directory && entry.name == from.name ? query.from().offset() : 0;
+        if (!is_coded(coding)) {
+            ++looked_at;
+        } else if (!add_ranges(at.value(), coding, query, default_copies, &offset, &looked_at, result)) {
+            return continue_at(directory, entry.name, offset, result);
+        }
+        at.next();
+    }
+}
+
+void Namespace::describe_settings(pb::QueryResult* result) const {
+    result->set_fingerprint(fingerprint_of_settings(inodes_));
+    const uint64_t widest = find_widest_setting(inodes_, result);
     if (widest == kRootInode) {
         result->mutable_widest_setting()->set_path("/");
     } else if (widest != 0 && inodes_.at(widest).is_directory() &&
@@ -74,37 +150,22 @@ void Namespace::ranges_to_code(const pb::RangesToCode& query, uint32_t default_c
         // Finding a name takes a scan of the parent, which is worth it only for a bucket.
         result->mutable_widest_setting()->set_path(path_of(widest));
     }
-    const EntryView from{query.from().directory(), query.from().name()};
-    const uint32_t limit = std::clamp<uint32_t>(query.limit(), 1, kRangesToCodeMax);
-    uint64_t directory = 0;
-    FileCoding coding;
+}
+
+void Namespace::ranges_of_files(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const {
     uint32_t looked_at = 0;
-    uint64_t next_offset = 0;
-    auto at = inodes_.entries().lower_bound(from);
-    while (at.valid()) {
-        const EntryKey& entry = at.key();
-        if (entry.directory != directory) coding = coding_at(directory = entry.directory);
-        const bool goes_on = entry.directory == from.directory && entry.name == from.name;
-        bool full = looked_at >= kCodingScanMax || static_cast<uint32_t>(result->ranges_size()) >= limit;
-        if (!full && !is_coded(coding)) {
-            ++looked_at;
-            at = inodes_.entries().lower_bound(EntryView{directory + 1, ""});
-            continue;
+    for (const uint64_t id : query.inodes()) {
+        if (is_page_full(query, looked_at, *result)) return continue_at(id, "", 0, result);
+        const Inode* inode = inodes_.find(id);
+        if (inode == nullptr || !inode->is_file() || inode->extents == 0) continue;
+        FileCoding coding;  // Of its hard links, only the one with the most parity can satisfy the others.
+        for (uint64_t home = home_of(id); home != 0; home = usage_.first_home(id, home + 1).directory) {
+            const FileCoding there = coding_at(home);
+            if (is_coded(there) && there.parity > coding.parity && !is_removed(home)) coding = there;
         }
-        if (!full) {
-            next_offset = goes_on ? query.from().offset() : 0;
-            full = !add_ranges(at.value(), coding, query, default_copies, &next_offset, &looked_at, result);
-        } else {
-            next_offset = 0;
-        }
-        if (full) {
-            result->set_more(true);
-            result->mutable_next()->set_directory(directory);
-            result->mutable_next()->set_name(entry.name);
-            result->mutable_next()->set_offset(next_offset);
-            return;
-        }
-        at.next();
+        uint64_t offset = id == query.inodes(0) ? query.from().offset() : 0;
+        if (is_coded(coding) && !add_ranges(id, coding, query, default_copies, &offset, &looked_at, result))
+            return continue_at(id, "", offset, result);
     }
 }
 
@@ -173,9 +234,7 @@ bool Namespace::add_ranges(uint64_t id, const FileCoding& coding, const pb::Rang
         if (!wanted || wanted->parity > coding.parity) return true;
     }
     if (inode.change_time_us >= query.changed_before_us()) {
-        const uint64_t earliest_us = result->next_change_time_us();
-        if (earliest_us == 0 || inode.change_time_us < earliest_us)
-            result->set_next_change_time_us(inode.change_time_us);
+        add_skipped(id, inode, result);
         return true;
     }
     RangeBuilder range(id, coding, query);

@@ -378,6 +378,11 @@ void Namespace::go_on_copying() {
         Occasion when;
         when.time_us = copy.time_us;
         if (copy.parent != 0) add_name(copy.parent, copy.name, copy.top, when);  // An upload has no name yet.
+        if (noted && copy.parent != 0) {  // The Coder learns of the copied files through their top.
+            inodes_.notes().push_back({copy.top, {}});
+            if (inodes_.at(copy.top).is_directory())
+                inodes_.notes().push_back({copy.top, {}, StateChange::Kind::kMoved});
+        }
         copying_.reset();
         return;
     }

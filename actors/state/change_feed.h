@@ -10,4 +10,7 @@ namespace sandstore {
 inline constexpr uint64_t kChangeFeedSession = UINT64_MAX;
 inline constexpr uint64_t kChangeFeedUs = 60'000'000;
 
+// The same for the Coder, which gets no names. A directory that was moved or copied comes with the name ".".
+inline constexpr uint64_t kCodingFeedSession = kChangeFeedSession - 1;
+
 }  // namespace sandstore

@@ -5,6 +5,8 @@
 #include <set>
 #include <utility>
 
+#include "actors/state/change_feed.h"
+
 namespace sandstore {
 
 void add_change(const StateChange& change, google::protobuf::RepeatedPtrField<pb::Changes::Change>* list) {
@@ -46,7 +48,14 @@ void ChangeLog::fill(uint64_t after_index, uint64_t session, pb::Changes* answer
     std::set<StateChange> changes;
     for (auto at = std::ranges::upper_bound(places, after_index, {}, index_at); at != places.end(); ++at) {
         const Entry& entry = entries_[*at];
-        if (entry.session != session) changes.insert(entry.changes.begin(), entry.changes.end());
+        if (session == kCodingFeedSession) {
+            for (const StateChange& change : entry.changes) {
+                if (change.name.empty())
+                    changes.insert({change.inode, change.kind == StateChange::Kind::kMoved ? "." : ""});
+            }
+        } else if (entry.session != session) {
+            changes.insert(entry.changes.begin(), entry.changes.end());
+        }
     }
     for (const StateChange& change : changes) add_change(change, answer->mutable_changes());
 }

@@ -340,7 +340,8 @@ uint64_t StateMachine::answer(Message& request, const ReplyTo& asker, Context& c
         if (request->query().has_watch_changes() || result.has_changes()) {
             const pb::Query& query = request->query();
             const pb::WatchChanges& watch = query.has_watch_changes() ? query.watch_changes() : query.with_changes();
-            if (watch.session_id() == kChangeFeedSession) feed_until_us_ = context.now_us() + kChangeFeedUs;
+            if (watch.session_id() == kChangeFeedSession || watch.session_id() == kCodingFeedSession)
+                feed_until_us_ = context.now_us() + kChangeFeedUs;
             if (watch.after_index() > 0)
                 changes_.fill(watch.after_index(), watch.session_id(), result.mutable_changes());
             if (watch.after_index() > state_->applied_index()) result.mutable_changes()->set_lost(true);

@@ -1,8 +1,10 @@
 #include "actors/stripe/coder.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/fs/protection.h"
+#include "actors/state/change_feed.h"
 #include "actors/stripe/stripe_checks.h"
 #include "runtime/check.h"
 #include "runtime/features/membership.h"
@@ -64,6 +66,7 @@ void Coder::receive(Message message, Context& context) {
         case Body::kPeerUp:
         case Body::kPeerDown:
             ++changes_;
+            if (!message->has_peer_down()) backlog_.retry_soon();
             return;
         default:
             return context.unexpected(message);
@@ -77,6 +80,7 @@ void Coder::on_role_changed(const pb::RoleChanged& role, Context& context) {
     widest_setting_.Clear();
     report_unmet_setting(context);
     drop_round(context);
+    stop_watching(context);
     is_first_walk_ = true;
     if (started_) plan_round(std::min(settings_.interval_ms() * 1000, kFirstRoundUs), context);
 }
@@ -95,20 +99,22 @@ void Coder::drop_round(Context& context) {
     asked_.clear();
     ranges_.clear();
     next_begun_ = next_range_;
-    next_.Clear();
-    more_ = false;
+    page_.reset();
     refused_.clear();
 }
 
 void Coder::on_timer_fired(const pb::TimerFired& fired, Context& context) {
+    if (fired.tag() == kWatchTimer) {
+        watch_timer_ = 0;
+        watch_ = context.ask(pb::ACTOR_STATE_MACHINE, watch_request(), kRaftTimeoutUs);
+        return;
+    }
     if (fired.tag() == kRateTimer) {
         rate_timer_ = 0;
-        return ranges_.empty() ? ask_ranges(context) : go_on(context);
+        return ranges_.empty() ? ask_next_page(context) : go_on(context);
     }
     round_timer_ = 0;
-    began_us_ = recorded_at_us_ = context.now_us();
-    found_some_ = false;
-    walk_ = {};
+    began_us_ = context.now_us();
     pb::ReadIndex read;
     read.set_leader_only(true);
     ask(pb::ACTOR_RAFT, message_of(read), kRaftTimeoutUs, {Step::kIndex}, context);
@@ -131,6 +137,7 @@ void Coder::ask(const Address& to, Message message, uint64_t timeout_us, Asked a
 }
 
 void Coder::on_answer(Message message, Context& context) {
+    if (watch_ != 0 && message->reply_to() == watch_) return take_changes(message, context);
     const auto found = asked_.extract(message->reply_to());
     if (found.empty()) return;
     const Asked asked = found.mapped();
@@ -139,18 +146,22 @@ void Coder::on_answer(Message message, Context& context) {
         return asked.range == 0 ? fail_round(status, context) : end_range(asked.range, status, context);
     }
     switch (asked.step) {
-        case Step::kIndex:
+        case Step::kIndex: {
             if (message->read_index_reply().status().code() != pb::STATUS_OK) {
                 return fail_round(message->read_index_reply().status(), context);
             }
             index_ = message->read_index_reply().index();
-            if (std::exchange(is_first_walk_, false) && recorded_.ByteSizeLong() > 0) {
-                next_ = recorded_;
-                walk_.is_empty = false;  // It says nothing about the files that it skips.
-            }
-            return ask_ranges(context);
+            pb::RangesToCode settings;
+            settings.add_inodes(0);
+            return ask_ranges(std::move(settings), Step::kSettings, context);
+        }
+        case Step::kSettings:
+            return take_settings(message->query_result(), context);
+        case Step::kFirstWatch:
+            take_changes(message, context);
+            return watched_index_ ? begin_pages(context) : fail_round(message->query_result().status(), context);
         case Step::kQuery:
-            return take_ranges(message->query_result(), context);
+            return take_ranges(std::move(*message->mutable_query_result()), context);
         case Step::kAllocate:
             return write(asked.range, message->allocate_chunks_reply(), context);
         case Step::kWrite:
@@ -170,57 +181,97 @@ void Coder::on_answer(Message message, Context& context) {
 
 // --- What is to be coded ---------------------------------------------------------------------------------------------
 
-void Coder::ask_ranges(Context& context) {
+CodingBacklog::Times Coder::times(const Context& context) const {
+    return {context.now_us(), context.wall_us(), settings_.after_us()};
+}
+
+void Coder::take_settings(const pb::QueryResult& result, Context& context) {
+    if (result.status().code() != pb::STATUS_OK) return fail_round(result.status(), context);
+    widest_setting_ = result.widest_setting();
+    report_unmet_setting(context);
+    if (result.fingerprint() == 0) {  // No directory is coded.
+        stop_watching(context);
+        record_position(context);
+        return plan_round(settings_.interval_ms() * 1000, context);
+    }
+    backlog_.note_settings(result.fingerprint());
+    if (watched_index_) return begin_pages(context);
+    // A walk must not begin before changes are recorded.
+    ask(pb::ACTOR_STATE_MACHINE, watch_request(), kRaftTimeoutUs, {Step::kFirstWatch}, context);
+}
+
+Message Coder::watch_request() const {
+    pb::Query query;
+    query.mutable_watch_changes()->set_session_id(kCodingFeedSession);
+    query.mutable_watch_changes()->set_after_index(watched_index_.value_or(0));
+    return message_of(std::move(query));
+}
+
+// After a failure the next response has the changes, or says that they are lost.
+void Coder::take_changes(const Message& reply, Context& context) {
+    watch_ = 0;
+    const pb::Changes& changes = reply->query_result().changes();
+    if (reply->query_result().has_changes()) {
+        backlog_.note_changes(changes, times(context));
+        watched_index_ = changes.index();
+    }
+    const bool is_busy = changes.lost() || !changes.changes().empty();
+    if (watched_index_) watch_timer_ = context.arm_timer(is_busy ? kBusyWatchUs : kIdleWatchUs, kWatchTimer);
+}
+
+void Coder::stop_watching(Context& context) {
+    context.cancel_timer(std::exchange(watch_timer_, 0));
+    watch_ = 0;
+    watched_index_.reset();
+    backlog_ = {};
+}
+
+void Coder::begin_pages(Context& context) {
+    if (std::exchange(is_first_walk_, false) && recorded_.ByteSizeLong() > 0)
+        backlog_.resume_walk(recorded_, context.now_us());
+    const bool was_walking = backlog_.walk().has_value();
+    backlog_.begin_round(times(context));
+    if (!was_walking) recorded_at_us_ = context.now_us();
+    ask_next_page(context);
+}
+
+void Coder::ask_next_page(Context& context) {
+    const bool is_over = context.now_us() - began_us_ >= kRoundMaxUs && page_.has_value();
+    const std::optional<pb::RangesToCode> next = is_over ? std::nullopt : backlog_.next_page();
+    if (!next) {
+        drop_round(context);
+        return plan_round(is_over ? 0 : settings_.interval_ms() * 1000, context);
+    }
+    page_query_ = *next;
+    ask_ranges(*next, Step::kQuery, context);
+}
+
+void Coder::ask_ranges(pb::RangesToCode ranges, Step step, Context& context) {
+    ranges.set_limit(kRangesPerQuery);
+    ranges.set_changed_before_us(context.wall_us() - std::min(context.wall_us(), settings_.after_us()));
+    ranges.set_range_bytes_max(settings_.chunk_bytes_max());
+    ranges.set_part_bytes_min(settings_.part_bytes_min());
     pb::Query query;
     query.set_minimum_index(index_);
     query.set_default_copies(settings_.copies());
-    pb::RangesToCode& ranges = *query.mutable_ranges_to_code();
-    *ranges.mutable_from() = next_;
-    ranges.set_limit(kRangesPerQuery);
-    ranges.set_changed_before_us(changed_before_us(context));
-    ranges.set_range_bytes_max(settings_.chunk_bytes_max());
-    ranges.set_part_bytes_min(settings_.part_bytes_min());
-    ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {Step::kQuery}, context);
+    *query.mutable_ranges_to_code() = std::move(ranges);
+    ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {step}, context);
 }
 
-uint64_t Coder::changed_before_us(Context& context) const {
-    return context.wall_us() - std::min(context.wall_us(), settings_.after_us());
-}
-
-// Records the page in walk_. Returns true if it is the first page and the rest would again hold nothing.
-bool Coder::repeats_empty_walk(const pb::QueryResult& page, Context& context) {
-    walk_.is_empty = walk_.is_empty && page.ranges().empty();
-    if (page.next_change_time_us() != 0) {
-        walk_.next_change_time_us = std::min(walk_.next_change_time_us, page.next_change_time_us());
-    }
-    if (++walk_.pages > 1) return false;
-    walk_.fingerprint = page.fingerprint();
-    const bool is_unchanged = walk_.fingerprint != 0 && walk_.fingerprint == last_walk_.fingerprint;
-    return is_unchanged && last_walk_.is_empty && walk_.is_empty &&
-           changed_before_us(context) <= last_walk_.next_change_time_us;
-}
-
-void Coder::take_ranges(const pb::QueryResult& result, Context& context) {
+void Coder::take_ranges(pb::QueryResult result, Context& context) {
     if (result.status().code() != pb::STATUS_OK) return fail_round(result.status(), context);
-    if (next_.directory() == 0) {
-        widest_setting_ = result.widest_setting();
-        report_unmet_setting(context);
-    }
-    if (repeats_empty_walk(result, context)) {
-        drop_round(context);
-        return plan_round(settings_.interval_ms() * 1000, context);
-    }
-    next_ = result.next();
-    more_ = result.more();
     clock_us_ = result.clock_us();
     for (const pb::RangeToCode& found : result.ranges()) {
-        if (refused_.contains({found.coding().data(), found.coding().parity()})) continue;
-        found_some_ = true;
+        if (refused_.contains({found.coding().data(), found.coding().parity()})) {
+            backlog_.note_failure(found.inode(), context.now_us());
+            continue;
+        }
         Range& range = ranges_[next_range_++];
         range.found = found;
         range.offset = found.extents(0).offset();
         for (const pb::Extent& extent : found.extents()) range.length += extent.length();
     }
+    page_ = std::move(result);
     go_on(context);
 }
 
@@ -243,27 +294,22 @@ void Coder::report_unmet_setting(Context& context) {
 
 // A record that fails only makes the next leader repeat a part of the walk.
 void Coder::record_position(Context& context) {
-    const bool is_due = more_ ? context.now_us() - recorded_at_us_ >= kRecordEveryUs : recorded_.ByteSizeLong() > 0;
+    const std::optional<pb::FileCursor>& walk = backlog_.walk();
+    const bool is_due = walk ? context.now_us() - recorded_at_us_ >= kRecordEveryUs : recorded_.ByteSizeLong() > 0;
     if (!is_due || feature_level_ < feature::kLeaderNotes) return;
     recorded_at_us_ = context.now_us();
     pb::Mutation mutation;
-    *mutation.mutable_leader_notes()->mutable_coding() = more_ ? next_ : pb::FileCursor();
+    *mutation.mutable_leader_notes()->mutable_coding() = walk.value_or(pb::FileCursor());
     context.ask(pb::ACTOR_FILES, message_of(std::move(mutation)), kRaftTimeoutUs);
 }
 
 void Coder::go_on(Context& context) {
     if (ranges_.empty()) {
-        record_position(context);
-        if (more_) {
-            rate_timer_ = context.arm_timer(kPagePauseUs, kRateTimer);
-            return;
-        }
-        const bool all_refused = !refused_.empty() && !walk_.has_coded;
-        drop_round(context);
-        last_walk_ = walk_;
-        const uint64_t took_us = found_some_ && !all_refused ? 0 : context.now_us() - began_us_;
-        const uint64_t rest_us = std::min(kRestTimes * took_us, kRestMaxUs);
-        return plan_round(std::max(settings_.interval_ms() * 1000, rest_us), context);
+        backlog_.finish_page(page_query_, *page_, times(context));
+        if (page_query_.inodes().empty()) record_position(context);
+        context.cancel_timer(rate_timer_);
+        rate_timer_ = context.arm_timer(kPagePauseUs, kRateTimer);
+        return;
     }
     while (next_begun_ < next_range_ && next_begun_ - ranges_.begin()->first < kAtOnce) {
         if (paid_until_us_ > context.now_us()) {
@@ -343,12 +389,12 @@ void Coder::end_range(uint64_t number, const pb::Status& status, Context& contex
     const auto range = ranges_.extract(number);
     if (status.code() == pb::STATUS_OK) {
         if (refused_.empty()) problem_.clear();  // The next pause is logged, even if it has the same reason.
-        walk_.has_coded = true;
         metrics_.ranges->add();
         metrics_.bytes->add(range.mapped().length);
         if (range.mapped().changes != changes_) context.send(pb::ACTOR_MOVER, message_of(pb::EarlierChunks()));
     } else {
         metrics_.failed->add();
+        backlog_.note_failure(range.mapped().found.inode(), context.now_us());
         context.debug("Cannot erasure-code a range", {{"reason", status.message()}});
     }
     go_on(context);

@@ -7,26 +7,30 @@
 //       ConfigurationChanged, PeerUp, PeerDown    members come and go
 //       ReadIndexReply, QueryResult, AllocateChunksReply, StatusReply, ProposeReply, RequestFailed    to its requests
 //       TimerFired
-// Out   ReadIndex and Propose (CodeRange) to RaftNode; Query to the StateMachine; AllocateChunks to the FileService of
+// Out   ReadIndex and Propose (CodeRange) to RaftNode; Query (RangesToCode, WatchChanges) to the StateMachine;
+//       AllocateChunks to the FileService of
 //       its node; StripeWrite to the StripeService of a node that holds the bytes; EarlierChunks to the Mover, when
 //       parts came into use whose nodes may not be what they were; ReportedProblem to the StatusService, while a
 //       replication factor or scheme needs more nodes than there are
 // Disk  nothing
 //
-// A round walks all directories that want it. For each range the parts get places, are written and read back, and only
-// then take the place of the copies, in one step of the log; it does nothing when the file has changed meanwhile. What
-// is broken off before that step has done no harm: the parts belong to no file, and are removed.
+// A round reads the settings, and then takes pages of files from the CodingBacklog. For each range the parts get
+// places, are written and read back, and only then take the place of the copies, in one step of the log; it does
+// nothing when the file has changed meanwhile. What is broken off before that step has done no harm: the parts belong
+// to no file, and are removed.
 //
-// A walk that found nothing is not repeated until the files change or one that it skipped has become old enough.
-// A long walk records its position (a Mutation to the FileService), and the next leader continues from there.
+// While any directory is coded, the Coder follows the state machine's changes, so its cost follows them too. A long
+// walk records its position (a Mutation to the FileService), and the next leader continues from there.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 
+#include "actors/stripe/coding_backlog.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/metrics.h"
@@ -36,10 +40,11 @@ namespace sandstore {
 class Coder final : public Actor {
  public:
     static constexpr uint32_t kRangesPerQuery = 16;
-    static constexpr size_t kAtOnce = 4;  // Ranges that are being coded.
-    // After a round that found nothing, at least so many times as long as it took, but not longer than this.
-    static constexpr uint64_t kRestTimes = 9;
-    static constexpr uint64_t kRestMaxUs = 3600'000'000;
+    static constexpr size_t kAtOnce = 4;                 // Ranges that are being coded.
+    static constexpr uint64_t kRoundMaxUs = 10'000'000;  // Then the settings are read again, and the work continues.
+    // Between requests for changes. The state machine keeps ChangeLog::kChangesKept, about four for each new file.
+    static constexpr uint64_t kBusyWatchUs = 100'000;
+    static constexpr uint64_t kIdleWatchUs = 1'000'000;
     static constexpr uint64_t kPagePauseUs = 10'000;      // Between queries: the state machine has other things to do.
     static constexpr uint64_t kFirstRoundUs = 2'000'000;  // After an election, at most.
     static constexpr uint64_t kRecordEveryUs = 5'000'000;
@@ -49,8 +54,8 @@ class Coder final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
-    enum TimerTag : uint32_t { kRoundTimer = 1, kRateTimer = 2 };
-    enum class Step { kIndex, kQuery, kAllocate, kWrite, kCode };
+    enum TimerTag : uint32_t { kRoundTimer = 1, kRateTimer = 2, kWatchTimer = 3 };
+    enum class Step { kIndex, kSettings, kFirstWatch, kQuery, kAllocate, kWrite, kCode };
     struct Asked {
         Step step = Step::kIndex;
         uint64_t range = 0;  // Key in ranges_.
@@ -65,24 +70,21 @@ class Coder final : public Actor {
         uint64_t changes = 0;  // Among the nodes, when the parts got their places.
     };
 
-    struct Walk {
-        uint64_t pages = 0;
-        uint64_t fingerprint = 0;                   // Of the files, at the first page. 0: unknown.
-        uint64_t next_change_time_us = UINT64_MAX;  // The earliest of the files that were skipped as too recent.
-        bool is_empty = true;                       // No range was found.
-        bool has_coded = false;
-    };
-
     void on_role_changed(const pb::RoleChanged& role, Context& context);
     void on_timer_fired(const pb::TimerFired& fired, Context& context);
     void on_answer(Message message, Context& context);
 
     void plan_round(uint64_t delay_us, Context& context);
     void drop_round(Context& context);
-    void ask_ranges(Context& context);
-    void take_ranges(const pb::QueryResult& result, Context& context);
-    bool repeats_empty_walk(const pb::QueryResult& page, Context& context);
-    uint64_t changed_before_us(Context& context) const;
+    void take_settings(const pb::QueryResult& result, Context& context);
+    Message watch_request() const;
+    void take_changes(const Message& reply, Context& context);
+    void stop_watching(Context& context);
+    void begin_pages(Context& context);
+    void ask_next_page(Context& context);
+    void ask_ranges(pb::RangesToCode ranges, Step step, Context& context);
+    void take_ranges(pb::QueryResult result, Context& context);
+    CodingBacklog::Times times(const Context& context) const;
     void report_unmet_setting(Context& context);
     void go_on(Context& context);
     void record_position(Context& context);
@@ -104,24 +106,25 @@ class Coder final : public Actor {
     uint64_t changes_ = 0;  // Among the nodes, so far.
     TimerId round_timer_ = 0;
     TimerId rate_timer_ = 0;
-    Walk last_walk_;  // The last complete one.
+    CodingBacklog backlog_;
+    std::optional<uint64_t> watched_index_;  // The changes up to here are in the backlog. Nothing: none are followed.
+    TimerId watch_timer_ = 0;
+    RequestId watch_ = 0;
     pb::FileCursor recorded_;
     uint64_t recorded_at_us_ = 0;
     bool is_first_walk_ = false;  // Of this leader.
 
     // The round at hand.
     uint64_t index_ = 0;
-    Walk walk_;
-    pb::FileCursor next_;
-    bool more_ = false;
-    uint64_t clock_us_ = 0;  // The cluster's clock when it was asked last.
+    pb::RangesToCode page_query_;
+    std::optional<pb::QueryResult> page_;  // Nothing before the round's first.
+    uint64_t clock_us_ = 0;                // The cluster's clock when it was asked last.
     std::map<uint64_t, Range> ranges_;
     uint64_t next_range_ = 1;
     uint64_t next_begun_ = 1;     // Those below are under way.
     uint64_t paid_until_us_ = 0;  // What was coded so far is as much as the rate allows until then.
     std::set<std::pair<uint32_t, uint32_t>> refused_;  // Codings for which there are not enough nodes.
     uint64_t began_us_ = 0;
-    bool found_some_ = false;
     std::string problem_;  // That was told last.
     std::map<RequestId, Asked> asked_;
 

@@ -46,6 +46,32 @@ class Coding(ClusterTest):
         for path, content in files.items():
             self.assertEqual(cluster.cat(path), content, path)
 
+    def test_files_are_coded_however_they_get_into_a_coded_directory(self):
+        cluster = self.cluster(size=4, **{"code-after": "1s", "repair-interval": "200ms"}).start()
+        cluster.await_ready()
+        cluster.fs("mkdir", "-p", "/cold", "/warm/moved/deep", "/warm/copied/deep", "/warm/cloned/deep")
+        for path in ("/cold/first", "/warm/renamed", "/warm/moved/deep/f", "/warm/copied/deep/f",
+                     "/warm/cloned/deep/f"):
+            cluster.put(path, os.urandom(MIB))
+        ways = {"a setting": lambda: cluster.fs("setcoding", "2+2", "/cold"),
+                "a write": lambda: cluster.put("/cold/written", os.urandom(MIB)),
+                "a rename": lambda: cluster.fs("mv", "/warm/renamed", "/cold/renamed"),
+                "a moved directory": lambda: cluster.fs("mv", "/warm/moved", "/cold/moved"),
+                "a copied directory": lambda: cluster.fs("cp", "-r", "/warm/copied", "/cold/copied"),
+                "a cloned directory": lambda: cluster.fs("clone", "/warm/cloned", "/cold/cloned"),
+                "an election": lambda: self.write_and_restart_leader(cluster)}
+        for count, (way, act) in enumerate(ways.items(), 1):
+            act()
+            wait_until(f"the file is coded after {way}",
+                       lambda count=count: self.coded_bytes(cluster).startswith(f"{count}.0 MiB"))
+
+    def write_and_restart_leader(self, cluster):
+        leader = cluster.await_leader()
+        cluster.put("/cold/orphaned", os.urandom(MIB))
+        leader.kill()
+        cluster.await_leader(besides=leader)
+        leader.start()
+
     def test_coding_waits_for_a_zone_that_is_down(self):
         zones = {"node-1": "a", "node-2": "a", "node-3": "b", "node-4": "c"}
         cluster = self.cluster(size=4, voters=3, placement="ring", zones=",".join(f"{n}={z}" for n, z in zones.items()),

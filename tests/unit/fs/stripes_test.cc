@@ -286,5 +286,50 @@ TEST_F(StripesTest, snapshots_hold_stripes_in_use_and_those_that_are_kept_for_a_
     EXPECT_EQ(state_.files().format_version(), kStateFormatVersionOfLevel3) << "there is a stripe";
 }
 
+TEST_F(StripesTest, named_files_are_paged_and_young_ones_are_named_back) {
+    const uint64_t warm = put("/warm/f", 1), large = put("/cold/deep/f", 10, 6), small = put("/cold/g", 20, 2);
+    pb::Query query;
+    pb::RangesToCode& wanted = *query.mutable_ranges_to_code();
+    for (const uint64_t inode : {warm, large, small, small + 100}) wanted.add_inodes(inode);
+    wanted.set_limit(2);
+    wanted.set_range_bytes_max(200);
+    pb::QueryResult young;
+    state_.answer(query, &young);
+    EXPECT_TRUE(young.ranges().empty());
+    ASSERT_EQ(young.entries_size(), 2);
+    EXPECT_EQ(young.entries(0).attributes().inode(), large);
+    wanted.set_changed_before_us(now_us_ + 1);
+    std::string found;
+    for (bool has_more = true; has_more;) {
+        pb::QueryResult page;
+        state_.answer(query, &page);
+        for (const pb::RangeToCode& range : page.ranges())
+            str_append(&found, range.inode() - large, "@", range.extents(0).offset(), " ");
+        has_more = page.more();
+        while (has_more && wanted.inodes(0) < page.next().directory())
+            wanted.mutable_inodes()->erase(wanted.inodes().begin());
+        wanted.mutable_from()->set_offset(page.next().offset());
+    }
+    EXPECT_EQ(found, "0@0 0@200 0@400 1@0 ");
+}
+
+TEST_F(StripesTest, the_fingerprint_of_the_settings_ignores_files) {
+    const auto fingerprint = [this] {
+        pb::Query query;
+        query.mutable_ranges_to_code()->add_inodes(0);
+        pb::QueryResult result;
+        state_.answer(query, &result);
+        return result.fingerprint();
+    };
+    const uint64_t first = fingerprint();
+    put("/cold/f", 1);
+    EXPECT_EQ(fingerprint(), first);
+    set_coding("/cold", 3, 1);
+    EXPECT_NE(fingerprint(), first);
+    EXPECT_NE(fingerprint(), 0u);
+    set_coding("/cold", 1, 0);
+    EXPECT_EQ(fingerprint(), 0u);
+}
+
 }  // namespace
 }  // namespace sandstore
