@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "actors/fs/limits.h"
+#include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/objects/chunk_writer.h"
 
@@ -396,10 +397,23 @@ Task<BlobReader::Piece> BlobReader::fetch() {
     co_return piece;
 }
 
+// Keeps what a voter knows of the extents as the hint for the next reads.
+Task<> BlobReader::ask_voter(std::string path, uint64_t offset, uint64_t length) {
+    std::optional<pb::QueryResult> found = co_await store_.locator().find_extents(std::move(path), offset, length);
+    if (!found) co_return;
+    hint_ = std::move(*found);
+    hint_end_ = planted("stale-blob-read-without-fallback") ? offset + length : covered_end(hint_, offset);
+}
+
 Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_t length) {
     const bool is_file = object_.has_file();
     const std::string path = is_file ? "" : blob_path(bucket_->table(), blob);
     const pb::StatusCode gone = is_file ? pb::STATUS_ESTALE : pb::STATUS_ENOENT;
+    // A blob never changes. If its chunks have moved, the read asks for the extents again.
+    const bool keeps_extents = !is_file && level_ != pb::CONSISTENCY_ALL && !store_.router().world().is_outside;
+    const uint64_t ahead = keeps_extents && left_ != 0 ? std::min(length + left_, kHintedBytesMax) : 0;
+    if (keeps_extents && !bucket_->is_directory() && !object_.has_unregistered() && offset + length > hint_end_)
+        co_await ask_voter(path, offset, std::max(length, ahead));
     while (true) {
         Message request;
         pb::ClientRead& wanted = *request->mutable_client_read();
@@ -408,9 +422,8 @@ Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_
         // Outside a node, a chunk is read with a ticket, which only comes with its extent.
         if (object_.has_unregistered() && !store_.router().world().is_outside)
             *wanted.mutable_hint() = hint_for(store_.router().world(), object_.unregistered());
-        // A blob never changes. If its chunks have moved, the read asks for the extents again.
-        const bool keeps_extents = !is_file && level_ != pb::CONSISTENCY_ALL && !store_.router().world().is_outside;
-        const uint64_t hint_length = keeps_extents && left_ != 0 ? std::min(length + left_, kHintedBytesMax) : 0;
+        const bool checks_for_gaps = !is_file && level_ == pb::CONSISTENCY_ONE;  // See blob_locator.h.
+        const uint64_t hint_length = checks_for_gaps ? std::max(length, ahead) : ahead;
         if (offset + length <= hint_end_) *wanted.mutable_hint() = hint_;
         wanted.set_hint_length(hint_length);
         wanted.set_offset(offset);
@@ -424,7 +437,9 @@ Task<Payload> BlobReader::read(const std::string& blob, uint64_t offset, uint64_
         if (is_read && is_file) is_read = co_await file_.has_given(found.attributes(), found.changed());
         if (found.has_hint()) {
             hint_ = found.hint();
-            hint_end_ = offset + hint_length;
+            hint_end_ = checks_for_gaps ? covered_end(hint_, offset) : offset + hint_length;
+            is_read = is_read && offset + length <= hint_end_;
+            if (!keeps_extents) hint_end_ = 0;
         }
         if (is_read) co_return std::move(reply.payload);
         hint_end_ = 0;

@@ -112,6 +112,7 @@ class BlobReader {
  private:
     const pb::ObjectPart& seek_part();
     Task<Piece> fetch();
+    Task<> ask_voter(std::string path, uint64_t offset, uint64_t length);
     Task<Payload> read(const std::string& blob, uint64_t offset, uint64_t length);
 
     ObjectStore& store_;

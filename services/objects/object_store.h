@@ -8,6 +8,7 @@
 #include "actors/objects/object_keys.h"
 #include "services/objects/blob_blocks.h"
 #include "services/objects/blob_cache.h"
+#include "services/objects/blob_locator.h"
 #include "services/objects/bucket_quota.h"
 #include "services/objects/buckets.h"
 #include "services/objects/directory_store.h"
@@ -50,6 +51,7 @@ class ObjectStore {
     WriteMemory& write_memory() { return write_memory_; }
     BlobBlocks& blocks() { return blocks_; }
     BlobCache& cache() { return cache_; }
+    BlobLocator& locator() { return locator_; }
 
     // Epoch, versioning and default retention are filled in, as the bucket has them now. Throws
     // InsufficientStorage if the step would exceed the bucket's quota.
@@ -104,6 +106,7 @@ class ObjectStore {
     DirectoryStore directories_;
     WriteMemory write_memory_;
     BlobCache cache_;
+    BlobLocator locator_{router_};
     std::set<std::string> changed_buckets_;
     uint64_t next_repair_us_ = 0;
     size_t transfers_ = 0;
