@@ -100,6 +100,7 @@ pb::KeyRange range_of_prefix(const Call& call) {
 }
 
 // Returns the groups that hold keys of `range`, in order. Each one's range is cut down to those keys.
+// The router's cache will not do: a dropped table's replicas serve for a while, and a write to them would be lost.
 Task<Groups> groups_with(Call& call, const pb::KeyRange& range) {
     const std::string table = has_etcd_keys(call) ? keyspace::kTable : call.name;
     Groups groups = co_await call.router.groups(table);

@@ -3,11 +3,15 @@
 Each row of SURROUNDINGS fills a node with N and then 10 N items, and compares the counted work of its requests.
 Background work only adds to the counters, so the cheapest of several runs counts. Work on the search engine's threads
 is not counted. docs/design/scale.md lists the costs that are known to grow."""
+import collections
 import concurrent.futures
+import contextlib
 import dataclasses
+import http.client
 import itertools
 import json
 import random
+import re
 import time
 from collections.abc import Callable
 
@@ -17,7 +21,7 @@ from etcd_kit import b64
 
 # isort: split
 from feed_kit import Receiver, Site
-from s3_kit import MIB, S3, xml
+from s3_kit import KEY, MIB, S3, SECRET, start_with_s3, xml
 
 ALLOCATED = "allocated bytes"
 # A deeper tree, or another place in a leaf, may cost this much more.
@@ -29,6 +33,7 @@ IDLE_PER_SECOND = {"rows": 200, "row bytes": 5000, "pages": 0, "messages": 600, 
 # Within IDLE_S, the sweeper, the audit, repair and erasure coding run, and a lifecycle day passes.
 FLAGS = {"s3-day": "1s", "s3-reclaim-delay": "1d", "repair-interval": "1s", "s3-inline-size": 16}
 IDLE_S = 1.5
+ROOT_POLLS_PER_SECOND = 15  # Five gateways renew their cached routes.
 BLOB = b"x" * 300
 FAR = 100_000  # Days of one second.
 
@@ -363,6 +368,11 @@ SURROUNDINGS = {
         "CreateBucket and DeleteBucket": steps(s3("PUT", "new"), s3("DELETE", "new"))},
         flags={}),  # Each turn of the sweeper visits up to 64 buckets, so its timers are not shortened.
     "files": Surroundings(50, DIRECTORY, each(lambda n, name: put_file(f"/d/{name}")(n)), FILES),
+    "coded_files": Surroundings(300, steps(put_file("/d/z"), command("fs", "setcoding", "2+1", "/d")),
+                                each(lambda n, name: put_file(f"/d/{name}")(n)),
+                                {"a change and the Coder's next round": steps(put_file("/d/z"),
+                                                                              lambda _: time.sleep(IDLE_S))},
+                                flags={**FLAGS, "code-after": "0s"}),
     "directories": Surroundings(50, DIRECTORY, each(lambda n, name: put_file(f"/d/{name}/f")(n)), FILES),
     "trash": Surroundings(50, DIRECTORY, each(lambda n, name: trash(f"/d/{name}")(n)), FILES),
     "snapshots": Surroundings(20, DIRECTORY,
@@ -399,6 +409,24 @@ def least_work(node, request):
 def allocated_by_measuring(node):
     totals = [node.counters()[ALLOCATED] for _ in range(3)]
     return min(after - before for before, after in itertools.pairwise(totals))
+
+
+def root_requests(node):
+    """The requests that the node's replica of the root group has answered, by operation, without periodic polls."""
+    others = {"read_objects", "read_rows", "chunk_audit", "chunks_of_node", "read_identities"}
+    counts = collections.Counter()
+    for labels, count in re.findall(r"^sandstore_request_duration_seconds_count\{(.*)\} (\S+)$",
+                                    node.get("/metrics")[1].decode(), re.MULTILINE):
+        operation = re.search(r'op="(\w+)"', labels)[1]
+        if 'api="files"' in labels and operation not in others:
+            counts[operation] += int(float(count))
+    return counts
+
+
+def web_status(node, method, path, body=None):
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=30)) as web_api:
+        web_api.request(method, path, body, {"Authorization": f"Bearer {KEY}:{SECRET}"})
+        return web_api.getresponse().status
 
 
 class CostTest(harness.ClusterTest):
@@ -439,6 +467,59 @@ class CostTest(harness.ClusterTest):
         with self.subTest("idle"):
             self.assertWithin(dict.fromkeys(SLACK, 0), node, lambda _: time.sleep(IDLE_S),
                               surroundings.exempt.get("idle", ()))
+
+    def test_fsck_takes_the_same_work_for_each_object(self):
+        node = MeasuredNode(self.cluster(size=1, **{"s3-inline-size": 16}))
+        self.addCleanup(node.close)
+        node.s3.put("data")
+        add, count = each_s3(lambda client, i: client.put(f"data/k/{i:05}", BLOB)), 200
+        add(node, range(count))
+        small = least_work(node, command("fsck"))
+        self.assertGreater(small["rows"], count)
+        add(node, range(count, 10 * count))
+        self.assertIn(f"{10 * count} objects in 1 bucket, no problems found", node.command("fsck"))
+        self.assertWithin({name: 10 * small[name] + SLACK[name] for name in ("rows", "row bytes", "messages")}, node,
+                          command("fsck"), ())
+
+    def test_the_root_leader_answers_a_quarter_request_per_get(self):
+        cluster = start_with_s3(self.cluster(size=5, **{"s3-cache": 0}))
+        clients, content = [S3(node.s3_port) for node in cluster.nodes], random.Random(1).randbytes(64 << 10)
+        clients[0].put("data")
+        clients[0].put("data/k", content)
+        calls = 100 * len(clients)
+
+        def requests_of_gets():
+            """Returns those of the root leader, and those of all nodes."""
+            leader, before = cluster.await_leader(), {node: root_requests(node) for node in cluster.nodes}
+            for i in range(calls):
+                self.assertEqual(clients[i % len(clients)].get("data/k").body, content)
+            grown = {node: root_requests(node) - before[node] for node in cluster.nodes}
+            return grown[leader], sum(grown.values(), collections.Counter())
+
+        # Until the blob is registered, its row names its chunks and no voter is asked.
+        harness.wait_until("each GET looks up its blob", lambda: requests_of_gets()[1]["read_extents"] >= calls)
+        # A voter that is slow for a moment is left out, which only adds to the leader's count.
+        began = time.monotonic()
+        of_leader = min((requests_of_gets()[0] for _ in range(3)), key=collections.Counter.total)
+        lookups = of_leader.pop("read_extents", 0)
+        self.assertLessEqual(lookups, calls / 4)
+        self.assertLessEqual(of_leader.total(), ROOT_POLLS_PER_SECOND * (1 + (time.monotonic() - began) / 3), of_leader)
+
+    def test_no_table_call_reaches_a_dropped_table(self):
+        """A dropped table's replicas serve until their nodes get round to stopping them. So these calls must look up
+        the table each time: with cached routes, most of the writes here are acknowledged and lost."""
+        one, other = start_with_s3(self.cluster(size=3)).nodes[:2]
+
+        def expect_of_all_tables(status, node, method, row="", body=None):
+            with concurrent.futures.ThreadPoolExecutor(12) as pool:
+                found = pool.map(lambda i: web_status(node, method, f"/api/tables/t{i}{row}", body), range(12))
+                self.assertEqual(set(found), {status}, f"{method} {row}")
+
+        for _ in range(3):
+            expect_of_all_tables(200, one, "PUT")
+            expect_of_all_tables(200, other, "PUT", "/row?key=k", b"x")
+            expect_of_all_tables(200, one, "GET", "/row?key=k")
+            expect_of_all_tables(200, one, "DELETE")
 
     def test_reads_through_the_part_index_return_the_right_bytes(self):
         node = MeasuredNode(self.cluster(size=1))
