@@ -29,7 +29,8 @@ DEFINE_bool(check_redundancy, false, "only report whether redundancy would fall 
 DEFINE_bool(shrink, false,
             "declare that the smaller cluster is intended, so that /health accepts its lower redundancy");
 DEFINE_bool(undo, false, "cancel the drain, so that the node receives chunks again");
-DEFINE_string(change_timeout, "10m", "timeout for the whole command");
+DEFINE_string(change_timeout, "10m",
+              "timeout for the whole command; unless it is given, it starts again whenever data has moved");
 
 namespace sandstore {
 
@@ -192,6 +193,7 @@ int run(int argc, char** argv, const CommandSpec& spec, size_t names, const Oper
                                 std::fprintf(stderr, "%s: %s\n", prefix.c_str(), with_index_names(text).c_str());
                                 std::fflush(stderr);
                             });
+    if (flag_source("timeout") == "default") cluster.wait_while_progressing();
     cluster.set_departure_options({.dry_run = FLAGS_check_redundancy, .shrink = FLAGS_shrink});
     const std::string problem = operation(cluster, parsed.positionals);
     if (problem.empty()) return 0;

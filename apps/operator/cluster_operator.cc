@@ -61,15 +61,15 @@ std::string_view standing_name(Standing standing) {
 }
 
 ClusterOperator::ClusterOperator(std::vector<std::string> servers, uint64_t timeout_us, Say say)
-    : calls_(std::move(servers)), deadline_us_(calls_.now_us() + timeout_us), say_(std::move(say)) {}
+    : calls_(std::move(servers)), deadline_(calls_.now_us(), timeout_us), say_(std::move(say)) {}
 
 bool ClusterOperator::time_is_over() const {
-    return calls_.now_us() >= deadline_us_;
+    return calls_.now_us() >= deadline_.at_us();
 }
 
 uint64_t ClusterOperator::time_left_us() const {
     const uint64_t now_us = calls_.now_us();
-    return deadline_us_ > now_us ? deadline_us_ - now_us : 1;
+    return deadline_.at_us() > now_us ? deadline_.at_us() - now_us : 1;
 }
 
 // A request that our own deadline ended says nothing about the cluster, and must not replace the last real error.
@@ -294,6 +294,10 @@ std::string ClusterOperator::await_caught_up(const std::string& node) {
                 peer->snapshot_bytes() == 0 ? 0 : 100 * peer->snapshot_sent_bytes() / peer->snapshot_bytes();
             note(str_cat(node, " is receiving a snapshot: ", format_bytes(peer->snapshot_sent_bytes()), " of ",
                          format_bytes(peer->snapshot_bytes()), " (", percent, " %)"));
+            if (peer->snapshot_sent_bytes() < peer->snapshot_bytes()) {
+                deadline_.note_remaining("snapshot for " + node, peer->snapshot_bytes() - peer->snapshot_sent_bytes(),
+                                         calls_.now_us());
+            }
         } else {
             note(str_cat(node, " is catching up: entry ", peer->match_index(), " of ", raft.last_index()));
         }

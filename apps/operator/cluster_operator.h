@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "apps/operator/node_calls.h"
+#include "apps/operator/operation_deadline.h"
 #include "messages/envelope.pb.h"
 #include "runtime/node_pools.h"
 #include "services/status/departure.h"
@@ -36,6 +37,9 @@ class ClusterOperator {
     using Say = std::function<void(const std::string&)>;
 
     ClusterOperator(std::vector<std::string> servers, uint64_t timeout_us, Say say);
+
+    // The timeout then starts again whenever data has moved, or a new member's snapshot has advanced.
+    void wait_while_progressing() { deadline_.follow_progress(); }
 
     // For remove(), drain(), scale_down() and demote(). Each says first if redundancy falls below what is configured.
     struct DepartureOptions {
@@ -132,7 +136,7 @@ class ClusterOperator {
     void note(std::string text);  // Says it, unless it was the last thing said.
 
     NodeCalls calls_;
-    uint64_t deadline_us_;
+    OperationDeadline deadline_;
     Say say_;
     pb::ClusterStatus status_;
     DepartureOptions departure_options_;

@@ -160,6 +160,9 @@ std::string ClusterOperator::await_moved(const std::string& node, std::string* s
             *stuck_why = str_cat(chunks(places), " cannot be moved elsewhere (", why, "); ", loss(report, node));
             return "";
         }
+        if (counted) deadline_.note_remaining("chunks on " + node, places, calls_.now_us());
+        // The count can stand still for a long round, or while more urgent chunks are copied.
+        deadline_.note_copied(report.copied_bytes(), calls_.now_us());
         last_problem_ = report.problem();
         if (time_is_over()) {
             return str_cat(out_of_time(str_cat(chunks(places), places == 1 ? " is" : " are", " still on ", node)),
@@ -188,6 +191,7 @@ std::string ClusterOperator::await_drained(const std::string& node, std::string*
             *stuck = str_cat(dead, " (if that data is lost, run `sandstore cluster recover-tables` first)");
             break;
         }
+        deadline_.note_remaining("replicas on " + node, ranges.replicas(), calls_.now_us());
         last_problem_ = dead.empty() ? said_ : dead;
         if (time_is_over()) {
             return str_cat(out_of_time(str_cat(node, " is not empty: ", drained.why)),

@@ -28,7 +28,8 @@
 #include "services/status/status_json.h"
 
 DECLARE_string(settings_file);
-DEFINE_string(leave_timeout, "1h", "how long to wait for this node's data to move");
+DEFINE_string(leave_timeout, "1h",
+              "how long to wait for this node's data to move; unless it is given, it starts again whenever some has");
 DEFINE_bool(leave_shrink, false, "declare that the smaller cluster is intended, as `cluster remove --shrink` does");
 DEFINE_bool(leave_force, false, "erase the keys of a removed, cut-off or last member without moving its data");
 
@@ -107,6 +108,7 @@ void hand_over_data(const NodeSettings& settings) {
     }
     ClusterOperator cluster(servers, timeout_us, report_leaving);
     if (!is_this_host_a_member(contact.status(), settings)) return await_repairs_elsewhere(&cluster, timeout_us);
+    if (flag_source("timeout") == "default") cluster.wait_while_progressing();
     cluster.set_departure_options({.shrink = FLAGS_leave_shrink});
     std::string problem = cluster.remove(settings.get("node_id"), false);
     if (problem.find("--force") != std::string::npos)

@@ -73,8 +73,10 @@ class Chart(Rendering):
         self.assertIn("value: sandstore-0=sandstore-0.sandstore-headless.ns.svc.cluster.local:8080\n",
                       one["StatefulSet/sandstore"])
         for hook in ("pre-upgrade", "pre-rollback"):
-            self.assertRegex(five[f"Job/sandstore-{hook}"], r"- scale-down\s+- --timeout=1h\s+- sandstore=5\n")
+            self.assertRegex(five[f"Job/sandstore-{hook}"], r"- scale-down\s+- sandstore=5\n")
             self.assertRegex(five[f"Job/sandstore-{hook}"], r'SANDSTORE_SHRINK\s+value: "true"')
+        self.assertRegex(self.render("scaleDown.timeout=2h")["Job/sandstore-pre-upgrade"],
+                         r"- scale-down\s+- --timeout=2h\s+- sandstore=3\n")
         self.assertEqual([key for key in self.render("scaleDown.enabled=false") if key.startswith("Job/")], [])
 
     def test_roles_and_all_options(self):

@@ -184,7 +184,9 @@ scaleDown:
   # The hooks that drain pods before a scale-down. They need a running cluster, so turn them off for Argo CD's first
   # sync and for `helm template | kubectl apply`.
   enabled: true
-  timeout: 1h  # For moving the data off the pods that go. Give helm a --timeout that is as long.
+  # For moving the data off the pods that go, such as 1h. Empty: wait as long as data moves. Give helm a --timeout that
+  # is as long.
+  timeout: ""
 
 backup:
   enabled: false

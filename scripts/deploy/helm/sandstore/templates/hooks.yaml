@@ -4,7 +4,10 @@ not depend on a working cluster. Where Helm cannot look, as in `helm template`, 
 */ -}}
 {{- $tls := include "sandstore.tls" . }}
 {{- $runningTls := $tls }}
-{{- $scaleDown := list "cluster" "scale-down" (printf "--timeout=%s" .Values.scaleDown.timeout) }}
+{{- $scaleDown := list "cluster" "scale-down" }}
+{{- with .Values.scaleDown.timeout }}
+{{- $scaleDown = append $scaleDown (printf "--timeout=%s" .) }}
+{{- end }}
 {{- $shrinks := false }}
 {{- $checks := list }}
 {{- range $set := (include "sandstore.sets" . | fromJson).sets }}
