@@ -100,8 +100,9 @@ class Chart(Rendering):
             if key.startswith(("Secret/", "PersistentVolumeClaim/")):
                 self.assertIn("helm.sh/resource-policy: keep", text, key)
 
-    def test_a_backup_run_prunes_first_is_strict_and_has_a_time_limit(self):
-        self.assertRegex(self.render("backup.enabled=true")["CronJob/sandstore-backup"],
+    def test_a_backup_run_prunes_first_is_strict_and_has_a_time_limit_only_on_request(self):
+        self.assertNotIn("activeDeadlineSeconds", self.render("backup.enabled=true")["CronJob/sandstore-backup"])
+        self.assertRegex(self.render("backup.enabled=true,backup.timeoutHours=12")["CronJob/sandstore-backup"],
                          r"(?s)activeDeadlineSeconds: 43200\n.*backoffLimit: 3.*- prune\n.*--keep-unfinished\s+"
                          r"- --best-effort.*- create\n.*--strict.*- prune\n")
 

@@ -196,7 +196,7 @@ backup:
   keepWeekly: 0  # weeks
   keepMonthly: 0  # and months.
   readPercent: 0  # The share of the stored data to verify after each backup.
-  timeoutHours: 12  # For a run with its three retries.
+  timeoutHours: 0  # For a run with its three retries; the next run resumes it. 0: no limit.
   # A bucket at another service, instead of a claim.
   s3: {}
   #   bucket: vault

@@ -12,8 +12,9 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      # A run that hangs would block all later ones. The next run resumes it.
-      activeDeadlineSeconds: {{ mul 3600 (.Values.backup.timeoutHours | default 12) }}
+      {{- with .Values.backup.timeoutHours }}
+      activeDeadlineSeconds: {{ mul 3600 . }}
+      {{- end }}
       {{- $create := dict "name" "create" "args" (list "backup" "create" $directory "--strict") }}
       {{- $prune := list "backup" "prune" $directory (printf "--keep=%d" (int .Values.backup.keep)) }}
       {{- range $period := list "Daily" "Weekly" "Monthly" }}
