@@ -106,6 +106,13 @@ class Chart(Rendering):
                          r"(?s)activeDeadlineSeconds: 43200\n.*backoffLimit: 3.*- prune\n.*--keep-unfinished\s+"
                          r"- --best-effort.*- create\n.*--strict.*- prune\n")
 
+    def test_temporary_files_of_backups_go_to_a_writable_volume(self):
+        objects = self.render(EVERYTHING)
+        for key in ("CronJob/sandstore-backup", "Job/sandstore-restore", "StatefulSet/sandstore-data"):
+            self.assertIn("mountPath: /tmp}", objects[key])
+            self.assertEqual(len(re.findall(r"name: TMPDIR\s+value: /tmp\n", objects[key])),
+                             objects[key].count("mountPath: /tmp}"), key)
+
     def test_backups_to_s3_need_no_claim(self):
         bucket = "{0}.s3.bucket=vault,{0}.s3.endpoint=https://s3.example.com,{0}.s3.existingSecret=keys,"
         objects = self.render(bucket.format("backup") + bucket.format("restore") +

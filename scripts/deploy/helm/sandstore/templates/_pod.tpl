@@ -48,6 +48,9 @@ securityContext:
 
 {{/* With these variables, `sandstore` commands in the container reach the cluster as root. */}}
 {{- define "sandstore.clientEnv" -}}
+{{- /* The default, /var/tmp, is read-only, and a backup would keep its temporary files in memory. */ -}}
+- name: TMPDIR
+  value: /tmp
 - name: SANDSTORE_SERVERS
   value: {{ include "sandstore.servers" .root }}
 - name: SANDSTORE_CLUSTER_KEY_FILE
