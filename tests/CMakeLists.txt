@@ -302,6 +302,7 @@ sandstore_script_test(build_cache tidy lint/build_cache_test.py)
 sandstore_script_test(setup tidy setup/setup_test.py)
 sandstore_script_test(jobs tidy setup/jobs_test.py)
 sandstore_script_test(release tidy setup/release_test.py)
+sandstore_script_test(rolling_restart tidy setup/rolling_restart_test.py)
 sandstore_script_test(test_report tidy lint/report_test.py)
 sandstore_script_test(short_loop tidy lint/short_loop_test.py)
 
