@@ -34,6 +34,7 @@
 #include "actors/log/space_pressure.h"
 #include "actors/raft/apply_pump.h"
 #include "actors/raft/group_resources.h"
+#include "actors/raft/log_retention.h"
 #include "actors/raft/proposal_table.h"
 #include "actors/raft/raft_core.h"
 #include "actors/raft/raft_metrics.h"
@@ -171,6 +172,7 @@ class RaftNode final : public Actor {
     void on_snapshot_saved(const Message& message, Context& context);
     void snapshot_failed(pb::Status status, Context& context);
     void compact_log(Context& context);
+    uint64_t index_kept_for_peers() const;
     void on_install_snapshot(const Message& message, Context& context);
     struct Sender {  // Of a piece that is on its way to our disk.
         std::string leader;
@@ -299,6 +301,7 @@ class RaftNode final : public Actor {
     uint64_t snapshot_began_us_ = 0;
     uint64_t fresh_snapshot_after_us_ = 0;  // After a failure, take_fresh_snapshot() does nothing until then.
     uint64_t sent_bytes_at_snapshot_ = 0;   // applier_.sent_bytes() when the last one was begun.
+    LogRetention retention_;
     RequestId restore_request_ = 0;
     pb::SnapshotMeta restoring_;
     bool installing_ = false;        // What is being restored came from a leader.

@@ -16,7 +16,8 @@ constexpr uint64_t kRootIndexEntryBytes = 16;
 constexpr uint64_t kGroupIndexEntryBytes = 160;
 constexpr uint64_t kIndexBytesKept = uint64_t{256} << 10;
 constexpr uint64_t kIndexShareOfState = 16;
-constexpr uint64_t kExpiredEntriesMax = 16'384;  // In one turn.
+constexpr uint64_t kRetainedIndexShareOfLimit = 32;  // A quarter of what the ResourceMonitor allows all logs.
+constexpr uint64_t kExpiredEntriesMax = 16'384;      // In one turn.
 
 // Writes in flight were admitted before their effect was known, so they may take only a part of what is left.
 constexpr uint64_t kInFlightShareOfRoom = 4;
@@ -166,6 +167,27 @@ bool RaftNode::is_checkpoint_due(uint64_t log_bytes) const {
     const bool is_converted = !snapshots_.empty() && snapshots_.front().has_checkpoint();
     return !is_converted || state.written_bytes() >= page_bytes ||
            log_bytes >= std::max(kCheckpointLogBytes, state.dirty_bytes());
+}
+
+// The last entry that may go although peers are down or behind (log_retention.h). A peer that is too far behind already
+// holds nothing back.
+uint64_t RaftNode::index_kept_for_peers() const {
+    const uint64_t bytes = LogRetention::bytes_for(snapshots_.front().checkpoint().bytes());
+    if (bytes == 0 || !core_->is_leader() || disk_full_ || core_->resources().disk_low) return UINT64_MAX;
+    const uint64_t limit = core_->resources().memory_limit_bytes;
+    const uint64_t entries = limit == 0 ? UINT64_MAX : limit / kRetainedIndexShareOfLimit / kRootIndexEntryBytes;
+    const uint64_t last = core_->last_index(), position = applier_.sent_bytes();
+    const std::optional<uint64_t> oldest =
+        retention_.oldest_from(last - std::min(last, entries), position - std::min(position, bytes));
+    if (!oldest) return UINT64_MAX;
+    uint64_t index = UINT64_MAX;
+    for (const auto& [peer, progress] : core_->peers()) {
+        // Of a peer that has not responded in this term, the leader knows only the end of its own log at the election.
+        const uint64_t held = progress.match() != 0 ? progress.match() : progress.next() - 1;
+        if (held >= std::max(*oldest, core_->first_index() - 1))
+            index = std::min(index, std::max(progress.match(), *oldest));
+    }
+    return index;
 }
 
 // --- At rest

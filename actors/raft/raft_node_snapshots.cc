@@ -171,6 +171,7 @@ void RaftNode::on_snapshot_saved(const Message& message, Context& context) {
     context.info("Snapshot taken", {{"index", saved.meta().index()},
                                     {"bytes", saved.meta().file_bytes()},
                                     {"took", str_cat((context.now_us() - snapshot_began_us_) / 1000, "ms")}});
+    retention_.note_checkpoint(context.self().instance, saved.meta(), sent_bytes_at_snapshot_);
     compact_log(context);
     for (const ReplyTo& asker : snapshot_askers_) context.reply(asker, message_of(pb::SnapshotSaved(saved)));
     snapshot_askers_.clear();
@@ -200,7 +201,7 @@ void RaftNode::snapshot_failed(pb::Status status, Context& context) {
 // that is a little behind finds its entries. What a peer will need after the snapshot that it is being sent stays too.
 void RaftNode::compact_log(Context& context) {
     if (snapshots_.size() < 2) return;
-    uint64_t index = snapshots_.back().index();
+    uint64_t index = std::min(snapshots_.back().index(), index_kept_for_peers());
     if (const std::optional<uint64_t> travelling = transferred_index(context.now_us()))
         index = std::min(index, *travelling);
     follow_catch_ups();
@@ -333,6 +334,7 @@ void RaftNode::on_snapshot_restored(const Message& message, Context& context) {
     resources_.set_state_size(message->snapshot_restored().size());
     applier_.start(restoring_.index() - (planted("snapshot-entry-applied-again") ? 1 : 0));
     sent_bytes_at_snapshot_ = applier_.sent_bytes();
+    retention_.note_checkpoint(context.self().instance, restoring_, sent_bytes_at_snapshot_);
     if (is_paged() || core_->first_index() + kEntriesLeftAtRest < restoring_.index()) rest_.note_leftovers();
     watch_for_rest(context);
     pump(context);
