@@ -32,7 +32,7 @@ class PrefixExpiry {
     PrefixExpiry(ObjectStore& store, BucketPointer bucket, uint32_t level, bool of_uploads, LifecyclePass* pass)
         : store_(store), bucket_(std::move(bucket)), level_(level), of_uploads_(of_uploads), pass_(*pass) {}
 
-    Task<> run(std::string prefix) {
+    Task<bool> run(std::string prefix, std::string* row, const std::function<Task<bool>()>& may_continue) {
         ObjectStore::List list;
         list.set_kind(of_uploads_ ? ObjectStore::List::UPLOADS : ObjectStore::List::VERSIONS);
         list.set_prefix(std::move(prefix));
@@ -40,7 +40,8 @@ class PrefixExpiry {
         list.set_with_tags(true);
         const uint64_t version = bucket_->version;
         pb::ObjectsRead page;
-        do {
+        page.set_next(*row);
+        while (true) {
             page = co_await store_.list(bucket_, page.next(), list);
             bucket_ = co_await store_.buckets().renew(bucket_);  // A rule that was taken back deletes no more.
             if (bucket_->version != version) pass_.must_repeat = true;
@@ -55,7 +56,12 @@ class PrefixExpiry {
             }
             last_versions_.clear();
             co_await finish_steps();
-        } while (!page.next().empty());
+            if (page.next().empty()) co_return true;
+            // The last key may continue on the next page, and the fate of its versions depends on the newer ones.
+            *row = row_of(key_);
+            const bool continues = co_await may_continue();
+            if (!continues) co_return false;
+        }
     }
 
  private:
@@ -152,18 +158,23 @@ class PrefixExpiry {
 
 }  // namespace
 
-Task<LifecyclePass> apply_lifecycle(ObjectStore& store, BucketPointer bucket, uint32_t level) {
-    LifecyclePass pass;
+Task<bool> apply_lifecycle(ObjectStore& store, BucketPointer bucket, uint32_t level, LifecycleCursor* cursor,
+                           std::function<Task<bool>()> may_continue) {
+    size_t reached = 0;
     static constexpr bool kVersionsThenUploads[] = {false, true};
     for (const bool of_uploads : kVersionsThenUploads) {
         if (bucket->is_directory() && !of_uploads) continue;
         const std::vector<std::string> prefixes = prefixes_of_rules(bucket->settings, of_uploads);
         for (const std::string& prefix : prefixes) {
-            PrefixExpiry expiry(store, bucket, level, of_uploads, &pass);
-            co_await expiry.run(prefix);
+            if (++reached <= cursor->finished_prefixes) continue;
+            PrefixExpiry expiry(store, bucket, level, of_uploads, &cursor->pass);
+            const bool has_ended = co_await expiry.run(prefix, &cursor->row, may_continue);
+            if (!has_ended) co_return false;
+            cursor->finished_prefixes = reached;
+            cursor->row.clear();
         }
     }
-    co_return pass;
+    co_return true;
 }
 
 void count_swept(ObjectStore& store, const char* what, uint64_t items) {

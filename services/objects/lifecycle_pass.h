@@ -2,6 +2,10 @@
 // are still as they were listed.
 #pragma once
 
+#include <cstdint>
+#include <functional>
+#include <string>
+
 #include "services/objects/object_store.h"
 
 namespace sandstore::s3 {
@@ -12,8 +16,17 @@ struct LifecyclePass {
     bool must_repeat = false;  // The rules changed during the pass, or a step was refused.
 };
 
-// `level` is the cluster's feature level. Throws Error.
-Task<LifecyclePass> apply_lifecycle(ObjectStore& store, BucketPointer bucket, uint32_t level);
+// How far a pass has come. It is valid for one version of the bucket's settings.
+struct LifecycleCursor {
+    LifecyclePass pass;
+    size_t finished_prefixes = 0;
+    std::string row;  // The first one of a key. The keys before it are done.
+};
+
+// Continues at the cursor, and advances it after each page. Returns false if `may_continue`, which is awaited between
+// pages, has stopped it. `level` is the cluster's feature level. Throws Error.
+Task<bool> apply_lifecycle(ObjectStore& store, BucketPointer bucket, uint32_t level, LifecycleCursor* cursor,
+                           std::function<Task<bool>()> may_continue);
 
 void count_swept(ObjectStore& store, const char* what, uint64_t items = 1);
 

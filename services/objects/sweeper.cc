@@ -1,5 +1,8 @@
 #include "services/objects/sweeper.h"
 
+#include <memory>
+#include <optional>
+
 #include "actors/objects/stored_blob.h"
 #include "runtime/async/job_runner.h"
 #include "runtime/check.h"
@@ -8,6 +11,7 @@
 #include "services/objects/blob_registration.h"
 #include "services/objects/lifecycle.h"
 #include "services/objects/lifecycle_pass.h"
+#include "services/objects/lifecycle_runner.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -128,11 +132,13 @@ struct SweepRecord {
     LifecyclePass pass;
     uint64_t pass_settings_version = 0;
     bool has_changed_since_pass = false;
-    uint64_t day = 0;  // Of the last sweep.
+    uint64_t day = 0;                         // Of the last sweep, or the one on which its pass began.
+    std::shared_ptr<LifecycleRunner> runner;  // While the bucket has rules. It outlasts a sweep that fails.
 
     bool needs_pass(const Bucket& bucket, uint64_t now_us, uint64_t day_us) const {
         if (!has_lifecycle(bucket.settings)) return false;
         if (pass_settings_version != bucket.version || pass.must_repeat) return true;
+        if (runner && runner->has_unfinished_pass()) return true;
         return (has_changed_since_pass || now_us >= pass.due_us) &&
                (day != now_us / day_us || pass.listed <= kShortPassEntries);
     }
@@ -162,11 +168,13 @@ Task<SweepRecord> sweep_again(ObjectStore& store, BucketPointer bucket, SweepRec
     const uint32_t level = co_await read_feature_level(store.router());
     BlobSweep blobs(store, bucket, level);
     record.blobs_due_us = co_await blobs.run();
-    if (needs_pass) {
-        record.pass = co_await apply_lifecycle(store, bucket, level);
-        record.pass_settings_version = bucket->version;
-        record.has_changed_since_pass = false;
-    }
+    if (!needs_pass) co_return record;
+    const auto ended = co_await record.runner->run(bucket, level, hash.value_or(0));
+    if (!ended) co_return record;
+    record.pass = ended->pass;
+    record.pass_settings_version = ended->settings_version;
+    record.has_changed_since_pass = ended->rows_hash != hash.value_or(0);
+    record.day = std::min(record.day, ended->day);
     co_return record;
 }
 
@@ -194,11 +202,12 @@ bool is_idle_bucket_due(const Bucket& bucket, uint64_t buckets, uint64_t place, 
 }
 
 Task<> sweep(ObjectStore& store, BucketPointer bucket) {
-    const SweepRecord none;
+    SweepRecord none;
+    none.runner = std::make_shared<LifecycleRunner>(store, UINT64_MAX, 0);
     co_await sweep_again(store, std::move(bucket), none);
 }
 
-Task<> keep_sweeping(ObjectStore& store) {
+Task<> keep_sweeping(ObjectStore& store, uint64_t long_pass_entries) {
     Router& router = store.router();
     const uint64_t turn_us =
         std::min(kTurnMaxUs, std::min(store.options().reclaim_delay_us, store.options().day_us) / 2);
@@ -208,6 +217,11 @@ Task<> keep_sweeping(ObjectStore& store) {
     const auto sweep_bucket = [&](std::string name) -> Task<> {
         if (!listed.contains(name)) co_return;
         const BucketPointer bucket = listed.at(name);
+        if (auto& runner = swept[bucket->table()].runner; !has_lifecycle(bucket->settings)) {
+            runner.reset();
+        } else if (!runner) {
+            runner = std::make_shared<LifecycleRunner>(store, long_pass_entries, turn_us);
+        }
         try {
             const SweepRecord record = co_await sweep_again(store, bucket, swept[bucket->table()]);
             swept[bucket->table()] = record;

@@ -1,6 +1,6 @@
 // What nobody asks for: lifecycle rules are carried out, blobs that are part of nothing are removed, and so is what is
 // left of deleted buckets. The gateways take turns, but nothing depends on that: each step names what it has seen, and
-// the range refuses it when that is no longer so. A sweep stores nothing, and may end anywhere.
+// the range refuses it when that is no longer so. A sweep may end anywhere.
 #pragma once
 
 #include "services/objects/object_store.h"
@@ -18,6 +18,7 @@ bool is_idle_bucket_due(const Bucket& bucket, uint64_t buckets, uint64_t place, 
 // One complete sweep of a bucket.
 Task<> sweep(ObjectStore& store, BucketPointer bucket);
 // All buckets, again and again, for as long as the task lives. What fails is logged, and tried in the next turn.
-Task<> keep_sweeping(ObjectStore& store);
+// Only one gateway continues a lifecycle pass beyond `long_pass_entries` (lifecycle_runner.h).
+Task<> keep_sweeping(ObjectStore& store, uint64_t long_pass_entries = 100'000);
 
 }  // namespace sandstore::s3
