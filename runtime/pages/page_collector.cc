@@ -10,7 +10,9 @@ namespace {
 
 constexpr uint64_t kSizeUnitBytes = 16;
 constexpr uint64_t kSizeUnitsMax = (1 << 20) - 1;
-constexpr size_t kMarkReadsPerStep = 4096;
+constexpr size_t kMarkReadsPerStep = 64;  // Each may be a seek, and the page writes of all groups wait for a step.
+constexpr uint32_t kPatientGarbagePercent = 30;  // A caller that asks for less needs the space now.
+constexpr uint64_t kNewGarbageShare = 10;
 constexpr uint64_t kSweepBytesMin = uint64_t{32} << 10;
 constexpr uint64_t kSweepBytesMax = uint64_t{16} << 20;
 
@@ -46,6 +48,18 @@ bool PageCollector::step(PageDatabase& database, uint64_t free_bytes) {
     return swept_ < end_;
 }
 
+std::optional<PageCollector::Leftover> PageCollector::leftover(PageDatabase& database) const {
+    if (swept_ < end_) return std::nullopt;
+    const uint64_t disk_bytes = database.disk_bytes(0, end_);
+    return Leftover{garbage_percent_, disk_bytes - std::min(disk_bytes, marked_bytes_)};
+}
+
+// All but the largest checkpoint counts as garbage here, so pages that an older one has released since are included.
+bool PageCollector::would_repeat(const Leftover& earlier, uint64_t disk_bytes) const {
+    return garbage_percent_ >= std::max(earlier.garbage_percent, kPatientGarbagePercent) &&
+           disk_bytes < largest_root_bytes_ + earlier.garbage_bytes + disk_bytes / kNewGarbageShare;
+}
+
 void PageCollector::mark_some(PageDatabase& database) {
     std::string bytes;
     for (size_t reads = 0; !unvisited_.empty() && reads < kMarkReadsPerStep;) {
@@ -77,6 +91,7 @@ void PageCollector::mark_some(PageDatabase& database) {
         marked_bytes += mark.size == kSizeUnitsMax ? kPageBytesMax : mark.size * kSizeUnitBytes;
     SANDSTORE_CHECK(damage_ || marked_bytes >= largest_root_bytes_, "marked ", marked_bytes,
                     " bytes of a checkpoint with ", largest_root_bytes_);
+    marked_bytes_ = marked_bytes;
     forget_before(swept_);
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <deque>
+#include <optional>
 #include <unordered_set>
 
 #include "runtime/pages/page_database.h"
@@ -22,6 +23,15 @@ class PageCollector {
     bool step(PageDatabase& database, uint64_t free_bytes);
     uint64_t rewritten_bytes() const { return rewritten_bytes_; }
 
+    // The garbage that a collection found too thinly spread to rewrite.
+    struct Leftover {
+        uint32_t garbage_percent;
+        uint64_t garbage_bytes;
+    };
+    std::optional<Leftover> leftover(PageDatabase& database) const;  // When it is done. Nothing: it did not mark.
+    // Whether it would mostly find that garbage again, in a database of this size.
+    bool would_repeat(const Leftover& earlier, uint64_t disk_bytes) const;
+
  private:
     struct Mark {
         uint64_t id : 44;
@@ -38,6 +48,7 @@ class PageCollector {
     std::optional<PageFailure> damage_;
     uint64_t rewritten_bytes_ = 0;
     uint64_t largest_root_bytes_ = 0;
+    uint64_t marked_bytes_ = 0;
     std::unordered_set<uint64_t> visited_;  // The pages with children. Checkpoints share most of them.
     std::deque<Mark> live_;                 // During the sweep: sorted, and from swept_ on.
     uint64_t swept_ = 0;

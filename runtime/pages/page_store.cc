@@ -38,14 +38,15 @@ std::string page_database_folder(uint32_t group, uint64_t database) {
     return str_cat(folder_of_group(group), "/", kDatabasePrefix, database);
 }
 
-PageStore::PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes)
+PageStore::PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes, PageStoreSizes sizes)
     : disk_([this, disk = std::move(disk)](const pb::DiskRequest& request, const Payload& in, Payload* out) {
           pb::DiskReply reply = disk(request, in, out);
           if (reply.sync_failed()) has_sync_failed_ = true;
           return reply;
       }),
       open_databases_max_(open_databases_max),
-      reserve_bytes_(reserve_bytes / kShareOfDiskReserve) {}
+      reserve_bytes_(reserve_bytes / kShareOfDiskReserve),
+      sizes_(sizes) {}
 
 Message PageStore::run(const Message& request) {
     Message reply;
@@ -147,7 +148,18 @@ bool PageStore::collect(const pb::PageJob& job) {
     PageCollector& collector = held.mapped();
     const Space before = space();
     const uint64_t rewritten_before = collector.rewritten_bytes();
-    if (!collector.step(*database(job.group(), job.database()), before.free_bytes)) return false;
+    const std::shared_ptr<PageDatabase> pages = database(job.group(), job.database());
+    if (const auto earlier = leftovers_.find(job.database()); earlier != leftovers_.end()) {
+        const uint64_t bytes = pages->disk_bytes(0, job.first_page());
+        if (before.free_bytes > bytes && collector.would_repeat(earlier->second, bytes)) return false;
+        leftovers_.erase(earlier);
+    }
+    if (!collector.step(*pages, before.free_bytes)) {
+        const std::optional<PageCollector::Leftover> left = collector.leftover(*pages);
+        if (left && pages->disk_bytes(0, job.first_page()) >= sizes_.large_database_bytes)
+            leftovers_.emplace(job.database(), *left);
+        return false;
+    }
     // Rewriting a table that the other half of a split still shares frees nothing. That half needs space to follow.
     const uint64_t rewritten = collector.rewritten_bytes() - rewritten_before;
     if (rewritten != 0 && before.free_bytes < 2 * before.reserve_bytes &&
@@ -186,6 +198,7 @@ void PageStore::drop(const pb::PageJob& job) {
     for (const uint64_t number : job.database() == 0 ? list(job.group()) : std::vector{job.database()}) {
         imports_.erase(number);
         collectors_.erase(number);
+        leftovers_.erase(number);
         const std::shared_ptr<PageDatabase> dropped = database(job.group(), number);
         dropped->destroy();
         const std::lock_guard lock(mutex_);

@@ -16,13 +16,18 @@ namespace sandstore {
 // The folder of a database, relative to the data directory.
 std::string page_database_folder(uint32_t group, uint64_t database);
 
+struct PageStoreSizes {
+    // From this size on, a database is marked again only for enough new garbage, or when the disk is filling up.
+    uint64_t large_database_bytes = uint64_t{1} << 30;
+};
+
 class PageStore {
  public:
     // An open database takes up to this much memory.
     static constexpr uint64_t kDatabaseBytes = uint64_t{3} << 20;
 
     // New pages leave a quarter of `reserve_bytes` free, or 1/32 of a small disk, for the Raft log and for compactions.
-    PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes);
+    PageStore(ExecuteOnDisk disk, size_t open_databases_max, uint64_t reserve_bytes, PageStoreSizes sizes = {});
 
     // Blocks, and returns the PageJobDone. Thread-safe, but the jobs from WRITE on must come from one thread at a time.
     Message run(const Message& request);
@@ -47,10 +52,12 @@ class PageStore {
     const ExecuteOnDisk disk_;
     const size_t open_databases_max_;
     const uint64_t reserve_bytes_;
+    const PageStoreSizes sizes_;
     std::mutex mutex_;                                                       // Guards open_.
     std::list<std::pair<std::string, std::shared_ptr<PageDatabase>>> open_;  // By folder; most recently used first.
     std::map<uint64_t, PageImport> imports_;                                 // By database.
     std::map<uint64_t, PageCollector> collectors_;
+    std::map<uint64_t, PageCollector::Leftover> leftovers_;  // Of the last collection.
 };
 
 }  // namespace sandstore

@@ -20,10 +20,10 @@ class Pages : public testing::Test {
     using Model = std::map<uint64_t, std::string>;
 
     Pages() { restart(); }
-    void restart() {
+    void restart(PageStoreSizes sizes = {}) {
         store_.reset();
         disk_.crash();
-        store_ = std::make_unique<PageStore>(std::bind_front(&SimDisk::execute, &disk_), 4, 0);
+        store_ = std::make_unique<PageStore>(std::bind_front(&SimDisk::execute, &disk_), 4, 0, sizes);
     }
     Message run(const pb::PageJob& job, std::string payload = "") {
         return store_->run(message_of(job, Payload(std::move(payload))));
@@ -89,11 +89,14 @@ class Pages : public testing::Test {
         for (uint64_t key = 0; key < rows; ++key)
             map_.insert(key, model_[key] = std::string(200, static_cast<char>(key)));
     }
-    void collect(const std::vector<pb::Checkpoint>& kept) {
+    // Returns the number of steps.
+    uint64_t collect(const std::vector<pb::Checkpoint>& kept, uint32_t garbage_percent = 0) {
         pb::PageJob job = page_job(pb::PageJob::COLLECT, 0, 1);
+        job.set_garbage_percent(garbage_percent);
         job.set_first_page(cache_.next_id());
         for (const pb::Checkpoint& root : kept) *job.add_checkpoints() = root;
         while (run(job)->page_job_done().more()) job.set_offset(job.offset() + 1);
+        return job.offset() + 1;
     }
 
     SimDisk disk_{1};
@@ -179,6 +182,44 @@ TEST_F(Pages, collection_keeps_all_checkpoints_and_frees_the_rest) {
     }
     collect({newer});
     EXPECT_LT(disk_.used_bytes(), full_bytes / 10);
+}
+
+TEST_F(Pages, a_large_database_is_marked_again_only_for_new_garbage_or_a_lack_of_space) {
+    const auto overwrite = [this](uint64_t rows) {
+        for (uint64_t key = 0; key < rows; ++key) map_.edit(key)->assign(model_[key] = std::string(200, 'n'));
+        return checkpoint();
+    };
+    fill(4000);
+    checkpoint();
+    pb::Checkpoint kept = overwrite(3000);
+    EXPECT_GT(collect({kept}), 1u);
+    EXPECT_GT(collect({kept}), 1u) << "it is small";
+    restart({.large_database_bytes = 0});
+    EXPECT_GT(collect({kept}), 1u);
+    EXPECT_EQ(collect({overwrite(100)}), 1u);
+    EXPECT_GT(collect({kept = overwrite(1000)}), 1u);
+    EXPECT_EQ(collect({kept}), 1u);
+    EXPECT_GT(collect({kept}, 4), 1u);
+    EXPECT_EQ(open(kept), model_);
+}
+
+TEST_F(Pages, a_step_of_marking_reads_few_pages) {
+    fill(200'000);
+    const pb::Checkpoint kept = checkpoint();
+    uint64_t reads = 0;
+    PageStore store(
+        [&](const pb::DiskRequest& request, const Payload& in, Payload* out) {
+            reads += request.operations(0).has_read() ? 1 : 0;
+            return disk_.execute(request, in, out);
+        },
+        4, 0);
+    store_.reset();
+    pb::PageJob job = page_job(pb::PageJob::COLLECT, 0, 1);
+    job.set_first_page(cache_.next_id());
+    job.set_garbage_percent(1);
+    *job.add_checkpoints() = kept;
+    ASSERT_TRUE(store.run(message_of(job))->page_job_done().more());
+    EXPECT_LT(reads, 100u);
 }
 
 TEST_F(Pages, acknowledged_pages_survive_a_power_cut_at_any_operation) {
