@@ -22,7 +22,7 @@ static_assert(leveldb::kMajorVersion == 1 && leveldb::kMinorVersion >= 23, "Sand
 namespace sandstore {
 namespace {
 
-constexpr int kOpenTablesMax = 256;  // Each holds its index in memory, about 12 KiB, and no file descriptor.
+constexpr uint64_t kOpenTablesMax = 50'000;  // LevelDB allows no more.
 constexpr size_t kBlockBytes = 2048;
 constexpr size_t kUnlimitedBytes = size_t{1} << 30;
 constexpr uint64_t kCommitsPerOpen = 16'384;            // LevelDB shortens a MANIFEST only when it opens the database.
@@ -53,7 +53,10 @@ leveldb::ReadOptions verified_reads() {
 
 }  // namespace
 
-PageDatabase::PageDatabase(const ExecuteOnDisk& disk, std::string folder) : env_(disk), folder_(std::move(folder)) {}
+PageDatabase::PageDatabase(const ExecuteOnDisk& disk, std::string folder, uint64_t open_tables_max)
+    : env_(disk),
+      folder_(std::move(folder)),
+      open_tables_max_(static_cast<int>(std::clamp(open_tables_max, kUsualOpenTables, kOpenTablesMax))) {}
 
 PageDatabase::~PageDatabase() {
     env_.set_read_only(true);  // A reader may be closing it to make room for another one.
@@ -94,7 +97,7 @@ void PageDatabase::open_exclusively(Access access) {
     options.create_if_missing = access == Access::kCreate;
     options.paranoid_checks = true;
     options.compression = leveldb::kNoCompression;  // The collector compares the sizes of pages with those of files.
-    options.max_open_files = kOpenTablesMax;
+    options.max_open_files = open_tables_max_;
     options.block_size = kBlockBytes;
     options.write_buffer_size = kUnlimitedBytes;  // commit() flushes.
     options.reuse_logs = true;  // Then opening writes nothing, unless the MANIFEST is longer than max_file_size.

@@ -29,7 +29,12 @@ struct PageFailure {
 // nor sync. Changes must come from one thread at a time, and are durable when they return.
 class PageDatabase {
  public:
-    PageDatabase(const ExecuteOnDisk& disk, std::string folder);  // `disk` must outlive it.
+    // An open table holds its index in memory, and no file descriptor.
+    static constexpr uint64_t kOpenTableBytes = uint64_t{12} << 10;
+    static constexpr uint64_t kUsualOpenTables = 256;
+
+    // `disk` must outlive it.
+    PageDatabase(const ExecuteOnDisk& disk, std::string folder, uint64_t open_tables_max = kUsualOpenTables);
     ~PageDatabase();
 
     std::string get(uint64_t id);
@@ -71,6 +76,7 @@ class PageDatabase {
 
     DiskEnv env_;
     const std::string folder_;
+    const int open_tables_max_;
     std::shared_mutex mutex_;  // Held exclusively to open and close.
     std::unique_ptr<leveldb::DB> db_;
     std::optional<PageSalvage> salvage_;

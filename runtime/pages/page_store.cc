@@ -118,7 +118,8 @@ std::shared_ptr<PageDatabase> PageStore::database(uint32_t group, uint64_t numbe
         return found->second;
     }
     while (open_.size() >= open_databases_max_ && open_.back().second.use_count() == 1) open_.pop_back();
-    return open_.emplace_front(folder, std::make_shared<PageDatabase>(disk_, folder)).second;
+    const uint64_t tables = group == 0 ? sizes_.root_index_bytes / PageDatabase::kOpenTableBytes : 0;
+    return open_.emplace_front(folder, std::make_shared<PageDatabase>(disk_, folder, tables)).second;
 }
 
 void PageStore::import(const pb::PageJob& job, std::string_view payload, pb::PageJobDone* done) {

@@ -19,6 +19,8 @@ std::string page_database_folder(uint32_t group, uint64_t database);
 struct PageStoreSizes {
     // From this size on, a database is marked again only for enough new garbage, or when the disk is filling up.
     uint64_t large_database_bytes = uint64_t{1} << 30;
+    // For the table indexes of the root group's database, which is never split. It gets at least what others get.
+    uint64_t root_index_bytes = 0;
 };
 
 class PageStore {

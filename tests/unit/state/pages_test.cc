@@ -239,6 +239,31 @@ TEST_F(Pages, acknowledged_pages_survive_a_power_cut_at_any_operation) {
     for (uint64_t page = 1; page < next; ++page) ASSERT_EQ(read(page), content(page));
 }
 
+TEST_F(Pages, the_root_group_keeps_as_many_tables_open_as_its_memory_allows) {
+    constexpr uint64_t kTables = 400;
+    std::string payload;
+    append_frame("page", &payload);
+    for (uint64_t page = 1; page <= kTables; ++page) ASSERT_EQ(write(page, payload), pb::STATUS_OK);
+    uint64_t reads = 0;
+    const auto reads_of_second_round = [&](uint64_t index_bytes) {
+        const auto execute = [&](const pb::DiskRequest& request, const Payload& in, Payload* out) {
+            reads += request.operations(0).has_read() ? 1 : 0;
+            return disk_.execute(request, in, out);
+        };
+        store_.reset();
+        store_ = std::make_unique<PageStore>(execute, 4, 0, PageStoreSizes{.root_index_bytes = index_bytes});
+        for (int round = 0; round < 2; ++round) {
+            reads = 0;
+            for (uint64_t page = 1; page <= kTables; ++page) EXPECT_EQ(read(page), "page");
+        }
+        const uint64_t counted = reads;
+        store_.reset();
+        return counted;
+    };
+    EXPECT_GT(reads_of_second_round(0), 2 * kTables);
+    EXPECT_EQ(reads_of_second_round(16 << 20), kTables);
+}
+
 TEST_F(Pages, a_full_disk_stops_only_writes) {
     fill(100);
     const pb::Checkpoint saved = checkpoint();
