@@ -3,11 +3,13 @@
 #include <gflags/gflags.h>
 
 #include <algorithm>
+#include <optional>
 
 #include "actors/root/cluster_dialect.h"
 #include "apps/common/key_flags.h"
 #include "apps/common/memory_flags.h"
 #include "apps/gateways/drive_link.h"
+#include "apps/gateways/inline_limit.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_routes.h"
 #include "apps/gateways/node_console.h"
@@ -49,9 +51,9 @@ DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
 DEFINE_string(s3_inline_size, "4KiB",
               "objects up to this size are stored inline: one round trip and one fsync; 0: only empty objects");
-DEFINE_string(s3_inline_memory, "256MiB",
-              "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes; 0: "
-              "never inline larger ones");
+DEFINE_string(s3_inline_memory, "auto",
+              "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes; "
+              "auto: 1/32 of the disk of --data-dir, at least 256MiB; 0: never inline larger ones");
 DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");
 DEFINE_string(s3_journal_size, "16MiB",
               "how many bytes of changes a key range or directory keeps for each new webhook or replication rule");
@@ -77,7 +79,10 @@ const FlagRule kRegionRule("s3_region", {"lower-case letters, digits and dashes"
                                                         std::string_view::npos;
                                          }});
 const FlagRule kInlineRule("s3_inline_size", size_between(0, 64 << 10));
-const FlagRule kInlineMemoryRule("s3_inline_memory", size_between(0, uint64_t{1} << 40));
+const FlagRule kInlineMemoryRule("s3_inline_memory", {"auto, or a size up to 1024GiB", [](std::string_view text) {
+                                                          return text == "auto" ||
+                                                                 size_between(0, uint64_t{1} << 40).accepts(text);
+                                                      }});
 const FlagRule kReclaimRule("s3_reclaim_delay", duration_between(1'000'000, 30 * kDayUs));
 const FlagRule kJournalRule("s3_journal_size", size_between(4 << 10, 1 << 30));
 const FlagRule kDayRule("s3_day", duration_between(1'000'000, kDayUs));
@@ -95,10 +100,15 @@ s3::World world_of(const NodeDoors& node) {
             .send = std::bind_front(&OutsideClient::send, std::make_shared<OutsideClient>(node.runtime.base()))};
 }
 
+uint64_t inline_memory_bytes() {
+    if (const std::optional<uint64_t> given = parse_size(FLAGS_s3_inline_memory)) return *given;
+    return default_inline_limit(disk_capacity(flag_value("data_dir")), parse_size(flag_value("state_memory")) != 0);
+}
+
 s3::StoreOptions store_options() {
     const uint64_t budget_bytes = parse_size(flag_value("memory_budget")).value_or(NodeMemory::kUnlimited);
     return {.inline_bytes_max = parse_size(FLAGS_s3_inline_size).value(),
-            .inline_memory_bytes = parse_size(FLAGS_s3_inline_memory).value(),
+            .inline_memory_bytes = inline_memory_bytes(),
             .transfer_memory_bytes = std::min(s3::transfer_buffer_bytes(), budget_bytes / 2),
             .cache_bytes = share_from_flag(MemoryUse::kS3Cache, "s3_cache"),
             .reclaim_delay_us = parse_duration_us(FLAGS_s3_reclaim_delay).value(),
@@ -271,7 +281,7 @@ void read_s3_flags(NodeOptions* options) {
     if (minio_mode().is_on) options->default_dialect = kMinioDialect;
     // A node without S3 does not impose the default on gateways that were given a higher limit.
     if (FLAGS_s3_listen.empty() && flag_source("s3_inline_memory") == "default") return;
-    options->s3_inline_memory_bytes = parse_size(FLAGS_s3_inline_memory);
+    options->s3_inline_memory_bytes = inline_memory_bytes();
 }
 
 std::string problem_with_s3_flags() {
