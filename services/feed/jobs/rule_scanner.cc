@@ -8,6 +8,8 @@ namespace sandstore::feed {
 namespace {
 
 constexpr uint64_t kFullScanEveryUs = 86'400'000'000;
+constexpr uint64_t kPausePerScanTime = 10;
+constexpr uint64_t kScanTimePerKeyMaxUs = 100'000;  // A slower scan was waiting for an outage to end.
 constexpr uint64_t kScanRetryUs = 1'000'000;
 constexpr uint64_t kTargetClockLagMaxUs = 900'000'000;  // S3 refuses requests beyond this.
 constexpr size_t kExtraDirectoriesMax = 16;
@@ -17,7 +19,15 @@ void note_extra_directory(const std::string& key, std::vector<std::string>* dire
     if (std::ranges::count(*directories, directory) == 0) directories->push_back(directory);
 }
 
+bool is_periodic_scan(const RuleScan& scan) {
+    return !scan.since_us && !scan.has_gap && !scan.is_quick && !scan.prunes && scan.request == 0;
+}
+
 }  // namespace
+
+uint64_t RuleScanner::pause_after_us(uint64_t duration_us, uint64_t keys) {
+    return std::max(kFullScanEveryUs, kPausePerScanTime * std::min(duration_us, keys * kScanTimePerKeyMaxUs));
+}
 
 RuleScanner::RuleScanner(const RunningRule& running, SiteComparer& comparer, KeyQueue& keys,
                          std::function<void()> on_end)
@@ -68,7 +78,7 @@ Task<> RuleScanner::keep_scanning() {
     cluster::Router& router = running_.site.router;
     co_await router.sleep(0);  // The owner makes its first requests.
     while (true) {
-        const uint64_t due_us = progress_.scanned_us.value_or(0) + kFullScanEveryUs, now_us = router.wall_us();
+        const uint64_t due_us = progress_.scanned_us.value_or(0) + pause_us_, now_us = router.wall_us();
         if (!progress_.scan && !progress_.next_scan && now_us < due_us) {
             co_await requested_.wait(Deadline(router, due_us - now_us));
             continue;
@@ -90,6 +100,7 @@ Task<> RuleScanner::scan_all() {
     if (!progress_.scan) {
         RuleScan& begun = progress_.scan.emplace(std::exchange(progress_.next_scan, {}).value_or(RuleScan()));
         begun.started_us = running_.site.router.wall_us();
+        scanned_keys_ = 0;
         if (keys_.take_has_dropped()) {
             begun.is_quick = false;
             begun.since_us = begun.since_us.value_or(begun.started_us);
@@ -100,6 +111,11 @@ Task<> RuleScanner::scan_all() {
     if (scan.prunes) co_await running_.target.probe(true);
     std::deque<std::pair<std::weak_ptr<void>, RuleScan>> pages;  // With the state before each.
     for (bool has_more = true; has_more || !pages.empty();) {
+        // The next scan checks all that this one would, and lost changes must not wait for both.
+        if (is_periodic_scan(scan) && progress_.next_scan && progress_.next_scan->has_gap) {
+            progress_.scan.reset();
+            co_return;
+        }
         if (has_more) {
             const Receipt receipt = std::make_shared<bool>();
             while (!pages.empty() && pages.back().first.expired()) pages.pop_back();
@@ -119,6 +135,10 @@ Task<> RuleScanner::scan_all() {
     progress_.verified_us = progress_.proven_us = scan.started_us;
     progress_.finished_request = std::max(progress_.finished_request.value_or(0), scan.request);
     if (!scan.is_quick) progress_.scanned_us = running_.site.router.wall_us();
+    if (is_periodic_scan(scan)) {
+        const uint64_t now_us = running_.site.router.wall_us();
+        pause_us_ = pause_after_us(now_us - std::min(now_us, scan.started_us), scanned_keys_);
+    }
     if (scan.prunes) request_quick();  // It counts what is left.
 }
 
@@ -146,6 +166,7 @@ Task<bool> RuleScanner::scan_page(RuleScan* scan, Receipt receipt) {
         if (running_.rule.is_directory()) note_extra_directory(key, &scan->found.extra_directories);
         if (reads_extra) co_await keys_.add_slowly(0, key, evidence, receipt);
     }
+    scanned_keys_ += page.keys.size();
     scan->found.extra += extra.size();
     scan->found.skipped += page.skipped.size();
     scan->found.omitted += std::ranges::count_if(page.skipped, &pb::ObjectsRead::Skipped::has_data);

@@ -4,6 +4,7 @@
 #include "runtime/planted.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_state.h"
+#include "services/feed/jobs/rule_scanner.h"
 #include "services/feed/jobs/sweep_schedule.h"
 #include "tests/sim/replication/two_sites.h"
 
@@ -100,6 +101,33 @@ TEST(SimReplication, a_file_that_is_renamed_twice_outlasts_the_reuse_of_its_name
     };
     expect_story("no-spares", story);
     expect_story("no-spares", story, 500);
+}
+
+TEST(SimReplication, a_scan_after_a_gap_replaces_the_periodic_one) {
+    const Story story = [](TwoSites& sites) {
+        sites.put("a", "slow");
+        expect_synced(sites, "d/1 d/2 e/3 slow");
+        sites.remove("b", "slow");
+        sites.link.slow_prefix = "slow";
+        sites.age_last_scan();
+        sites.pass(5);
+        sites.command("pause");
+        sites.pass(2);
+        sites.put("a", "lost");
+        for (int round = 0; round < 20; ++round) sites.put("a", "e/3");
+        sites.command("resume");
+        sites.pass(15);
+        expect_keys(sites, "d/1 d/2 e/3 lost");
+        expect_synced(sites, "d/1 d/2 e/3 lost slow");
+    };
+    expect_story(nullptr, story, 500);
+}
+
+TEST(SimReplication, the_pause_between_periodic_scans_follows_their_work) {
+    constexpr uint64_t kDayUs = 86'400'000'000;
+    EXPECT_EQ(RuleScanner::pause_after_us(kDayUs / 24, 2'000'000), kDayUs);
+    EXPECT_EQ(RuleScanner::pause_after_us(15 * kDayUs, 850'000'000), 150 * kDayUs);
+    EXPECT_EQ(RuleScanner::pause_after_us(15 * kDayUs, 1000), kDayUs) << "an outage is no work";
 }
 
 TEST(SimReplication, a_copy_outlasts_the_overwrite_of_its_original) {

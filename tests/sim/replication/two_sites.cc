@@ -292,6 +292,18 @@ Json::Value TwoSites::command(const std::string& action, const std::string& rule
     }
 }
 
+void TwoSites::age_last_scan() {
+    command("pause");
+    pass(5);
+    const std::string key = str_cat(kLeaseRows, kReplication, "/a");
+    Document lease = worlds_.finish(site_->get(key));
+    lease.json["progress"]["scanned_us"] = 1;
+    lease.json["token"] = "of another holder";
+    worlds_.finish(site_->put(key, lease));
+    pass(10);
+    command("resume");
+}
+
 bool TwoSites::await_sync(const std::string& rule, uint64_t seconds) {
     command("verify", rule);
     for (; seconds > 0; --seconds, pass(1)) {

@@ -59,6 +59,7 @@ class TwoSites {
 
     // --- Faults and time
     void crash_a_node();
+    void age_last_scan();  // Of the rule "a", so that the periodic one is due.
     void pass(uint64_t seconds) { cluster_.runtime().run_for(seconds * 1'000'000); }
 
     const Objects& objects(const std::string& site) { return sites_[site]; }
