@@ -220,9 +220,10 @@ class FileService final : public Actor {
     std::optional<uint64_t> caught_up_term_;  // The state was asked in this term, after all that was committed.
     // Set while that query is in flight.
     std::optional<uint64_t> clock_asked_term_;
-    uint64_t logged_term_ = 0;    // The last term in which a command with this node's clock was committed.
-    RingQueue<Message> waiting_;  // For the clock: mutations and allocations.
-    uint64_t work_due_us_ = 0;    // By the cluster's clock; 0: nothing is left to be done.
+    uint64_t logged_term_ = 0;     // The last term in which a command with this node's clock was committed.
+    RingQueue<Message> waiting_;   // For the clock: mutations and allocations.
+    uint64_t work_due_us_ = 0;     // By the cluster's clock; 0: nothing is left to be done.
+    uint64_t hurry_until_us_ = 0;  // By this node's clock: overdue work has advanced lately.
     TimerId housekeeping_ = 0;
     bool housekeeping_proposed_ = false;
     uint64_t next_number_ = 1;

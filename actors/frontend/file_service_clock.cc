@@ -13,6 +13,14 @@
 #include "runtime/planted.h"
 
 namespace sandstore {
+namespace {
+
+// A command ends only a few lifetimes, so at the usual pace a large cluster's trash would fall ever further behind.
+constexpr uint64_t kHousekeepingBacklogUs = 60'000'000;
+constexpr uint64_t kHurriedHousekeepingEveryUs = 20'000;
+constexpr uint64_t kHousekeepingHurryUs = 10'000'000;  // Work that stops advancing returns to the usual pace.
+
+}  // namespace
 
 // Valid only on a leader, unless is_clock_unknown(). Steps of the wall clock do not move it.
 uint64_t FileService::cluster_clock_us(const Context& context) const {
@@ -81,6 +89,11 @@ void FileService::refuse_waiting(const pb::Status& status, Context& context) {
 void FileService::on_unfinished_work(const pb::UnfinishedWork& work, Context& context) {
     note_clock(work.clock_us(), context);
     own_copies_ = work.own_copies();
+    // 1 stands for work without a time, such as removed trees.
+    if (work.due_us() != work_due_us_ && work.due_us() > 1) {
+        const bool is_behind = work.due_us() + kHousekeepingBacklogUs < work.clock_us();
+        hurry_until_us_ = is_behind ? context.now_us() + kHousekeepingHurryUs : 0;
+    }
     work_due_us_ = work.due_us();
     plan_housekeeping(context);
 }
@@ -90,7 +103,8 @@ void FileService::plan_housekeeping(Context& context) {
     housekeeping_ = 0;
     if (!is_leader() || work_due_us_ == 0 || housekeeping_proposed_) return;
     const uint64_t left_us = is_clock_unknown() ? 0 : work_due_us_ - std::min(work_due_us_, cluster_clock_us(context));
-    housekeeping_ = context.arm_timer(std::max(left_us, kHousekeepingEveryUs), 0);
+    const uint64_t pause_us = context.now_us() < hurry_until_us_ ? kHurriedHousekeepingEveryUs : kHousekeepingEveryUs;
+    housekeeping_ = context.arm_timer(std::max(left_us, pause_us), 0);
 }
 
 void FileService::on_timer_fired(Context& context) {

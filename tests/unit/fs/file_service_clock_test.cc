@@ -26,6 +26,31 @@ TEST_F(FileServiceTest, the_leader_proposes_a_command_when_there_is_something_to
     kit_.expect_nothing();
 }
 
+TEST_F(FileServiceTest, a_backlog_is_worked_off_faster_while_it_advances) {
+    lead(1);
+    const auto commands_in_a_second = [this] {
+        int commands = 0;
+        for (int ms = 0; ms < 1000; ms += 10) {
+            kit_.advance(10'000);
+            if (!kit_.has(pb::Envelope::kPropose)) continue;
+            kit_.answer(kit_.take(pb::Envelope::kPropose), proposal_answer(pb::STATUS_OK));
+            ++commands;
+        }
+        return commands;
+    };
+    const auto tell_overdue = [this](uint64_t overdue_us) {
+        pb::UnfinishedWork work;
+        work.set_clock_us(kit_.wall_us());
+        work.set_due_us(kit_.wall_us() - overdue_us);
+        kit_.deliver(message_of(work), pb::ACTOR_STATE_MACHINE);
+    };
+    tell_overdue(1'000'000);
+    EXPECT_EQ(commands_in_a_second(), 5);
+    tell_overdue(100'000'000);
+    for (int second = 0; second < 10; ++second) EXPECT_EQ(commands_in_a_second(), 50);
+    EXPECT_EQ(commands_in_a_second(), 5);
+}
+
 TEST_F(FileServiceTest, what_could_not_be_proposed_is_proposed_again) {
     lead(1);
     unfinished(kit_.wall_us(), 1);
