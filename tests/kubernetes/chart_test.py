@@ -73,8 +73,10 @@ class Chart(Rendering):
         self.assertIn("value: sandstore-0=sandstore-0.sandstore-headless.ns.svc.cluster.local:8080\n",
                       one["StatefulSet/sandstore"])
         for hook in ("pre-upgrade", "pre-rollback"):
-            self.assertRegex(five[f"Job/sandstore-{hook}"], r"- scale-down\s+- --timeout=1h\s+- sandstore=5\n")
+            self.assertRegex(five[f"Job/sandstore-{hook}"], r"- scale-down\s+- sandstore=5\n")
             self.assertRegex(five[f"Job/sandstore-{hook}"], r'SANDSTORE_SHRINK\s+value: "true"')
+        self.assertRegex(self.render("scaleDown.timeout=2h")["Job/sandstore-pre-upgrade"],
+                         r"- scale-down\s+- --timeout=2h\s+- sandstore=3\n")
         self.assertEqual([key for key in self.render("scaleDown.enabled=false") if key.startswith("Job/")], [])
 
     def test_roles_and_all_options(self):
@@ -98,10 +100,18 @@ class Chart(Rendering):
             if key.startswith(("Secret/", "PersistentVolumeClaim/")):
                 self.assertIn("helm.sh/resource-policy: keep", text, key)
 
-    def test_a_backup_run_prunes_first_is_strict_and_has_a_time_limit(self):
-        self.assertRegex(self.render("backup.enabled=true")["CronJob/sandstore-backup"],
+    def test_a_backup_run_prunes_first_is_strict_and_has_a_time_limit_only_on_request(self):
+        self.assertNotIn("activeDeadlineSeconds", self.render("backup.enabled=true")["CronJob/sandstore-backup"])
+        self.assertRegex(self.render("backup.enabled=true,backup.timeoutHours=12")["CronJob/sandstore-backup"],
                          r"(?s)activeDeadlineSeconds: 43200\n.*backoffLimit: 3.*- prune\n.*--keep-unfinished\s+"
                          r"- --best-effort.*- create\n.*--strict.*- prune\n")
+
+    def test_temporary_files_of_backups_go_to_a_writable_volume(self):
+        objects = self.render(EVERYTHING)
+        for key in ("CronJob/sandstore-backup", "Job/sandstore-restore", "StatefulSet/sandstore-data"):
+            self.assertIn("mountPath: /tmp}", objects[key])
+            self.assertEqual(len(re.findall(r"name: TMPDIR\s+value: /tmp\n", objects[key])),
+                             objects[key].count("mountPath: /tmp}"), key)
 
     def test_backups_to_s3_need_no_claim(self):
         bucket = "{0}.s3.bucket=vault,{0}.s3.endpoint=https://s3.example.com,{0}.s3.existingSecret=keys,"

@@ -184,7 +184,9 @@ scaleDown:
   # The hooks that drain pods before a scale-down. They need a running cluster, so turn them off for Argo CD's first
   # sync and for `helm template | kubectl apply`.
   enabled: true
-  timeout: 1h  # For moving the data off the pods that go. Give helm a --timeout that is as long.
+  # For moving the data off the pods that go, such as 1h. Empty: wait as long as data moves. Give helm a --timeout that
+  # is as long.
+  timeout: ""
 
 backup:
   enabled: false
@@ -194,7 +196,7 @@ backup:
   keepWeekly: 0  # weeks
   keepMonthly: 0  # and months.
   readPercent: 0  # The share of the stored data to verify after each backup.
-  timeoutHours: 12  # For a run with its three retries.
+  timeoutHours: 0  # For a run with its three retries; the next run resumes it. 0: no limit.
   # A bucket at another service, instead of a claim.
   s3: {}
   #   bucket: vault
