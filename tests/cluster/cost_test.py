@@ -17,6 +17,7 @@ from collections.abc import Callable
 
 import harness
 from cost_kit import COUNTERS, MeasuredNode
+from cost_of_events import CostOfEventsTest  # noqa: F401  (it runs with the tests of this file)
 from etcd_kit import b64
 
 # isort: split

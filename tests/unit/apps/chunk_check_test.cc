@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <functional>
+#include <iostream>
 #include <map>
 #include <utility>
 
@@ -503,6 +504,8 @@ TEST_F(ObjectCheckTest, each_row_is_read_at_most_twice_however_many_blobs_there_
     EXPECT_EQ(report_.objects, 5000u);
     EXPECT_EQ(reads_of_row_.size(), tables_[table_].size());
     for (const auto& [row, reads] : reads_of_row_) ASSERT_LE(reads, 2) << row;
+    const auto most = std::ranges::max_element(reads_of_row_, {}, [](const auto& row) { return row.second; });
+    std::cout << "figure fsck_passes " << most->second << '\n';  // For bench/reference.
 }
 
 TEST_F(ObjectCheckTest, a_bucket_is_unchecked_if_its_temporary_file_cannot_be_written) {
