@@ -244,8 +244,8 @@ void VolumeStore::end_vacuum_piece(const pb::Status& status, Context& context) {
     if (options_.vacuum_bytes_per_s == 0) return vacuum_on(context);
     const uint64_t took_us = context.now_us() - vacuum.begun_at_us;
     uint64_t due_us = vacuum.piece_bytes * 1'000'000 / options_.vacuum_bytes_per_s;
-    // Who writes now goes first: most of the time is theirs.
-    if (std::exchange(written_meanwhile_, false)) due_us = std::max(due_us, took_us * kPatience);
+    // Writers get most of the time, unless they are about to run out of the space that compaction frees.
+    if (std::exchange(written_meanwhile_, false) && !is_space_short_) due_us = std::max(due_us, took_us * kPatience);
     context.arm_timer(due_us > took_us ? due_us - took_us : 1, vacuum_tag_);
 }
 
