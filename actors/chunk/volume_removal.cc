@@ -251,17 +251,30 @@ void VolumeStore::punch_holes_from(uint32_t number, Context& context) {
     for (auto at = volumes_.lower_bound(number); at != volumes_.end(); ++at) {
         Volume& volume = at->second;
         if (volume.holes.empty() || volume.dropping) continue;
+        const auto holes = merged_ranges(std::exchange(volume.holes, {}));
+        // Until the disk has answered, the holes must not count as garbage: compaction would rewrite the volume.
+        const auto go_on = [this, punched = at->first, holes, bytes = volume.holes_bytes](DiskOutcome& outcome,
+                                                                                          Context& now) {
+            if (const auto found = volumes_.find(punched); found != volumes_.end()) {
+                Volume& same = found->second;
+                if (outcome.refused() || is_passing_disk_error(outcome.error())) {
+                    same.holes.insert(same.holes.end(), holes.begin(), holes.end());
+                } else {
+                    same.holes_bytes -= std::min(same.holes_bytes, bytes);
+                }
+            }
+            punch_holes_from(punched + 1, now);
+        };
+        if (punch(at->first, holes, go_on, context)) return;
         volume.holes_bytes = 0;
-        const auto go_on = [this, next = at->first + 1](Context& now) { punch_holes_from(next, now); };
-        if (punch(at->first, merged_ranges(std::exchange(volume.holes, {})), go_on, context)) return;
         garbage_came_ = true;  // They were not counted as garbage.
     }
     is_punching_ = false;
 }
 
 // Whole pages of it, as far as the file system can.
-bool VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges,
-                        std::function<void(Context&)> done, Context& context) {
+bool VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges, ChunkDisk::Done done,
+                        Context& context) {
     if (!can_punch_) return false;
     DiskCall call;
     uint64_t bytes = 0;
@@ -281,7 +294,7 @@ bool VolumeStore::punch(uint32_t number, const std::vector<std::pair<uint64_t, u
             if (outcome.error() == kUnsupported) can_punch_ = false;  // Vacuum gives it back, later.
             garbage_came_ = garbage_came_ || !outcome.ok();
             if (!outcome.ok() && can_punch_) disk_.warn(outcome.status("reclaim space in a volume").message(), now);
-            if (done) done(now);
+            if (done) done(outcome, now);
         },
         context);
     return true;

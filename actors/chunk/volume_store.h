@@ -156,7 +156,7 @@ class VolumeStore {
         bool gone_pending = false;                         // and some of them say that a record is gone;
         bool gone_in_flight = false;                       // or some of those that are just being written.
         std::vector<std::pair<uint64_t, uint64_t>> holes;  // Of deleted records: made from time to time, together.
-        uint64_t holes_bytes = 0;                          // Of those.
+        uint64_t holes_bytes = 0;                          // Of those, and of the ones being punched.
         std::vector<std::function<void(const pb::Status&, Context&)>> waiting;  // For a flush after the one under way.
     };
 
@@ -231,8 +231,8 @@ class VolumeStore {
                          bool written, DiskOutcome& outcome, Context& context);
     void end_waiting(uint32_t number, Context& context);
     // False: there is nothing to do, and `done` is not called.
-    bool punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges,
-               std::function<void(Context&)> done, Context& context);
+    bool punch(uint32_t number, const std::vector<std::pair<uint64_t, uint64_t>>& ranges, ChunkDisk::Done done,
+               Context& context);
     void punch_holes_from(uint32_t number, Context& context);
     void drop_when_empty(uint32_t number, Context& context);
 

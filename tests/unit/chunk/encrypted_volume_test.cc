@@ -1,4 +1,6 @@
 // Volumes on a disk that has a key: nothing of a chunk is there in the clear, and all else is as without one.
+#include <cerrno>
+
 #include "runtime/metrics.h"
 #include "tests/unit/chunk/chunk_fixture.h"
 
@@ -148,7 +150,9 @@ TEST_F(EncryptedVolumeTest, a_chunk_that_is_removed_while_vacuum_reads_it_holds_
     remove({1, 2, 3});
     run_disk();
     vacuum_percent = 30;
-    boot();
+    disk.fail_next({.operation = pb::DiskOperation::kPunch, .error = EIO});  // So the three remain garbage.
+    start();
+    kit->advance(5'000'000);
     Message held = kit->take(pb::Envelope::kDiskRequest);
     while (held->disk_request().operations(0).read().sealed().empty()) {
         answer_disk(held);
