@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -68,6 +69,15 @@ int read_names(int directory, std::vector<std::string>* names) {
         errno = 0;
     }
     return errno;
+}
+
+// False if the file system cannot tell. Moves the file offset, which no read or write uses.
+bool is_hole(int file, uint64_t offset, uint64_t length) {
+    constexpr int64_t kZfsMagic = 0x2fc12fc1;  // ZFS may commit a transaction group to answer.
+    struct statfs system {};
+    if (length == 0 || fstatfs(file, &system) != 0 || static_cast<int64_t>(system.f_type) == kZfsMagic) return false;
+    const off_t data = lseek(file, static_cast<off_t>(offset), SEEK_DATA);
+    return data < 0 ? errno == ENXIO : static_cast<uint64_t>(data) >= offset + length;
 }
 
 }  // namespace
@@ -524,6 +534,8 @@ DiskFiles::Result DiskFiles::punch(const pb::DiskOperation::Punch& operation) {
     std::shared_ptr<OpenFile> file;
     if (const int error = open_file(operation.file(), false, &file)) return {error};
     if (file->sealed) return {file->sealed->punch(operation.offset(), operation.length())};
+    // A start asks for every old hole again, since punches are not synced. Each would cost a journal transaction.
+    if (is_hole(file->file.number(), operation.offset(), operation.length())) return {};
     const int done = uninterrupted([&] {
         return fallocate(file->file.number(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                          static_cast<off_t>(operation.offset()), static_cast<off_t>(operation.length()));
