@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <optional>
 #include <stdexcept>
 #include <system_error>
 #include <thread>
@@ -177,6 +178,10 @@ DiskFiles::Result DiskFiles::carry_out_patiently(const pb::DiskOperation& operat
 
 DiskFiles::Result DiskFiles::carry_out(const pb::DiskOperation& operation, PayloadSource* source, pb::DiskReply* reply,
                                        Payload* out) {
+    std::optional<SyncedNames::Addition> addition;
+    if (operation.has_create_zeroed() || operation.has_replace() || operation.has_rename()) {
+        addition.emplace(own_names_);
+    }
     switch (operation.operation_case()) {
         case pb::DiskOperation::kWrite:
             return write(operation.write(), source);
@@ -263,7 +268,10 @@ DiskFiles::Result DiskFiles::sync(const std::string& path) {
     // The file may be new: without its directory entry the bytes would not survive either.
     Place place;
     if (const int error = find_place(path, &place)) return {error};
-    if (const int error = sync_descriptor(place.directory.number())) return {error, true};
+    const auto sync_now = [&] { return sync_descriptor(place.directory.number()); };
+    const std::string_view directory = std::string_view(path).substr(0, path.size() - place.name.size());
+    const bool is_own = !own_directory_.empty() && directory == own_directory_;
+    if (const int error = is_own ? own_names_.sync(sync_now) : sync_now()) return {error, true};
     file->entry_synced = true;
     return {};
 }
@@ -590,9 +598,14 @@ int DiskFiles::open_file(const std::string& path, bool create, std::shared_ptr<O
     }
     Place place;
     if (const int error = find_place(path, &place)) return error;
-    const int flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC | (create ? O_CREAT : 0);
-    FileDescriptor descriptor(openat(place.directory.number(), place.name.c_str(), flags, kFileMode));
-    if (!descriptor.open()) return errno;
+    const int flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC;
+    FileDescriptor descriptor(openat(place.directory.number(), place.name.c_str(), flags));
+    if (!descriptor.open()) {
+        if (errno != ENOENT || !create) return errno;
+        const SyncedNames::Addition addition(own_names_);
+        descriptor = FileDescriptor(openat(place.directory.number(), place.name.c_str(), flags | O_CREAT, kFileMode));
+        if (!descriptor.open()) return errno;
+    }
     struct stat status {};
     if (fstat(descriptor.number(), &status) != 0) return errno;
     if (!S_ISREG(status.st_mode)) return EINVAL;

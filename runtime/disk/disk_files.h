@@ -16,6 +16,7 @@
 #include "messages/disk.pb.h"
 #include "runtime/disk/disk_cipher.h"
 #include "runtime/disk/sealed_file.h"
+#include "runtime/disk/synced_names.h"
 #include "runtime/payload.h"
 
 namespace sandstore {
@@ -57,6 +58,9 @@ class DiskFiles {
     void stay_at(std::string path) { path_ = std::move(path); }
     // Lets large `uncached` writes use direct I/O where the file system suits it. Call it before the first request.
     void allow_direct_writes() { allows_direct_writes_ = true; }
+    // Declares that only this object creates files in `directory`, which ends with a slash. A Sync of a file there then
+    // skips the directory unless a name was added since its last sync. Call it before the first request.
+    void own_directory(std::string directory) { own_directory_ = std::move(directory); }
 
     // `out` receives what Read operations read.
     pb::DiskReply execute(const pb::DiskRequest& request, const Payload& in, Payload* out);
@@ -73,7 +77,7 @@ class DiskFiles {
         ~OpenFile();
         FileDescriptor file;
         std::unique_ptr<SealedFile> sealed;      // Null: it is plain.
-        std::atomic<bool> entry_synced = false;  // The directory was synced since this file was opened.
+        std::atomic<bool> entry_synced = false;  // Its directory entry is known to be durable.
     };
     struct Place;
 
@@ -110,6 +114,8 @@ class DiskFiles {
     FileDescriptor directory_;
     std::string path_;  // Empty: nobody wants to know.
     bool allows_direct_writes_ = false;
+    std::string own_directory_;  // Empty: none.
+    SyncedNames own_names_;
     const FaultPoints* faults_;
     const std::shared_ptr<DiskCipher> cipher_;
     FileLocks locks_;  // Of encrypted files.

@@ -49,6 +49,8 @@ ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std:
           base, host, self, threads, [this](const Message& request) { return execute(request); }, spin_us) {
     files_.emplace(data_directory, faults, std::move(cipher));
     if (self.instance > 0) files_->stay_at(data_directory);  // The node itself looks after its data directory.
+    // Not the snapshots' directories, to which other ports add files too.
+    if (self.actor == pb::PORT_CHUNK_DISK) files_->own_directory("chunks/");
     start_workers();
 }
 

@@ -16,6 +16,7 @@
 
 #include "runtime/descriptors.h"
 #include "runtime/disk/disk_call.h"
+#include "runtime/disk/synced_names.h"
 #include "runtime/text.h"
 #include "tests/unit/runtime/thread_disk_fixture.h"
 
@@ -53,6 +54,52 @@ class ChunkDiskPortTest : public ThreadDiskTest {
         return fsync_calls - before;
     }
 };
+
+TEST_F(ChunkDiskPortTest, syncs_a_directory_once_and_again_for_each_new_name) {
+    for (const char* file : {"chunks/a", "chunks/b", "chunks/c", "x", "y"}) std::ofstream(data_ / file) << "old";
+    EXPECT_EQ(directory_syncs_for("chunks/a"), 1) << "an earlier process may have died before its sync";
+    EXPECT_EQ(write("chunks/b", 0, "new"), 0);
+    EXPECT_EQ(directory_syncs_for("chunks/b"), 0);
+    for (const char* file : {"x", "y"}) EXPECT_EQ(directory_syncs_for(file), 1) << "other ports create files here";
+    EXPECT_EQ(write("chunks/d", 0, "new"), 0);
+    EXPECT_EQ(directory_syncs_for("chunks/d"), 1);
+    fs::remove(data_ / "chunks/c");
+    EXPECT_EQ(write("chunks/c", 0, "new"), 0);
+    EXPECT_EQ(directory_syncs_for("chunks/c"), 1);
+    DiskCall link;
+    link.rename("chunks/a", "chunks/e");
+    link.request.mutable_operations(0)->mutable_rename()->set_keeps_source(true);
+    EXPECT_EQ(execute(std::move(link.request)).reply.error(), 0);
+    EXPECT_EQ(directory_syncs_for("chunks/e"), 1);
+}
+
+TEST_F(ChunkDiskPortTest, does_not_remember_a_failed_directory_sync) {
+    for (const char* file : {"chunks/a", "chunks/b"}) std::ofstream(data_ / file) << "old";
+    next_fsync_fails = true;
+    EXPECT_TRUE(sync_file("chunks/a").sync_failed());
+    EXPECT_EQ(directory_syncs_for("chunks/b"), 1);
+}
+
+TEST(SyncedNames, a_sync_that_overlaps_an_addition_is_not_remembered) {
+    SyncedNames names;
+    std::optional<SyncedNames::Addition> addition;
+    int syncs = 0;
+    const auto sync_while = [&](const std::function<void()>& concurrently) {
+        names.sync([&] {
+            concurrently();
+            syncs++;
+            return 0;
+        });
+    };
+    sync_while([&] { const SyncedNames::Addition whole(names); });
+    sync_while([&] { addition.emplace(names); });
+    sync_while([] {});
+    sync_while([&] { addition.reset(); });
+    sync_while([] {});
+    EXPECT_EQ(syncs, 5);
+    sync_while([] {});
+    EXPECT_EQ(syncs, 5);
+}
 
 TEST_F(ChunkDiskPortTest, does_not_punch_a_hole_twice) {
     constexpr uint64_t kPart = 64 << 10;
