@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "runtime/chunk_descriptors.h"
+
 namespace sandstore {
 
 namespace {
@@ -25,7 +27,7 @@ DescriptorPlan plan_descriptors(uint64_t limit) {
     DescriptorPlan plan;
     plan.limit = limit;
     plan.cached_files = std::clamp(limit / 16, kCachedFilesMin, kCachedFilesMax);
-    const uint64_t below = limit - kAtWork - kDisks * plan.cached_files;
+    const uint64_t below = limit - kAtWork - kDisks * plan.cached_files - kChunkDisksPlanned * extra_chunk_files(limit);
     plan.accepted_below = static_cast<int>(below);
     plan.http_connections = std::clamp<uint64_t>((below - kOwn) / kHttpShare, 1, kHttpMax);
     plan.connections = below - kOwn - plan.http_connections;

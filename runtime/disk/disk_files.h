@@ -61,6 +61,7 @@ class DiskFiles {
     // Declares that only this object creates files in `directory`, which ends with a slash. A Sync of a file there then
     // skips the directory unless a name was added since its last sync. Call it before the first request.
     void own_directory(std::string directory) { own_directory_ = std::move(directory); }
+    void keep_more_files_open(size_t files) { open_files_max_ += files; }  // Before the first request, too.
 
     // `out` receives what Read operations read.
     pb::DiskReply execute(const pb::DiskRequest& request, const Payload& in, Payload* out);
@@ -119,7 +120,7 @@ class DiskFiles {
     const FaultPoints* faults_;
     const std::shared_ptr<DiskCipher> cipher_;
     FileLocks locks_;  // Of encrypted files.
-    const size_t open_files_max_;
+    size_t open_files_max_;
 
     // Open files, the most recently used first. `generation_` rises when names change: a file opened before is then not
     // remembered, because the name may mean another file by now.

@@ -19,6 +19,8 @@
 #include <utility>
 
 #include "runtime/block_crcs.h"
+#include "runtime/chunk_descriptors.h"
+#include "runtime/descriptors.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/node_memory.h"
@@ -51,6 +53,7 @@ ThreadDisk::ThreadDisk(event_base* base, PortHost& host, LocalAddress self, std:
     if (self.instance > 0) files_->stay_at(data_directory);  // The node itself looks after its data directory.
     // Not the snapshots' directories, to which other ports add files too.
     if (self.actor == pb::PORT_CHUNK_DISK) files_->own_directory("chunks/");
+    if (self.instance > 0) files_->keep_more_files_open(extra_chunk_files(descriptor_limit()));
     start_workers();
 }
 

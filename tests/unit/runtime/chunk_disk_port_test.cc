@@ -101,6 +101,15 @@ TEST(SyncedNames, a_sync_that_overlaps_an_addition_is_not_remembered) {
     EXPECT_EQ(syncs, 5);
 }
 
+TEST_F(ChunkDiskPortTest, keeps_more_files_open_under_a_high_limit) {
+    constexpr int kFiles = 100;
+    if (descriptor_limit() < 20'000) GTEST_SKIP() << "the open-file limit is too low";
+    const auto open_files = [] { return std::distance(fs::directory_iterator("/proc/self/fd"), {}); };
+    const auto before = open_files();
+    for (int i = 0; i < kFiles; i++) EXPECT_EQ(write(str_cat("chunks/", i), 0, "x"), 0);
+    EXPECT_EQ(open_files() - before, kFiles);
+}
+
 TEST_F(ChunkDiskPortTest, does_not_punch_a_hole_twice) {
     constexpr uint64_t kPart = 64 << 10;
     ASSERT_EQ(write("chunks/a", 0, std::string(4 * kPart, 'x')), 0);
