@@ -1,6 +1,7 @@
 #include "actors/chunk/volume_loader.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "runtime/disk/disk_error.h"
 #include "runtime/text.h"
@@ -34,6 +35,18 @@ void VolumeLoader::load(const Files& files, Sink sink, Done done, Context& conte
     careful_to_ = unreadable_record_ = 0;
     unreadable_sectors_ = 0;
     read_header(false, false, context);
+}
+
+void VolumeLoader::resume(Context& context) {
+    is_paused_ = false;
+    if (held_read_) std::exchange(held_read_, nullptr)(context);
+}
+
+void VolumeLoader::read_piece(DiskCall call, std::string doing, ChunkDisk::Done done, Context& context) {
+    held_read_ = [this, call = std::move(call), doing = std::move(doing), done = std::move(done)](Context& now) {
+        disk_.ask_patiently(call, doing, done, now);
+    };
+    if (!is_paused_) resume(context);
 }
 
 // Either header has all that is needed, so that one of them may be damaged, or impossible to read.
@@ -90,7 +103,7 @@ void VolumeLoader::read_index(Context& context) {
     if (index_at_ >= files_.index_bytes) return begin_scan(context);
     DiskCall call;
     call.read(volume_index_file(files_.number), index_at_, kIndexPieceBytes);
-    disk_.ask_patiently(
+    read_piece(
         std::move(call), str_cat("read ", volume_index_file(files_.number)),
         [this](DiskOutcome& outcome, Context& now) { on_index_piece(outcome, now); }, context);
 }
@@ -186,7 +199,7 @@ void VolumeLoader::read_for_scan(uint64_t bytes, bool record, Context& context) 
     bytes = std::min(bytes, files_.volume_bytes - std::min(files_.volume_bytes, at_));
     DiskCall call;
     call.read(volume_file(files_.number), at_, bytes);
-    disk_.ask_patiently(
+    read_piece(
         std::move(call), str_cat("read ", volume_file(files_.number)),
         [this, bytes, record](DiskOutcome& outcome, Context& now) { on_scanned(bytes, record, outcome, now); },
         context);
@@ -221,13 +234,13 @@ void VolumeLoader::on_scanned(uint64_t bytes, bool record, DiskOutcome& outcome,
     scan_on(context);
 }
 
-// The owner may load the next volume at once.
+// The owner may destroy the loader, or load the next volume, at once.
 void VolumeLoader::end_load(Context& context) {
     buffer_ = {};
     index_rest_ = {};
     gone_.clear();
     const Done done = std::move(done_);
-    const Result result = std::move(result_);
+    const Result result = result_;  // header() stays valid.
     sink_ = nullptr;
     done(result, context);
 }

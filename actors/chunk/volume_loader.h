@@ -1,5 +1,5 @@
 // Reads what is in one volume: what its index says, and the records of those parts of the volume that the index does
-// not cover. Used at start for each volume, one after the other, and before a volume is rewritten. A plain object.
+// not cover. Used at start for each volume, and before a volume is rewritten. A plain object.
 #pragma once
 
 #include <cstdint>
@@ -49,8 +49,12 @@ class VolumeLoader {
 
     void load(const Files& files, Sink sink, Done done, Context& context);
     const VolumeHeader& header() const { return result_.header; }  // From the first entry on.
+    // The loader finishes the piece at hand, and reads no further one until resume().
+    void pause() { is_paused_ = true; }
+    void resume(Context& context);
 
  private:
+    void read_piece(DiskCall call, std::string doing, ChunkDisk::Done done, Context& context);
     void read_header(bool of_index, bool again, Context& context);
     void on_header(bool of_index, bool again, DiskOutcome& outcome, Context& context);
     void judge_headers(Context& context);
@@ -68,6 +72,8 @@ class VolumeLoader {
     Sink sink_;
     Done done_;
     Result result_;
+    bool is_paused_ = false;
+    std::function<void(Context&)> held_read_;  // For resume().
 
     std::string volume_header_;  // Empty when it cannot be read.
     std::string index_header_;

@@ -52,27 +52,65 @@ void VolumeStore::on_listed(DiskOutcome& outcome, Context& context) {
             },
             context);
     }
-    load_next(context);
+    advance_loads(context);
 }
 
-void VolumeStore::load_next(Context& context) {
-    if (to_load_.empty()) return end_open(context);
-    const VolumeLoader::Files files = to_load_.front();
+void VolumeStore::advance_loads(Context& context) {
+    if (are_loads_yielding_) return;
+    size_t entries_left = kLoadEntriesPerTurn;
+    while (true) {
+        while (!to_load_.empty() && loads_.size() < kLoadsMax) begin_load(context);
+        if (loads_.empty()) return end_open(context);
+        Load& load = loads_.front();
+        for (; !load.ahead.empty(); load.ahead.pop_front()) {
+            if (entries_left-- == 0) return continue_loads_later(context);
+            take_entry(load, load.ahead.front().first, load.ahead.front().second);
+        }
+        if (!load.result) return load.loader.resume(context);
+        if (load.result->problem.empty()) {
+            settle_loaded(load.files, *load.result, context);
+        } else {
+            on_unreadable(load.files.number, *load.result, context);
+        }
+        loads_.pop_front();
+    }
+}
+
+void VolumeStore::begin_load(Context& context) {
+    Load& load = loads_.emplace_back(disk_, to_load_.front());
     to_load_.pop_front();
-    Volume& volume = volumes_[files.number];
-    volume.number = files.number;
+    Volume& volume = volumes_[load.files.number];
+    volume.number = load.files.number;
     volume.begun = volume.sealed = true;
-    loader_.load(
-        files,
-        [this, number = files.number](const VolumeIndexEntry& entry, bool scanned) {
-            take_entry(number, entry, scanned);
+    load.loader.load(
+        load.files,
+        [this, &load](const VolumeIndexEntry& entry, bool scanned) {
+            if (&load == &loads_.front() && load.ahead.empty()) return take_entry(load, entry, scanned);
+            load.ahead.emplace_back(entry, scanned);
+            if (load.ahead.size() >= kLoadAheadEntries) load.loader.pause();
         },
-        [this, files](const VolumeLoader::Result& result, Context& now) { on_loaded(files, result, now); }, context);
+        [this, &load](const VolumeLoader::Result& result, Context& now) { on_loaded(load, result, now); }, context);
 }
 
-void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, bool scanned) {
+// The empty read only ends the turn. Unlike a timer, it never returns from a disk that is taken out.
+void VolumeStore::continue_loads_later(Context& context) {
+    are_loads_yielding_ = true;
+    const std::string file = volume_file(loads_.front().files.number);
+    DiskCall call;
+    call.read(file, 0, 0);
+    disk_.ask_patiently(
+        std::move(call), str_cat("read ", file),
+        [this](DiskOutcome&, Context& now) {
+            are_loads_yielding_ = false;
+            advance_loads(now);
+        },
+        context);
+}
+
+void VolumeStore::take_entry(const Load& load, const VolumeIndexEntry& entry, bool scanned) {
+    const uint32_t number = load.files.number;
     Volume& volume = volumes_.at(number);
-    volume.encrypted = loader_.header().encrypted;
+    volume.encrypted = load.loader.header().encrypted;
     if (scanned) volume.pending.push_back(entry);
     ChunkIndex::Entry stored;
     stored.key = entry.record.key;
@@ -106,13 +144,18 @@ void VolumeStore::take_entry(uint32_t number, const VolumeIndexEntry& entry, boo
     index_.put(stored);
 }
 
-void VolumeStore::on_loaded(const VolumeLoader::Files& files, const VolumeLoader::Result& result, Context& context) {
+void VolumeStore::on_loaded(Load& load, const VolumeLoader::Result& result, Context& context) {
+    const VolumeLoader::Files& files = load.files;
+    const auto end_load = [this, &load](const VolumeLoader::Result& last, Context& now) {
+        load.result = last;
+        advance_loads(now);
+    };
     if (result.unknown_version) {
         return context.fail_stop(
             str_cat(volume_file(files.number), ": ", result.problem,
                     ". The data directory was written by a newer version of Sandstore; run that version"));
     }
-    if (!result.problem.empty()) return on_unreadable(files.number, result, context);
+    if (!result.problem.empty()) return end_load(result, context);
     if (result.header.encrypted && !encrypts_) {
         return context.fail_stop(
             str_cat(volume_file(files.number),
@@ -122,13 +165,13 @@ void VolumeStore::on_loaded(const VolumeLoader::Files& files, const VolumeLoader
     DiskCall call;
     if (result.records > 0) call.sync(volume_file(files.number));
     if (files.index_bytes > 0) call.sync(volume_index_file(files.number));
-    if (call.request.operations_size() == 0) return settle_loaded(files, result, context);
+    if (call.request.operations_size() == 0) return end_load(result, context);
     disk_.ask_patiently(
         std::move(call), str_cat("sync ", volume_file(files.number)),
-        [this, files, result](DiskOutcome& outcome, Context& now) {
+        [end_load, result](DiskOutcome& outcome, Context& now) {
             VolumeLoader::Result synced = result;
             synced.unreadable = synced.unreadable || !outcome.ok();
-            settle_loaded(files, synced, now);
+            end_load(synced, now);
         },
         context);
 }
@@ -138,7 +181,7 @@ void VolumeStore::on_unreadable(uint32_t number, const VolumeLoader::Result& res
     volumes_.erase(number);
     if (!result.never_begun) {
         context.error("Cannot read a volume", {{"file", volume_file(number)}, {"reason", result.problem}});
-        return load_next(context);
+        return;
     }
     DiskCall call;
     call.remove(volume_file(number));
@@ -149,7 +192,6 @@ void VolumeStore::on_unreadable(uint32_t number, const VolumeLoader::Result& res
             if (!outcome.ok()) disk_.warn(outcome.status(str_cat("remove ", volume_file(number))).message(), now);
         },
         context);
-    load_next(context);
 }
 
 void VolumeStore::settle_loaded(const VolumeLoader::Files& files, const VolumeLoader::Result& result,
@@ -170,7 +212,6 @@ void VolumeStore::settle_loaded(const VolumeLoader::Files& files, const VolumeLo
         context.warn("Volume has incomplete or damaged records",
                      {{"file", volume_file(files.number)}, {"records", result.damaged}});
     }
-    load_next(context);
 }
 
 // The last one goes on being filled, unless it was made shorter than it has been, or its index could not be used: what

@@ -15,10 +15,12 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "actors/chunk/chunk_disk.h"
@@ -49,6 +51,10 @@ class VolumeStore {
     static constexpr size_t kIndexEveryEntries = 4096;
     static constexpr uint64_t kIndexRoomBytes = 16 * 1024;      // At first, and as much as what may go needs,
     static constexpr uint64_t kIndexRoomBytesMax = 256 * 1024;  // but no more than this.
+    // A start reads and syncs this many volumes at once. One that is ahead of its turn pauses at this many entries.
+    static constexpr size_t kLoadsMax = 4;
+    static constexpr size_t kLoadAheadEntries = 16'384;
+    static constexpr size_t kLoadEntriesPerTurn = 8'192;  // Of those that were read ahead.
     static constexpr size_t kOwnFilesPerVacuum = 1024;
     static constexpr size_t kOwnRemovalsPerRequest = 64;
     static constexpr uint64_t kPunchBytes = 64 * 1024;  // A longer record's room is given back soon.
@@ -76,7 +82,7 @@ class VolumeStore {
 
     // `vacuum_tag`: of the timer that its owner hands back to on_vacuum_timer().
     VolumeStore(ChunkDisk& disk, ChunkIndex& index, uint32_t vacuum_tag)
-        : disk_(disk), index_(index), loader_(disk), vacuum_loader_(disk), vacuum_tag_(vacuum_tag) {}
+        : disk_(disk), index_(index), vacuum_loader_(disk), vacuum_tag_(vacuum_tag) {}
 
     // Fills the index. Stops the node when that is impossible. `on_damage`: what vacuum found; the owner marks it.
     void open(const Options& options, Opened opened, OnDamage on_damage, Context& context);
@@ -191,13 +197,26 @@ class VolumeStore {
         std::vector<Put> puts;
     };
 
+    // A volume that is being loaded. Volumes enter the index in the order of their numbers, so that the newer of two
+    // records wins.
+    struct Load {
+        Load(ChunkDisk& disk, const VolumeLoader::Files& found) : files(found), loader(disk) {}
+
+        VolumeLoader::Files files;
+        VolumeLoader loader;
+        std::deque<std::pair<VolumeIndexEntry, bool>> ahead;  // Not in the index yet; with the sink's `scanned`.
+        std::optional<VolumeLoader::Result> result;           // Once it is read and synced.
+    };
+
     // --- volume_open.cc
     void on_listed(DiskOutcome& outcome, Context& context);
-    void load_next(Context& context);
-    void on_loaded(const VolumeLoader::Files& files, const VolumeLoader::Result& result, Context& context);
+    void advance_loads(Context& context);
+    void begin_load(Context& context);
+    void continue_loads_later(Context& context);
+    void on_loaded(Load& load, const VolumeLoader::Result& result, Context& context);
     void settle_loaded(const VolumeLoader::Files& files, const VolumeLoader::Result& result, Context& context);
     void on_unreadable(uint32_t number, const VolumeLoader::Result& result, Context& context);
-    void take_entry(uint32_t number, const VolumeIndexEntry& entry, bool scanned);
+    void take_entry(const Load& load, const VolumeIndexEntry& entry, bool scanned);
     void end_open(Context& context);
 
     // --- volume_store.cc
@@ -251,7 +270,6 @@ class VolumeStore {
 
     ChunkDisk& disk_;
     ChunkIndex& index_;
-    VolumeLoader loader_;
     VolumeLoader vacuum_loader_;
     const uint32_t vacuum_tag_;
     Options options_;
@@ -282,6 +300,8 @@ class VolumeStore {
     bool writing_apart_ = false;  // A group in flight makes room, where nobody may write meanwhile.
 
     std::deque<VolumeLoader::Files> to_load_;
+    std::list<Load> loads_;  // The first is the volume at hand.
+    bool are_loads_yielding_ = false;
     // By what was found in the volume at hand; by chunk and place, since one record may be told of twice.
     std::map<std::pair<ChunkKey, uint64_t>, ChunkIndex::Entry> superseded_;
     bool open_ = false;
