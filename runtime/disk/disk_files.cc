@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -11,6 +12,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <optional>
 #include <stdexcept>
 #include <system_error>
 #include <thread>
@@ -68,6 +70,15 @@ int read_names(int directory, std::vector<std::string>* names) {
         errno = 0;
     }
     return errno;
+}
+
+// False if the file system cannot tell. Moves the file offset, which no read or write uses.
+bool is_hole(int file, uint64_t offset, uint64_t length) {
+    constexpr int64_t kZfsMagic = 0x2fc12fc1;  // ZFS may commit a transaction group to answer.
+    struct statfs system {};
+    if (length == 0 || fstatfs(file, &system) != 0 || static_cast<int64_t>(system.f_type) == kZfsMagic) return false;
+    const off_t data = lseek(file, static_cast<off_t>(offset), SEEK_DATA);
+    return data < 0 ? errno == ENXIO : static_cast<uint64_t>(data) >= offset + length;
 }
 
 }  // namespace
@@ -167,6 +178,10 @@ DiskFiles::Result DiskFiles::carry_out_patiently(const pb::DiskOperation& operat
 
 DiskFiles::Result DiskFiles::carry_out(const pb::DiskOperation& operation, PayloadSource* source, pb::DiskReply* reply,
                                        Payload* out) {
+    std::optional<SyncedNames::Addition> addition;
+    if (operation.has_create_zeroed() || operation.has_replace() || operation.has_rename()) {
+        addition.emplace(own_names_);
+    }
     switch (operation.operation_case()) {
         case pb::DiskOperation::kWrite:
             return write(operation.write(), source);
@@ -253,7 +268,10 @@ DiskFiles::Result DiskFiles::sync(const std::string& path) {
     // The file may be new: without its directory entry the bytes would not survive either.
     Place place;
     if (const int error = find_place(path, &place)) return {error};
-    if (const int error = sync_descriptor(place.directory.number())) return {error, true};
+    const auto sync_now = [&] { return sync_descriptor(place.directory.number()); };
+    const std::string_view directory = std::string_view(path).substr(0, path.size() - place.name.size());
+    const bool is_own = !own_directory_.empty() && directory == own_directory_;
+    if (const int error = is_own ? own_names_.sync(sync_now) : sync_now()) return {error, true};
     file->entry_synced = true;
     return {};
 }
@@ -524,6 +542,8 @@ DiskFiles::Result DiskFiles::punch(const pb::DiskOperation::Punch& operation) {
     std::shared_ptr<OpenFile> file;
     if (const int error = open_file(operation.file(), false, &file)) return {error};
     if (file->sealed) return {file->sealed->punch(operation.offset(), operation.length())};
+    // A start asks for every old hole again, since punches are not synced. Each would cost a journal transaction.
+    if (is_hole(file->file.number(), operation.offset(), operation.length())) return {};
     const int done = uninterrupted([&] {
         return fallocate(file->file.number(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                          static_cast<off_t>(operation.offset()), static_cast<off_t>(operation.length()));
@@ -578,9 +598,14 @@ int DiskFiles::open_file(const std::string& path, bool create, std::shared_ptr<O
     }
     Place place;
     if (const int error = find_place(path, &place)) return error;
-    const int flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC | (create ? O_CREAT : 0);
-    FileDescriptor descriptor(openat(place.directory.number(), place.name.c_str(), flags, kFileMode));
-    if (!descriptor.open()) return errno;
+    const int flags = O_RDWR | O_NOFOLLOW | O_CLOEXEC;
+    FileDescriptor descriptor(openat(place.directory.number(), place.name.c_str(), flags));
+    if (!descriptor.open()) {
+        if (errno != ENOENT || !create) return errno;
+        const SyncedNames::Addition addition(own_names_);
+        descriptor = FileDescriptor(openat(place.directory.number(), place.name.c_str(), flags | O_CREAT, kFileMode));
+        if (!descriptor.open()) return errno;
+    }
     struct stat status {};
     if (fstat(descriptor.number(), &status) != 0) return errno;
     if (!S_ISREG(status.st_mode)) return EINVAL;
