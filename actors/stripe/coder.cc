@@ -216,7 +216,8 @@ void Coder::take_changes(const Message& reply, Context& context) {
         watched_index_ = changes.index();
     }
     const bool is_busy = changes.lost() || !changes.changes().empty();
-    if (watched_index_) watch_timer_ = context.arm_timer(is_busy ? kBusyWatchUs : kIdleWatchUs, kWatchTimer);
+    const uint64_t pause_us = std::min(is_busy ? kBusyWatchUs : kIdleWatchUs, settings_.interval_ms() * 1000);
+    if (watched_index_) watch_timer_ = context.arm_timer(pause_us, kWatchTimer);
 }
 
 void Coder::stop_watching(Context& context) {

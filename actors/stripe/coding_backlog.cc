@@ -8,7 +8,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kAgeSteps = 16;  // A file is coded at most a sixteenth of its waiting time late.
-constexpr uint64_t kAgeStepMinUs = 100'000;
+constexpr uint64_t kAgeStepMinUs = 1000;
 
 }  // namespace
 
