@@ -157,7 +157,7 @@ class ObjectCheck {
             // The rows of the last key are read again with the next page: a blob moves among them.
             const std::string last_home(page->more() ? home_of(rows.rbegin()->key()) : "");
             if (page->more() && home_of(rows.begin()->key()) == last_home) {
-                if (!scan_key(table, last_home, *page, visit) && torn != nullptr) torn->put(last_home, "");
+                if (!scan_key(table, last_home, page, visit) && torn != nullptr) torn->put(last_home, "");
                 rest.set_from(behind_home(last_home));
                 continue;
             }
