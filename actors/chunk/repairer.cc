@@ -99,6 +99,10 @@ void Repairer::begin_round(Context& context) {
     round_ = Round();
     round_->leader_id = leader_id_;
     round_->askers = std::exchange(askers_, {});
+    if (const ChunkKey after = std::exchange(next_slice_after_, {}); after != ChunkKey{} && round_->askers.empty()) {
+        round_->after = after;
+        round_->is_slice = true;
+    }
     round_number_++;
     ask_audit(context);
 }
@@ -141,7 +145,7 @@ void Repairer::on_drain(const Message& message, Context& context) {
 
 void Repairer::end_round(std::string failure, Context& context) {
     const Round& round = *round_;
-    const bool complete = failure.empty();
+    const bool complete = failure.empty() && !round.is_slice;
     if (failure.empty()) failure = round.failure;
     if (round.began) {
         context.info("Repair finished", {{"checked", round.checked},
@@ -431,7 +435,11 @@ void Repairer::next_page(Context& context) {
     }
     std::optional<ChunkKey> after = round.coarse_comparison.skip_equal(round.last);
     if (after) after = round.comparison.skip_equal(*after);
-    if (after) {
+    // An operator's round is complete, and so is that of a full node, which needs its deletions.
+    if (after && round.lacking > kListedFreely && round.askers.empty() && round.no_room.empty()) {
+        next_slice_after_ = *after;
+        round.is_slice = true;
+    } else if (after) {
         round.after = *after;
         return ask_audit(context);
     }

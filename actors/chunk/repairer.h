@@ -25,7 +25,8 @@
 // earlier release sends no digests; the round then lists everything.
 //
 // A few that are missing are fetched at once, as far as --repair-rate allows (repair_budget.h). More are left to the
-// leader, whose Mover has them copied here, first those that are most in danger.
+// leader, whose Mover has them copied here, first those that are most in danger. A round that finds very many missing
+// ends there, and the next one continues behind it, so that a failed drive costs the leader a bounded time per round.
 //
 // Deletes only on well-formed answers of the leader, which had to prove its leadership for them (a read index): a node
 // that is cut off deletes nothing. Garbage trusts nothing partial: anything odd in a page or in a list, a deletion that
@@ -107,7 +108,8 @@ class Repairer final : public Actor {
         std::map<ChunkKey, Wanted> page;
         ChunkKey last;
         bool done = false;
-        ChunkKey listed;  // This node's chunks have been compared up to here.
+        bool is_slice = false;  // It began behind an earlier round, or ended before the last chunk.
+        ChunkKey listed;        // This node's chunks have been compared up to here.
         bool all_listed = false;
         std::optional<pb::ChunkDigests> digests;         // From the leader, with the page at hand; not compared yet.
         std::optional<pb::ChunkDigests> coarse_digests;  // Likewise.
@@ -187,6 +189,7 @@ class Repairer final : public Actor {
     uint64_t timer_due_us_ = 0;
     uint64_t round_number_ = 0;
     std::optional<Round> round_;
+    ChunkKey next_slice_after_;
     std::map<RequestId, Asked> asked_;
     uint64_t missing_before_ = 0;     // When the round at hand began.
     std::deque<ChunkKey> collected_;  // To be deleted.

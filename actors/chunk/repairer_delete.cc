@@ -109,7 +109,8 @@ void Repairer::end_judging(Context& context) {
     Round& round = *round_;
     round.judged = true;
     const size_t aged = round.aged.size();
-    const uint64_t local = std::max(round.local, round.total);
+    // Otherwise slice after slice could stay below the brake's share.
+    const uint64_t local = round.is_slice ? round.local : std::max(round.local, round.total);
     const bool many = aged > kBrakeChunks && aged * 100 > local * kBrakePercent;
     const bool stop =
         (many || round.foreign + round.before_recovery > 0) && !allowed_ && !planted("deletes-without-brake");
@@ -127,7 +128,7 @@ void Repairer::end_judging(Context& context) {
         if (aged > 0) allowed_ = false;
     }
     if (!why.empty() && brake_.empty()) context.error("Deletions stopped", {{"why", why}});
-    brake_ = std::move(why);
+    if (!round.is_slice || !why.empty()) brake_ = std::move(why);
     go_on(context);
 }
 

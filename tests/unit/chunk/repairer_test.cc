@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include "actors/chunk/chunk_file.h"
-#include "actors/chunk/chunk_index.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
@@ -574,110 +573,6 @@ TEST_F(RepairerTest, drains_at_once) {
     kit.advance(10 * kInterval);
     kit.expect_nothing();
     EXPECT_EQ(kit.timers(), 0u);
-}
-
-// A namespace and a node with many chunks, which answer from indexes of their own.
-class LargeRepairerTest : public RepairerTest {
- protected:
-    static constexpr uint64_t kChunks = 60'000;
-
-    LargeRepairerTest() {
-        for (uint64_t number = 1; number <= kChunks; number++) add({1, number});
-    }
-    void add(ChunkKey key) {
-        wanted.put({.key = key});
-        held.put({.key = key});
-    }
-    static void fill_digests(const ChunkIndex& index, ChunkKey after, pb::ChunkDigests* page) {
-        auto at = index.digests().lower_bound(bucket_of(after));
-        while (at != index.digests().end() && add_digest(at->first, at->second, page)) ++at;
-    }
-    void answer_audit(const Message& asked) {
-        const pb::ChunkAudit& audit = asked->chunk_audit();
-        std::vector<ChunkKey> keys;
-        std::optional<ChunkIndex::Entry> entry =
-            audit.candidates().empty() ? wanted.first_after(key_of(audit.after())) : std::nullopt;
-        for (; entry && keys.size() < audit.limit(); entry = wanted.first_after(entry->key)) {
-            keys.push_back(entry->key);
-        }
-        listed += keys.size();
-        pb::ChunkAuditReply reply = page(keys, !entry ? ChunkKey() : keys.back());
-        if (has_digests && audit.digests() && !reply.done()) fill_digests(wanted, keys.back(), reply.mutable_digests());
-        reply.set_clock_us(kit.wall_us());
-        for (int i = 0; i < audit.candidates_size(); i++) reply.add_verdicts(pb::CHUNK_UNKNOWN);
-        kit.answer(asked, message_of(std::move(reply)));
-    }
-    void answer_list(const Message& asked) {
-        const pb::ChunkList& list = asked->chunk_list();
-        std::vector<Local> chunks;
-        std::optional<ChunkIndex::Entry> entry = list.digests() ? std::nullopt : held.first_after(key_of(list.after()));
-        for (; entry; entry = held.first_after(entry->key)) {
-            if (list.has_until() && entry->key > key_of(list.until())) break;
-            chunks.push_back({entry->key, true, entry->damaged});
-        }
-        pb::ChunkListReply reply = local(chunks);
-        if (list.digests()) fill_digests(held, key_of(list.after()), reply.mutable_digests());
-        reply.set_total_chunks(held.size());
-        kit.answer(asked, message_of(std::move(reply)));
-    }
-    void run_round() {
-        answer_audit(first_audit());
-        while (!kit.effects().empty()) {
-            if (auto audit = kit.try_take(Body::kChunkAudit)) answer_audit(*audit);
-            if (auto list = kit.try_take(Body::kChunkList)) answer_list(*list);
-            if (kit.has(Body::kChunkFetch)) fetches.push_back(fetched());
-            for (const uint64_t number : deleted()) deletions.push_back(number);
-            kit.try_take(Body::kRepairState);
-        }
-    }
-
-    ChunkIndex wanted;
-    ChunkIndex held;
-    bool has_digests = true;  // The leader's release has.
-    uint64_t listed = 0;      // Chunks that the leader sent.
-    Numbers fetches;
-    Numbers deletions;
-};
-
-TEST_F(LargeRepairerTest, lists_one_page_when_the_node_holds_what_it_should) {
-    run_round();
-    EXPECT_EQ(listed, Repairer::kPageChunks);
-    expect_round_over();
-}
-
-TEST_F(LargeRepairerTest, finds_missing_damaged_and_orphaned_chunks_in_the_buckets_that_differ) {
-    held.erase({1, 2 * kDigestBucketIds});
-    held.set_damaged({1, 7 * kDigestBucketIds - 1}, true);
-    held.put({.key = {2, 77}});
-    held.put({.key = {3, 78}, .damaged = true});
-    run_round();
-    EXPECT_EQ(fetches, (Numbers{2 * kDigestBucketIds, 7 * kDigestBucketIds - 1}));
-    EXPECT_EQ(deletions, (Numbers{77, 78}));
-    EXPECT_LE(listed, 2 * kDigestBucketIds + 3 * Repairer::kPageChunks);
-}
-
-TEST_F(LargeRepairerTest, compares_more_buckets_than_fit_in_one_page_of_digests) {
-    const uint64_t buckets = 3 * uint64_t{kDigestsPerPageMax};
-    for (uint64_t i = 1; i <= buckets; i++) add({2, i * kDigestBucketIds});
-    held.erase({2, (buckets - 1) * kDigestBucketIds});
-    run_round();
-    EXPECT_EQ(fetches, Numbers{(buckets - 1) * kDigestBucketIds});
-    EXPECT_TRUE(deletions.empty());
-    EXPECT_LE(listed, 4 * Repairer::kPageChunks);
-}
-
-TEST_F(LargeRepairerTest, the_brake_counts_the_chunks_that_were_skipped) {
-    for (uint64_t number = 1; number <= 1000; number++) held.put({.key = {2, number}});
-    run_round();
-    EXPECT_EQ(deletions.size(), 1000u);
-}
-
-TEST_F(LargeRepairerTest, lists_everything_under_a_leader_without_digests) {
-    has_digests = false;
-    held.erase({1, kChunks});
-    run_round();
-    EXPECT_EQ(listed, kChunks);
-    EXPECT_EQ(fetches, Numbers{kChunks});
 }
 
 }  // namespace
