@@ -23,24 +23,32 @@ void ChunkSurvey::ask_pages(size_t search, Context& context) {
     Search& at = searches_.at(search);
     const std::string& node = at.finding.node;
     const bool is_coarse = at.level == DigestLevel::kCoarse;
-    pb::Query query;
-    query.set_minimum_index(read_index_);
-    pb::ChunksOfNode& wanted = *query.mutable_chunks_of_node();
-    wanted.set_every_node(at.finding.question == Question::kLacksAny);
-    if (!wanted.every_node()) wanted.set_node_id(node);
-    *wanted.mutable_after() = id_of(at.from);
-    wanted.set_only_digests(true);
-    wanted.set_digests(!is_coarse);
-    wanted.set_coarse_digests(is_coarse);
+    // An empty name stands for all chunks.
+    const auto ask_namespace = [&](const std::string& name, bool is_of_held) {
+        pb::Query query;
+        query.set_minimum_index(read_index_);
+        pb::ChunksOfNode& chunks = *query.mutable_chunks_of_node();
+        chunks.set_every_node(name.empty());
+        chunks.set_node_id(name);
+        *chunks.mutable_after() = id_of(at.from);
+        chunks.set_only_digests(true);
+        chunks.set_digests(!is_coarse);
+        chunks.set_coarse_digests(is_coarse);
+        const RequestId request = context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kDigestsTimeoutUs);
+        asked_[request] = {search, is_of_held};
+    };
     at.wanted.reset();
-    asked_[context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kDigestsTimeoutUs)] = {search, false};
-    at.held = pb::ChunkDigests();
-    if (at.finding.question == Question::kHasPlaces) return;
+    at.held.reset();
+    ask_namespace(at.finding.question == Question::kLacksPlaces ? "" : node, false);
+    if (at.finding.question == Question::kLacksPlaces) return ask_namespace(node, true);
+    if (at.finding.question == Question::kHasPlaces) {
+        at.held = pb::ChunkDigests();
+        return;
+    }
     pb::ChunkList list;
     *list.mutable_after() = id_of(at.from);
     list.set_digests(true);
     list.set_coarse(is_coarse);
-    at.held.reset();
     const Address chunks(node == own_node_ ? "" : node, pb::ACTOR_CHUNKS);
     asked_[context.ask(chunks, message_of(std::move(list)), kDigestsTimeoutUs)] = {search, true};
 }
@@ -50,14 +58,15 @@ bool ChunkSurvey::on_answer(const Message& message, Context& context) {
     if (found.empty()) return false;
     Search& search = searches_.at(found.mapped().search);
     const bool is_coarse = search.level == DigestLevel::kCoarse;
-    if (found.mapped().is_of_node) {
+    const bool is_of_held = found.mapped().is_of_held;
+    if (is_of_held && search.finding.question == Question::kLacksOwn) {
         const pb::ChunkListReply& reply = message->chunk_list_reply();
         search.finding.is_silent = !reply.has_digests() || reply.digests().coarse() != is_coarse;
         if (!search.finding.is_silent) search.held = reply.digests();
         search.finding.held_chunks = reply.total_chunks();
     } else if (const pb::QueryResult& result = message->query_result();
                is_coarse ? result.has_coarse_chunk_digests() : result.has_chunk_digests()) {
-        search.wanted = is_coarse ? result.coarse_chunk_digests() : result.chunk_digests();
+        (is_of_held ? search.held : search.wanted) = is_coarse ? result.coarse_chunk_digests() : result.chunk_digests();
     } else {
         failure_ = status_of(pb::STATUS_UNAVAILABLE, "the state machine returned no digests");
         asked_.clear();

@@ -24,9 +24,9 @@ class ChunkSurvey {
     static constexpr uint64_t kDigestsTimeoutUs = 10'000'000;
 
     enum class Question : uint8_t {
-        kLacksOwn,  // Where may the node lack a chunk that has a place on it?
-        kLacksAny,  // Where may it lack any chunk at all? For the standby.
-        kHasPlaces  // Where do chunks have a place on it? The node is not asked.
+        kLacksOwn,     // Where may the node lack a chunk that has a place on it?
+        kLacksPlaces,  // Where do chunks have no place on it? For the standby. The node is not asked.
+        kHasPlaces     // Where do chunks have a place on it? Likewise.
     };
     struct Finding {
         Question question = Question::kLacksOwn;
@@ -58,7 +58,7 @@ class ChunkSurvey {
         IdRanges coarse;  // The coarse buckets that differ.
         ChunkKey from;    // The pages at hand begin with this id's bucket.
         std::optional<pb::ChunkDigests> wanted;
-        std::optional<pb::ChunkDigests> held;
+        std::optional<pb::ChunkDigests> held;  // With kLacksPlaces: of the node's places.
     };
 
     void ask_pages(size_t search, Context& context);
@@ -70,7 +70,7 @@ class ChunkSurvey {
     std::vector<Search> searches_;
     struct Asked {
         size_t search = 0;
-        bool is_of_node = false;  // Otherwise of the state machine.
+        bool is_of_held = false;  // Otherwise of the wanted digests.
     };
     std::map<RequestId, Asked> asked_;
     pb::Status failure_;

@@ -31,10 +31,7 @@ void Mover::on_survey_answer(Context& context) {
     if (!census.survey.is_done()) return;
     if (census.survey.failure().code() != pb::STATUS_OK) return fail_round("survey", census.survey.failure(), context);
     if (census.stage == CensusRound::Stage::kComparing) return end_comparison(context);
-    for (const ChunkSurvey::Finding& finding : census.survey.take_findings()) {
-        if (finding.is_silent) return fail_round("survey of the standby", {}, context);
-        census.to_list.add(finding.buckets);
-    }
+    for (const ChunkSurvey::Finding& finding : census.survey.take_findings()) census.to_list.add(finding.buckets);
     begin_listing(context);
 }
 
@@ -121,7 +118,7 @@ void Mover::locate_work(Context& context) {
         }
     }
     if (round.nodes.answers(round.nodes.standby)) {
-        census.survey.ask(Question::kLacksAny, round.nodes.standby, kAllIds, context);
+        census.survey.ask(Question::kLacksPlaces, round.nodes.standby, kAllIds, context);
     }
     if (census.survey.is_done()) begin_listing(context);
 }
