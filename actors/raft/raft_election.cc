@@ -10,6 +10,8 @@ namespace sandstore {
 
 // A vote waits for the sync in progress and then for its own, on a disk that may be somewhat slower than ours.
 constexpr uint64_t kSyncsPerVote = 3;
+// After a campaign of so many election timeouts, a voter no longer assumes that it can be elected.
+constexpr uint64_t kVainCampaignTimeouts = 5;
 
 void RaftCore::set_term(uint64_t term, std::string_view voted_for) {
     SANDSTORE_CHECK(term >= term_, "term=", term, " present=", term_);
@@ -136,8 +138,12 @@ bool RaftCore::is_log_up_to_date(uint64_t last_index, uint64_t last_term) const 
     return is_up_to({terms_.last_term(), terms_.last_index()}, candidate);
 }
 
-// A node with priority 0 gets no pre-vote from a voter of a higher priority that could be elected instead.
+// A node with priority 0 gets no pre-vote from a voter of a higher priority that could be elected instead. A voter
+// that has campaigned in vain may reach no majority, while the rival does.
 bool RaftCore::is_better_candidate(const pb::RequestVote& rival) const {
+    if (role_ == pb::RoleChanged::PRE_CANDIDATE &&
+        input_.now_us - campaign_started_us_ >= kVainCampaignTimeouts * options_.election_timeout_max_us)
+        return false;
     return rival.last_resort() && options_.election_priority != 0 && may_stand() &&
            is_up_to({rival.last_log_term(), rival.last_log_index()}, {terms_.last_term(), terms_.last_index()});
 }

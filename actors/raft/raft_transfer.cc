@@ -251,12 +251,22 @@ void RaftCore::look_after_leadership() {
     }
     if (input_.now_us - leader_since_us_ < kSettledAfter * timeout_us) return;
     if (input_.now_us - transfer_tried_us_ < kHandOverEvery * timeout_us) return;
+    // A node with priority 0 may lead because the others cannot reach each other, which it does not see. A successor
+    // that needs the vote of one particular third voter could then only depose it, again and again.
+    const bool is_last_resort = options_.election_priority == 0 && !options_.may_sleep;
+    const auto hangs_on_one_link = [this](const std::string& successor) {
+        return std::ranges::any_of(voters(), [&](const std::string& third) {
+            const auto votes = [&](const std::string& voter) { return voter != third && is_heard(voter); };
+            return third != successor && !is_self(third) && !configuration().is_quorum(votes);
+        });
+    };
     for (const auto& [node, progress] : peers_) {
         const bool has_room = disk_full_ && !progress.health.disk_full;
         const bool goes_before = progress.health.election_priority > options_.election_priority &&
                                  !progress.health.disk_full && !disk_full_ && progress.health.sync_us < timeout_us;
         const bool is_close = progress.match() + options_.append_window >= commit_index_;
         if ((!has_room && !goes_before) || !can_lead(node, progress) || !is_close) continue;
+        if (!has_room && is_last_resort && hangs_on_one_link(node)) continue;
         begin_transfer(node);
         return;
     }

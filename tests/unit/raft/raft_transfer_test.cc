@@ -254,7 +254,7 @@ TEST_F(PriorityZero, it_is_not_elected_by_a_voter_that_could_lead) {
         return from == "n1" || !message->has_request_vote();
     };
     cluster.crash(leader);
-    EXPECT_FALSE(leads("n1", 10 * kSecond));
+    EXPECT_FALSE(leads("n1", 1'400'000)) << "the other voter has five election timeouts";
     cluster.filter = nullptr;
     EXPECT_TRUE(leads(second, 5 * kSecond));
 }
@@ -292,6 +292,28 @@ TEST(Priorities, a_majority_of_priority_zero_elects_a_leader_until_the_preferred
     EXPECT_TRUE(cluster.run_until([&] { return !cluster.leader().empty(); }, 5 * kSecond));
     cluster.restart("n1");
     EXPECT_TRUE(cluster.run_until([&] { return cluster.leader() == "n1"; }, 10 * kSecond));
+}
+
+TEST(Priorities, priority_zero_leads_while_only_it_reaches_a_majority) {
+    for (uint64_t seed = 1; seed <= 10; ++seed) {
+        CoreCluster cluster(5, seed, {}, [](RaftOptions* options) {
+            if (options->node_id == "n1") options->election_priority = 0;
+        });
+        ASSERT_TRUE(cluster.run_until([&] { return !cluster.leader().empty(); }, 5 * kSecond));
+        cluster.run_for(kSecond);
+        cluster.crash("n4");
+        cluster.crash("n5");
+        cluster.block_one_way("n2", "n3");
+        cluster.block_one_way("n3", "n2");
+        ASSERT_TRUE(cluster.run_until([&] { return cluster.leader() == "n1"; }, 10 * kSecond)) << cluster.describe();
+        const uint64_t term = cluster.core("n1")->term();
+        cluster.run_for(20 * kSecond);
+        EXPECT_EQ(cluster.core("n1")->term(), term) << "it hands over to no voter that cannot win";
+        cluster.heal();
+        cluster.restart("n4");
+        const auto has_successor = [&] { return !cluster.leader().empty() && cluster.leader() != "n1"; };
+        EXPECT_TRUE(cluster.run_until(has_successor, 10 * kSecond)) << cluster.describe();
+    }
 }
 
 enum class Impairment : uint8_t { kDamagedState, kProbation, kHungDisk, kFullDisk };
