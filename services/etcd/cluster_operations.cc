@@ -85,11 +85,14 @@ Task<std::set<uint64_t>> members_out_of_space(Call& call, const pb::KeyspaceResu
     co_return members;
 }
 
-// A node without a replica describes the leader's.
+// A node without a replica describes the leader's. The revision never falls, also across a restart, because clients
+// take a lower one for a restored or different cluster.
 Task<KeyspaceClient::Replica> describe_replica(Call& call) {
     KeyspaceClient& client = call.shared.keyspace;
     std::optional<KeyspaceClient::Replica> replica = co_await client.local_replica();
-    if (!replica || (replica->raft.leader_id().empty() && !client.is_cut_off())) {
+    if (replica && replica->may_be_replaying && client.is_cut_off())
+        fail(Code::kUnavailable, kNoLeader, "this node has restarted, and cannot tell which entries are committed");
+    if (!replica || replica->may_be_replaying || (replica->raft.leader_id().empty() && !client.is_cut_off())) {
         const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace(), client.is_cut_off());
         demand(result.refusal());
         if (!replica) replica = co_await client.local_replica();
@@ -99,6 +102,7 @@ Task<KeyspaceClient::Replica> describe_replica(Call& call) {
         }
         replica->raft.set_leader_id(client.leader());
     }
+    replica->state.set_revision(std::max(replica->state.revision(), client.revision_seen()));
     co_return std::move(*replica);
 }
 

@@ -46,6 +46,7 @@ Task<pb::KeyspaceResult> KeyspaceClient::change(pb::ChangeKeyspace request, Guar
         Message reply = co_await ask(message, retries);
         pb::KeyspaceResult& result = *reply->mutable_mutation_result()->mutable_keyspace();
         note(result);
+        has_seen_current_state_ = true;
         const bool has_met_old_quota = result.refusal() == pb::KeyspaceResult::NO_SPACE && !has_limits && is_indexed_;
         if (!has_met_old_quota || limits_.quota_bytes() == 0) co_return std::move(result);
     }
@@ -119,6 +120,7 @@ Task<pb::KeyspaceResult> KeyspaceClient::read(pb::ReadKeyspace request, bool all
             result.set_lease_left_us(result.lease_left_us() -
                                      std::min(result.lease_left_us(), reply->query_result().clock_age_us()));
             note(result);
+            has_seen_current_state_ = true;
             co_return std::move(result);
         }
         pb::ChangeKeyspace open;
@@ -155,14 +157,19 @@ Task<std::optional<KeyspaceClient::Replica>> KeyspaceClient::local_replica() {
     query->mutable_query()->mutable_read_keyspace();
     // A healthy follower first applies what is committed.
     std::optional<Message> reply = co_await local_reads_.read(group(), query.clone());
+    const bool is_confirmed = reply.has_value();
     if (!reply) reply = co_await cluster::ask_once(world_, "", machine, std::move(query), kTimeoutUs / 4);
     const pb::QueryResult& result = (*reply)->query_result();
     const Message role = co_await cluster::ask_once(world_, "", raft, message_of(pb::RaftStatusRequest()), kTimeoutUs);
     if (!result.has_keyspace() || result.keyspace().refusal() != pb::KeyspaceResult::NONE || !role->has_raft_status() ||
         raft.instance != group())
         co_return std::nullopt;
-    note(result.keyspace());
-    co_return Replica{role->raft_status(), result.keyspace()};
+    has_seen_current_state_ |= is_confirmed;
+    // A Raft node that is still recovering its log reports a last index of 0.
+    const uint64_t last_index = std::max<uint64_t>(role->raft_status().last_index(), 1);
+    const bool may_be_replaying = !has_seen_current_state_ && result.keyspace().applied_index() < last_index;
+    if (!may_be_replaying) note(result.keyspace());
+    co_return Replica{role->raft_status(), result.keyspace(), may_be_replaying};
 }
 
 // Returns a reply whose status is OK.

@@ -40,6 +40,8 @@ class KeyspaceClient {
     struct Replica {
         pb::RaftStatus raft;
         pb::KeyspaceResult state;
+        // The node has restarted, and may have applied less than before: the commit index is not durable.
+        bool may_be_replaying = false;
     };
     // Describes this node's replica, however far it lags. Returns nothing if there is none that can be read.
     Task<std::optional<Replica>> local_replica();
@@ -70,6 +72,7 @@ class KeyspaceClient {
     cluster::GroupPointer group_;
     uint64_t cluster_id_ = 0;
     int64_t revision_seen_ = 0;
+    bool has_seen_current_state_ = false;  // A leader has confirmed a result since this process started.
     bool bounds_results_ = false;
     uint64_t term_seen_ = 0;
     uint64_t avoid_local_until_us_ = 0;

@@ -1,10 +1,12 @@
 """etcd's Lock and Election services, the operators' calls, and the requests that etcd tolerates."""
 import concurrent.futures
+import contextlib
 import gzip
 import json
 import signal
 import socket
 import struct
+import time
 
 import harness
 from etcd_grpc_test import KEYS, EtcdctlTest
@@ -171,6 +173,24 @@ class ThreeNodes(ServicesTest):
         others[0].start()
         self.gateway(first)
         self.assertAcquires(waiter, self.unlock(1))
+
+    def test_the_status_reports_no_older_revision_after_a_restart(self):
+        self.start(3)
+        first = self.nodes.nodes[0]
+        revision = max(self.api.put("k", str(number)) for number in range(5))
+        wait_until("the replica has it",
+                   lambda: int(self.api.ok("maintenance/status", {})["header"]["revision"]) == revision)
+        for _ in range(5):
+            first.kill()
+            first.start()
+            body, end = {}, time.monotonic() + harness.PATIENCE_S
+            # Without a pause, because the replica soon has applied its log again.
+            while int(body.get("raftAppliedIndex", 0)) < revision:
+                self.assertLess(time.monotonic(), end, body)
+                with contextlib.suppress(OSError), contextlib.closing(Gateway(first.etcd_port)) as gateway:
+                    code, body = gateway.post("maintenance/status", {})
+                    if code == 200:
+                        self.assertEqual(int(body["header"]["revision"]), revision, body)
 
     def check_mutual_exclusion(self):
         def increment(lease):
