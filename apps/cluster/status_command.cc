@@ -31,6 +31,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
+#include "services/status/health.h"
 #include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -256,11 +257,12 @@ void print_last_backup(const pb::ClusterStatus& status) {
 }
 
 void print_status(const pb::ClusterStatus& status) {
-    std::printf("cluster %s   leader %s   term %llu\n", status.cluster_id().c_str(),
+    const ClusterHealth health = health_of(status);
+    std::printf("cluster %s   leader %s   term %llu   %s\n", status.cluster_id().c_str(),
                 status.leader_id().empty() ? "none" : status.leader_id().c_str(),
-                static_cast<unsigned long long>(status.term()));
+                static_cast<unsigned long long>(status.term()), std::string(health.name()).c_str());
     print_member_summary(status);
-    if (cluster_serves(status).yes) std::puts(survives_node_loss(status).why.c_str());
+    if (health.state != ClusterHealth::State::kUnavailable) std::puts(survives_node_loss(status).why.c_str());
     std::puts("");
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "ROLE", "TERM", "COMMITTED", "APPLIED", "LAG",
                                                    "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME", "VERSION", ""}};
@@ -278,7 +280,7 @@ void print_status(const pb::ClusterStatus& status) {
     for (const Verdict& verdict : {cluster_serves(status), copies_are_intact(status)}) {
         if (!verdict.yes) str_append(&verdicts, "\n", verdict.why, "\n");
     }
-    const std::string problems = problems_text(problems_of(status), verdicts);
+    const std::string problems = problems_text(health.problems, verdicts);
     std::printf("%s%s%s", verdicts.c_str(), verdicts.empty() && !problems.empty() ? "\n" : "", problems.c_str());
     for (const std::string& line : repair_lines(status)) std::printf("%s\n", line.c_str());
 }

@@ -39,6 +39,8 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
+#include "services/status/health.h"
+#include "services/status/problems.h"
 
 DECLARE_string(node_id);
 DECLARE_string(listen);
@@ -396,6 +398,17 @@ class Doctor {
                            "a majority of the voters must be running and able to reach each other");
         } else {
             findings_.ok("cluster", str_cat(status->leader_id(), " is the leader in term ", status->term()));
+        }
+        report_health(health_of(*status));
+    }
+
+    // The exit status says whether this machine can run a node, and starting one may be the cure. So the cluster's
+    // problems only warn, even critical ones.
+    void report_health(const ClusterHealth& health) {
+        if (health.problems.empty()) findings_.ok("health", str_cat("the cluster is ", health.name()));
+        for (const Problem& problem : health.problems) {
+            findings_.warn("health", str_cat("the cluster is ", health.name(), ": ", problem.message),
+                           problem.kind == "warning" ? "see the other checks, and the nodes' logs" : problem.advice);
         }
     }
 

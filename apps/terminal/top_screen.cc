@@ -6,6 +6,7 @@
 #include "apps/terminal/repair_view.h"
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
+#include "services/status/health.h"
 #include "services/status/maintenance.h"
 #include "services/status/status_json.h"
 
@@ -112,8 +113,13 @@ std::string verdict_line(const pb::ClusterStatus& status, const TopView& view) {
     if (!view.problem.empty()) {
         return Line(view).add(str_cat("Cannot get the cluster status: ", harmless(view.problem)), Style::kBad).text();
     }
-    const Verdict verdict = cluster_health(status);
-    return Line(view).add(harmless(verdict.why), verdict.yes ? Style::kGood : Style::kBad).text();
+    const ClusterHealth health = health_of(status);
+    if (!health.passes) return Line(view).add(harmless(health.summary), Style::kBad).text();
+    if (health.problems.empty()) return Line(view).add(harmless(health.summary), Style::kGood).text();
+    const size_t more = health.problems.size() - 1;
+    const std::string text = str_cat("the cluster is available, but degraded: ", health.problems.front().message,
+                                     more == 0 ? "" : str_cat(" (and ", more, " more)"));
+    return Line(view).add(harmless(text), Style::kWarn).text();
 }
 
 struct Column {

@@ -7,6 +7,7 @@
 #include "services/api/calls.h"
 #include "services/status/departure.h"
 #include "services/status/feed_status.h"
+#include "services/status/health.h"
 #include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -113,7 +114,8 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     const bool has_leader = !status.leader_id().empty();
     Json::Value json;
     Json::Value& problems = json["problems"] = Json::arrayValue;
-    for (const Problem& problem : problems_of(status)) {
+    const ClusterHealth health = health_of(status);
+    for (const Problem& problem : health.problems) {
         const std::string advice =
             problem.kind == "node_down" ? with_warnings(problem.advice, status, problem.node) : problem.advice;
         add_problem(&problems, problem.kind, problem.severity(), problem.message, advice, remedies_for(problem, status),
@@ -129,12 +131,7 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
         free += node["disk_free_bytes"].asUInt64();
         data += node["chunk_bytes"].asUInt64();
     }
-    const bool is_degraded = std::any_of(problems.begin(), problems.end(),
-                                         [](const Json::Value& problem) { return problem["severity"] != "info"; });
-    json["status"] = is_read_only                  ? "read-only"
-                     : !cluster_serves(status).yes ? "unavailable"
-                     : is_degraded                 ? "degraded"
-                                                   : "healthy";
+    json["status"] = std::string(health.name(is_read_only));
     json["leader"] = has_leader ? Json::Value(status.leader_id()) : Json::Value();
     json["nodes"] = nodes;
     json["nodes_up"] = nodes_up;
@@ -163,15 +160,18 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
 
 }  // namespace
 
+Task<bool> serves_only_reads(s3::Router& router) {
+    try {
+        const std::string lost = co_await router.lost_partner();
+        co_return !lost.empty();
+    } catch (const cluster::Error&) {
+        co_return false;  // The node cannot even read, which the status shows.
+    }
+}
+
 Answer get_overview(Call& call) {
     const pb::ClusterStatus status = co_await call.api.named_status();
-    bool is_read_only = false;
-    try {
-        const std::string lost = co_await call.router.lost_partner();
-        is_read_only = !lost.empty();
-    } catch (const cluster::Error&) {
-        is_read_only = false;  // The node cannot even read, which the status shows.
-    }
+    const bool is_read_only = co_await serves_only_reads(call.router);
     co_return overview_of(status, is_read_only);
 }
 

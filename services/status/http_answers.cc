@@ -6,6 +6,7 @@
 
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
+#include "services/status/health.h"
 #include "services/status/history_json.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -96,12 +97,12 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
 
 HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
     if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
-    const Verdict verdict = cluster_health(status);
+    const ClusterHealth verdict = health_of(status);
     const Verdict survives = survives_node_loss(status);
-    const bool passes = verdict.yes && (survives.yes || !query.contains("fault-tolerant"));
+    const bool passes = verdict.passes && (survives.yes || !query.contains("fault-tolerant"));
     return text_answer(passes ? 200 : kServiceUnavailable,
-                       str_cat(verdict.why, "\n", problems_text(problems_of(status), verdict.why),
-                               survives.why == verdict.why ? "" : survives.why + "\n"));
+                       str_cat(verdict.summary, "\n", problems_text(verdict.problems, verdict.summary),
+                               survives.why == verdict.summary ? "" : survives.why + "\n"));
 }
 
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {

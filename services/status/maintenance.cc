@@ -6,7 +6,7 @@
 #include "runtime/members.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
-#include "services/status/problems.h"
+#include "services/status/health.h"
 #include "services/status/readiness.h"
 #include "services/status/replicated_data.h"
 
@@ -139,15 +139,8 @@ uint64_t under_replicated_ranges(const pb::ClusterStatus& status) {
 }
 
 Verdict cluster_health(const pb::ClusterStatus& status) {
-    const Verdict serves = cluster_serves(status);
-    if (!serves.yes) return serves;
-    for (const pb::NodeStatus& node : status.nodes()) {
-        for (const Problem& problem : problems_of_node(node)) {
-            if (problem.is_critical) return {false, problem.message};
-        }
-    }
-    const Verdict intact = copies_are_intact(status);
-    return intact.yes ? serves : intact;
+    const ClusterHealth health = health_of(status);
+    return {health.passes, health.summary};
 }
 
 Verdict survives_node_loss(const pb::ClusterStatus& status) {

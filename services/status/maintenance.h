@@ -37,7 +37,7 @@ std::string node_shortage(const pb::ClusterStatus& status);
 uint64_t under_replicated_chunks(const pb::ClusterStatus& status);
 uint64_t under_replicated_ranges(const pb::ClusterStatus& status);
 
-// cluster_serves(), copies_are_intact() and no critical problem on any node: the verdict of GET /health.
+// Whether health_of() passes (health.h), and its summary.
 Verdict cluster_health(const pb::ClusterStatus& status);
 
 // Whether all data would stay readable and writable after the loss of any one node that is up now.

@@ -5,6 +5,7 @@
 #include "net/sleep.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
+#include "services/status/health.h"
 #include "services/status/problems.h"
 
 namespace sandstore {
@@ -37,7 +38,8 @@ Task<> export_problems(event_base* base, Dispatcher& dispatcher) {
         if (reply->cluster_status().nodes().empty()) continue;
         for (Gauge* gauge : std::exchange(raised, {})) gauge->set(0);
         if (!leads) continue;
-        for (const Problem& problem : problems_of(reply->cluster_status())) {
+        const ClusterHealth health = health_of(reply->cluster_status());
+        for (const Problem& problem : health.problems) {
             const MetricLabels labels = {
                 {"kind", std::string(problem.kind)}, {"level", problem.severity()}, {"member", problem.node}};
             Gauge* gauge = *raised.insert(&dispatcher.metrics().gauge(kProblemsMetric, kProblemsHelp, labels));

@@ -9,6 +9,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
+#include "services/status/health.h"
 #include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -414,8 +415,11 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     json["intact"] = verdict_json(copies_are_intact(status));
     json["warnings"] = Json::Value(Json::arrayValue);
     for (const std::string& warning : warnings(status)) json["warnings"].append(warning);
+    const ClusterHealth health = health_of(status);
+    json["health"] = verdict_json({health.passes, health.summary});
+    json["health"]["status"] = std::string(health.name());
     json["problems"] = Json::Value(Json::arrayValue);
-    for (const Problem& problem : problems_of(status)) json["problems"].append(problem_json(problem));
+    for (const Problem& problem : health.problems) json["problems"].append(problem_json(problem));
     if (status.has_groups() && status.groups().problem().empty()) json["ranges"] = ranges_json(status);
     for (const pb::NodeStatus& node : status.nodes()) {
         if (node.id() != status.leader_id()) continue;

@@ -192,7 +192,7 @@ function headline() {
       `${known.problem} The data shown is ${duration(seconds)} old. Retrying; open another node's web console ` +
       "for the current state."];
   }
-  const { nodes, leader, term, serves, copies, intact, ranges, warnings } = known.status;
+  const { nodes, leader, term, serves, copies, intact, ranges, health, problems } = known.status;
   const own = nodes.find((node) => node.id === known.self);
   const down = nodes.filter((node) => !node.up).map((node) => node.id);
   if (!leader) {
@@ -204,6 +204,13 @@ function headline() {
   const leads = `${leader} is the leader in term ${term}`;
   if (!serves.yes) return ["bad", "The cluster cannot commit", `${leads}, but ${serves.why}.`];
   if (copies?.none > 0) return ["bad", "Some files cannot be read", `${leads}; ${intact.why}.`];
+  // The node's verdict decides the state. What follows only chooses the words.
+  if (health.status === "healthy") {
+    return ["good", "The cluster is available", nodes.length === 1 ? `${leads}; it is the only node.` :
+      `${leads}; all ${nodes.length} nodes are up.`];
+  }
+  const critical = problems.find((problem) => problem.severity === "critical");
+  if (critical) return ["bad", "The cluster has a critical problem", `${leads}, but ${critical.message}.`];
   if (down.length) {
     return ["warn", `The cluster is available without ${listed(down)}`,
       `${leads}; ${nodes.length - down.length} of ${nodes.length} nodes are up.`];
@@ -218,9 +225,7 @@ function headline() {
   if (ranges?.under_replicated.count > 0 || copies?.fewer > 0) {
     return ["warn", "The cluster is available; some data is under-replicated", `${leads}; ${intact.why}.`];
   }
-  if (warnings?.length) return ["warn", "The cluster is available, with a warning", `${leads}; ${warnings[0]}`];
-  return ["good", "The cluster is available", nodes.length === 1 ? `${leads}; it is the only node.` :
-    `${leads}; all ${nodes.length} nodes are up.`];
+  return ["warn", "The cluster is available, with a warning", `${leads}; ${problems[0].message}`];
 }
 
 function showHeadline() {

@@ -89,6 +89,13 @@ TEST(TopScreen, eighty_by_twenty_four_holds_nodes_curves_events_and_keys) {
     EXPECT_LT(text.find("event number 3"), text.find("event number 1")) << "newest first";
 }
 
+TEST(TopScreen, a_warning_takes_the_place_of_the_good_verdict) {
+    pb::ClusterStatus status = cluster();
+    status.mutable_nodes(0)->mutable_raft()->set_disk_full(true);
+    const std::string text = joined(top_frame(status, plain_view(120, 24)));
+    EXPECT_NE(text.find("available, but degraded: node-1 has no disk space"), std::string::npos) << text;
+}
+
 TEST(TopScreen, a_wide_terminal_shows_more_columns) {
     EXPECT_EQ(joined(top_frame(cluster(), plain_view(80, 24))).find("CHUNKS"), std::string::npos);
     EXPECT_NE(joined(top_frame(cluster(), plain_view(140, 24))).find("CHUNKS"), std::string::npos);

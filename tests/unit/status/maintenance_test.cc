@@ -7,6 +7,7 @@
 #include "runtime/failure_streak.h"
 #include "runtime/text.h"
 #include "services/status/balancer_polls.h"
+#include "services/status/health.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
 #include "services/status/rollout.h"
@@ -135,11 +136,13 @@ TEST(Problems, each_kind_names_its_node_and_a_remedy) {
          [](Node& node) { node.mutable_chunks()->mutable_scrub()->set_pass_us(46 * 86'400'000'000); }},
         {"clock_offset", true, [](Node& node) { node.mutable_view()->mutable_measures()->set_clock_disputed(true); }},
         {"certificate_expires", true, [](Node& node) { node.add_problems()->set_kind(Report::CERTIFICATE_EXPIRES); }},
+        {"provider_unreachable", true, [](Node& node) { node.add_problems()->set_kind(Report::PROVIDER_UNREACHABLE); }},
         {"memory_exhausted", false, [](Node& node) { node.mutable_memory()->set_full(true); }},
         {"log_stuck", false, [](Node& node) { node.add_problems()->set_kind(Report::LOG_STUCK); }},
         {"service_errors", false, [](Node& node) { node.add_problems()->set_kind(Report::SERVICE_ERRORS); }},
     };
     EXPECT_TRUE(problems_of(cluster_of(3)).empty());
+    EXPECT_EQ(health_of(cluster_of(3)).name(), "healthy");
     for (const auto& [kind, stays_healthy, inject] : faults) {
         pb::ClusterStatus status = cluster_of(3);
         inject(*status.mutable_nodes(1));
@@ -149,6 +152,7 @@ TEST(Problems, each_kind_names_its_node_and_a_remedy) {
         EXPECT_NE(found.back().message.find("node-2"), std::string::npos) << kind;
         EXPECT_TRUE(found.back().advice.ends_with('.')) << kind;
         EXPECT_EQ(cluster_health(status).yes, stays_healthy) << kind;
+        EXPECT_EQ(health_of(status).name(), kind == "memory_exhausted" ? "unavailable" : "degraded") << kind;
     }
 }
 

@@ -1,0 +1,50 @@
+#include "services/status/health.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "services/status/maintenance.h"
+#include "services/status/problems.h"
+
+namespace sandstore {
+namespace {
+
+// A single node's missing replicas are only a warning, because the leader's count decides about redundancy.
+bool is_lack_of_redundancy(const Problem& problem) {
+    return problem.kind == "under_replicated" && problem.node.empty();
+}
+
+bool is_other_critical_problem(const Problem& problem) {
+    return problem.is_critical && !is_lack_of_redundancy(problem);
+}
+
+}  // namespace
+
+std::string_view ClusterHealth::name(bool is_read_only) const {
+    if (is_read_only) return "read-only";
+    if (state == State::kUnavailable) return "unavailable";
+    return state == State::kDegraded ? "degraded" : "healthy";
+}
+
+ClusterHealth health_of(const pb::ClusterStatus& status) {
+    ClusterHealth health;
+    health.problems = problems_of(status);
+    const auto& problems = health.problems;
+    if (!problems.empty()) health.state = ClusterHealth::State::kDegraded;
+    auto worst = std::ranges::find(problems, "unavailable", &Problem::kind);
+    if (worst != problems.end()) {
+        health.state = ClusterHealth::State::kUnavailable;
+    } else {
+        worst = std::ranges::find_if(problems, is_other_critical_problem);
+    }
+    health.passes = worst == problems.end() && std::ranges::none_of(problems, is_lack_of_redundancy);
+    if (worst != problems.end()) {
+        health.summary = worst->message;
+    } else {
+        health.summary = health.passes ? cluster_serves(status).why : copies_are_intact(status).why;
+    }
+    return health;
+}
+
+}  // namespace sandstore

@@ -1,0 +1,37 @@
+// The one verdict on a cluster's health. Every route, command, metric and page that reports it calls health_of(), and
+// only chooses the form. The verdict follows from the list of problems (problems.h) alone, so a new kind of problem
+// shows everywhere at once. docs/reference/health.md maps it to each protocol.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "messages/cluster.pb.h"
+#include "services/status/problems.h"
+
+namespace sandstore {
+
+struct ClusterHealth {
+    enum class State : uint8_t {
+        kHealthy,      // There is no problem.
+        kDegraded,     // There is one, but everything can be written.
+        kUnavailable,  // Some data cannot be written.
+    };
+
+    State state = State::kHealthy;
+    // The result of GET /health: no problem is critical, and all data has its configured redundancy. A degraded
+    // cluster may pass or fail.
+    bool passes = true;
+    std::string summary;  // Why the check fails, or who leads.
+    std::vector<Problem> problems;
+
+    // "healthy", "degraded" or "unavailable". It is "read-only" if the caller has found that its node is the survivor
+    // of two voters and still serves reads (Router::lost_partner()), which no status shows.
+    std::string_view name(bool is_read_only = false) const;
+};
+
+ClusterHealth health_of(const pb::ClusterStatus& status);
+
+}  // namespace sandstore
