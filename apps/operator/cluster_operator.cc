@@ -134,10 +134,6 @@ std::string ClusterOperator::change(const std::vector<Step>& steps, const IsDone
         change->set_kind(step.kind);
         change->set_node_id(step.node);
         change->set_address(step.address);
-        const bool departs = step.kind == Change::LEAVE || step.kind == Change::REMOVE || step.kind == Change::DEMOTE;
-        if (departs && declared_ && leader().configuration().feature_level() >= kExpectedNodesLevel) {
-            *request.mutable_expected_nodes() = recorded_pools(*declared_);
-        }
     }
     return change(request, is_done);
 }
@@ -311,23 +307,6 @@ std::string ClusterOperator::await_caught_up(const std::string& node) {
     }
 }
 
-// The standby has to take over before the only voter can leave.
-std::string ClusterOperator::promote_standby_for(const std::string& node) {
-    const pb::RaftConfiguration members = leader().configuration();
-    const bool is_only_voter = members.voters_size() == 1 && members.voters(0) == node;
-    if (!is_only_voter || members.candidates().empty() || departure_options_.dry_run) return "";
-    const std::string problem = promote(members.candidates(0));
-    return problem.empty() ? look_with_leader() : problem;
-}
-
-// Somebody who is about to lose the vote should not lead: then there is no pause for an election.
-std::string ClusterOperator::give_up_leadership_of(const std::string& node) {
-    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-    if (status_.leader_id() != node || leader().configuration().voters_size() < 2) return "";
-    note(str_cat(node, " is the leader; transferring leadership first"));
-    return transfer("");
-}
-
 // --- The operations -------------------------------------------------------------------------------------------------
 
 std::string ClusterOperator::add(const std::string& node, const std::string& address, bool as_learner) {
@@ -357,17 +336,11 @@ std::string ClusterOperator::promote(const std::string& node) {
 }
 
 std::string ClusterOperator::remove(const std::string& node, bool force) {
-    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-    if (std::string problem = promote_standby_for(node); !problem.empty()) return problem;
+    const MembershipGoal goal{.kind = MembershipGoal::Kind::kRemove, .node = node, .force = force};
+    if (std::string problem = pursue(goal, Until::kStandbyVotes); !problem.empty()) return problem;
     if (!announce(node, Departure::kRemove)) return "";
-    if (std::string problem = move_chunks_off(node, force); !problem.empty()) return problem;
-    warn_of_departure();  // The count of chunks is newer now.
     const bool was_member = standing_of(leader().configuration(), node) != Standing::kNone;
-    if (std::string problem = give_up_leadership_of(node); !problem.empty()) return problem;
-    std::string problem = change({{Change::REMOVE, node, ""}}, [&](const pb::RaftConfiguration& now) {
-        return standing_of(now, node) == Standing::kNone;
-    });
-    if (!problem.empty()) return problem;
+    if (std::string problem = pursue(goal); !problem.empty()) return problem;
     note(str_cat(node, was_member ? " is no longer a member" : " is not a member; nothing was changed"));
     const pb::RaftConfiguration& now = leader().configuration();
     const std::vector<std::string> masters = next_voters(status_, now, {now.hosts().begin(), now.hosts().end()});
@@ -380,13 +353,10 @@ std::string ClusterOperator::remove(const std::string& node, bool force) {
 }
 
 std::string ClusterOperator::demote(const std::string& node) {
-    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-    if (std::string problem = promote_standby_for(node); !problem.empty()) return problem;
+    const MembershipGoal goal{.kind = MembershipGoal::Kind::kDemote, .node = node};
+    if (std::string problem = pursue(goal, Until::kStandbyVotes); !problem.empty()) return problem;
     if (!announce(node, Departure::kDemote)) return "";
-    if (std::string problem = give_up_leadership_of(node); !problem.empty()) return problem;
-    std::string problem = change({{Change::DEMOTE, node, ""}}, [&](const pb::RaftConfiguration& now) {
-        return standing_of(now, node) == Standing::kLearner;
-    });
+    std::string problem = pursue(goal);
     if (problem.empty()) note(str_cat(node, " is a learner now"));
     return problem;
 }
@@ -446,21 +416,11 @@ std::string ClusterOperator::replace(const std::string& old_node, const std::str
     }
     if (std::string problem = add_learner(new_node, new_address); !problem.empty()) return problem;
     if (std::string problem = await_caught_up(new_node); !problem.empty()) return problem;
-    if (std::string problem = promote_standby_for(old_node); !problem.empty()) return problem;
+    const MembershipGoal goal{
+        .kind = MembershipGoal::Kind::kRemove, .node = old_node, .force = force, .successor = new_node};
+    if (std::string problem = pursue(goal, Until::kStandbyVotes); !problem.empty()) return problem;
     announce_replacement(old_node, new_node, first);
-    if (std::string problem = move_chunks_off(old_node, force); !problem.empty()) return problem;
-    if (std::string problem = give_up_leadership_of(old_node); !problem.empty()) return problem;
-    // A step that an earlier run has done already is left out.
-    std::vector<Step> steps;
-    if (standing_of(leader().configuration(), new_node) == Standing::kLearner) {
-        steps.push_back({Change::PROMOTE, new_node, ""});
-    }
-    if (standing_of(leader().configuration(), old_node) != Standing::kNone) {
-        steps.push_back({Change::REMOVE, old_node, ""});
-    }
-    std::string problem = change(steps, [&](const pb::RaftConfiguration& now) {
-        return standing_of(now, new_node) == Standing::kVoter && standing_of(now, old_node) == Standing::kNone;
-    });
+    std::string problem = pursue(goal);
     if (problem.empty()) note(str_cat(new_node, " is a voter in place of ", old_node));
     return problem;
 }

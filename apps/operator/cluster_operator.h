@@ -1,6 +1,7 @@
 // Changes who belongs to a cluster, and who leads it, through any of its nodes. Each operation works towards what is
 // wanted: it looks at the cluster, asks for the next step if one is missing, and looks again, until the time is over.
-// So a lost answer does no harm, and an operation that was broken off can be run again.
+// So a lost answer does no harm, and an operation that was broken off can be run again. The steps by which a node
+// leaves come from next_step() (services/status/membership_plan.h).
 #pragma once
 
 #include <functional>
@@ -14,6 +15,7 @@
 #include "messages/envelope.pb.h"
 #include "runtime/node_pools.h"
 #include "services/status/departure.h"
+#include "services/status/membership_plan.h"
 
 namespace sandstore {
 
@@ -119,16 +121,20 @@ class ClusterOperator {
     std::string await_caught_up(const std::string& node);
     std::string await_tables_rebuilt(const std::string& node);
     const pb::CopiesReport& copies() const;  // As the leader counted them; after look_with_leader().
-    std::string move_chunks_off(const std::string& node, bool force);
-    std::string begin_leaving(const std::string& node);
-    // `stuck`: why not all can be moved; then it has stopped waiting.
-    std::string await_moved(const std::string& node, std::string* stuck);
-    // Until no kind of data is left on the node, which may be down. Does nothing if `stuck` is set already.
-    std::string await_drained(const std::string& node, std::string* stuck);
+
+    // cluster_operator_drain.cc
+    enum class Until { kStandbyVotes, kDrainBegun, kDone };
+    struct DrainProgress;
+    // Carries out the planner's steps.
+    std::string pursue(MembershipGoal goal, Until until = Until::kDone);
+    std::string carry_out(const MembershipStep& step, const MembershipGoal& goal);
+    // Each shows the progress, and returns a problem if the time is over. It sets `stuck` if waiting cannot help.
+    std::string watch_chunks(const std::string& node, bool is_counted, DrainProgress* progress);
+    std::string watch_replicas(const std::string& node, const std::string& why, DrainProgress* progress);
+    std::string give_up_drain(const MembershipGoal& goal, const std::string& stuck);
     std::string say_what_is_lost(const std::string& node);
     std::string take_back(const std::string& node);
-    std::string promote_standby_for(const std::string& node);
-    std::string give_up_leadership_of(const std::string& node);
+
     std::string out_of_time(std::string_view doing) const;
     bool time_is_over() const;
     uint64_t time_left_us() const;

@@ -1,14 +1,15 @@
-// ClusterOperator: the chunks of a node are moved to others, before it goes or for as long as somebody wants.
+// ClusterOperator: the loop around the membership planner, and the progress of a drain.
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "apps/operator/cluster_operator.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/members.h"
-#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
+#include "services/status/membership_plan.h"
 #include "services/status/replicated_data.h"
 #include "services/status/status_json.h"
 
@@ -25,13 +26,6 @@ constexpr uint64_t kRangeStuckUs = 15'000'000;
 
 bool is_leaving(const pb::RaftConfiguration& configuration, const std::string& node) {
     return std::ranges::count(configuration.leaving(), node) > 0;
-}
-
-// False if the status does not come from a leader.
-bool is_removed(const pb::ClusterStatus& status, const std::string& node) {
-    const pb::NodeStatus* line = best_informed(status);
-    return line != nullptr && line->id() == status.leader_id() &&
-           standing_of(line->raft().configuration(), node) == Standing::kNone;
 }
 
 pb::CopiesReport::Node count_of(const pb::CopiesReport& report, const std::string& node) {
@@ -63,61 +57,102 @@ const pb::CopiesReport& ClusterOperator::copies() const {
     return best_informed(status_)->copies_report();
 }
 
-std::string ClusterOperator::move_chunks_off(const std::string& node, bool force) {
-    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-    const pb::RaftConfiguration& members = leader().configuration();
-    const bool alone = members_of(members).size() < 2;
-    if (alone || standing_of(members, node) == Standing::kNone) return "";  // What follows judges that.
-    if (force) return say_what_is_lost(node);
-    if (ranges_on(status_, node).shards() > 0 && data_nodes_of(members) == std::set{node}) {
-        return str_cat("cannot remove ", node, ": it is the last data node and holds search shards. Add a data node, ",
-                       "or use --force to accept the loss");
+struct ClusterOperator::DrainProgress {
+    uint64_t fewest_chunks = UINT64_MAX;
+    uint64_t first_chunks = 0;
+    uint64_t round = 0;
+    uint64_t stuck_rounds = 0;
+    std::optional<ProgressBar> bar;  // Its line ends before anything else is said.
+    bool has_no_chunks = false;
+    uint64_t ranges_moving_at_us = 0;
+    std::string stuck;  // Why not all data can be moved.
+};
+
+std::string ClusterOperator::pursue(MembershipGoal goal, Until until) {
+    using Kind = MembershipStep::Kind;
+    goal.declared_size = declared_;
+    if (goal.force && until == Until::kDone) {
+        if (std::string problem = say_what_is_lost(goal.node); !problem.empty()) return problem;
     }
-    std::string stuck;
-    std::string problem = begin_leaving(node);
-    if (problem.empty()) problem = await_moved(node, &stuck);
-    if (problem.empty()) problem = await_drained(node, &stuck);
-    if (is_removed(status_, node)) return "";  // By another operator, meanwhile.
-    if (stuck.empty()) return problem;
-    problem = take_back(node);
-    return str_cat(node, " was not removed: ", stuck,
+    DrainProgress progress;
+    while (true) {
+        if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+        const MembershipStep step = next_step(status_, goal);
+        goal.stage = step.stage;
+        if (step.kind == Kind::kAwaitLeader || step.kind == Kind::kAwaitChange) {
+            if (until == Until::kStandbyVotes && departure_options_.dry_run) return "";
+            if (time_is_over()) return out_of_time(step.why);
+            calls_.pause(kDrainPauseUs);
+            continue;
+        }
+        if (until == Until::kStandbyVotes && (step.kind != Kind::kPromoteStandby || departure_options_.dry_run))
+            return "";
+        if (until == Until::kDrainBegun && step.stage != DrainStage::kNotBegun) return "";
+        const bool awaits_chunks = step.kind == Kind::kAwaitCount || step.kind == Kind::kAwaitChunks;
+        const bool chunks_are_gone = step.kind == Kind::kAwaitReplicas || step.stage == DrainStage::kDrained;
+        if (chunks_are_gone && progress.bar) progress.bar->update(progress.first_chunks);
+        if (!awaits_chunks) progress.bar.reset();
+        if (chunks_are_gone && !std::exchange(progress.has_no_chunks, true))
+            note(str_cat("no chunks remain on ", goal.node));
+        if (step.kind == Kind::kDone || step.is_refusal()) return step.why;
+        if (!step.awaits_data()) {
+            if (std::string problem = carry_out(step, goal); !problem.empty()) return problem;
+            // A further status could come from a node that was just removed, and knows no leader.
+            if (step.kind == Kind::kLeave && next_step(status_, goal).kind == Kind::kDone) return "";
+            continue;
+        }
+        std::string problem = awaits_chunks ? watch_chunks(goal.node, step.kind == Kind::kAwaitChunks, &progress)
+                                            : watch_replicas(goal.node, step.why, &progress);
+        if (!progress.stuck.empty()) return give_up_drain(goal, progress.stuck);
+        if (!problem.empty()) {
+            return str_cat(problem, ". The drain continues; `sandstore cluster drain ", goal.node,
+                           " --undo` cancels it");
+        }
+        calls_.pause(kDrainPauseUs);
+    }
+}
+
+std::string ClusterOperator::carry_out(const MembershipStep& step, const MembershipGoal& goal) {
+    using Kind = MembershipStep::Kind;
+    if (step.kind == Kind::kPromoteStandby) return promote(step.change.changes(0).node_id());
+    // The count of chunks is newer than at the announcement.
+    if (step.stage == DrainStage::kDrained && goal.successor.empty()) warn_of_departure();
+    if (step.kind == Kind::kHandOver) {
+        note(str_cat(goal.node, " is the leader; transferring leadership first"));
+        return transfer("");
+    }
+    std::string problem =
+        change(step.change, [&](const pb::RaftConfiguration&) { return next_step(status_, goal).kind != step.kind; });
+    if (!problem.empty()) return problem;
+    if (step.kind == Kind::kBeginDrain)
+        note(str_cat(goal.node, " receives no new chunks; its chunks are being moved to other nodes"));
+    if (step.kind == Kind::kEndDrain) note(str_cat(goal.node, " remains a member"));
+    return "";
+}
+
+std::string ClusterOperator::give_up_drain(const MembershipGoal& goal, const std::string& stuck) {
+    if (goal.kind == MembershipGoal::Kind::kDrain) {
+        return str_cat(goal.node, " is not empty: ", stuck,
+                       ". The drain continues once you start the nodes that are down or add a node; ",
+                       "`sandstore cluster drain ", goal.node, " --undo` cancels it");
+    }
+    const std::string problem = take_back(goal.node);
+    return str_cat(goal.node, " was not removed: ", stuck,
                    ". Start the nodes that are down or add a node, or use --force to remove it anyway",
                    problem.empty() ? "" : str_cat(". It still receives no new chunks: ", problem));
 }
 
-std::string ClusterOperator::begin_leaving(const std::string& node) {
-    if (is_leaving(leader().configuration(), node)) return "";
-    std::string problem =
-        change({{Change::LEAVE, node, ""}}, [&](const pb::RaftConfiguration& now) { return is_leaving(now, node); });
-    if (problem.empty()) note(str_cat(node, " receives no new chunks; its chunks are being moved to other nodes"));
-    return problem;
-}
-
 std::string ClusterOperator::drain(const std::string& node) {
-    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-    if (std::string problem = promote_standby_for(node); !problem.empty()) return problem;
-    const pb::RaftConfiguration& members = leader().configuration();
-    if (standing_of(members, node) == Standing::kNone) {
-        return str_cat(node, " is not a member; see `sandstore cluster members`");
-    }
-    const auto is_drained = [&](const std::string& id) { return id == node || is_leaving(members, id); };
-    if (is_data_node(members, node) && members.standby().empty() &&
-        std::ranges::all_of(data_nodes_of(members), is_drained)) {
-        return str_cat("no other node accepts chunks, so the chunks on ", node, " cannot be moved; add a node first");
-    }
+    const MembershipGoal goal{.kind = MembershipGoal::Kind::kDrain, .node = node};
+    if (std::string problem = pursue(goal, Until::kStandbyVotes); !problem.empty()) return problem;
+    if (const MembershipStep first = next_step(status_, goal); first.is_refusal()) return first.why;
     const bool is_whole_operation = !plan_;
     if (!announce(node, Departure::kDrain)) return "";
-    if (is_whole_operation && declared_ && is_leaving(members, node)) {  // No change follows that could declare it.
+    // No change follows that could declare it.
+    if (is_whole_operation && declared_ && is_leaving(leader().configuration(), node)) {
         if (std::string problem = shrink(); !problem.empty()) return problem;
     }
-    if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
-    std::string stuck;
-    if (std::string problem = await_moved(node, &stuck); !problem.empty()) return problem;
-    if (std::string problem = await_drained(node, &stuck); stuck.empty()) return problem;
-    return str_cat(
-        node, " is not empty: ", stuck,
-        ". The drain continues once you start the nodes that are down or add a node; `sandstore cluster drain ", node,
-        " --undo` cancels it");
+    return pursue(goal);
 }
 
 std::string ClusterOperator::undrain(const std::string& node) {
@@ -129,81 +164,56 @@ std::string ClusterOperator::undrain(const std::string& node) {
     return take_back(node);
 }
 
-std::string ClusterOperator::await_moved(const std::string& node, std::string* stuck_why) {
-    const uint64_t configuration_index = leader().configuration_index();
-    uint64_t fewest = UINT64_MAX;
-    uint64_t round = 0;
-    uint64_t stuck = 0;
-    uint64_t first = 0;
-    std::optional<ProgressBar> bar;  // Its line ends before anything else is said.
-    while (true) {
-        if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-        const pb::CopiesReport report = copies();
-        const uint64_t places = count_of(report, node).places();
-        const bool counted = report.current() && report.configuration_index() >= configuration_index;
-        if (counted && places == 0) {
-            if (bar) bar->update(first);
-            bar.reset();
-            note(str_cat("no chunks remain on ", node));
-            return "";
+std::string ClusterOperator::watch_chunks(const std::string& node, bool is_counted, DrainProgress* progress) {
+    const pb::CopiesReport& report = copies();
+    const uint64_t places = count_of(report, node).places();
+    if (is_counted) {
+        if (!progress->bar) {
+            progress->first_chunks = places;
+            progress->bar.emplace(str_cat("draining ", node), places, ProgressUnit::kChunks);
         }
-        if (counted && !bar) bar.emplace(str_cat("draining ", node), first = places, ProgressUnit::kChunks);
-        if (counted) bar->update(first - std::min(first, places));
-        if (counted && report.rounds() != round) {
-            stuck = places < fewest ? 0 : stuck + 1;
-            fewest = std::min(fewest, places);
-            round = report.rounds();
+        progress->bar->update(progress->first_chunks - std::min(progress->first_chunks, places));
+        if (std::exchange(progress->round, report.rounds()) != report.rounds()) {
+            progress->stuck_rounds = places < progress->fewest_chunks ? 0 : progress->stuck_rounds + 1;
+            progress->fewest_chunks = std::min(progress->fewest_chunks, places);
         }
-        if (stuck >= kStuckRounds) {
-            bar.reset();
-            const std::string why = report.problem().empty() ? "no other node is up and has room" : report.problem();
-            *stuck_why = str_cat(chunks(places), " cannot be moved elsewhere (", why, "); ", loss(report, node));
-            return "";
-        }
-        if (counted) deadline_.note_remaining("chunks on " + node, places, calls_.now_us());
-        // The count can stand still for a long round, or while more urgent chunks are copied.
-        deadline_.note_copied(report.copied_bytes(), calls_.now_us());
-        last_problem_ = report.problem();
-        if (time_is_over()) {
-            return str_cat(out_of_time(str_cat(chunks(places), places == 1 ? " is" : " are", " still on ", node)),
-                           ". The drain continues; ", "`sandstore cluster drain ", node, " --undo` cancels it");
-        }
-        calls_.pause(kDrainPauseUs);
+        deadline_.note_remaining("chunks on " + node, places, calls_.now_us());
     }
+    if (progress->stuck_rounds >= kStuckRounds) {
+        progress->bar.reset();
+        const std::string why = report.problem().empty() ? "no other node is up and has room" : report.problem();
+        progress->stuck = str_cat(chunks(places), " cannot be moved elsewhere (", why, "); ", loss(report, node));
+        return "";
+    }
+    // The count can stand still for a long round, or while more urgent chunks are copied.
+    deadline_.note_copied(report.copied_bytes(), calls_.now_us());
+    last_problem_ = report.problem();
+    return time_is_over() ? out_of_time(str_cat(chunks(places), places == 1 ? " is" : " are", " still on ", node)) : "";
 }
 
-std::string ClusterOperator::await_drained(const std::string& node, std::string* stuck) {
-    uint64_t moving_at_us = calls_.now_us();
-    while (stuck->empty()) {
-        const Verdict drained = is_drained(status_, node);
-        if (drained.yes) break;
-        if (!is_leaving(leader().configuration(), node)) return str_cat("the drain of ", node, " was cancelled");
-        const pb::GroupsReport::Node& ranges = ranges_on(status_, node);
-        std::string awaited;  // A member that is down can be the only possible successor.
-        for (const std::string& down : members_down(status_)) {
-            if (down != node) str_append(&awaited, awaited.empty() ? "; down: " : ", ", down);
-        }
-        if (ranges.replicas() > 0)
-            note(str_cat("moving ", ranges.shards() > 0 ? "shard and " : "", "table replicas off ", node, awaited));
-        if (ranges.stuck().count() == 0) moving_at_us = calls_.now_us();
-        const std::string dead = finding_text(ranges.stuck(), "has no majority and cannot be moved");
-        if (calls_.now_us() - moving_at_us >= kRangeStuckUs) {
-            *stuck = str_cat(dead, " (if that data is lost, run `sandstore cluster recover-tables` first)");
-            break;
-        }
-        deadline_.note_remaining("replicas on " + node, ranges.replicas(), calls_.now_us());
-        last_problem_ = dead.empty() ? said_ : dead;
-        if (time_is_over()) {
-            return str_cat(out_of_time(str_cat(node, " is not empty: ", drained.why)),
-                           ". The drain continues; `sandstore cluster drain ", node, " --undo` cancels it");
-        }
-        calls_.pause(kDrainPauseUs);
-        if (std::string problem = look_with_leader(); !problem.empty()) return problem;
+std::string ClusterOperator::watch_replicas(const std::string& node, const std::string& why, DrainProgress* progress) {
+    const pb::GroupsReport::Node& ranges = ranges_on(status_, node);
+    std::string awaited;  // A member that is down can be the only possible successor.
+    for (const std::string& down : members_down(status_)) {
+        if (down != node) str_append(&awaited, awaited.empty() ? "; down: " : ", ", down);
     }
-    return "";
+    if (ranges.replicas() > 0)
+        note(str_cat("moving ", ranges.shards() > 0 ? "shard and " : "", "table replicas off ", node, awaited));
+    if (ranges.stuck().count() == 0 || progress->ranges_moving_at_us == 0)
+        progress->ranges_moving_at_us = calls_.now_us();
+    const std::string dead = finding_text(ranges.stuck(), "has no majority and cannot be moved");
+    if (calls_.now_us() - progress->ranges_moving_at_us >= kRangeStuckUs) {
+        progress->stuck = str_cat(dead, " (if that data is lost, run `sandstore cluster recover-tables` first)");
+        return "";
+    }
+    deadline_.note_remaining("replicas on " + node, ranges.replicas(), calls_.now_us());
+    last_problem_ = dead.empty() ? said_ : dead;
+    return time_is_over() ? out_of_time(str_cat(node, " is not empty: ", why)) : "";
 }
 
 std::string ClusterOperator::say_what_is_lost(const std::string& node) {
+    const std::set<std::string> members = members_of(leader().configuration());
+    if (members.size() < 2 || !members.contains(node)) return "";
     while (!copies().current() && !time_is_over()) {
         calls_.pause(kDrainPauseUs);
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
@@ -223,10 +233,7 @@ std::string ClusterOperator::say_what_is_lost(const std::string& node) {
 // It stays, and gets chunks like any other.
 std::string ClusterOperator::take_back(const std::string& node) {
     if (!is_leaving(leader().configuration(), node)) return "";
-    std::string problem =
-        change({{Change::STAY, node, ""}}, [&](const pb::RaftConfiguration& now) { return !is_leaving(now, node); });
-    if (problem.empty()) note(str_cat(node, " remains a member"));
-    return problem;
+    return pursue({.kind = MembershipGoal::Kind::kUndrain, .node = node});
 }
 
 }  // namespace sandstore

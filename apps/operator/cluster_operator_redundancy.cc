@@ -83,15 +83,7 @@ std::string ClusterOperator::promote_if_safe(const std::string& node) {
 }
 
 std::string ClusterOperator::shrink() {
-    if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-    const auto has_its_size = [](const pb::RaftConfiguration& now) {
-        const PoolSizes staying = staying_nodes(now);
-        return std::ranges::all_of(expected_nodes(now),
-                                   [&](const auto& pool) { return pool.second == pool_size(staying, pool.first); });
-    };
-    pb::ChangeMembership request;
-    *request.mutable_expected_nodes() = declared_size(leader().configuration());
-    if (std::string problem = change(request, has_its_size); !problem.empty()) return problem;
+    if (std::string problem = pursue({.kind = MembershipGoal::Kind::kShrink}); !problem.empty()) return problem;
     const PoolSizes sizes = staying_nodes(leader().configuration());
     note(str_cat("health is now judged against the present size (data nodes: ", pool_size(sizes, kDataPool),
                  ", voters: ", pool_size(sizes, kVoterPool), ")"));

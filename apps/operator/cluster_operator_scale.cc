@@ -64,7 +64,8 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
     // All are marked first, so that no data moves to a node that leaves next. None is removed until all are empty, so
     // that a drain that fails leaves the membership as it was.
     for (const std::string& node : surplus) {
-        if (std::string problem = begin_leaving(node); !problem.empty()) return problem;
+        const MembershipGoal goal{.kind = MembershipGoal::Kind::kDrain, .node = node};
+        if (std::string problem = pursue(goal, Until::kDrainBegun); !problem.empty()) return problem;
     }
     for (const std::string& node : surplus) {
         if (std::string problem = drain(node); !problem.empty()) return problem;

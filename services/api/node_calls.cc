@@ -1,19 +1,21 @@
 // How the cluster is, and who belongs to it.
+#include <optional>
+
 #include "runtime/members.h"
-#include "runtime/node_pools.h"
-#include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "services/api/calls.h"
 #include "services/status/departure.h"
-#include "services/status/feed_status.h"
+#include "services/status/health.h"
 #include "services/status/maintenance.h"
+#include "services/status/membership_plan.h"
+#include "services/status/problems.h"
 #include "services/status/replicated_data.h"
 #include "services/status/status_json.h"
 
 namespace sandstore::api {
 namespace {
 
-using Change = pb::ChangeMembership::Change;
+using StepKind = MembershipStep::Kind;
 
 constexpr uint64_t kLookEveryUs = 1'000'000;
 
@@ -58,69 +60,103 @@ Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
     co_return status;
 }
 
-bool is_applied(const pb::ClusterStatus& status, Change::Kind kind, const std::string& node) {
-    const pb::NodeStatus* leader = best_informed(status);
-    if (leader == nullptr || leader->id() != status.leader_id()) return false;
-    if (!members_of(leader->raft().configuration()).contains(node)) return kind == Change::REMOVE;
-    return kind != Change::REMOVE && is_leaving(*leader, node) == (kind == Change::LEAVE);
-}
-
-// Retries through an election. An attempt without a response may have succeeded, so the membership is read first.
-Task<> change(s3::Router& router, const Permit& permit, Change::Kind kind, std::string node) {
-    const uint64_t until_us = router.now_us() + s3::kElectionWaitUs;
-    bool is_outcome_unknown = false;
-    while (true) {
-        co_await permit.confirm();
-        Message request;
-        Change* step = request->mutable_change_membership()->add_changes();
-        step->set_kind(kind);
-        step->set_node_id(node);
-        const Message reply = co_await router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
-        const pb::Status& status = s3::status_of(reply);
-        if (status.code() == pb::STATUS_OK) co_return;
-        const bool is_unanswered = reply->has_request_failed() || status.code() == pb::STATUS_UNAVAILABLE ||
-                                   status.code() == pb::STATUS_DEADLINE_EXCEEDED;
-        is_outcome_unknown = is_outcome_unknown || is_unanswered;
-        const bool is_transient =
-            is_unanswered || status.code() == pb::STATUS_EBUSY || status.code() == pb::STATUS_NOT_LEADER;
-        if (is_transient) co_await router.world().sleep(s3::kElectionPollUs);
-        if (is_outcome_unknown) {
-            const pb::ClusterStatus current = co_await router.status_with_leader();
-            if (is_applied(current, kind, node)) co_return;
-        }
-        if (!is_transient) s3::fail(kConflict, status.message());
-        if (router.now_us() >= until_us) {
-            s3::fail(
-                s3::kUnavailable,
-                str_cat(is_outcome_unknown ? "the change may or may not have been applied: " : "", status.message()));
-        }
-    }
-}
-
-// A node that is down tells of no replicas: the first group knows.
-Task<> remove(s3::Router& router, const Permit& permit, std::string node) {
+// A leader of an earlier release has no report on ranges, and a node that is down reports no replicas. The root group
+// still knows them.
+Task<> demand_no_replicas(s3::Router& router, std::string node) {
     const std::vector<pb::Group> groups = co_await router.groups("");
     for (const pb::Group& group : groups) {
         if (group.gone_at_us() == 0 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) > 0) {
             s3::fail(s3::kUnavailable, str_cat("Raft group ", group.id(), " has not removed the node yet"));
         }
     }
-    co_await change(router, permit, Change::REMOVE, node);
+}
+
+// One attempt at a change, or at a transfer of leadership.
+Task<Message> send_step(s3::Router& router, Permit permit, const MembershipStep& step, std::string node) {
+    if (step.kind == StepKind::kLeave) co_await demand_no_replicas(router, node);
+    if (step.kind == StepKind::kPromoteStandby) {  // As for the command.
+        permit.need.rights.push_back(
+            {"cluster:PromoteNode", str_cat("arn:aws:cluster:::node/", step.change.changes(0).node_id())});
+    }
+    co_await permit.confirm();
+    Message request;
+    if (step.is_change()) {
+        *request->mutable_change_membership() = step.change;
+    } else {
+        request->mutable_transfer_leadership();
+    }
+    co_return co_await router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
+}
+
+// Carries out the planner's steps, also through an election, and returns the first one that is left to the caller:
+// done, a refusal, or a wait for data to move. An attempt without a response may have succeeded, and the next status
+// shows that.
+Task<MembershipStep> advance(s3::Router& router, const Permit& permit, MembershipGoal* goal) {
+    const uint64_t until_us = router.now_us() + s3::kElectionWaitUs;
+    std::optional<StepKind> refused;
+    std::string last_error;
+    bool is_outcome_unknown = false;
+    for (bool is_first = true;; is_first = false) {
+        const pb::ClusterStatus status = co_await router.status_with_leader();
+        MembershipStep step = next_step(status, *goal);
+        goal->stage = step.stage;
+        if (step.kind == StepKind::kDone || step.is_refusal() || step.awaits_data()) co_return step;
+        if (refused == step.kind) s3::fail(kConflict, last_error);
+        if (!step.why.empty()) last_error = step.why;
+        if (step.kind == StepKind::kAwaitLeader || (!is_first && router.now_us() >= until_us)) {
+            s3::fail(s3::kUnavailable,
+                     str_cat(is_outcome_unknown ? "the change may or may not have been applied: " : "",
+                             last_error.empty() ? "the membership is still changing" : last_error));
+        }
+        if (step.kind != StepKind::kAwaitChange) {
+            const Message reply = co_await send_step(router, permit, step, goal->node);
+            const pb::Status& result = s3::status_of(reply);
+            const bool is_preparation = step.kind == StepKind::kPromoteStandby || step.kind == StepKind::kHandOver;
+            if (result.code() == pb::STATUS_OK && is_preparation) continue;
+            // No further status is read, because a node that has removed itself gets none.
+            if (result.code() == pb::STATUS_OK) {
+                step.kind = step.kind == StepKind::kBeginDrain ? StepKind::kAwaitCount : StepKind::kDone;
+                co_return step;
+            }
+            const bool is_unanswered = reply->has_request_failed() || result.code() == pb::STATUS_UNAVAILABLE ||
+                                       result.code() == pb::STATUS_DEADLINE_EXCEEDED;
+            is_outcome_unknown = is_outcome_unknown || is_unanswered;
+            last_error = result.message();
+            if (!is_unanswered && result.code() != pb::STATUS_EBUSY && result.code() != pb::STATUS_NOT_LEADER) {
+                refused = step.kind;  // It is final only if the step is still needed.
+                continue;
+            }
+        }
+        co_await router.world().sleep(s3::kElectionPollUs);
+    }
+}
+
+// Returns when the goal is reached, or only data has yet to move.
+Task<> begin_goal(Call& call, MembershipGoal::Kind kind) {
+    MembershipGoal goal;
+    goal.kind = kind;
+    goal.node = call.name;
+    goal.force = kind == MembershipGoal::Kind::kShrink;  // Each request writes a declaration.
+    const MembershipStep step = co_await advance(call.router, call.permit, &goal);
+    if (step.is_refusal()) s3::fail(step.kind == StepKind::kNotMember ? kNotFound : kConflict, step.why);
+}
+
+// The removal of a node whose drain has begun. It does not begin one.
+MembershipGoal removal_after_drain(const std::string& node) {
+    return {.kind = MembershipGoal::Kind::kRemove, .node = node, .stage = DrainStage::kDraining};
 }
 
 // It ends, too, when anybody takes the draining back, or when its caller has lost the permission.
 Task<> remove_when_drained(s3::Router& router, Permit permit, std::string node) {
+    MembershipGoal goal = removal_after_drain(node);
     std::string said;
     while (true) {
         co_await router.world().sleep(kLookEveryUs);
         try {
-            const pb::ClusterStatus status = co_await look_at(router, node);
-            if (!is_leaving(*best_informed(status), node)) co_return;
-            if (!what_keeps(status, node).empty()) continue;
-            co_await remove(router, permit, node);
-            co_return;
+            const MembershipStep step = co_await advance(router, permit, &goal);
+            if (step.kind == StepKind::kDone || step.kind == StepKind::kNotDraining) co_return;
+            if (step.is_refusal()) s3::fail(kConflict, step.why);
         } catch (const s3::Error& error) {
-            if (error.code == kNotFound) co_return;
             if (error.code == s3::kAccessDenied) {
                 router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
                                                          "Decommission was cancelled",
@@ -169,23 +205,16 @@ Task<pb::ClusterStatus> ClusterApi::named_status() {
 
 Answer get_health(Call& call) {
     const pb::ClusterStatus status = co_await call.api.named_status();
-    const std::string lost = co_await call.router.lost_partner();
-    const Verdict serves = cluster_serves(status);
-    const Verdict intact = copies_are_intact(status);
+    const bool is_read_only = co_await serves_only_reads(call.router);
+    const ClusterHealth health = health_of(status);
     Json::Value json;
     Json::Value& reasons = json["reasons"] = Json::arrayValue;
-    if (!serves.yes || !intact.yes) reasons.append(serves.yes ? intact.why : serves.why);
-    for (const Json::Value& node : nodes_of(status)) {
-        if (!node["up"].asBool() && node["state"] != "outside") reasons.append(node["id"].asString() + " is down");
+    for (const Problem& problem : health.problems) {
+        // The reason of a feed has included its advice since the first release that had feeds.
+        reasons.append(problem.kind.starts_with("feed_") ? str_cat(problem.message, ". ", problem.advice)
+                                                         : problem.message);
     }
-    for (const std::string& warning : warnings(status)) reasons.append(warning);
-    std::vector<Problem> of_feeds;
-    for (const pb::NodeStatus& node : status.nodes()) add_feed_problems(node, &of_feeds);
-    for (const Problem& problem : of_feeds) reasons.append(str_cat(problem.message, ". ", problem.advice));
-    json["status"] = !lost.empty()     ? "read-only"
-                     : !serves.yes     ? "unavailable"
-                     : reasons.empty() ? "healthy"
-                                       : "degraded";
+    json["status"] = std::string(health.name(is_read_only));
     if (json["status"] == "unavailable") call.code = s3::kUnavailable.http;
     co_return json;
 }
@@ -220,15 +249,7 @@ Answer get_groups(Call& call) {
 
 Answer drain(Call& call) {
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
-    const pb::RaftConfiguration& members = best_informed(status)->raft().configuration();
-    if (!is_leaving(*best_informed(status), call.name)) {
-        const PoolSizes staying = staying_nodes(members);
-        const bool is_last = is_data_node(members, call.name)
-                                 ? pool_size(staying, kDataPool) <= 1
-                                 : std::ssize(members_of(members)) <= members.leaving_size() + 1;
-        if (is_last) s3::fail(kConflict, "no other node can store chunks; add a node first");
-        co_await change(call.router, call.permit, Change::LEAVE, call.name);
-    }
+    co_await begin_goal(call, MembershipGoal::Kind::kDrain);
     call.code = kAccepted;
     Json::Value node = co_await get_node(call);
     node["warnings"] = warnings_of(status, call.name, Departure::kDrain);
@@ -237,9 +258,8 @@ Answer drain(Call& call) {
 
 Answer undrain(Call& call) {
     call.api.removals.erase(call.name);
-    const pb::ClusterStatus status = co_await look_at(call.router, call.name);
-    if (is_leaving(*best_informed(status), call.name))
-        co_await change(call.router, call.permit, Change::STAY, call.name);
+    co_await look_at(call.router, call.name);
+    co_await begin_goal(call, MembershipGoal::Kind::kUndrain);
     co_return co_await get_node(call);
 }
 
@@ -254,35 +274,22 @@ Answer decommission(Call& call) {
 
 Answer remove_node(Call& call) {
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
-    if (const std::string why = what_keeps(status, call.name); !why.empty()) {
-        s3::fail(kConflict, str_cat(why, ": POST ", call.exchange.head().path(),
-                                    "/decommission drains the node and then removes it"));
+    MembershipGoal goal = removal_after_drain(call.name);
+    const MembershipStep step = co_await advance(call.router, call.permit, &goal);
+    if (step.kind == StepKind::kImpossible) s3::fail(kConflict, step.why);
+    if (step.kind != StepKind::kDone) {
+        s3::fail(kConflict, str_cat(step.awaits_data() ? step.why : "the node is not drained", ": POST ",
+                                    call.exchange.head().path(), "/decommission drains the node and then removes it"));
     }
-    co_await remove(call.router, call.permit, call.name);
     Json::Value json(Json::objectValue);
     const Json::Value warnings = warnings_of(status, call.name, Departure::kRemove);
     if (!warnings.empty()) json["warnings"] = warnings;
     co_return json;
 }
 
-// Repeating the declaration changes nothing, so an attempt without a response is simply retried.
 Answer shrink(Call& call) {
-    const uint64_t until_us = call.router.now_us() + s3::kElectionWaitUs;
-    while (true) {
-        const pb::ClusterStatus status = co_await call.router.status_with_leader();
-        const pb::NodeStatus* leader = best_informed(status);
-        if (leader == nullptr || leader->id() != status.leader_id())
-            s3::fail(s3::kUnavailable, "the cluster has no leader");
-        co_await call.permit.confirm();
-        Message request;
-        *request->mutable_change_membership()->mutable_expected_nodes() = declared_size(leader->raft().configuration());
-        const Message reply = co_await call.router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
-        const pb::Status& result = s3::status_of(reply);
-        if (result.code() == pb::STATUS_OK) co_return Json::objectValue;
-        if (result.code() == pb::STATUS_INVALID_ARGUMENT) s3::fail(kConflict, result.message());
-        if (call.router.now_us() >= until_us) s3::fail(s3::kUnavailable, result.message());
-        co_await call.router.world().sleep(s3::kElectionPollUs);
-    }
+    co_await begin_goal(call, MembershipGoal::Kind::kShrink);
+    co_return Json::objectValue;
 }
 
 }  // namespace sandstore::api

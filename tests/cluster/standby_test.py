@@ -124,6 +124,15 @@ class Standby(SetupTest):
         self.assertIn("recovered from the replica on spare", self.recover_on_second())
         self.assert_has_everything(self.second)
 
+    def test_it_takes_over_when_the_voter_is_decommissioned_through_rest(self):
+        first, second = self.two_hosts()
+        self.await_complete()
+        first.https("http-listen", "POST", "/cluster/nodes/first/decommission", self.key, {})
+        wait_until("only the standby is left", lambda: (
+            status_of(second)["configuration"] or {}).get("voters") == ["second"], 4 * PATIENCE_S)
+        first.kill()
+        self.assert_has_everything(second)
+
     def test_it_can_be_drained_and_gets_its_vote_with_its_copies(self):
         first, second = self.two_hosts()
         self.await_complete()

@@ -17,6 +17,7 @@
 #include "runtime/random.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
+#include "services/status/membership_plan.h"
 #include "services/status/readiness.h"
 #include "tests/sim/runs/time_units.h"
 #include "tests/sim/sim_cluster.h"
@@ -35,7 +36,7 @@ enum class Signal : uint8_t {
     kReadiness,  // /readyz of the node with the new disk, and then /health?maintenance of the next one for its chunks.
     kHealth,     // /health, once that node responds.
     kMaintenance,  // /health?maintenance of the next node.
-    kReplace,      // The end of `cluster replace` for a dead node.
+    kReplace,      // The planner's last step of `cluster replace`, for a dead node or one that still runs.
 };
 constexpr uint64_t kSignals = 4;
 
@@ -134,15 +135,32 @@ class CarefulOperator {
         require_replicas(3, "");
     }
 
-    void replace(const std::string& dead, const std::string& successor) {
-        if (rounds_done_++ == 0) await_may_stop(dead);
-        destroy(dead);
+    void replace(const std::string& old_node, const std::string& successor) {
+        const bool dies_first = seed_ / kSignals % 2 == 0;
+        if (rounds_done_++ == 0) await_may_stop(old_node);
+        if (dies_first) destroy(old_node);
         change({{Change::ADD_LEARNER, successor}});
-        change({{Change::LEAVE, dead}});
-        await(str_cat(dead, " is drained"),
-              [&](const pb::ClusterStatus& status) { return is_drained(status, dead).yes; });
-        require_replicas(3, "");
-        change({{Change::PROMOTE, successor}, {Change::REMOVE, dead}});
+        pursue({.kind = MembershipGoal::Kind::kRemove, .node = old_node, .successor = successor});
+        if (!dies_first) destroy(old_node);
+    }
+
+    // The product's own procedure. A step that the leader refuses is planned again.
+    void pursue(MembershipGoal goal) {
+        using Kind = MembershipStep::Kind;
+        retry(str_cat(goal.node, " is replaced"), [&] {
+            const Message answer = ask_leader(message_of(pb::ClusterStatusRequest()));
+            const MembershipStep step = next_step(answer->cluster_status(), goal);
+            goal.stage = step.stage;
+            last_answer_ = step.why;
+            require(!step.is_refusal(), step.why);
+            if (step.kind == Kind::kLeave) require_replicas(3, goal.node);
+            if (step.is_change()) {
+                last_answer_ = ask_leader(message_of(pb::ChangeMembership(step.change)))->ShortDebugString();
+            } else if (step.kind == Kind::kHandOver) {
+                last_answer_ = ask_leader(message_of(pb::TransferLeadership()))->ShortDebugString();
+            }
+            return step.kind == Kind::kDone;
+        });
     }
 
     // By the configuration of the group's most advanced replica, which no health check takes part in.
