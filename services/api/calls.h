@@ -35,7 +35,7 @@ using Answer = Task<Json::Value>;
 HttpAnswerText refusal_of(const pb::Status& status);  // For a failure of RequestAccess.
 
 // overview.cc
-Task<bool> serves_only_reads(s3::Router& router);  // As the survivor of two voters.
+Task<bool> serves_only_reads(cluster::Router& router);  // As the survivor of two voters.
 Answer get_overview(Call& call);
 Answer start_repair(Call& call);
 

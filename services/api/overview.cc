@@ -160,7 +160,7 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
 
 }  // namespace
 
-Task<bool> serves_only_reads(s3::Router& router) {
+Task<bool> serves_only_reads(cluster::Router& router) {
     try {
         const std::string lost = co_await router.lost_partner();
         co_return !lost.empty();
