@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -236,6 +237,7 @@ void ClientActor::on_reply(Message message, Context& context) {
     if (const pb::Status status = status_of_reply(message);
         status.code() == pb::STATUS_RESOURCE_EXHAUSTED && status.retry_after_ms() != 0) {
         limit_error_ = status.message();
+        limit_reason_ = has_reason(status, pb::Status::RATE_LIMITED) ? pb::Status::RATE_LIMITED : pb::Status::NO_REASON;
         first_after_limit_ = next_operation_;
     }
     std::vector<CallEnd> ended;
@@ -271,7 +273,8 @@ void ClientActor::settle(std::vector<CallEnd> ended, Context& context) {
 // limit in that case too, because transfers then continue in smaller steps (paced_transfer.h).
 void ClientActor::name_rate_limit(CallEnd& end) const {
     if (end.status.code() != pb::STATUS_DEADLINE_EXCEEDED || end.owner.id >= first_after_limit_) return;
-    if (end.status.message().find(limit_error_) != std::string::npos) return;
+    end.status.set_reason(limit_reason_);
+    if (end.status.message().find(limit_error_) != std::string::npos) return;  // It would be said twice.
     end.status.set_message(str_cat(end.status.message(), "; before that: ", limit_error_));
 }
 

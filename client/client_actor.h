@@ -86,6 +86,7 @@ class ClientActor final : public Actor {
     uint64_t next_operation_ = 1;
     // The latest refusal by a rate limit, and the first operation that began after it.
     std::string limit_error_;
+    pb::Status::Reason limit_reason_ = pb::Status::NO_REASON;
     uint64_t first_after_limit_ = 0;
     // Where pieces of files are being put together, by operation; and writes to there: it would be done in vain.
     std::map<uint64_t, FilePlace> merging_;

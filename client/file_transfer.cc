@@ -8,7 +8,6 @@
 #include <optional>
 #include <utility>
 
-#include "actors/state/level_0.h"
 #include "client/calls.h"
 #include "client/client.h"
 #include "client/file_lease.h"
@@ -189,7 +188,7 @@ Result<pb::Attributes> Client::write_long_file(std::string_view path, FilePiece 
     lease.set_upload(true);
     lease.mutable_at()->set_path(std::string(path));  // Which says how many copies there shall be.
     if (const auto taken = upload.take(std::move(lease), 0); !taken.ok()) {
-        if (taken.status().message != kNotAtLevel0) return nothing_changed(taken.status());
+        if (!taken.status().has_reason(pb::Status::AT_LEVEL_0)) return nothing_changed(taken.status());
         return write_beside(*this, path, mode, [&](uint64_t inode) {
             upload.use_without_lease(inode);
             return write_pieces(path, upload, std::move(first), source, progress, acknowledge);
@@ -333,7 +332,7 @@ Result<Client::Opened> Client::open_content(std::string_view path, FileLease& le
         case pb::STATUS_DEADLINE_EXCEEDED:
             break;
         default:
-            if (taken.status().message != kNotAtLevel0) return taken.status();
+            if (!taken.status().has_reason(pb::Status::AT_LEVEL_0)) return taken.status();
     }
     pb::Query request_without;
     request_without.mutable_read_extents()->mutable_at()->set_path(std::string(path));

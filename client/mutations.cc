@@ -131,6 +131,7 @@ void Mutations::on_call_ended(CallEnd end, Calls& calls, Context& context, std::
     if (end.status.code() == pb::STATUS_OK) inline_limit_.learn(end.reply->mutation_result().inline_bytes_max());
     if (pending.beyond_level_0 && end.status.code() == pb::STATUS_INVALID_ARGUMENT) {
         end.status.set_message(std::string(kNotAtLevel0));
+        end.status.set_reason(pb::Status::AT_LEVEL_0);
         if (end.reply->has_mutation_result()) *end.reply->mutable_mutation_result()->mutable_status() = end.status;
         probe_level(calls, context);  // The upgrade may be complete by now.
     }

@@ -10,10 +10,8 @@
 namespace sandstore {
 namespace {
 
-// Nodes of all releases use these words, and the client repeats its last error in the message of a timeout.
 bool timed_out_on_rate_limit(const ClientStatus& status) {
-    return status.code == pb::STATUS_DEADLINE_EXCEEDED &&
-           status.message.find("rate limit exceeded") != std::string::npos;
+    return status.code == pb::STATUS_DEADLINE_EXCEEDED && status.has_reason(pb::Status::RATE_LIMITED);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <cstring>
 
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -36,6 +37,10 @@ std::string ClientStatus::text() const {
     const std::string usual = text_of(code);
     if (message.empty() || message == usual) return usual;
     return str_cat(usual, " (", message, ")");
+}
+
+bool ClientStatus::has_reason(pb::Status::Reason wanted) const {
+    return sandstore::has_reason(reason, message, wanted);
 }
 
 bool ClientStatus::is_of_a_given_up_upload() const {

@@ -25,15 +25,19 @@ inline constexpr std::string_view kOutcomeUnknown = "the outcome is unknown: ";
 struct [[nodiscard]] ClientStatus {
     pb::StatusCode code = pb::STATUS_OK;
     std::string message;  // What the server or the client said beyond the code; may be empty.
+    pb::Status::Reason reason = pb::Status::NO_REASON;  // Servers of earlier releases send none.
 
     ClientStatus() = default;
     explicit ClientStatus(pb::StatusCode status_code, std::string what = {})
         : code(status_code), message(std::move(what)) {}
-    explicit ClientStatus(const pb::Status& status) : code(status.code()), message(status.message()) {}
+    explicit ClientStatus(const pb::Status& status)
+        : code(status.code()), message(status.message()), reason(status.reason()) {}
 
     bool ok() const { return code == pb::STATUS_OK; }
     // For a person: the code's text, and the message where it says more.
     std::string text() const;
+    // Whether the failure has this cause, also if the server runs an earlier release.
+    bool has_reason(pb::Status::Reason wanted) const;
     bool is_of_a_given_up_upload() const;  // Of write_file(): it may be begun again.
 };
 

@@ -95,6 +95,7 @@ class QueryOperation final : public Operation {
         }
         if (end.status.message() == kUnknownQueryAtLevel0) {
             end.status.set_message(std::string(kNotAtLevel0));
+            end.status.set_reason(pb::Status::AT_LEVEL_0);
         } else if (end.reply->has_query_result()) {
             answer(message_of(std::move(*end.reply->mutable_query_result()), std::move(end.reply.payload)), work);
             return;

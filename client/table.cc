@@ -6,7 +6,6 @@
 #include <thread>
 #include <utility>
 
-#include "actors/state/level_0.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
 
@@ -52,7 +51,8 @@ Result<std::vector<pb::Group>> Table::list(Client& client, NodeAddresses* addres
     pb::Query query;
     query.mutable_list_groups();
     const Result<pb::QueryResult> found = client.query(std::move(query));
-    if (found.status().message == kNotAtLevel0) return std::vector<pb::Group>();  // Such a cluster has no tables.
+    if (found.status().has_reason(pb::Status::AT_LEVEL_0))
+        return std::vector<pb::Group>();  // Such a cluster has no tables.
     if (!found.ok()) return found.status();
     *addresses = node_addresses_in(*found);
     return std::vector<pb::Group>(found->groups().begin(), found->groups().end());

@@ -12,12 +12,12 @@
 #include <algorithm>
 
 #include "actors/fs/file_coding.h"
-#include "actors/state/level_0.h"
 #include "client/checksums.h"
 #include "client/operation.h"
 #include "client/result.h"
 #include "client/stripe_write.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -618,7 +618,7 @@ void WriteOperation::set_mode_apart(Work& work) {
 }
 
 void WriteOperation::on_committed(CallEnd end, Work& work) {
-    if (end.status.message() == kNotAtLevel0 && write_.create() && !write_.has_then() && !created_apart_) {
+    if (has_reason(end.status, pb::Status::AT_LEVEL_0) && write_.create() && !write_.has_then() && !created_apart_) {
         return create_apart(work);
     }
     if (end.status.code() == pb::STATUS_OK && created_apart_ && write_.has_mode()) {
@@ -679,7 +679,7 @@ pb::Status WriteOperation::before_commit(const pb::Status& status) const {
     const std::string why = last_error_.empty()
                                 ? status.message()
                                 : str_cat("no response before the timeout (last error: ", last_error_, ")");
-    return make_status(status.code(), str_cat(kNothingChanged, why));
+    return make_status(status.code(), status.reason(), str_cat(kNothingChanged, why));
 }
 
 void WriteOperation::fail(pb::Status status, Work& work) {

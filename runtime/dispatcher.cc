@@ -11,6 +11,7 @@
 #include "runtime/metrics.h"
 #include "runtime/planted.h"
 #include "runtime/recorder.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -353,8 +354,10 @@ void Dispatcher::deliver(Message message) {
         return;
     }
     count_drop("no_such_actor", message);
-    reply(reply_to(message), to,
-          request_failed(pb::STATUS_UNAVAILABLE, str_cat("this node has no actor ", actor_name(to.actor))));
+    Message failure = request_failed(pb::STATUS_UNAVAILABLE,
+                                     str_cat("this node ", legacy_words::kNoSuchActor, " ", actor_name(to.actor)));
+    failure->mutable_request_failed()->mutable_status()->set_reason(pb::Status::NO_SUCH_ACTOR);
+    reply(reply_to(message), to, std::move(failure));
 }
 
 void Dispatcher::reply(const ReplyTo& to, LocalAddress from, Message message) {

@@ -151,7 +151,7 @@ void LogFile::rotate(uint64_t now_us) {
             ::close(fresh);
         }
         if (std::exchange(rotation_failing_, true)) return;
-        news_ = News{true, "Log file cannot be rotated and keeps growing", str_cat(options_.path, ": ", why), 0};
+        news_ = News{true, "Log file cannot be rotated and keeps growing", str_cat(options_.path, ": ", why), 0, true};
         return;
     }
     ::close(std::exchange(file_, fresh));

@@ -25,8 +25,9 @@ class LogFile {
     struct News {
         bool is_problem = false;
         std::string text;
-        std::string detail;       // What the system says, and where.
-        uint64_t lines_lost = 0;  // Only at the end of a problem.
+        std::string detail;             // What the system says, and where.
+        uint64_t lines_lost = 0;        // Only at the end of a problem.
+        bool is_only_rotation = false;  // The problem is that the file cannot be rotated. Lines are still written.
     };
     static constexpr size_t kWaitingBytesMax = 1 << 20;
     static constexpr uint64_t kRetryUs = 1'000'000;

@@ -248,10 +248,10 @@ Outcome FileService::check(const pb::Query& query) const {
 
 // What the log may not hold yet (actors/raft/feature_level.h).
 Outcome FileService::check_level(const pb::Mutation& mutation) const {
-    if (level_0_ && !fits_level_0(mutation)) return {pb::STATUS_INVALID_ARGUMENT, kNotAtLevel0};
+    if (level_0_ && !fits_level_0(mutation)) return {pb::STATUS_INVALID_ARGUMENT, pb::Status::AT_LEVEL_0, kNotAtLevel0};
     if (usable_level() >= level_needed(mutation)) return {};
     if (configuration_.voters().empty()) {  // Only Raft announces a configuration, and with it a level.
-        return {pb::STATUS_INVALID_ARGUMENT,
+        return {pb::STATUS_INVALID_ARGUMENT, pb::Status::NEEDS_RAFT,
                 "this operation requires a higher feature level, and so Raft: a node with --replicator=noop serves "
                 "only basic file operations"};
     }
@@ -260,7 +260,7 @@ Outcome FileService::check_level(const pb::Mutation& mutation) const {
                 "the cluster is new, and its leader does not yet know the feature levels of all initial members; start "
                 "all of them"};
     }
-    return {pb::STATUS_INVALID_ARGUMENT,
+    return {pb::STATUS_INVALID_ARGUMENT, pb::Status::NEEDS_LEVEL,
             "this operation requires a higher feature level; run `sandstore cluster raise-features`"};
 }
 

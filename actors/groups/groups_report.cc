@@ -13,6 +13,7 @@
 #include "runtime/node_pools.h"
 #include "runtime/redundancy.h"
 #include "runtime/replica_condition.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -82,8 +83,9 @@ class GroupsJudge {
             if (has_either_majority([](const JudgedReplica& each) { return each.is_alive(); }))
                 unavailable->set_with_live_majority(unavailable->with_live_majority() + 1);
         } else if (lacks_documents) {
-            note(report_.mutable_unavailable(), group,
-                 [this] { return str_cat("no data replica has all documents: ", troubles()); });
+            note(
+                report_.mutable_unavailable(), group,
+                [this] { return str_cat(legacy_words::kLacksDocuments, " has all documents: ", troubles()); }, true);
         } else if (!has_either_majority(
                        [](const JudgedReplica& each) { return each.nearly_counts() && !each.is_full; })) {
             note(report_.mutable_refusing_writes(), group, [this] { return troubles(); });
@@ -298,7 +300,8 @@ class GroupsJudge {
     }
 
     template <typename Why>
-    static void note(pb::GroupsReport::Finding* finding, const pb::Group& group, const Why& why) {
+    static void note(pb::GroupsReport::Finding* finding, const pb::Group& group, const Why& why,
+                     bool lacks_documents = false) {
         finding->set_count(finding->count() + 1);
         if (group.has_shard()) finding->set_shards(finding->shards() + 1);
         if (finding->examples_size() >= kFindingExamplesMax) return;
@@ -306,6 +309,7 @@ class GroupsJudge {
         range->set_group(group.id());
         range->set_table(table_label(group.name()));
         range->set_why(why());
+        range->set_lacks_documents(lacks_documents);
     }
 
     const GroupNodes& members_;

@@ -9,6 +9,7 @@
 #include "actors/placement/shard_plan.h"
 #include "actors/table/search_tables.h"
 #include "runtime/message.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -353,8 +354,9 @@ pb::Status place_table(const std::string& name, GroupList others, const GroupNod
     if (!staying_members(data_nodes).empty()) {
         return make_status(pb::STATUS_UNAVAILABLE, "cannot create the table: all data nodes are down or full");
     }
-    return make_status(pb::STATUS_ENOSPC,
-                       "cannot create the table: the cluster has no data node; start a node with --roles=data");
+    return make_status(pb::STATUS_ENOSPC, pb::Status::NO_DATA_NODE,
+                       str_cat("cannot create the table: the cluster ", legacy_words::kNoDataNode,
+                               "; start a node with --roles=data"));
 }
 
 bool is_moving(const pb::Group& group) {

@@ -7,6 +7,7 @@
 
 #include "actors/table/search_tables.h"
 #include "runtime/message.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -276,17 +277,24 @@ pb::Status ShardPlanner::place(const std::string& name, const pb::ShardPlacement
     std::string reasons;
     size_t count = 0;
     bool may_return = false;
+    bool is_any_full = false;
     for (const auto& [id, node] : nodes_) {
         if (!may_keep(node, false) || !(node.is_away || draft.suits(node, false))) continue;
         may_return = may_return || has_room(id);
+        is_any_full = is_any_full || node.is_full;
         if (++count > kReasonsMax) continue;
         str_append(&reasons, count == 1 ? "" : ", ", id,
                    has_room(id)   ? std::string(" is down")
-                   : node.is_full ? std::string(" is out of memory or disk space")
-                                  : str_cat(" has reached --max-shards=", node.max_shards));
+                   : node.is_full ? str_cat(" is ", legacy_words::kNodeFull, " or disk space")
+                                  : str_cat(" has reached ", legacy_words::kShardLimit, "=", node.max_shards));
     }
-    if (count == 0) reasons = "the cluster has no data node with search; start a node with --roles=data";
+    if (count == 0)
+        reasons = str_cat("the cluster ", legacy_words::kNoDataNode, " with search; start a node with --roles=data");
+    const StatusReason cause = count == 0    ? pb::Status::NO_DATA_NODE
+                               : is_any_full ? pb::Status::NODES_FULL
+                                             : pb::Status::GROUP_LIMIT;
     return make_status(may_return ? pb::STATUS_UNAVAILABLE : pb::STATUS_ENOSPC,
+                       may_return ? pb::Status::NO_REASON : cause,
                        str_cat("no node can take another shard: ", reasons));
 }
 

@@ -10,10 +10,15 @@
 #include "runtime/names.h"
 #include "runtime/planted.h"
 #include "runtime/standby.h"
+#include "runtime/status_reason.h"
 
 namespace sandstore {
 
 namespace {
+
+// The result of an entry has no reason, because it must be the same on replicas of all releases.
+constexpr std::string_view kTooManyGroupsText = "too many Raft groups (limit 10000); remove unused tables or buckets";
+static_assert(kTooManyGroupsText.starts_with(legacy_words::kTooManyGroups));
 
 bool is_plain_name(std::string_view name) {
     return !name.empty() && name.size() <= GroupTable::kNameBytesMax && std::ranges::all_of(name, [](char c) {
@@ -87,8 +92,7 @@ Outcome GroupTable::make_table(const pb::MakeTable& request, uint64_t index, pb:
         return {pb::STATUS_INVALID_ARGUMENT, kInvalidPlacement};
     }
     if (!ids_of(request.name()).empty()) return pb::STATUS_EEXIST;
-    if (groups_.size() >= kGroupsMax)
-        return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
+    if (groups_.size() >= kGroupsMax) return {pb::STATUS_ENOSPC, kTooManyGroupsText};
     Group group;
     group.name = request.name();
     group.created = group.epoch = index;
@@ -242,8 +246,7 @@ Outcome GroupTable::split(const pb::SplitGroup& request, uint64_t index, pb::Mut
         request.founders_size() > kReplicasMax || is_search_table(before->name)) {
         return {pb::STATUS_INVALID_ARGUMENT, "invalid split for this group"};
     }
-    if (groups_.size() >= kGroupsMax)
-        return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
+    if (groups_.size() >= kGroupsMax) return {pb::STATUS_ENOSPC, kTooManyGroupsText};
     Group lower = *before;
     Group upper = lower;
     lower.to = upper.from = request.at();
@@ -382,7 +385,7 @@ Outcome GroupTable::adopt(const pb::AdoptRanges& request, uint64_t index, uint64
     }
     if (!cover_all_keys(table)) return {pb::STATUS_INVALID_ARGUMENT, "the ranges must cover every key exactly once"};
     if (of_other_tables + table.size() > kGroupsMax) {
-        return {pb::STATUS_ENOSPC, "too many Raft groups (limit 10000); remove unused tables or buckets"};
+        return {pb::STATUS_ENOSPC, kTooManyGroupsText};
     }
     epoch_ = index;
     for (auto& [id, group] : table) {

@@ -6,6 +6,7 @@
 #include "actors/shard/copies_plan.h"
 #include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -137,17 +138,17 @@ void ShardReplica::on_space_pressure(Context& context) {
 }
 
 void ShardReplica::end(Context& context) {
-    constexpr std::string_view kWhy = "the replica has stopped on this node";
+    const std::string why = str_cat("the replica ", legacy_words::kReplicaStopped, " on this node");
     for (size_t at = 0; decision_ && !decision_->is_committed && at < decision_->replies.size(); ++at)
         writes_[at].was_proposed = true;
     decision_.reset();
     engine_job_ = pb::ShardJob::CLOSE;
-    refuse_all(kWhy, context);
-    end_recovery(make_status(pb::STATUS_UNAVAILABLE, kWhy), "", context);
+    refuse_all(why, context, pb::Status::REPLICA_NOT_READY);
+    end_recovery(make_status(pb::STATUS_UNAVAILABLE, pb::Status::REPLICA_NOT_READY, why), "", context);
     note_outcome(pb::ShardJob::CLOSE, {}, context);
     for (const auto& [id, call] : serving_) {
         node_.requests.erase(id);
-        refuse(call, pb::STATUS_UNAVAILABLE, kWhy, context);
+        refuse(call, pb::STATUS_UNAVAILABLE, why, context, pb::Status::REPLICA_NOT_READY);
     }
     for (const Activity& activity : activities_) {
         node_.requests.erase(activity.request);
@@ -269,7 +270,7 @@ void ShardReplica::on_engine_reply(Message message, Context& context) {
         if (kind == pb::ShardJob::DECIDE) on_decided(message, context);
     } else if (kind == pb::ShardJob::APPLY) {
         is_open_ = false;  // A batch that failed halfway is undone by opening the files again.
-        has_diverged_ = is_damaged_ && (has_diverged_ || status.message().find("does not follow") != std::string::npos);
+        has_diverged_ = is_damaged_ && (has_diverged_ || has_reason(status, pb::Status::LOG_DIVERGED));
         if (is_damaged_) return;
         apply_failure_ = str_cat("the replica cannot apply its log: ", status.message());
         activities_[kEngine].pause = context.arm_timer(kApplyRetryUs, kEngine, record_.id());
@@ -277,7 +278,7 @@ void ShardReplica::on_engine_reply(Message message, Context& context) {
                (status.code() == pb::STATUS_ENOSPC || status.code() == pb::STATUS_RESOURCE_EXHAUSTED)) {
         fail_writes(writes_.size(), status.code(), status.message(), context);
     } else if (kind != pb::ShardJob::FLUSH) {
-        if (!is_damaged_) refuse_all(status.message(), context);
+        if (!is_damaged_) refuse_all(status.message(), context, status.reason());
         retry_later(kEngine, context);
     }
 }
@@ -429,20 +430,21 @@ void ShardReplica::answer(const Call& call, pb::ShardReply reply, Payload payloa
 }
 
 // fsck tells a transient UNAVAILABLE from damage by its words: see kTransientRefusals in apps/search_tools.
-void ShardReplica::refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context) {
+void ShardReplica::refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context,
+                          StatusReason reason) {
     pb::ShardReply reply;
-    *reply.mutable_status() = make_status(code, why);
+    *reply.mutable_status() = make_status(code, reason, why);
     reply.set_not_applied(call.request.kind() == pb::ShardCall::WRITE && !call.was_proposed);
     answer(call, std::move(reply), {}, context);
 }
 
 // Writes that are being decided or appended keep their places in the queue until that step has ended.
-void ShardReplica::refuse_all(std::string_view why, Context& context) {
+void ShardReplica::refuse_all(std::string_view why, Context& context, StatusReason reason) {
     for (std::vector<Call>* calls : {&unconfirmed_, &confirming_, &waiting_, &hand_overs_}) {
-        for (const Call& call : std::exchange(*calls, {})) refuse(call, pb::STATUS_UNAVAILABLE, why, context);
+        for (const Call& call : std::exchange(*calls, {})) refuse(call, pb::STATUS_UNAVAILABLE, why, context, reason);
     }
     if (!decision_ && engine_job_ != pb::ShardJob::DECIDE) {
-        fail_writes(writes_.size(), pb::STATUS_UNAVAILABLE, why, context);
+        fail_writes(writes_.size(), pb::STATUS_UNAVAILABLE, why, context, reason);
     }
 }
 

@@ -146,8 +146,9 @@ class ShardReplica {
     void succeed(Kind kind) { activities_[kind].pause_us = activities_[kind].failing_since_us = 0; }
     bool has_failed_for_long(Kind kind, const Context& context) const;
     void answer(const Call& call, pb::ShardReply reply, Payload payload, Context& context);
-    void refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context);
-    void refuse_all(std::string_view why, Context& context);
+    void refuse(const Call& call, pb::StatusCode code, std::string_view why, Context& context,
+                pb::Status::Reason reason = pb::Status::NO_REASON);
+    void refuse_all(std::string_view why, Context& context, pb::Status::Reason reason = pb::Status::NO_REASON);
 
     // shard_replica_reads.cc
     void confirm(Context& context);
@@ -163,7 +164,8 @@ class ShardReplica {
     void on_decided(const Message& message, Context& context);
     void append_next(Context& context);
     void on_append_reply(const Message& message, Context& context);
-    void fail_writes(size_t count, pb::StatusCode code, std::string_view why, Context& context);
+    void fail_writes(size_t count, pb::StatusCode code, std::string_view why, Context& context,
+                     pb::Status::Reason reason = pb::Status::NO_REASON);
     uint64_t awaited_from(const Context& context);
     uint64_t overdue_batches(Context& context);
     void update_copies(Context& context);

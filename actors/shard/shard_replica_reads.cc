@@ -5,6 +5,7 @@
 #include "actors/shard/shard_replica.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -69,16 +70,17 @@ void ShardReplica::on_confirm_reply(const Message& message, Context& context) {
     }
 }
 
-// ShardClient and fsck look for the words "no majority" and "is starting".
 void ShardReplica::on_confirm_failed(const Message& reply, Context& context) {
     const bool is_behind = std::exchange(has_read_index_, false);
     retry_later(kConfirm, context);
     for (Call& call : std::exchange(confirming_, {})) unconfirmed_.push_back(std::move(call));
     if (!is_behind && !has_failed_for_long(kConfirm, context)) return;
-    const std::string why = is_behind ? "the replica is starting, or is behind its leader"
-                                      : str_cat("the shard has no majority (", shard_status_of(reply).message(), ")");
-    for (const Call& call : std::exchange(unconfirmed_, {})) refuse(call, pb::STATUS_UNAVAILABLE, why, context);
-    if (!copy_) end_recovery(make_status(pb::STATUS_UNAVAILABLE, why), "", context);
+    const std::string why =
+        is_behind ? str_cat("the replica ", legacy_words::kReplicaStarting, ", or is behind its leader")
+                  : str_cat("the shard has ", legacy_words::kNoMajority, " (", shard_status_of(reply).message(), ")");
+    const StatusReason reason = is_behind ? pb::Status::REPLICA_NOT_READY : pb::Status::NO_MAJORITY;
+    for (const Call& call : std::exchange(unconfirmed_, {})) refuse(call, pb::STATUS_UNAVAILABLE, why, context, reason);
+    if (!copy_) end_recovery(make_status(pb::STATUS_UNAVAILABLE, reason, why), "", context);
 }
 
 void ShardReplica::serve_ready(Context& context) {
@@ -91,7 +93,9 @@ void ShardReplica::serve_ready(Context& context) {
             waiting_.push_back(std::move(call));
         } else if (!was_confirmed_ && applied_ == 0) {
             // An empty replica may have lost its disk, so "no documents" could be a wrong answer.
-            refuse(call, pb::STATUS_UNAVAILABLE, "the replica is starting, and has not reached a majority", context);
+            refuse(call, pb::STATUS_UNAVAILABLE,
+                   str_cat("the replica ", legacy_words::kReplicaStarting, ", and has not reached a majority"), context,
+                   pb::Status::REPLICA_NOT_READY);
         } else {
             serve(std::move(call), context);
         }

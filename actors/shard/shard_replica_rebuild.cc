@@ -5,6 +5,7 @@
 #include "actors/shard/shard_replica.h"
 #include "runtime/message_of.h"
 #include "runtime/standby.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -125,7 +126,9 @@ void ShardReplica::finish_rebuild(const pb::ShardJobDone& done, Context& context
     // Jobs on the old files may still report damage.
     for (const auto& [id, call] : std::exchange(serving_, {})) {
         node_.requests.erase(id);
-        refuse(call, pb::STATUS_UNAVAILABLE, "the replica was rebuilt during the request", context);
+        refuse(call, pb::STATUS_UNAVAILABLE,
+               str_cat("the replica ", legacy_words::kReplicaRebuilt, " during the request"), context,
+               pb::Status::REPLICA_NOT_READY);
     }
     node_.requests.erase(std::exchange(activities_[kMerge].request, 0));
     copy_.reset();

@@ -6,6 +6,7 @@
 
 #include "actors/shard/shard_replica.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -13,12 +14,14 @@ namespace {
 
 constexpr std::string_view kReplicaIsComplete = "the replica has all documents";
 constexpr std::string_view kReplicaIsStarting = "the replica is starting, or has no majority";
+static_assert(kReplicaIsStarting.ends_with(legacy_words::kNoMajority));
 constexpr uint64_t kMissingBatchesShownMax = uint64_t{1} << 32;  // A larger difference spans a forced recovery.
 
 }  // namespace
 
 void ShardReplica::inspect(const Call& call, Context& context) {
-    if (!needs_rebuild() && !is_complete()) return refuse(call, pb::STATUS_UNAVAILABLE, kReplicaIsStarting, context);
+    if (!needs_rebuild() && !is_complete())
+        return refuse(call, pb::STATUS_UNAVAILABLE, kReplicaIsStarting, context, pb::Status::NO_MAJORITY);
     pb::ShardReply reply;
     reply.set_rebuilding(needs_rebuild());
     reply.set_batches(applied_);
@@ -34,7 +37,8 @@ void ShardReplica::inspect(const Call& call, Context& context) {
 
 void ShardReplica::queue_recovery(Call call, Context& context) {
     if (is_complete()) return refuse(call, pb::STATUS_EEXIST, kReplicaIsComplete, context);
-    if (!needs_rebuild()) return refuse(call, pb::STATUS_UNAVAILABLE, kReplicaIsStarting, context);
+    if (!needs_rebuild())
+        return refuse(call, pb::STATUS_UNAVAILABLE, kReplicaIsStarting, context, pb::Status::NO_MAJORITY);
     end_recovery(make_status(pb::STATUS_EBUSY, "another command has taken over the recovery"), "", context);
     recovery_ = std::move(call);
 }
@@ -49,7 +53,8 @@ void ShardReplica::end_recovery(const pb::Status& status, std::string report, Co
 
 void ShardReplica::offer_remains(Call call, Context& context) {
     if (is_complete()) return refuse(call, pb::STATUS_EEXIST, kReplicaIsComplete, context);
-    if (!needs_rebuild()) return refuse(call, pb::STATUS_UNAVAILABLE, kReplicaIsStarting, context);
+    if (!needs_rebuild())
+        return refuse(call, pb::STATUS_UNAVAILABLE, kReplicaIsStarting, context, pb::Status::NO_MAJORITY);
     if (has_diverged_) return refuse(call, pb::STATUS_ENOENT, "the replica's files are of another history", context);
     const bool is_listing = call.request.kind() == pb::ShardCall::LIST_REMAINS;
     const bool is_replacing = copy_ && (copy_->job == pb::ShardJob::END_COPY || copy_->job == pb::ShardJob::SALVAGE);

@@ -6,6 +6,7 @@
 #include "actors/shard/shard_replica.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -38,7 +39,8 @@ void ShardReplica::decide(Context& context) {
     // Files may be ahead of the rows while those are replayed, or for good after a forced recovery.
     if (applied_ != head_.batches || history_ != head_.history) {
         if (activities_[kConfirm].failing_since_us != 0 && has_failed_for_long(kConfirm, context)) {
-            fail_writes(writes_.size(), pb::STATUS_UNAVAILABLE, "the shard has no majority", context);
+            fail_writes(writes_.size(), pb::STATUS_UNAVAILABLE, str_cat("the shard has ", legacy_words::kNoMajority),
+                        context, pb::Status::NO_MAJORITY);
         }
         return;
     }
@@ -120,15 +122,17 @@ void ShardReplica::on_append_reply(const Message& message, Context& context) {
     retry_later(kAppend, context);
     if (has_failed_for_long(kAppend, context)) {
         fail_writes(writes_.size(), pb::STATUS_UNAVAILABLE,
-                    str_cat("the shard has no majority (", status.message(), ")"), context);
+                    str_cat("the shard has ", legacy_words::kNoMajority, " (", status.message(), ")"), context,
+                    pb::Status::NO_MAJORITY);
     }
 }
 
-void ShardReplica::fail_writes(size_t count, pb::StatusCode code, std::string_view why, Context& context) {
+void ShardReplica::fail_writes(size_t count, pb::StatusCode code, std::string_view why, Context& context,
+                               StatusReason reason) {
     for (; count > 0; --count) {
         const Call& call = writes_.front();
         node_.write_bytes -= call.payload.size();
-        refuse(call, call.was_proposed ? pb::STATUS_UNAVAILABLE : code, why, context);
+        refuse(call, call.was_proposed ? pb::STATUS_UNAVAILABLE : code, why, context, reason);
         writes_.pop_front();
     }
 }

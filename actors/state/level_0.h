@@ -11,7 +11,8 @@ namespace sandstore {
 
 inline constexpr size_t kSessionsExpiredPerCommandAtLevel0 = 16;
 
-// The message of the INVALID_ARGUMENT status for a mutation that level 0 cannot express. Clients match on it.
+// The message of the INVALID_ARGUMENT status for a mutation that level 0 cannot express. Clients before 0.7 match
+// on it.
 inline constexpr std::string_view kNotAtLevel0 =
     "this operation requires a higher feature level, and the cluster has nodes of a release without feature levels; "
     "upgrade and start all nodes, then run `sandstore cluster raise-features`";

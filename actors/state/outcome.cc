@@ -74,6 +74,7 @@ std::string_view usual_text(pb::StatusCode code) {
 void fill_status(const Outcome& outcome, pb::Status* status) {
     if (outcome.ok()) return;
     status->set_code(outcome.code);
+    status->set_reason(outcome.reason);
     status->set_message(escape_invalid_utf8(outcome.why.empty() ? usual_text(outcome.code) : outcome.why));
 }
 

@@ -9,11 +9,15 @@ namespace sandstore {
 
 struct [[nodiscard]] Outcome {
     pb::StatusCode code = pb::STATUS_OK;
-    std::string_view why;  // Of static storage. Empty: the code's usual text.
+    pb::Status::Reason reason =
+        pb::Status::NO_REASON;  // Not for the result of an entry, which all releases must share.
+    std::string_view why;       // Of static storage. Empty: the code's usual text.
 
     Outcome() = default;
     Outcome(pb::StatusCode status_code) : code(status_code) {}
-    Outcome(pb::StatusCode status_code, std::string_view reason) : code(status_code), why(reason) {}
+    Outcome(pb::StatusCode status_code, std::string_view text) : code(status_code), why(text) {}
+    Outcome(pb::StatusCode status_code, pb::Status::Reason cause, std::string_view text)
+        : code(status_code), reason(cause), why(text) {}
     bool ok() const { return code == pb::STATUS_OK; }
 };
 

@@ -3,7 +3,6 @@
 #include "actors/fs/limits.h"
 #include "actors/fs/move_names.h"
 #include "actors/objects/object_keys.h"
-#include "actors/state/level_0.h"
 #include "apps/common/remove_tree.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/file_copier.h"
@@ -198,7 +197,7 @@ bool ClusterTree::is_locked(const std::string& path, uint64_t inode) {
         wanted.set_type(pb::LOCK_TYPE_WRITE);  // Shared locks count too: an idle SQLite connection holds only one.
         const Message reply = call_cluster(client(), message_of(std::move(query)));
         const ClientStatus status(status_of_reply(reply));
-        if (status.code == pb::STATUS_ESTALE || status.message == kNotAtLevel0) return false;
+        if (status.code == pb::STATUS_ESTALE || status.has_reason(pb::Status::AT_LEVEL_0)) return false;
         throw_if_failed(path, status);
         if (reply->query_result().has_lock()) return true;
     }
@@ -263,7 +262,7 @@ void ClusterTree::set_facts_of_copy(const std::string& path, uint32_t mode, std:
 ExtendedAttributes ClusterTree::read_attributes(const std::string& path) {
     ExtendedAttributes attributes;
     const Result<std::vector<std::string>> names = client().extended_attributes(path);
-    if (names.status().message == kNotAtLevel0) return attributes;
+    if (names.status().has_reason(pb::Status::AT_LEVEL_0)) return attributes;
     for (const std::string& name : value_or_throw(path, names)) {
         if (!is_copied_attribute(name)) continue;
         const Result<std::string> value = client().extended_attribute(path, name);

@@ -9,6 +9,7 @@
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/standby.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -38,8 +39,7 @@ void read_all_pages(RunningCluster& cluster, std::vector<CheckedReplica*> pendin
             asked[i]->result = answers[i]->check_pages();
             // A replica that is being created, moved or deleted may not exist.
             const pb::Status& failure = answers[i]->request_failed().status();
-            if (answers[i]->has_request_failed() && failure.message().find("has no actor") == std::string::npos &&
-                failure.message() != "no such Raft group")
+            if (answers[i]->has_request_failed() && !has_reason(failure, pb::Status::NO_SUCH_ACTOR))
                 *asked[i]->result.mutable_status() = failure;
             if (asked[i]->code() == pb::STATUS_OK && asked[i]->result.offset() != 0) pending.push_back(asked[i]);
         }

@@ -18,6 +18,7 @@
 #include "apps/terminal/units.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 #include "runtime/text/percent.h"
 
@@ -85,7 +86,7 @@ Json::Value fetch_requests(NodeCalls& nodes, size_t server_count, const std::str
         const pb::Status& status = reply->request_failed().status();
         if (status.code() == pb::STATUS_EACCES) throw std::runtime_error("permission denied: " + status.message());
         const bool has_no_log =
-            status.code() == pb::STATUS_INVALID_ARGUMENT || status.message().ends_with("actor requests");
+            status.code() == pb::STATUS_INVALID_ARGUMENT || has_reason(status, pb::Status::NO_SUCH_ACTOR);
         if (tried >= server_count && (has_no_log || nodes.now_us() >= until_us)) {
             throw std::runtime_error(
                 has_no_log ? nodes.server() + " has no request log: an earlier release, or a build with TOOLS=basic"

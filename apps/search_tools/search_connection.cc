@@ -10,6 +10,7 @@
 #include "net/sleep.h"
 #include "net/transport.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "services/search/catalog/names_by_uuid.h"
 #include "services/status/status_json.h"
 
@@ -20,9 +21,6 @@ constexpr uint64_t kLoopSliceUs = 1'000'000;
 constexpr uint64_t kVerifyTimeoutUs = 3'600'000'000;
 // A command leaves the catalog's periodic repair to the nodes.
 constexpr uint64_t kNoRepairIntervalUs = uint64_t{365} * 86'400'000'000;
-// A replica refuses with UNAVAILABLE whatever the cause. These causes say nothing about its files.
-constexpr std::string_view kTransientRefusals[] = {"no majority", "is starting", "has stopped", "was rebuilt",
-                                                   "is not open"};
 
 class MaintenanceClient final : public Actor {
  public:
@@ -107,9 +105,10 @@ Task<ReplicaAnswer> SearchConnection::ask_replica(uint32_t group, std::string no
     if (status.code() == pb::STATUS_EACCES) cluster::demand(status);
     if (status.code() != pb::STATUS_OK) {
         answer.text = status.message();
-        const auto is_named = [&](std::string_view cause) { return answer.text.find(cause) != std::string::npos; };
-        if (answer.is_node_up && status.code() == pb::STATUS_UNAVAILABLE &&
-            std::ranges::none_of(kTransientRefusals, is_named)) {
+        // A replica refuses with UNAVAILABLE whatever the cause. These causes say nothing about its files.
+        const bool is_transient =
+            has_reason(status, pb::Status::NO_MAJORITY) || has_reason(status, pb::Status::REPLICA_NOT_READY);
+        if (answer.is_node_up && status.code() == pb::STATUS_UNAVAILABLE && !is_transient) {
             answer.outcome = ReplicaAnswer::Outcome::kDamaged;
         }
         co_return answer;

@@ -111,8 +111,9 @@ void hand_over_data(const NodeSettings& settings) {
     if (flag_source("timeout") == "default") cluster.wait_while_progressing();
     cluster.set_departure_options({.shrink = FLAGS_leave_shrink});
     std::string problem = cluster.remove(settings.get("node_id"), false);
-    if (problem.find("--force") != std::string::npos)
-        str_append(&problem, " (with `sandstore cluster remove ", settings.get("node_id"), "`, not with `leave`)");
+    if (!problem.empty())
+        str_append(&problem, " (a removal is forced with `sandstore cluster remove ", settings.get("node_id"),
+                   "`, not with `leave`)");
     throw_if_problem(problem);
 }
 

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/text.h"
 #include "search/shard/batch.h"
 #include "search/shard/batch_indexer.h"
+#include "search/shard/log_diverged.h"
 #include "search/shard/write_decider.h"
 
 namespace sandstore::search {
@@ -64,8 +66,8 @@ void Shard::apply(std::string_view bytes, int64_t wall_ms) {
     const std::lock_guard lock(writer_mutex_);
     const WriteBatch batch = WriteBatch::decode(bytes);
     if (batch.number != state_.batches || batch.previous_id != state_.history) {
-        // The ShardService looks for the words "does not follow".
-        corrupt("batch ", batch.number, " of the log does not follow the ", state_.batches, " batches in ", directory_);
+        throw LogDiverged(str_cat("batch ", batch.number, " of the log does not follow the ", state_.batches,
+                                  " batches in ", directory_));
     }
     is_within_batch_ = true;
     if (!batch.definition.empty()) state_.definition = keep_newest(batch.definition);

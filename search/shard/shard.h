@@ -53,7 +53,7 @@ class Shard {
     };
     // Throws 429 if the IndexingMemory is full and cannot be freed.
     Decision decide(std::span<const std::string_view> requests, const JobInputs& inputs);
-    // Throws corrupt() unless this is the next batch of the shard's history. After any failure, close the shard.
+    // Throws LogDiverged unless this is the next batch of the shard's history. After any failure, close the shard.
     void apply(std::string_view batch, int64_t wall_ms);
     void flush();
     // The last refresh keeps the files that flushes and merges have replaced since. This refreshes if that is due, or

@@ -5,6 +5,7 @@
 #include "actors/chunk/chunk_key.h"
 #include "net/message_policy.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 #include "services/access/audit_subject.h"
 
@@ -113,7 +114,8 @@ void FrameGate::take_request(uint64_t connection, Message request) {
             if (!guests_.contains(connection)) return;
             const std::string* name = keeper_->cache().directory().table_of(group);
             if (known && group != 0 && name == nullptr) {
-                return refuse(reply_to(*kept), make_status(pb::STATUS_UNAVAILABLE, "no such Raft group"));
+                return refuse(reply_to(*kept), make_status(pb::STATUS_UNAVAILABLE, pb::Status::NO_SUCH_ACTOR,
+                                                           legacy_words::kNoSuchGroup));
             }
             Need needed = need_of_frame(*kept, name);
             decide(connection, std::move(*kept), std::move(needed), known || keeper_->is_root(guests_.at(connection)));

@@ -29,7 +29,10 @@ inline constexpr ErrorCode kUnavailable{503, "ServiceUnavailable"};  // A change
 struct Error : std::runtime_error {
     Error(ErrorCode of, std::string_view message) : std::runtime_error(std::string(message)), code(of) {}
 
+    bool has_reason(pb::Status::Reason wanted) const;  // As in runtime/status_reason.h.
+
     ErrorCode code;
+    pb::Status::Reason reason = pb::Status::NO_REASON;
     std::string details;  // For the response's body, in the format of the front end that has set it.
     std::string headers;  // Lines for the response.
 };
@@ -37,7 +40,5 @@ struct Error : std::runtime_error {
 [[noreturn]] void fail(ErrorCode code, std::string_view message, std::string_view details = "",
                        std::string_view headers = "");
 void demand(const pb::Status& status);  // Throws unless it is OK.
-// Whether this is the message of a request that was refused for the feature level.
-bool needs_higher_level(std::string_view message);
 
 }  // namespace sandstore::cluster

@@ -122,7 +122,7 @@ Task<std::optional<pb::ObjectChanged>> BlobBlocks::put(BucketPointer bucket, std
         is_in_doubt = false;
     } catch (const Error& error) {
         // A range reaches the root group's feature level with a delay.
-        const bool is_too_early = cluster::needs_higher_level(error.what());
+        const bool is_too_early = error.has_reason(pb::Status::NEEDS_LEVEL);
         is_in_doubt = !is_too_early && !is_unapplied(error);
         if (!is_too_early) throw;
         co_return std::nullopt;

@@ -82,7 +82,7 @@ void AccessLog::write_waiting(const std::stop_token& stop) {
     const auto is_writable = [&] {
         if (const std::optional<LogFile::News> news = file_.take_news()) {
             problem = news->is_problem ? news->detail : "";
-            is_unwritable = news->is_problem && news->text.find("rotated") == std::string::npos;
+            is_unwritable = news->is_problem && !news->is_only_rotation;
         }
         return !is_unwritable;
     };

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 #include "services/http/route_table.h"
 
@@ -45,7 +46,7 @@ struct Gathering {
 
     void add_failure(const std::string& node, const pb::Status& status) {
         const bool has_no_log =
-            status.code() == pb::STATUS_INVALID_ARGUMENT || status.message().ends_with("actor requests");
+            status.code() == pb::STATUS_INVALID_ARGUMENT || has_reason(status, pb::Status::NO_SUCH_ACTOR);
         str_append(&unanswered, unanswered.empty() ? "" : ",", R"({"node":)");
         append_quoted(&unanswered, node);
         unanswered += R"(,"error":)";

@@ -3,7 +3,10 @@
 #include <utility>
 
 #include "messages/envelope.pb.h"
+#include "runtime/status_reason.h"
+#include "runtime/text.h"
 #include "search/base/json_memory.h"
+#include "search/shard/log_diverged.h"
 #include "search/shard/replica_files.h"
 #include "search/shard/salvage.h"
 #include "search/shard/shard.h"
@@ -86,8 +89,11 @@ Message JobRunner::run(const Message& request, const std::function<bool()>& is_e
             run_on_shard(shard.get(), &turn);
         } else if (!is_ordered(request) || job.kind() == pb::ShardJob::DECIDE || job.kind() == pb::ShardJob::APPLY ||
                    job.kind() == pb::ShardJob::FLUSH) {
-            fail(503, kIoFailure, "the shard is not open");
+            *turn.done.mutable_status() = make_status(pb::STATUS_EIO, pb::Status::REPLICA_NOT_READY,
+                                                      str_cat("the shard ", legacy_words::kShardNotOpen));
         }
+    } catch (const LogDiverged& error) {
+        *turn.done.mutable_status() = make_status(pb::STATUS_CORRUPTED, pb::Status::LOG_DIVERGED, error.reason);
     } catch (const Error& error) {
         const pb::StatusCode failure = error.status == 429 ? pb::STATUS_ENOSPC : pb::STATUS_EIO;
         *turn.done.mutable_status() =

@@ -10,6 +10,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/replica_condition.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 #include "services/status/readiness.h"
 #include "services/status/standby_status.h"
@@ -310,7 +311,8 @@ class RangeData final : public ReplicatedData {
         // A shard also needs a data replica with all documents.
         const bool has_shards = report.unavailable().shards() > 0;
         const bool lacks_documents =
-            has_shards && report.unavailable().examples(0).why().starts_with("no data replica");
+            has_shards && (report.unavailable().examples(0).lacks_documents() ||
+                           report.unavailable().examples(0).why().starts_with(legacy_words::kLacksDocuments));
         const std::string dead =
             finding_text(report.unavailable(), lacks_documents ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");

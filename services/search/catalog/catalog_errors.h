@@ -15,9 +15,8 @@ inline Error catalog_error(const cluster::Error& error) {
     if (error.code == cluster::kNoSpace) return {429, "cluster_block_exception", std::string(why)};
     if (error.code != cluster::kUnavailable && error.code != cluster::kNoSuchTable)
         return {500, "exception", std::string(why)};
-    if (why.find("--replicator=noop") != std::string_view::npos)
-        return {503, "cluster_block_exception", std::string(why)};
-    if (why.starts_with("this operation requires a higher feature level")) {
+    if (error.has_reason(pb::Status::NEEDS_RAFT)) return {503, "cluster_block_exception", std::string(why)};
+    if (error.has_reason(pb::Status::NEEDS_LEVEL)) {
         return {503, "cluster_block_exception",
                 "search needs feature level 11: upgrade all nodes, then run `sandstore cluster raise-features`"};
     }

@@ -23,15 +23,14 @@ bool is_being_created(const CatalogState& state, const IndexDefinition& index) {
     return found != state.creating.end() && found->second->uuid == index.uuid;
 }
 
-// The root group reports all of these causes as ENOSPC, so only its words tell them apart.
+// The root group reports all of these causes as ENOSPC.
 Error shard_creation_error(const IndexDefinition& index, const cluster::Error& error) {
     const std::string_view why = error.what();
-    const auto says = [why](std::string_view words) { return why.find(words) != std::string_view::npos; };
     const std::string reason = str_cat("cannot create the shards of index [", index.name, "]: ", why);
-    if (error.code != cluster::kNoSpace || says("has no data node")) {
+    if (error.code != cluster::kNoSpace || error.has_reason(pb::Status::NO_DATA_NODE)) {
         return {503, "unavailable_shards_exception", reason};
     }
-    const bool is_at_limit = says("too many Raft groups") || (says("--max-shards") && !says("out of memory"));
+    const bool is_at_limit = error.has_reason(pb::Status::GROUP_LIMIT) && !error.has_reason(pb::Status::NODES_FULL);
     if (!is_at_limit) return {429, "cluster_block_exception", reason};
     return {400, "validation_exception",
             str_cat("Validation Failed: 1: this action would add [", shards_counted(index),

@@ -5,6 +5,7 @@
 
 #include "actors/table/search_tables.h"
 #include "runtime/async/scope_exit.h"
+#include "runtime/status_reason.h"
 #include "search/index/index_definition.h"
 #include "services/cluster/router.h"
 #include "services/search/core/node_caller.h"
@@ -185,7 +186,7 @@ Task<ShardAnswer> ShardClient::deliver(Delivery delivery) {
                 }
                 if (!answer.error) answer.node = node;
                 failures.note(node, status, !reply->request_failed().not_sent() && !reply->shard_reply().not_applied());
-                const bool lacks_majority = status.message().find("no majority") != std::string::npos;
+                const bool lacks_majority = has_reason(status, pb::Status::NO_MAJORITY);
                 lacks_leader = lacks_leader || lacks_majority;
                 if (call.kind() == pb::ShardCall::SEARCH && lacks_majority && !expects_recovery)
                     location.nodes.push_back(node);
