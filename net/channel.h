@@ -53,6 +53,7 @@ class Channel {
     virtual const PeerIdentity& peer() const;
     virtual std::string binding() const { return ""; }  // Known to the two ends of this TLS connection alone.
     virtual std::string problem() const { return ""; }  // What errno cannot say.
+    virtual bool was_refused() const { return false; }  // The peer ended the connection with a TLS alert.
 
  protected:
     const int socket_;

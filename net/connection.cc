@@ -230,6 +230,7 @@ void Connection::fail(const std::string& why) {
 
 void Connection::fail_with_error(int error) {
     closed_by_peer_ = error == ECONNRESET || error == EPIPE;
+    was_refused_ = error == EPROTO && channel_->was_refused();
     fail(error == EPROTO ? str_cat("TLS: ", channel_->problem()) : std::strerror(error));
 }
 

@@ -84,6 +84,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     const PeerIdentity& peer() const { return peer_; }                     // Once connected.
     std::string binding() const { return channel_->binding(); }            // Likewise, and not closed.
     bool closed_by_peer() const { return closed_by_peer_; }                // By end of file or a reset.
+    bool was_refused() const { return was_refused_; }                      // Closed: as in Channel.
     bool failed_at_greeting() const { return greeting_ && !connecting_; }  // Closed: TLS had not been agreed upon.
     size_t queued_messages() const { return queue_.size(); }
     size_t queued_bytes() const { return queued_bytes_; }
@@ -141,6 +142,7 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     int socket_ = -1;
     bool connecting_ = false;
     bool closed_by_peer_ = false;
+    bool was_refused_ = false;
     bool greeting_ = false;  // TLS is being agreed upon.
     bool closed_ = false;
     bool closing_when_flushed_ = false;

@@ -69,6 +69,7 @@ void Dialer::on_message(Connection&, Message message) {
     result.reply = std::move(*message->mutable_hello_reply());
     if (const std::string problem = problem_with(result.reply); !problem.empty()) {
         result.error = str_cat(address_, ": ", problem);
+        result.is_refused = result.reply.status().code() == pb::STATUS_EACCES;
         result.peer_absent = result.reply.status().code() == pb::STATUS_UNAVAILABLE;
     } else if (connection_->secure() && !problem_with_server(result.reply, connection_->peer()).empty()) {
         result.error = str_cat(address_, ": ", problem_with_server(result.reply, connection_->peer()));
@@ -149,6 +150,7 @@ void Dialer::finish(Result result) {
 void Dialer::fail(std::string why) {
     Result result;
     result.peer_absent = !connected_ && !(connection_ && connection_->failed_at_greeting());
+    result.is_refused = connection_ && connection_->was_refused();
     if (connection_) connection_->close();
     result.error = std::move(why);
     result.tls_failed = tls_failed_;

@@ -31,6 +31,7 @@ class Dialer : private ConnectionOwner {
         std::string error;
         bool peer_absent = false;  // The failure is that of a peer that is not running, or is still starting.
         bool tls_failed = false;   // The TLS handshake failed, or the server closed the connection right after it.
+        bool is_refused = false;   // The server does not accept this side's certificate or cluster key.
     };
     // Called once, from the loop; the dialer may be destroyed in it.
     using Done = std::function<void(Result)>;

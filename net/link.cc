@@ -103,6 +103,8 @@ void Link::on_dialed(Dialer::Result result) {
     dialer_.reset();
     const bool was_slow = net_.host.now_us() - dialed_us_ >= options_.connect_timeout_us / 2;
     has_timed_out_ = config_.keep_up && !result.connection && was_slow;
+    // A reset can overtake the server's alert.
+    if (result.is_refused || !result.tls_failed) is_refused_ = result.is_refused;
     takes_probes_ = result.reply.takes_probes();
     takes_request_link_ = result.reply.takes_request_link();
     // A client whose key is refused need not try again.

@@ -372,13 +372,14 @@ void Transport::send_to_peer(Message message) {
 }
 
 void Transport::undeliverable(const Message& message, std::string_view reason, pb::StatusCode code,
-                              const std::string& why) {
+                              const std::string& why, pb::Status::Reason cause) {
     net_.count_undeliverable(reason);
     if (net_.host.logger().enabled(LogLevel::kDebug)) {
         net_.log(LogLevel::kDebug, "message not sent", {{"message", body_name(message.envelope())}, {"error", why}});
     }
     if (message->request_id() == 0) return;
     Message failure = request_failed(code, why);
+    failure->mutable_request_failed()->mutable_status()->set_reason(cause);
     failure->mutable_request_failed()->set_not_sent(true);
     net_.host.reply(reply_to(message), kSelf, std::move(failure));
 }
@@ -503,7 +504,8 @@ void Transport::on_link_message(Link& link, Message message) {
 
 void Transport::on_link_undeliverable(Link& link, Message message, std::string_view reason, pb::StatusCode code,
                                       const std::string& why) {
-    undeliverable(message, reason, code, why);
+    undeliverable(message, reason, code, why,
+                  link.is_refused() ? pb::Status::HANDSHAKE_REFUSED : pb::Status::NO_REASON);
     const bool is_peer = link.kind() != options_.client_kind;
     if (is_peer && message->to_actor() == pb::ACTOR_RAFT) net_.count_raft_send_failure(link.node());
     if (reason == "too_large" && message->reply_to() != 0) link.send(too_large_reply(message.envelope()));

@@ -100,7 +100,8 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void send_to_client(Message message);
     void send_to_server(Message message);
     void send_to_peer(Message message);
-    void undeliverable(const Message& message, std::string_view reason, pb::StatusCode code, const std::string& why);
+    void undeliverable(const Message& message, std::string_view reason, pb::StatusCode code, const std::string& why,
+                       pb::Status::Reason cause = pb::Status::NO_REASON);
     void forget_idle_servers();
     std::unique_ptr<Link> make_server_link(const std::string& node);
     void begin_race(const std::string& node);

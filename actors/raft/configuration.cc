@@ -12,6 +12,7 @@
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/redundancy.h"
+#include "runtime/rotation_record.h"
 #include "runtime/text.h"
 #include "runtime/vote_domains.h"
 
@@ -293,6 +294,7 @@ void carry_over(const pb::RaftConfiguration& now, pb::RaftConfiguration* planned
     *planned->mutable_recovered() = now.recovered();
     *planned->mutable_recovered_indexes() = now.recovered_indexes();
     *planned->mutable_expected_nodes() = now.expected_nodes();
+    keep_rotation_record(now, planned);
 }
 
 // Fills in the profiles of the planned members. Returns why the changes contradict them, or "".

@@ -7,6 +7,7 @@
 #include "runtime/check.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/rotation_record.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -119,6 +120,7 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     *problem = why_no_change_now();
     if (!problem->empty()) return RequestOutcome::kNotNow;
     if (request.raise_feature_level() != 0) return raise_features(request, problem);
+    if (request.has_key_rotation()) return record_key_rotation(request, problem);
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
     bind_new_voters(&planned);
@@ -146,6 +148,21 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     *problem = why_not_caught_up(request);
     if (problem->empty()) *problem = why_not_committable(Configuration(planned));
     if (!problem->empty()) return RequestOutcome::kNotNow;
+    append_configuration(planned);
+    send_appends_to_all();
+    advance_commit();
+    return RequestOutcome::kAccepted;
+}
+
+RaftCore::RequestOutcome RaftCore::record_key_rotation(const pb::ChangeMembership& request, std::string* problem) {
+    *problem = options_.may_sleep || !request.changes().empty() || !request.expected_nodes().empty()
+                   ? "a key rotation is recorded in the root group, by a request of its own"
+                   : problem_with_rotation_record(configuration().message(), request.key_rotation());
+    if (!problem->empty()) return RequestOutcome::kImpossible;
+    *problem = why_not_committable(configuration());
+    if (!problem->empty()) return RequestOutcome::kNotNow;
+    pb::RaftConfiguration planned = configuration().message();
+    *planned.mutable_key_rotation() = request.key_rotation();
     append_configuration(planned);
     send_appends_to_all();
     advance_commit();

@@ -19,6 +19,11 @@ std::string printable_job_error(std::string_view error) {
 }  // namespace
 
 void FailingJobs::note(const pb::JobHealth& health, Context& context) {
+    if (health.has_keys()) {
+        keys_ = health.keys();
+        keys_->set_problem(printable_job_error(keys_->problem()));
+        return;
+    }
     feeds_[health.job()] = health.feeds();
     if (health.job().empty()) return;  // It reports only feeds.
     const MetricLabels labels = {{"name", health.job()}};
@@ -38,6 +43,7 @@ void FailingJobs::note(const pb::JobHealth& health, Context& context) {
 }
 
 void FailingJobs::add_to(pb::NodeStatus* line) const {
+    if (keys_) *line->mutable_keys() = *keys_;
     for (const auto& [job, feeds] : feeds_) line->mutable_feeds()->MergeFrom(feeds);
     for (const auto& [job, failure] : failures_) {
         if (!failure.is_repeated) continue;

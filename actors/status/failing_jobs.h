@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include "messages/cluster.pb.h"
@@ -25,6 +26,7 @@ class FailingJobs {
 
     std::map<std::string, Failure> failures_;                                          // By job.
     std::map<std::string, google::protobuf::RepeatedPtrField<pb::FeedStatus>> feeds_;  // Likewise.
+    std::optional<pb::NodeKeyState> keys_;
 };
 
 }  // namespace sandstore

@@ -28,8 +28,7 @@ DEFINE_bool(adopt, false,
 namespace sandstore {
 namespace {
 
-constexpr int64_t kCaBackdatedS = 86'400;
-constexpr uint32_t kClusterCaDays = 30 * 365;  // Every client has a copy, so it cannot be renewed automatically.
+constexpr uint32_t kClusterCaDays = 31 * 365;  // Every client has a copy, so it cannot be renewed automatically.
 constexpr size_t kRootSecretBytesMin = 16;
 
 const FlagRule kInitClusterIdRule("init_cluster_id", {"letters, digits, '-', '_', '.'", is_cluster_name});
@@ -110,7 +109,7 @@ void complete_secrets(NodeInstaller* installer, ClusterSecrets* secrets) {
     const std::optional<Certificate> authority =
         exists(prefix + ".crt") || exists(prefix + ".key")
             ? read_certificate(prefix, &error)
-            : make_authority(name, {now_s - kCaBackdatedS, kClusterCaDays}, &error, true);
+            : make_authority(name, {now_s - kClusterCaBackdatedS, kClusterCaDays}, &error, true);
     if (!authority || !signing_certificate(*authority, now_s, &error))
         throw std::runtime_error(
             str_cat("cannot use the CA in ", prefix, ".crt and ca.key: ", error, "; provide both files or neither"));

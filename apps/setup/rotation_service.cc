@@ -3,12 +3,15 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <deque>
 #include <filesystem>
 #include <future>
+#include <utility>
 
 #include "apps/common/key_flags.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/setup/cluster_calls.h"
+#include "apps/setup/rotation_follower.h"
 #include "apps/setup/setup_commands.h"
 #include "net/transport.h"
 #include "runtime/check.h"
@@ -16,6 +19,7 @@
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
 #include "services/access/gatekeeper.h"
 #include "services/crypto/certificate_chain.h"
 #include "services/crypto/certificate_facts.h"
@@ -26,6 +30,7 @@ namespace {
 
 constexpr uint64_t kRotationPollUs = 5'000;
 constexpr uint64_t kReconnectUs = 200'000;  // A peer is connected again before the next one loses its connection.
+constexpr size_t kWaitingStepsMax = 8;
 
 // The node's key files. Its functions block, and throw std::runtime_error.
 class KeyFiles {
@@ -51,6 +56,9 @@ class KeyFiles {
                 static_cast<int64_t>(wall_us / 1'000'000));
             store_ring(before.ring, keys.ring);
             store_authority(before, keys);
+        } else if (step == "overlap") {
+            keys.note_overlap(request["key_id"].asString());
+            store_ring(before.ring, keys.ring);
         } else if (step == "switch" || step == "retire") {
             const std::string key_id = request["key_id"].asString();
             step == "switch" ? keys.switch_to(key_id) : keys.retire_all_but(key_id, wall_us);
@@ -118,7 +126,13 @@ class KeyFiles {
     const std::string certificate_path_ = flag_value("tls_cert");
 };
 
-class RotationService {
+pb::NodeKeyState::Stage node_stage_of(const KeyRing& ring) {
+    if (ring.stage == KeyRing::Stage::kStable) return pb::NodeKeyState::STABLE;
+    if (ring.stage == KeyRing::Stage::kDistributed) return pb::NodeKeyState::DISTRIBUTED;
+    return ring.is_overlapping ? pb::NodeKeyState::OVERLAP : pb::NodeKeyState::SWITCHED;
+}
+
+class RotationService final : public FollowedKeys {
  public:
     using Done = std::function<void(pb::AccessReply)>;
 
@@ -127,16 +141,66 @@ class RotationService {
           transport_(node.transport),
           node_id_(node.options.node_id),
           files_(std::move(renew_certificate)),
+          follower_(node.runtime, node.transport, node_id_, *this),
           step_timer_(node.runtime.base(), [this] { collect_step(); }),
           closing_timer_(node.runtime.base(), [this] { close_next(); }) {
-        keeper_->set_rotation_handler(std::bind_front(&RotationService::begin_step, this));
+        keeper_->set_rotation_handler(std::bind_front(&RotationService::on_call, this));
+        state_.set_key_id(keeper_->options().key.id());
+        // A key that comes through a pipe cannot be read again, or rotated.
+        if (const std::string path = flag_value("cluster_key_file"); !key_file_mark(path).empty()) {
+            const KeyRing ring = key_ring_at(path);
+            state_.set_unconfirmed(ring.is_overlapping);
+            ring.is_overlapping ? use_ring(ring) : describe(ring);
+        }
+        follower_.on_keys_changed();
     }
-    ~RotationService() { keeper_->set_rotation_handler(nullptr); }
+    ~RotationService() override { keeper_->set_rotation_handler(nullptr); }
     RotationService(const RotationService&) = delete;
     RotationService& operator=(const RotationService&) = delete;
 
+    const pb::NodeKeyState& state() const override { return state_; }
+
+    void take_step(KeyStep step) override {
+        if (!steps_.empty()) return;
+        Json::Value request;
+        request["key_id"] = state_.key_id();
+        const char* name = step == KeyStep::kSwitch ? "switch" : step == KeyStep::kRetire ? "retire" : "overlap";
+        add_step({name, std::move(request), nullptr});
+    }
+
+    void confirm_overlap() override {
+        if (!state_.unconfirmed()) return;
+        state_.set_unconfirmed(false);
+        use_ring(ring_);
+        follower_.on_keys_changed();
+    }
+
+    bool waits_to_close() const override { return waits_to_close_; }
+
+    void begin_closing() override {
+        if (std::exchange(waits_to_close_, false)) closing_timer_.start_us(kReconnectUs);
+    }
+
+    void set_shut_out(bool is_shut_out) override {
+        if (std::exchange(is_shut_out_, is_shut_out) == is_shut_out) return;
+        pass_on_doubt();
+        Dispatcher& dispatcher = keeper_->dispatcher();
+        dispatcher.logger().write(is_shut_out ? LogLevel::kError : LogLevel::kInfo, dispatcher.wall_us(), "access",
+                                  is_shut_out
+                                      ? "Most voters refuse this node's keys, so it accepts no caller; if it has "
+                                        "missed a key rotation, run `sandstore join --refresh-keys TOKEN`"
+                                      : "The other members accept this node's keys again",
+                                  {});
+    }
+
  private:
-    void begin_step(const pb::AccessCall& call, Done done) {
+    struct Step {
+        std::string name;
+        Json::Value request;
+        Done done;  // Null: the root log has asked for the step, and not a command.
+    };
+
+    void on_call(const pb::AccessCall& call, Done done) {
         std::string ignored;
         const Json::Value request = parse_json(call.json(), &ignored).value_or(Json::Value());
         if (!request.isObject() || request["node"] != node_id_)
@@ -144,42 +208,89 @@ class RotationService {
         // The parent process would give a replaced drive the key that it has read at its start.
         if (minio_mode().is_on && transport_.members().size() > 1)
             return done(access_error(409, "`sandstore server` with several drives cannot rotate its key"));
-        if (done_) return done(access_error(409, "another step of a key rotation is running"));
-        done_ = std::move(done);
-        step_ = call.path().substr(call.path().find('/') + 1);
-        work_ = std::async(std::launch::async, &KeyFiles::take_step, &files_, step_, request,
-                           keeper_->dispatcher().wall_us());
+        if (steps_.size() >= kWaitingStepsMax)
+            return done(access_error(409, "another step of a key rotation is running"));
+        add_step({call.path().substr(call.path().find('/') + 1), request, std::move(done)});
+    }
+
+    void add_step(Step step) {
+        steps_.push_back(std::move(step));
+        if (!work_.valid()) begin_step();
+    }
+
+    void begin_step() {
+        work_ = std::async(std::launch::async, &KeyFiles::take_step, &files_, steps_.front().name,
+                           steps_.front().request, keeper_->dispatcher().wall_us());
         step_timer_.start_us(kRotationPollUs);
     }
 
     void collect_step() {
         if (work_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
             return step_timer_.start_us(kRotationPollUs);
+        const Step step = std::move(steps_.front());
+        steps_.pop_front();
         pb::AccessReply reply;
         try {
-            reply = adopt(work_.get());
+            const KeyFiles::Outcome outcome = work_.get();
+            adopt(step, outcome);
+            reply = reply_with(outcome);
         } catch (const std::exception& why) {
             reply = access_error(409, why.what());
+            if (!step.done) state_.set_problem(escape_invalid_utf8(why.what()));
         }
-        std::exchange(done_, nullptr)(std::move(reply));
+        if (!steps_.empty()) begin_step();
+        follower_.on_keys_changed();
+        if (step.done) step.done(std::move(reply));
     }
 
-    pb::AccessReply adopt(const KeyFiles::Outcome& outcome) {
-        const ClusterKey key = outcome.ring.cluster_key();
-        if (std::ranges::count(key.accepted(0), keeper_->options().key.id(), &ClusterKey::id) == 0)
+    void adopt(const Step& step, const KeyFiles::Outcome& outcome) {
+        if (std::ranges::count(outcome.ring.cluster_key().accepted(0), keeper_->options().key.id(), &ClusterKey::id) ==
+            0)
             throw std::runtime_error(
                 "the cluster key's file no longer has the key that the node runs with; restore it");
-        if (step_ != "check") {
-            keeper_->replace_key(key);
-            Dispatcher& dispatcher = keeper_->dispatcher();
-            dispatcher.logger().write(LogLevel::kInfo, dispatcher.wall_us(), "access", "Took a step of a key rotation",
-                                      {{"step", step_}, {"key_id", outcome.ring.newest_id()}});
-        }
-        if (step_ == "retire") {
-            for (const std::string& ca : outcome.withdrawn_cas) keeper_->withdraw_ca(ca);
-            last_to_close_ = transport_.last_inbound();
-            closing_timer_.start_us(kReconnectUs);
-        }
+        if (step.name == "check") return;
+        if (!outcome.ring.is_overlapping) state_.set_unconfirmed(false);
+        state_.clear_problem();
+        use_ring(outcome.ring);
+        Dispatcher& dispatcher = keeper_->dispatcher();
+        dispatcher.logger().write(LogLevel::kInfo, dispatcher.wall_us(), "access", "Took a step of a key rotation",
+                                  {{"step", step.name}, {"key_id", outcome.ring.newest_id()}});
+        if (!step.done) audit(step.name);
+        if (step.name != "retire") return;
+        for (const std::string& ca : outcome.withdrawn_cas) keeper_->withdraw_ca(ca);
+        last_to_close_ = transport_.last_inbound();
+        state_.set_closing(true);
+        waits_to_close_ = true;
+        if (step.done) begin_closing();  // The command calls one node at a time.
+    }
+
+    void audit(const std::string& step) const {
+        Guest node("", true);
+        node.access_key = keeper_->options().key.root().id;
+        node.route = "root log";
+        node.subject = "rotation/" + step;
+        keeper_->note(node, "rotation", pb::Status());
+    }
+
+    void describe(const KeyRing& ring) {
+        state_.set_stage(node_stage_of(ring));
+        state_.set_key_id(ring.newest_id());
+        state_.set_attempt(ring.attempt);
+    }
+
+    void use_ring(const KeyRing& ring) {
+        describe(ring);
+        keeper_->replace_key(state_.unconfirmed() ? ring.newest_key() : ring.cluster_key());
+        pass_on_doubt();
+        ring_ = ring;
+    }
+
+    void pass_on_doubt() {
+        using Doubt = Gatekeeper::KeyDoubt;
+        keeper_->set_key_doubt(is_shut_out_ ? Doubt::kAll : state_.unconfirmed() ? Doubt::kCertificates : Doubt::kNone);
+    }
+
+    pb::AccessReply reply_with(const KeyFiles::Outcome& outcome) const {
         Json::Value json;
         json["stage"] = static_cast<int>(outcome.ring.stage);
         json["attempt"] = Json::UInt64{outcome.ring.attempt};
@@ -188,7 +299,7 @@ class RotationService {
         if (const std::string path = flag_value("tls_ca_key_file"); !path.empty())
             json["ca_key_file"] = std::filesystem::absolute(path).string();
         json["audit_webhook_uses_ca"] = flag_value("audit_webhook").starts_with("https://");
-        json["closing"] = last_to_close_ != 0;
+        json["closing"] = state_.closing();
         pb::AccessReply reply;
         reply.set_code(200);
         reply.set_json(json_line(json));
@@ -197,16 +308,21 @@ class RotationService {
 
     void close_next() {
         if (transport_.close_privileged_inbound(last_to_close_)) return closing_timer_.start_us(kReconnectUs);
-        last_to_close_ = 0;
+        state_.set_closing(false);
+        follower_.on_keys_changed();
     }
 
     const std::shared_ptr<Gatekeeper> keeper_;
     Transport& transport_;
     const std::string node_id_;
     const KeyFiles files_;
-    std::string step_;
-    Done done_;                   // Set while a step runs.
-    uint64_t last_to_close_ = 0;  // A connection's number. 0: none is left.
+    KeyRing ring_;  // As of the last use_ring().
+    pb::NodeKeyState state_;
+    std::deque<Step> steps_;      // The first one is running.
+    uint64_t last_to_close_ = 0;  // A connection's number.
+    bool waits_to_close_ = false;
+    bool is_shut_out_ = false;
+    RotationFollower follower_;
     LoopTimer step_timer_;
     LoopTimer closing_timer_;
     std::future<KeyFiles::Outcome> work_;  // Its destructor waits for the thread, which uses files_.

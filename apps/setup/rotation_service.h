@@ -8,6 +8,9 @@
 //   switch       key_id
 //   retire       key_id                                         it then closes the connections of the old keys
 //
+// From feature level 16 on, the command calls only the first two, and the node takes the others when the root log asks
+// for them (rotation_follower.h).
+//
 // Each returns `stage`, `attempt` and `key_id` of its KeyRing, the `file` that holds it, its `ca_key_file`, and
 // whether it is `closing`. The Gatekeeper itself serves rotation/exposed (services/access/exposed_secrets.h).
 #pragma once

@@ -208,6 +208,11 @@ Channel::Greeting TlsChannel::fail_greeting() {
     const int reason = ERR_GET_REASON(ERR_peek_error());
     if (verified != X509_V_OK) {
         problem_ = str_cat("cannot verify the peer's certificate: ", X509_verify_cert_error_string(verified));
+        if (verified == X509_V_ERR_CERT_NOT_YET_VALID) {
+            problem_ +=
+                " (check this machine's clock; if the cluster was set up with a clock that was ahead, run `sandstore "
+                "cluster rotate-keys --backdate-ca` on each node)";
+        }
     } else if (socket_errno_ != 0) {
         problem_ = std::strerror(socket_errno_);
     } else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST) {
@@ -270,6 +275,8 @@ ssize_t TlsChannel::end_of_reading(size_t bytes) {
         return -1;
     }
     if (error == SSL_ERROR_ZERO_RETURN || (ended_ && socket_errno_ == 0)) return 0;
+    was_refused_ =
+        ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL && ERR_GET_REASON(ERR_peek_error()) > SSL_AD_REASON_OFFSET;
     return fail(socket_errno_ != 0 ? std::strerror(socket_errno_) : openssl_problem());
 }
 

@@ -39,6 +39,7 @@ class TlsChannel final : public Channel {
     const PeerIdentity& peer() const override { return peer_; }
     std::string binding() const override;
     std::string problem() const override { return problem_; }
+    bool was_refused() const override { return was_refused_; }
 
  private:
     static const BIO_METHOD* bio_method();
@@ -65,6 +66,7 @@ class TlsChannel final : public Channel {
     size_t may_receive_ = 0;  // Bytes, in this call.
     bool ended_ = false;      // By the other side.
     bool broken_ = false;     // OpenSSL must not be asked again.
+    bool was_refused_ = false;
     int socket_errno_ = 0;
     PeerIdentity peer_;
     std::string problem_;

@@ -13,5 +13,6 @@ inline constexpr Level kKeyRotation = 15;  // The cluster key's file may hold se
 inline constexpr Level kStandbyCopies = 16;      // A standby stores a copy of every kind of data.
 inline constexpr Level kMemberDirectories = 16;  // The root group records each change of a member's data directory.
 inline constexpr Level kCensus = 16;             // The root group's checkpoints hold a census of the chunks.
+inline constexpr Level kRotationRecord = 16;     // The root group records the stage of a key rotation.
 
 }  // namespace sandstore::feature

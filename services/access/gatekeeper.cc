@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "runtime/features.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 #include "services/access/logouts.h"
 #include "services/access/records.h"
@@ -136,6 +137,16 @@ const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) cons
     const Directory& directory = cache_.directory();
     if (guest.session != 0 && is_logged_out(directory, guest.access_key, guest.session)) {
         *why = kLoggedOut;
+        return nullptr;
+    }
+    if (key_doubt_ == KeyDoubt::kAll) {
+        *why =
+            "the other members refuse this node's keys, so it accepts no caller. If it has missed a key rotation, run "
+            "`sandstore join --refresh-keys TOKEN` on it";
+        return nullptr;
+    }
+    if (key_doubt_ == KeyDoubt::kCertificates && guest.access_key.empty() && !guest.certified.empty()) {
+        *why = "the node has restarted during a key rotation, and accepts certificates again when it reaches a leader";
         return nullptr;
     }
     if (has_retired_credentials(guest)) {
@@ -310,7 +321,8 @@ void Gatekeeper::apply_limits(const Guest& guest, const Need& need, uint64_t byt
                                                   dispatcher_.now_us(), need.renews_lease && bytes <= kRenewalBytesMax);
     pass->buckets = std::move(admission.buckets);
     if (admission.exceeded.empty()) return;
-    pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, str_cat("rate limit exceeded for ", admission.exceeded));
+    pass->status = make_status(pb::STATUS_RESOURCE_EXHAUSTED, pb::Status::RATE_LIMITED,
+                               str_cat(legacy_words::kRateLimited, " for ", admission.exceeded));
     pass->status.set_retry_after_ms(static_cast<uint32_t>(admission.retry_after_us / 1000 + 1));
 }
 

@@ -100,6 +100,9 @@ class Gatekeeper {
     void set_rotation_handler(RotationHandler handler) { rotation_handler_ = std::move(handler); }
     void replace_key(const ClusterKey& key);  // Also in every copy of GateOptions::key.
     void withdraw_ca(std::string fingerprint) { withdrawn_cas_.push_back(std::move(fingerprint)); }
+    // While the node cannot know whether its keys were retired, it refuses certificates, or every caller.
+    enum class KeyDoubt : uint8_t { kNone, kCertificates, kAll };
+    void set_key_doubt(KeyDoubt doubt) { key_doubt_ = doubt; }
     // Notes which of accepted_secrets() the guest has proven, so that a request in progress ends when that is retired.
     void note_proven_secret(const Guest& guest, const std::string& secret) const;
 
@@ -181,6 +184,7 @@ class Gatekeeper {
     Counter& limited_;
     std::unique_ptr<IdentityProviders> providers_;
     RotationHandler rotation_handler_;
+    KeyDoubt key_doubt_ = KeyDoubt::kNone;
     std::vector<std::string> withdrawn_cas_;  // One for each key rotation since the start of the process.
 };
 

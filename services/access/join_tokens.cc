@@ -12,7 +12,7 @@ constexpr std::string_view kJoinTokenPrefix = "tokens/";
 constexpr size_t kJoinTokensMax = 100;
 // A token would hand the new keys to a holder of the old ones.
 constexpr const char* kRotationUnfinished =
-    "a key rotation is unfinished; complete it with `sandstore cluster rotate-keys`";
+    "a key rotation is unfinished; wait for it, or end it sooner with `sandstore cluster rotate-keys`";
 
 // A record that cannot be read counts as expired.
 struct StoredJoinToken {

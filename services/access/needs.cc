@@ -190,7 +190,7 @@ const char* action_of(pb::ChangeMembership::Change::Kind kind) {
 
 Need need_of(const pb::ChangeMembership& membership) {
     constexpr int kChangesMax = 64;
-    if (membership.changes_size() > kChangesMax) return unnamed();
+    if (membership.changes_size() > kChangesMax || membership.has_key_rotation()) return unnamed();
     Need need{{}, true};
     const bool declares_size = !membership.expected_nodes().empty();
     for (const auto& change : membership.changes()) {

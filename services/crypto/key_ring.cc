@@ -20,6 +20,7 @@ KeyRing key_ring_in(const Json::Value& json) {
         ring.keys.push_back({base64_decode(key["key"].asString()).value_or(""), key["retired_us"].asUInt64()});
     ring.stage = static_cast<KeyRing::Stage>(json["stage"].asUInt());
     ring.attempt = json["attempt"].asUInt64();
+    ring.is_overlapping = json["overlap"].asBool();
     ring.purpose = json["purpose"].asString();
     ring.next_ca = {json["next_ca"].asString(), json["next_ca_key"].asString()};
     for (const Json::Value& ca : json["obsolete_cas"])
@@ -76,6 +77,7 @@ std::string KeyRing::text() const {
         if (key.retired_us != 0) entry["retired_us"] = Json::UInt64{key.retired_us};
     }
     if (stage != Stage::kStable) {
+        if (is_overlapping) json["overlap"] = true;
         json["next_ca"] = next_ca.certificate;
         json["next_ca_key"] = next_ca.key;
         for (const std::string& ca : obsolete_cas) json["obsolete_cas"].append(to_hex(ca));
@@ -90,6 +92,13 @@ ClusterKey KeyRing::cluster_key() const {
         if (&key != &current) all = all.with(single(key.bytes), key.retired_us);
     }
     return all;
+}
+
+ClusterKey KeyRing::newest_key() const {
+    KeyRing ended = *this;
+    if (stage != Stage::kStable) ended.keys.at(keys.size() - 2).retired_us = 1;
+    ended.stage = Stage::kStable;
+    return ended.cluster_key();
 }
 
 }  // namespace sandstore

@@ -29,6 +29,7 @@ struct KeyRing {
 
     std::string text() const;
     ClusterKey cluster_key() const;
+    ClusterKey newest_key() const;  // As cluster_key() will be when the rotation has ended.
     std::string newest_id() const { return single(keys.back().bytes).id(); }
     std::string oldest_id() const { return single(keys.front().bytes).id(); }  // No rotation changes it.
 
@@ -40,6 +41,7 @@ struct KeyRing {
     // The rest describes an unfinished rotation.
     Certificate next_ca;                    // Empty: the CA stays.
     std::vector<std::string> obsolete_cas;  // Their ca_fingerprint().
+    bool is_overlapping = false;            // In kSwitched: all members have switched, and the overlap may be over.
 };
 
 }  // namespace sandstore

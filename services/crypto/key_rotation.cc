@@ -14,8 +14,7 @@
 namespace sandstore {
 namespace {
 
-constexpr int64_t kNextCaBackdatedS = 86'400;
-constexpr uint32_t kNextCaDays = 30 * 365;
+constexpr uint32_t kNextCaDays = 31 * 365;
 constexpr size_t kNextCaStemBytes = 56;  // A common name has at most 64.
 constexpr size_t kCrossCertificatesMax = 3;
 constexpr const char* kOtherRotation = "another key rotation is in progress; run the command again";
@@ -90,6 +89,11 @@ void NodeKeys::switch_to(const std::string& key_id) {
     if (!ring.next_ca.key.empty()) authority.key = ring.next_ca.key;
 }
 
+void NodeKeys::note_overlap(const std::string& key_id) {
+    if (key_id != ring.newest_id()) throw std::runtime_error(kOtherRotation);
+    ring.is_overlapping = ring.stage == KeyRing::Stage::kSwitched;
+}
+
 void NodeKeys::retire_all_but(const std::string& key_id, uint64_t wall_us) {
     if (key_id != ring.newest_id() || ring.stage == KeyRing::Stage::kDistributed)
         throw std::runtime_error(kOtherRotation);
@@ -98,6 +102,28 @@ void NodeKeys::retire_all_but(const std::string& key_id, uint64_t wall_us) {
     ring.keys.at(ring.keys.size() - 2).retired_us = wall_us;
     ring.stage = KeyRing::Stage::kStable;
     ring = KeyRing::parse(ring.text());  // Drops what describes the rotation.
+}
+
+std::string authority_dropped_next(const Certificate& authority) {
+    const std::vector<CertificateFacts> cross = read_certificate_facts(certificates_only(authority.key));
+    return cross.size() < kCrossCertificatesMax ? "" : cross.back().issuer;
+}
+
+std::string backdated_authority(const Certificate& authority, int64_t from_s) {
+    const std::string signer = signer_of(authority, from_s);
+    const CertificateFacts facts = read_certificate_facts(signer).at(0);
+    if (facts.from_s <= from_s) return authority.certificate;
+    const std::vector<X509Pointer> parsed = parse_certificates(signer);
+    if (!has_issued(parsed.at(0).get(), parsed.at(0).get()))
+        throw std::runtime_error("the CA is an intermediate one, which only its issuer can replace");
+    std::string error;
+    const std::optional<std::string> earlier = reissue_certificate(authority, signer, from_s, facts.until_s, &error);
+    if (!earlier) throw std::runtime_error(error);
+    std::string file = authority.certificate;
+    const size_t at = file.find(signer);
+    if (at == std::string::npos)
+        throw std::runtime_error("the CA file is not in the form that `sandstore init` writes");
+    return file.replace(at, signer.size(), certificate_pem(parse_certificates(*earlier).at(0).get()));
 }
 
 bool can_cross_sign(const Certificate& authority, int64_t now_s) {
@@ -114,7 +140,7 @@ Certificate make_next_authority(const Certificate& authority, uint64_t attempt, 
     if (can_cross_sign(authority, now_s) || name.empty())
         name = str_cat(name.substr(0, std::min(name.rfind(" R"), kNextCaStemBytes)), " R", attempt);
     std::string error;
-    const int64_t from_s = now_s - kNextCaBackdatedS;
+    const int64_t from_s = now_s - kClusterCaBackdatedS;
     std::optional<Certificate> next = make_authority(name, {from_s, kNextCaDays}, &error, true);
     if (!next) throw std::runtime_error(error);
     const int64_t until_s = read_certificate_facts(next->certificate).at(0).until_s;

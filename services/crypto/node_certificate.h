@@ -11,6 +11,10 @@
 
 namespace sandstore {
 
+// A cluster's CA is valid from this long before its creation, so that it survives the correction of a clock that was
+// ahead. Nodes reissue their own certificates, but clients have copies of the CA.
+inline constexpr int64_t kClusterCaBackdatedS = int64_t{365} * 86'400;
+
 struct NodeCertificateWanted {
     std::string node_id;
     std::vector<std::string> hosts;  // DNS names and IP addresses.

@@ -12,6 +12,7 @@
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
 #include "services/status/replicated_data.h"
+#include "services/status/rotation_problems.h"
 #include "services/status/status_json.h"
 
 namespace sandstore {
@@ -270,6 +271,7 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
     const std::set<std::string> members = members_of(informed.raft().configuration());
     std::vector<Problem> all;
     add_problems_of_cluster(status, informed.copies_report(), &all);
+    add_rotation_problems(status, informed.raft().configuration(), &all);
     for (const pb::NodeStatus& node : status.nodes()) {
         if (!members.empty() && !members.contains(node.id())) continue;
         if (!node.up()) {

@@ -61,6 +61,7 @@ std::vector<ReadyCheck> ready_checks(const pb::NodeStatus& node) {
     const std::string leaderless = node.detail().empty() ? "no leader is known" : node.detail();
     std::string unheard = started ? unacknowledged(node.id(), raft) : waits;
     if (unheard.empty()) unheard = unrecorded_roles(node, raft.configuration());
+    if (unheard.empty() && node.keys().unconfirmed()) unheard = "the node is asking how far the key rotation has come";
     const bool caught_up = started && raft.applied_index() + kEntriesBehindMax >= raft.commit_index();
     const std::string applied = str_cat("applied ", raft.applied_index(), " of ", raft.commit_index(), " committed");
     const std::string level = led ? missing_feature_level(node) : "";

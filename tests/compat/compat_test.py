@@ -23,6 +23,7 @@ import make_packed_backup
 import make_paged_state
 import make_part_index
 import make_people
+import make_rotation
 import make_search_backup
 import make_semantic
 import make_standby
@@ -515,6 +516,17 @@ class StoredData(CompatTest):
                 self.assert_files(cli)
                 self.assert_later_data(cli, s3_of(cluster))
                 self.assertIn(b"minio", cli("s3", "dialect"))
+
+    def test_a_recorded_key_rotation_continues(self):
+        for variant in make_rotation.VARIANTS:
+            with self.subTest(variant):
+                cluster = self.cluster_from(make_rotation.NAME, variant, 1)
+                cli = make_rotation.with_keys(cluster)
+                start(cluster)
+                self.assertIn(b"the old keys stay valid until", cli("status"))
+                self.assertTrue(make_rotation.accepts_old_key(cluster))
+                self.assertIn(b"Resuming", cli("cluster", "rotate-keys", "--overlap=0s"))
+                self.assertFalse(make_rotation.accepts_old_key(cluster))
 
     def test_a_backup_brings_its_dialect(self):
         cluster = start(self.own(cluster_of(SANDSTORE, 1, s3=True)))

@@ -20,6 +20,7 @@ from compat_kit import (
 )
 from harness import SANDSTORE, main, wait_until
 from load import Load, Streams
+from make_rotation import OLD_KEY, accepts_old_key, begin_rotation, with_keys
 from services_data import check_services, write_services_first, write_services_second
 
 SIZES = (0, 100, 70_000, 9 << 20)  # Empty, inline, one chunk, and more than one piece of a transfer.
@@ -55,6 +56,34 @@ class Upgrade(CompatTest):
             writer.put("/exchanged", content)
             self.assertEqual(reader("fs", "cat", "/exchanged"), content, size)
             reader("fs", "rm", "/exchanged")
+
+    def test_keys_rotate_with_nodes_and_the_command_of_release_0_6(self):
+        program = release_program("64dbe2de")
+        cluster = self.own(cluster_of(program))
+        new = with_keys(cluster, OLD_KEY)
+        old = Cli(program, start(cluster), **new.variables)
+        rotate = "cluster", "rotate-keys", "--overlap=0s"
+
+        def upgrade(node):
+            node.kill()
+            node.binary = SANDSTORE
+            await_ready(node.start())
+            new("health", "--fault-tolerant", "--wait=1m")
+        upgrade(cluster.nodes[0])
+        self.assertIn(b"Keep this command running", new(*rotate))
+        self.assertFalse(accepts_old_key(cluster))
+        begin_rotation(old)
+        for node in cluster.nodes[1:]:
+            upgrade(node)
+        new("cluster", "raise-features")
+        self.assertIn(b"still accepts the old keys", new("status"))
+        self.assertIn(b"Resuming", new(*rotate))
+        begin_rotation(new)
+        self.assertIn(b"Resuming", old(*rotate))
+        wait_until("the record follows", lambda: b"key rotation" not in new("status"))
+        old(*rotate)
+        new(*rotate)
+        self.assertNotIn(b"key rotation", new("status"))
 
     def roll(self, release):
         services = release in WITH_SERVICES
