@@ -44,7 +44,7 @@ install_files_below("${staging}/licenses" "${SANDSTORE_DOCDIR}/licenses" MESSAGE
 
 set(units sandstore.service)
 if(SANDSTORE_TOOLS STREQUAL "all")
-    list(APPEND units sandstore-backup.service sandstore-backup.timer)
+    list(APPEND units sandstore-backup.service sandstore-backup.timer sandstore-backup-retry.timer)
 endif()
 foreach(unit IN LISTS units)
     configure_file("${templates}/${unit}" "${staging}/${unit}" @ONLY)
@@ -56,6 +56,8 @@ if(SANDSTORE_MOUNT STREQUAL "fuse")
     file(CREATE_LINK mount.sandstore "${staging}/mount.fuse.sandstore" SYMBOLIC)
     file(INSTALL "${staging}/mount.sandstore" "${staging}/mount.fuse.sandstore"
          DESTINATION "${SANDSTORE_SBINDIR}" TYPE PROGRAM)
+    file(INSTALL "${templates}/sandstore-mount-generator" DESTINATION "${prefix}/lib/systemd/system-generators"
+         TYPE PROGRAM)
     file(INSTALL "${templates}/data.mount" DESTINATION "${SANDSTORE_DATADIR}/doc/sandstore/examples")
 endif()
 file(REMOVE_RECURSE "${staging}")
