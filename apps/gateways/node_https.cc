@@ -2,6 +2,8 @@
 
 #include <gflags/gflags.h>
 
+#include "actors/cluster/identity.h"
+#include "apps/common/files.h"
 #include "apps/common/security_flags.h"
 #include "apps/gateways/minio_mode.h"
 #include "net/certificate_watch.h"
@@ -11,6 +13,7 @@
 #include "runtime/event_runtime.h"
 #include "runtime/input_text.h"
 #include "runtime/message_of.h"
+#include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
 
 DEFINE_string(certs_dir, "",
@@ -35,7 +38,11 @@ void read_https_flags(NodeOptions* options) {
     if (!https_flag_problem().empty()) return;
     // MinIO serves no plain HTTP once it has a certificate.
     const bool refuses_http = minio_mode().is_on && !program_security();
-    options->https = make_public_tls({FLAGS_certs_dir, program_security(), refuses_http}, &https_flag_problem());
+    // A browser's certificate must not cost the cluster a member, so only a new node refuses to start.
+    const bool is_member = options->was_member || exists(str_cat(options->data_directory, "/", kIdentityFile));
+    std::string problem;
+    options->https = make_public_tls({FLAGS_certs_dir, program_security(), refuses_http, is_member}, &problem);
+    if (!options->https) https_flag_problem() = problem;  // Otherwise watch_public_certificates() reports it.
     std::string ignored;
     const std::vector<CertificateFacts> chain =
         read_certificate_facts(read_pem_file(FLAGS_certs_dir + "/public.crt", &ignored).value_or(""));

@@ -30,11 +30,11 @@ namespace sandstore {
 namespace {
 
 void read_node_flags(NodeOptions* options) {
+    add_recorded_members(options);
     read_gate_flags(options);
     read_https_flags(options);
     read_s3_flags(options);
     read_etcd_api_flags(options);
-    add_recorded_members(options);
 }
 
 std::string check_node(const NodeOptions& options) {

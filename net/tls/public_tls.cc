@@ -102,7 +102,7 @@ class PublicTls final : public Security {
 
     std::unique_ptr<Channel> open_alone(int socket) {
         const std::lock_guard lock(mutex_);
-        SslPointer ssl(SSL_new(in_use_.front().get()));
+        SslPointer ssl(SSL_new(in_use_.empty() ? without_certificate_.get() : in_use_.front().get()));
         SSL_set_accept_state(ssl.get());
         return std::make_unique<TlsChannel>(socket, std::move(ssl), true);
     }
@@ -135,7 +135,9 @@ class PublicTls final : public Security {
     const PublicTlsOptions options_;
     std::mutex mutex_;
     std::map<std::string, Pair> pairs_;             // By directory.
-    std::vector<std::shared_ptr<SSL_CTX>> in_use_;  // Never empty.
+    std::vector<std::shared_ptr<SSL_CTX>> in_use_;  // Empty only until a first pair is usable.
+    // Its handshakes fail.
+    const std::shared_ptr<SSL_CTX> without_certificate_{SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
 };
 
 }  // namespace
@@ -157,9 +159,10 @@ std::vector<std::string> certificate_directories(const std::string& directory) {
 }
 
 std::shared_ptr<Security> make_public_tls(PublicTlsOptions options, std::string* error) {
+    const bool is_lenient = options.is_lenient;
     const auto tls = std::make_shared<PublicTls>(std::move(options));
     *error = tls->look_at_files().problem;
-    return error->empty() ? tls : nullptr;
+    return error->empty() || is_lenient ? tls : nullptr;
 }
 
 void announce_trusted_cas(SSL_CTX* client, std::string_view pem) {
