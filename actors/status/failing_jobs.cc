@@ -1,5 +1,6 @@
 #include "actors/status/failing_jobs.h"
 
+#include "actors/status/next_start_job.h"
 #include "runtime/metrics.h"
 #include "runtime/text.h"
 
@@ -40,6 +41,7 @@ void FailingJobs::note(const pb::JobHealth& health, Context& context) {
 void FailingJobs::add_to(pb::NodeStatus* line) const {
     for (const auto& [job, feeds] : feeds_) line->mutable_feeds()->MergeFrom(feeds);
     for (const auto& [job, failure] : failures_) {
+        if (job == kNextStartJob) line->set_start_problem(failure.error);
         if (!failure.is_repeated) continue;
         pb::JobHealth* health = line->add_failing_jobs();
         health->set_job(job);

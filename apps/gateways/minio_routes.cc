@@ -11,6 +11,7 @@
 #include "services/s3/protocol/xml.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
+#include "services/status/restart_check.h"
 
 namespace sandstore {
 namespace {
@@ -111,7 +112,7 @@ Task<bool> MinioRoutes::passes(Check check) {
     } catch (const std::runtime_error&) {
         co_return false;
     }
-    if (check == Check::kMaintenance) co_return may_be_stopped(status, router.world().dispatcher.node_id()).yes;
+    if (check == Check::kMaintenance) co_return may_be_restarted(status, router.world().dispatcher.node_id()).yes;
     if (status.nodes().empty()) co_return false;
     co_return std::ranges::all_of(ready_checks(status.nodes(0)), [check](const ReadyCheck& part) {
         return part.passed || (check == Check::kRead && (part.name == "disk" || part.name == "chunks"));

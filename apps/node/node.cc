@@ -41,6 +41,7 @@
 #include "apps/node/graceful_stop.h"
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
+#include "apps/node/next_start.h"
 #include "apps/node/service_notifier.h"
 #include "apps/node/settings_reload.h"
 #include "apps/node/state_port.h"
@@ -126,6 +127,7 @@ struct Node::Parts {
     EventRuntime runtime;
     std::optional<IoPool> io_pool;
     Transport* transport = nullptr;  // Owned by the runtime.
+    std::optional<NextStartCheck> next_start;
     std::unique_ptr<HttpServer> http;
     std::shared_ptr<void> s3;
     std::unique_ptr<FiguresSampler> sampler;
@@ -418,8 +420,9 @@ void Node::defer_reloads() {
     signal(SIGHUP, [](int) { has_deferred_reload = true; });
 }
 
-Node::Node(NodeOptions options, Logger& logger, SettingsReload& settings, const ServiceNotifier& notifier)
-    : options_(std::move(options)), logger_(logger), settings_(settings), notifier_(notifier) {}
+Node::Node(NodeOptions options, Logger& logger, SettingsReload& settings, const ServiceNotifier& notifier,
+           const NodeStart* start)
+    : options_(std::move(options)), logger_(logger), settings_(settings), notifier_(notifier), start_(start) {}
 
 // The disks' threads finish all their queued requests, which takes seconds on a stalled disk. Nothing in those queues
 // has been acknowledged, so the process may exit without them, as after a crash.
@@ -501,6 +504,9 @@ std::string Node::listen() {
     if (const std::string problem = parts_->transport->listen(options_.listen); !problem.empty()) {
         return str_cat(problem, " (use --listen to choose another address)");
     }
+    std::function<Task<>()> check_next_start;
+    if (start_ != nullptr)
+        check_next_start = [check = &parts_->next_start.emplace(runtime, *start_)] { return check->refresh(); };
     parts_->http = std::make_unique<HttpServer>(runtime.base(), dispatcher, options_.node_id,
                                                 ask_status(dispatcher, options_.status_timeout_ms),
                                                 HttpServerOptions{.connections_max = descriptors.http_connections,
@@ -508,7 +514,8 @@ std::string Node::listen() {
                                                                   .security = options_.https,
                                                                   .open_metrics = options_.open_metrics,
                                                                   .open_to_all = options_.open_to_all,
-                                                                  .hosts = options_.http_hosts});
+                                                                  .hosts = options_.http_hosts,
+                                                                  .before_maintenance_check = check_next_start});
     if (options_.debug_faults) {
         options_.faults = &parts_->faults;
         parts_->http->add_handler("/debug/faults", debug_faults_handler(parts_->faults));

@@ -14,13 +14,15 @@ namespace sandstore {
 
 class ServiceNotifier;
 class SettingsReload;
+struct NodeStart;
 
 class Node {
  public:
     // Until run(), a SIGHUP is then remembered instead of ending the process.
     static void defer_reloads();
 
-    Node(NodeOptions options, Logger& logger, SettingsReload& settings, const ServiceNotifier& notifier);
+    Node(NodeOptions options, Logger& logger, SettingsReload& settings, const ServiceNotifier& notifier,
+         const NodeStart* start);  // Null: the next start is not checked.
     ~Node();  // After stop(), exits the process with status 0 if the disks would delay it beyond a second.
     Node(const Node&) = delete;
     Node& operator=(const Node&) = delete;
@@ -48,6 +50,7 @@ class Node {
     Logger& logger_;
     SettingsReload& settings_;
     const ServiceNotifier& notifier_;
+    const NodeStart* const start_;
     MetricsRegistry metrics_;
     std::unique_ptr<Parts> parts_;
 };

@@ -27,6 +27,7 @@
 #include "apps/node/memory_limit.h"
 #include "apps/node/memory_sampler.h"
 #include "apps/node/minio_data.h"
+#include "apps/node/next_start.h"
 #include "apps/node/node.h"
 #include "apps/node/node_checks.h"
 #include "apps/node/node_pool.h"
@@ -312,23 +313,47 @@ int fail(Logger& logger, const std::string& reason) {
     return 1;
 }
 
-int run_with_parsed_flags(SettingsReload settings) {
+std::string read_peers(std::vector<pb::Member>* peers) {
+    if (FLAGS_peers.empty()) return "";
+    std::string error;
+    std::optional<std::vector<pb::Member>> members = parse_peers(FLAGS_peers, &error);
+    if (!members) return str_cat("bad value for ", flag_with_source("peers"), ": ", error);
+    if (!set_zones(FLAGS_zones, &*members, &error))
+        return str_cat("bad value for ", flag_with_source("zones"), ": ", error);
+    if (!set_racks(FLAGS_racks, &*members, &error))
+        return str_cat("bad value for ", flag_with_source("racks"), ": ", error);
+    *peers = std::move(*members);
+    return "";
+}
+
+// The child process of next_start.h. It takes the steps of a start that change nothing.
+std::string problem_of_next_start(std::span<const std::string> all_arguments) {
+    const auto arguments = all_arguments.subspan(kNextStartArguments);
+    try {
+        for (const auto& [name, value] : variables_of_settings_file(arguments, process_environment(), spec()))
+            ::setenv(name.c_str(), value.c_str(), 1);
+        const ParsedCommandLine parsed = parse_flags(arguments, process_environment(), spec());
+        if (parsed.exit_code) return parsed.error;
+        apply_variable_aliases(spec());
+        std::vector<pb::Member> peers;
+        if (std::string problem = read_peers(&peers); !problem.empty()) return problem;
+        NodeOptions options = node_options(std::move(peers));
+        options.insecure = FLAGS_insecure;
+        const std::vector<std::string> problems = node_problems(options);
+        return problems.empty() ? problem_after_options(options, all_arguments) : problems.front();
+    } catch (const std::runtime_error& problem) {
+        return problem.what();
+    }
+}
+
+int run_with_parsed_flags(SettingsReload settings, const std::optional<NodeStart>& start = std::nullopt) {
     ServiceNotifier notifier;
     notifier.limit_start();
     if (const std::string problem = FLAGS_pool ? claim_node_of_pool(&FLAGS_node_id, &FLAGS_data_dir) : "";
         !problem.empty())
         return usage_error(spec(), problem);
     std::vector<pb::Member> peers;
-    if (!FLAGS_peers.empty()) {
-        std::string error;
-        std::optional<std::vector<pb::Member>> members = parse_peers(FLAGS_peers, &error);
-        if (!members) return usage_error(spec(), str_cat("bad value for ", flag_with_source("peers"), ": ", error));
-        if (!set_zones(FLAGS_zones, &*members, &error))
-            return usage_error(spec(), str_cat("bad value for ", flag_with_source("zones"), ": ", error));
-        if (!set_racks(FLAGS_racks, &*members, &error))
-            return usage_error(spec(), str_cat("bad value for ", flag_with_source("racks"), ": ", error));
-        peers = std::move(*members);
-    }
+    if (const std::string problem = read_peers(&peers); !problem.empty()) return usage_error(spec(), problem);
     NodeOptions options = node_options(std::move(peers));
     settings.fill_reloadable(&options);
     options.link_bytes_per_s = link_bytes_per_s(own_hosts(options), network_interfaces());
@@ -369,7 +394,7 @@ int run_with_parsed_flags(SettingsReload settings) {
     }
     if (FLAGS_http_listen.ends_with(kDefaultHttpAlias)) announce_http_address(kDefaultHttpAlias, FLAGS_http_listen);
     open_memory_account(&options);
-    Node node(std::move(options), logger, settings, notifier);
+    Node node(std::move(options), logger, settings, notifier, start ? &*start : nullptr);
     if (const std::string problem = node.start(); !problem.empty()) return fail(logger, problem);
     if (const std::string reason = node.run(); !reason.empty()) return fail(logger, reason);
     logger.write(LogLevel::kInfo, SystemClock().wall_us(), "main", "Stopped", {});
@@ -381,6 +406,8 @@ int run_with_parsed_flags(SettingsReload settings) {
 int node_command(int argc, char** argv) {
     Node::defer_reloads();
     const std::vector<std::string> arguments(argv + 1, argv + argc);
+    if (arguments.size() >= kNextStartArguments && arguments[0] == kNextStartArgument)
+        return std::fputs(problem_of_next_start(arguments).c_str(), stdout) < 0 ? 1 : 0;
     const Environment inherited = process_environment();
     for (const auto& [name, value] : variables_of_settings_file(arguments, inherited, spec()))
         ::setenv(name.c_str(), value.c_str(), 1);
@@ -394,7 +421,7 @@ int node_command(int argc, char** argv) {
         if (!again.exit_code) apply_variable_aliases(environment);
         return again;
     };
-    return run_with_parsed_flags({inherited, parse_again});
+    return run_with_parsed_flags({inherited, parse_again}, describe_start(arguments, inherited));
 }
 
 int run_node(const Environment& environment) {

@@ -10,6 +10,7 @@
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
+#include "services/status/restart_check.h"
 #include "services/status/rollout.h"
 #include "services/status/status_json.h"
 
@@ -95,7 +96,8 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
 }
 
 HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
-    if (query.contains("maintenance")) return verdict_answer(may_be_stopped(status, self), status, kPreconditionFailed);
+    if (query.contains("maintenance"))
+        return verdict_answer(may_be_restarted(status, self), status, kPreconditionFailed);
     const Verdict verdict = cluster_health(status);
     const Verdict survives = survives_node_loss(status);
     const bool passes = verdict.yes && (survives.yes || !query.contains("fault-tolerant"));

@@ -193,6 +193,8 @@ Task<HttpAnswerText> HttpServer::answer_status(HttpExchange& exchange, const Sta
     std::string problem;
     if (!question_of(route, query, &question, &problem)) co_return error_answer(kBadRequest, problem);
     exchange.welcome();
+    if (options_.before_maintenance_check && query.contains("maintenance"))
+        co_await options_.before_maintenance_check();
     const bool is_rollout = route.local && query.contains("rollout") && !query.contains("exclude");
     const std::string s3 = api_ == nullptr ? "" : api_->s3_origin(exchange);
     const Awaited<HttpAnswerText> answered;

@@ -49,6 +49,7 @@ struct HttpServerOptions {
     bool open_to_all = false;                                 // The page is to warn of it.
     // Against DNS rebinding, a Host must be an address, a name without dots, or one of these. Not for probes.
     std::vector<std::string> hosts = {};
+    std::function<Task<>()> before_maintenance_check = {};  // Brings the node's status up to date. May be null.
 };
 
 class HttpServer {

@@ -13,6 +13,7 @@
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
+#include "services/status/restart_check.h"
 #include "services/status/standby_status.h"
 
 namespace sandstore {
@@ -426,7 +427,7 @@ Json::Value status_json(const pb::ClusterStatus& status) {
         Json::Value line = node_json(node);
         const std::optional<uint64_t> lag = lag_of(status, node);
         line["lag"] = lag ? number(*lag) : Json::Value();
-        line["may_be_stopped"] = verdict_json(may_be_stopped(status, node.id()));
+        line["may_be_stopped"] = verdict_json(may_be_restarted(status, node.id()));
         json["nodes"].append(std::move(line));
     }
     return json;
