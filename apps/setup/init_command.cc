@@ -13,6 +13,7 @@
 #include "apps/minio/server_directory.h"
 #include "apps/node/offline_directory.h"
 #include "apps/setup/cluster_calls.h"
+#include "apps/setup/lost_cluster.h"
 #include "apps/setup/node_installer.h"
 #include "apps/setup/setup_commands.h"
 #include "runtime/disk/thread_disk.h"
@@ -121,8 +122,8 @@ void set_up_first_node(NodeInstaller* installer) {
     NodeSettings& settings = installer->settings();
     if (const std::string members = installer->path_of("node/members"); exists(members)) {
         throw std::runtime_error(str_cat("this machine was a node of a cluster, according to ", members, ". Restore ",
-                                         settings.path(),
-                                         ", or for a new cluster move away all files in its directory"));
+                                         settings.path(), ", or for a new cluster first run `",
+                                         installer->command("leave"), "`"));
     }
     if (exists(installer->path_of(NodeInstaller::kPendingJoin))) {
         throw std::runtime_error(str_cat("an interrupted `sandstore join` has left another cluster's keys in ",
@@ -149,8 +150,9 @@ void init_cluster(const std::vector<std::string>& /*arguments*/) {
     NodeInstaller installer;
     const NodeSettings& settings = installer.settings();
     if (!settings.is_complete()) set_up_first_node(&installer);
+    const bool is_recreated = settings.is_complete() && recreate_lost_cluster(&installer);
     // A repeated run, as by a configuration tool, must not leave a further token each time.
-    const bool creates_token = installer.start() && !settings.is_complete();
+    const bool creates_token = installer.start(is_recreated) && !settings.is_complete();
     const std::optional<std::string> token = creates_token ? installer.run_on_node({"token", "create"}) : std::nullopt;
     std::string text =
         token

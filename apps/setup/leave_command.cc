@@ -151,12 +151,13 @@ void erase_keys(NodeInstaller* installer) {
     }
     if (!settings.get("root_secret_key").empty() || !settings.get("encryption_key").empty())
         std::printf("The files %s.* contain secrets that you provided. Erase them too.\n", settings.path().c_str());
+    if (!exists(settings.path())) throw_if_problem(replace_file(settings.path(), "", 0600));
     std::filesystem::rename(settings.path(), settings.path() + ".left");
 }
 
 void leave_cluster(const std::vector<std::string>& /*arguments*/) {
     const std::string path = FLAGS_settings_file.empty() ? default_settings_path() : FLAGS_settings_file;
-    if (!NodeSettings(path).is_complete()) {
+    if (NodeSettings found(path); !found.is_complete() && !found.recover_from_key_files()) {
         if (!exists(path + ".left"))
             throw std::runtime_error(str_cat(path, " is not from `sandstore init` or `join`; remove other nodes with ",
                                              "`sandstore cluster remove NODE`"));
@@ -164,6 +165,7 @@ void leave_cluster(const std::vector<std::string>& /*arguments*/) {
         return;
     }
     NodeInstaller installer;
+    if (!installer.settings().is_complete()) installer.settings().recover_from_key_files();
     const NodeSettings& settings = installer.settings();
     const std::string pending = installer.path_of(kPendingLeave);
     // The mark holds the node's certificate, so that a leftover one says nothing about a later membership.
@@ -177,10 +179,12 @@ void leave_cluster(const std::vector<std::string>& /*arguments*/) {
     throw_if_problem(replace_file(pending, certificate, 0644));
     erase_keys(&installer);
     std::filesystem::remove(pending);
-    std::printf("Erased this machine's keys for the cluster %s. %s\n", settings.get("cluster_id").c_str(),
+    const std::string cluster = settings.get("cluster_id");
+    std::printf("Erased this machine's keys for the cluster%s%s. %s\n", cluster.empty() ? "" : " ", cluster.c_str(),
                 is_stopped ? "The service is stopped and disabled." : "Stop the node if it is still running.");
     std::printf("%s and any chunk directories still hold data; wipe them before you give the disks away.\n",
                 settings.get("data_dir").c_str());
+    std::puts("Mounts that use these keys store their data and unmount within seconds.");
     if (is_stopped && exists("/etc/systemd/system/timers.target.wants/sandstore-backup.timer"))
         std::puts("This machine ran the scheduled backups. Move sandstore-backup.timer to another node.");
     if (FLAGS_leave_force)

@@ -157,6 +157,11 @@ void NodeInstaller::choose_names(const std::string& own_host) {
 void NodeInstaller::refuse_existing_data() const {
     for (const std::string& directory : data_directories()) {
         if (!holds_data(directory)) continue;
+        if (exists(path_of("node/members"))) {
+            throw std::runtime_error(str_cat("this machine was a node, and has lost its settings. Restore ",
+                                             settings_.path(), ", or run `", command("leave"), "` and empty ",
+                                             directory, ". Nothing was changed"));
+        }
         throw std::runtime_error(
             str_cat(directory,
                     " is not empty, and nothing was changed. Choose another --data-dir; if it holds a single node's "
@@ -383,13 +388,13 @@ std::string NodeInstaller::start_command() const {
            node;
 }
 
-bool NodeInstaller::start() {
+bool NodeInstaller::start(bool has_changed) {
     // This is not part of install(), so that a second run covers a port that was changed in the settings file.
     const bool allows_ports = has_systemd_ && has_privileged_port(settings_) && allow_service_privileged_ports();
     if (allows_ports) std::printf("Allowed %s to listen on ports below 1024.\n", kServiceName);
     const bool has_moved_keys = make_keys_replaceable();
     if (has_moved_keys && settings_.is_complete()) std::puts("Allowed the node to replace its keys in a key rotation.");
-    if (settings_.is_complete() && !replace_lost_certificate() && !has_moved_keys && !allows_ports) {
+    if (settings_.is_complete() && !replace_lost_certificate() && !has_moved_keys && !allows_ports && !has_changed) {
         std::printf("%s is already set up for the cluster %s. Nothing was changed.\n", settings_.get("node_id").c_str(),
                     settings_.get("cluster_id").c_str());
     }

@@ -40,11 +40,12 @@ class NodeInstaller {
     void refuse_existing_data() const;
     void check_machine() const;  // The ports are free, and the service could use the directories and key files.
     void install(const ClusterSecrets& secrets);
+    void write_settings() const;
     // Replaces the keys of a member that has missed a key rotation, and restarts the service.
     void refresh_keys(const ClusterSecrets& secrets);
 
     // Starts the service and waits until the node is ready, or else prints how to start it. Returns whether it runs.
-    bool start();
+    bool start(bool has_changed = false);
     // Runs `systemctl WORDS sandstore.service`. Returns false if systemd does not run this node.
     bool control_service(std::vector<std::string> words) const;
     std::string command(std::string_view words) const;  // For the user to type on this machine.
@@ -59,7 +60,6 @@ class NodeInstaller {
     void write_certificate_of_node(const Certificate& authority);
     bool make_keys_replaceable() const;
     bool replace_lost_certificate();
-    void write_settings() const;
     std::string start_command() const;
 
     const FileDescriptor lock_;

@@ -12,6 +12,7 @@
 #include "apps/common/settings_file.h"
 #include "client/client.h"
 #include "runtime/flag_environment.h"
+#include "runtime/input_text.h"
 #include "runtime/text.h"
 
 // These flags of a node have other defaults here.
@@ -115,6 +116,26 @@ void NodeSettings::add_http_hosts(const std::string& hosts) {
         if (std::ranges::count(split_servers(present), host) == 0)
             set("http_hosts", str_cat(present, present.empty() ? "" : ",", host));
     }
+}
+
+bool NodeSettings::recover_from_key_files() {
+    const std::filesystem::path directory = std::filesystem::path(path_).parent_path();
+    std::string ignored;
+    const std::string members = read_settings_text(directory / "node/members", &ignored).value_or("");
+    for (const pb::Member& member : parse_peers(trim_blanks(members), &ignored).value_or(std::vector<pb::Member>())) {
+        const std::string prefix = directory / "node" / member.id();
+        if (!exists(prefix + ".crt")) continue;
+        set("node_id", member.id());
+        set("advertise", member.address());
+        set("tls_cert", prefix + ".crt");
+        set("tls_key", prefix + ".key");
+        set("tls_ca", directory / "ca.crt");
+        set("tls_ca_key_file", directory / "ca.key");
+        set("cluster_key_file", directory / "cluster.key");
+        set("members_file", directory / "node/members");
+        return true;
+    }
+    return false;
 }
 
 void NodeSettings::refuse_manual_setup() const {

@@ -27,6 +27,10 @@ class NodeSettings {
     void set_default(std::string_view flag, const std::string& value);
     void add_http_hosts(const std::string& hosts);
 
+    // For a node whose settings file is lost, as after purging the package of release 0.5 or 0.6: sets its name, its
+    // address and the paths of its keys from the files beside it. Returns false if they are not there.
+    bool recover_from_key_files();
+
     // Throws if the file describes a node that somebody has configured by hand, with peers or certificates.
     void refuse_manual_setup() const;
     std::string text() const;
