@@ -10,6 +10,7 @@
 #include "client/client_actor.h"
 #include "client/security.h"
 #include "client/settings.h"
+#include "client/voters_observer.h"
 #include "net/transport.h"
 #include "runtime/event_runtime.h"
 #include "runtime/library_log.h"
@@ -97,6 +98,8 @@ Client::Client(ClientOptions options) : options_(std::move(options)), inside_(st
 Client::~Client() {
     const bool afterwork = inside_->actor != nullptr && inside_->actor->has_afterwork();
     call(message_of(pb::Drain()), afterwork ? kAfterworkTimeoutUs : kCloseTimeoutUs);
+    if (voters_observer() != nullptr && inside_->actor != nullptr && options_.group == 0)
+        voters_observer()(options_.servers, inside_->actor->finder().voters());
 }
 
 void Client::submit(Message request, std::function<void(Message)> done, uint64_t timeout_us) {

@@ -22,6 +22,7 @@ class LeaderFinder {
     // Sets the addresses that are tried once every server has failed or refused in a row. They are not used earlier,
     // because the client may be unable to reach them. Forgets other learned servers, except for the current one.
     void set_voters(std::vector<std::string> voters);
+    const std::vector<std::string>& voters() const { return voters_; }
     bool empty() const { return servers_.empty(); }
     size_t size() const { return servers_.size(); }
     const std::string& server(size_t i) const { return servers_[i % servers_.size()]; }

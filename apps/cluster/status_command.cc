@@ -13,6 +13,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/known_voters.h"
 #include "apps/common/optional_variables.h"
 #include "apps/common/saved_settings.h"
 #include "apps/common/server_socket.h"
@@ -361,6 +362,18 @@ HttpAnswer check_health(std::string* address) {
     return guessed.code == 0 ? answer : guessed;
 }
 
+// As a client learns them from the leader (NodeAdvice).
+std::vector<std::string> voter_addresses(const pb::ClusterStatus& status) {
+    std::vector<std::string> addresses;
+    const auto leader = std::ranges::find(status.nodes(), status.leader_id(), &pb::NodeStatus::id);
+    if (leader == status.nodes().end()) return addresses;
+    for (const std::string& id : leader->raft().configuration().voters()) {
+        const auto voter = std::ranges::find(status.nodes(), id, &pb::NodeStatus::id);
+        if (voter != status.nodes().end() && !voter->address().empty()) addresses.push_back(voter->address());
+    }
+    return addresses;
+}
+
 }  // namespace
 
 int status_command(int argc, char** argv) {
@@ -371,10 +384,15 @@ int status_command(int argc, char** argv) {
         NodeCalls(servers_from_flags())
             .cluster_status(FLAGS_state_hash, client_options_from_flags().timeout_us, &error,
                             status_timeout_ms_from_flags());
+    const auto is_up = [](const pb::NodeStatus& node) { return node.up(); };
+    const bool is_whole = status && !status->leader_id().empty() && std::ranges::all_of(status->nodes(), is_up);
+    if (const std::string advice = is_whole ? "" : advice_on_own_address(); !advice.empty())
+        std::fprintf(stderr, "sandstore status: warning: %s\n", advice.c_str());
     if (!status) {
         std::fprintf(stderr, "sandstore status: %s\n", why_no_status(error).c_str());
         return 1;
     }
+    remember_voters(servers_from_flags(), voter_addresses(*status));
     add_index_names(&*status);
     if (FLAGS_json) {
         std::fputs(status_json_text(*status).c_str(), stdout);

@@ -9,6 +9,8 @@
 #include "actors/cluster/member_record.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/files.h"
+#include "apps/common/known_voters.h"
+#include "apps/common/own_node.h"
 #include "apps/common/server_socket.h"
 #include "apps/common/settings_file.h"
 #include "apps/operator/node_endpoints.h"
@@ -46,6 +48,8 @@ struct SavedCluster {
 // Like the flags, these belong to the process's one command line.
 ConfigReader saved_config_reader = nullptr;
 Environment saved_root_key;
+SavedCluster used_node;
+bool are_servers_updated = false;
 
 bool has_own_value(std::string_view flag) {
     if (flag == "servers" && names_saved_cluster() && flag_source(flag).starts_with("environment")) return false;
@@ -127,9 +131,43 @@ std::string own_servers(const CommandSpec& spec, const ParsedCommandLine& parsed
     return source.empty() ? flag_value("servers") : source;
 }
 
-bool names_another_cluster(const SavedCluster& saved, const std::string& servers) {
+// These report on the very addresses that they are given.
+bool is_about_node(const CommandSpec& spec) {
+    return spec.name == "health" || spec.name == "doctor";
+}
+
+void update_servers(std::vector<std::string> servers, const std::vector<std::string>& more) {
+    for (const std::string& server : more) {
+        if (std::ranges::count(servers, server) == 0) servers.push_back(server);
+    }
+    std::string text;
+    for (const std::string& server : servers) str_append(&text, text.empty() ? "" : ",", server);
+    const std::string source = flag_source("servers") == "default" ? "command line" : flag_source("servers");
+    are_servers_updated = set_flag("servers", text, source).empty();
+}
+
+// Whether a list with addresses that the saved cluster does not have is an outdated list of that cluster.
+bool is_outdated_list(const SavedCluster& saved, const std::vector<std::string>& named,
+                      const Environment& environment) {
+    if (saved.get("tls_ca").empty() || saved.get("tls") == "off" || flag_value("tls") == "off") return false;
+    const auto is_member = [&](const std::string& address) { return std::ranges::count(saved.addresses, address) > 0; };
+    const std::string ca = has_own_value("tls_ca") ? flag_value("tls_ca") : saved.get("tls_ca");
+    const bool was_ours = std::ranges::any_of(voters_in_file(known_voters_path(named, ca, environment)), is_member);
+    const bool has_member = std::ranges::any_of(named, is_member);
+    if (was_ours == has_member) return has_member;
+    // With only one of these signs, a server that runs at another address may be the one that the caller means.
+    std::vector<std::string> others = named;
+    std::erase_if(others, is_member);
+    return !any_accepts_connection(others);
+}
+
+bool is_list_of(const SavedCluster& saved, const std::string& servers) {
     const auto is_known = [&](const std::string& address) { return std::ranges::count(saved.addresses, address) > 0; };
-    if (!servers.empty() && !std::ranges::all_of(servers_in(servers), is_known)) return true;
+    return servers.empty() || std::ranges::all_of(servers_in(servers), is_known);
+}
+
+bool names_another_endpoint(const SavedCluster& saved) {
+    const auto is_known = [&](const std::string& address) { return std::ranges::count(saved.addresses, address) > 0; };
     if (flag_value("search_url").starts_with("http://")) return true;  // The secret would travel in plaintext.
     for (const std::string_view flag : {"http", "search_url"}) {
         if (!has_own_value(flag)) continue;
@@ -166,6 +204,7 @@ std::string apply_saved_cluster(const SavedCluster& saved, const CommandSpec& sp
         const std::string problem = set_flag(flag, saved.get(flag), str_cat(kSavedSource, saved.path));
         if (!problem.empty()) return str_cat(saved.path, ": ", problem, " (--profile=none ignores this file)");
     }
+    if (saved.is_node) used_node = saved;
     for (const auto& variable : saved.variables) {
         if (variable.first.starts_with("SANDSTORE_ROOT_")) saved_root_key.insert(variable);
     }
@@ -180,32 +219,64 @@ void warn_of_private_settings(ParsedCommandLine* parsed) {
                                        ": permission denied; use sudo, or `sandstore login`"));
 }
 
-std::string fill_from_saved_settings(const CommandSpec& spec, const Environment& environment,
-                                     ParsedCommandLine* parsed) {
-    saved_root_key.clear();
-    if (!command_takes_flag("profile") || !command_takes_flag("settings_file")) return "";
-    const bool profile_counts =
-        flag_source("profile") == "command line" || flag_source("settings_file") != "command line";
-    if (profile_counts && FLAGS_profile == kNoProfile) return "";
+std::string apply_to_named_servers(const SavedCluster& saved, const std::string& servers, const CommandSpec& spec,
+                                   const Environment& environment) {
+    if (names_another_endpoint(saved)) return "";
+    if (is_list_of(saved, servers)) return apply_saved_cluster(saved, spec);
+    std::vector<std::string> named = servers_in(servers);
+    if (is_about_node(spec) || !is_outdated_list(saved, named, environment)) return "";
+    if (!std::ranges::any_of(kCredentialFlags, has_own_value))
+        std::erase_if(named, [&](const std::string& address) { return !is_list_of(saved, address); });
+    update_servers(std::move(named), split_servers(saved.get("servers")));
+    return apply_saved_cluster(saved, spec);
+}
+
+std::string fill_from_saved_cluster(bool profile_counts, const CommandSpec& spec, const Environment& environment,
+                                    ParsedCommandLine* parsed) {
     try {
         if (profile_counts && !FLAGS_profile.empty())
             return apply_saved_cluster(read_profile(FLAGS_profile, environment), spec);
         if (!FLAGS_settings_file.empty()) return apply_saved_cluster(read_node_settings(FLAGS_settings_file), spec);
-        const bool is_about_node = spec.name == "health" || spec.name == "doctor";
         constexpr std::string_view kFlagsOfAnotherNode[] = {"config", "node_id", "data_dir", "peers"};
-        if (is_about_node &&
+        if (is_about_node(spec) &&
             (!variables_naming_node().empty() || std::ranges::any_of(kFlagsOfAnotherNode, has_own_value)))
             return "";
-        const SavedCluster saved = find_saved_cluster(is_about_node, environment);
+        const SavedCluster saved = find_saved_cluster(is_about_node(spec), environment);
         const std::string servers = own_servers(spec, *parsed);
         if (saved.path.empty() && servers.empty() && !has_own_value("tls_ca")) warn_of_private_settings(parsed);
-        return names_another_cluster(saved, servers) ? "" : apply_saved_cluster(saved, spec);
+        return apply_to_named_servers(saved, servers, spec, environment);
     } catch (const std::runtime_error& problem) {
         const bool is_implicit = FLAGS_profile.empty() && FLAGS_settings_file.empty();
         if (!is_implicit || own_servers(spec, *parsed).empty()) return problem.what();
         parsed->warnings.push_back(str_cat("sandstore: warning: ignoring the saved settings: ", problem.what()));
         return "";
     }
+}
+
+std::string fill_from_saved_settings(const CommandSpec& spec, const Environment& environment,
+                                     ParsedCommandLine* parsed) {
+    saved_root_key.clear();
+    used_node = {};
+    are_servers_updated = false;
+    if (!command_takes_flag("profile") || !command_takes_flag("settings_file")) return "";
+    const bool profile_counts =
+        flag_source("profile") == "command line" || flag_source("settings_file") != "command line";
+    if (profile_counts && FLAGS_profile == kNoProfile) return "";
+    const std::string given = own_servers(spec, *parsed);
+    std::string problem = fill_from_saved_cluster(profile_counts, spec, environment, parsed);
+    const std::string list = are_servers_updated ? given : own_servers(spec, *parsed);
+    const bool is_current = !used_node.path.empty() && is_saved_flag("servers") && list == flag_value("servers");
+    // `health` checks each address that it is given, but a profile's addresses stand for the whole cluster.
+    const bool is_literal = is_about_node(spec) && !is_saved_flag("servers");
+    if (!problem.empty() || list.empty() || is_current || is_literal || flag_value("tls") == "off") return problem;
+    const std::vector<std::string> named = servers_in(list);
+    const std::string path = known_voters_path(named, flag_value("tls_ca"), environment);
+    if (!are_servers_updated) {
+        const std::vector<std::string> successors = successors_of(named, path);
+        if (!successors.empty()) update_servers(successors, is_about_node(spec) ? successors : named);
+    }
+    remember_voters_in(path, are_servers_updated ? servers_from_flags() : named);
+    return "";
 }
 
 }  // namespace
@@ -223,6 +294,14 @@ bool names_saved_cluster() {
 
 bool is_saved_flag(std::string_view flag) {
     return flag_source(flag).starts_with(kSavedSource);
+}
+
+bool has_updated_servers() {
+    return are_servers_updated;
+}
+
+std::string advice_on_own_address() {
+    return changed_address_advice(used_node.path, used_node.variables);
 }
 
 Environment environment_with_saved_root_key() {

@@ -22,6 +22,7 @@
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/optional_variables.h"
+#include "apps/common/saved_settings.h"
 #include "apps/common/security_flags.h"
 #include "apps/common/variable_aliases.h"
 #include "apps/common/volatile_storage.h"
@@ -75,6 +76,7 @@ class Doctor {
         judge_machine(machine_, &findings_);
         judge_clock(look_at_clock(clock_before_us), &findings_);
         look_at_peers(known_members());
+        look_at_own_address();
         look_at_versions();
         if (!options_.single_node) {
             judge_election_timeout(options_.election_timeout_ms, options_.heartbeat_interval_ms,
@@ -360,9 +362,17 @@ class Doctor {
             } else {
                 slowest_round_trip_us_ = std::max(slowest_round_trip_us_, probe.connect_us);
                 answering_.push_back(member.address());
+                is_reached_ |= member.id() == FLAGS_node_id;
                 findings_.ok("peer", str_cat(name, " responds, round trip ", format_duration(probe.connect_us)));
             }
         }
+    }
+
+    // Behind address translation, the node responds at an address that its machine does not have.
+    void look_at_own_address() {
+        const std::string advice = advice_on_own_address();
+        if (advice.empty() || is_reached_) return;
+        findings_.warn("address", "this node does not respond at its advertised address", advice);
     }
 
     void look_at_versions() {
@@ -414,6 +424,7 @@ class Doctor {
     Machine machine_;
     DiskProbe disk_;
     bool node_runs_ = false;
+    bool is_reached_ = false;  // At the address that the members have for it.
     uint64_t slowest_round_trip_us_ = 0;
     std::vector<std::string> answering_;
 };

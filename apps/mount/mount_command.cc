@@ -19,6 +19,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
+#include "apps/common/saved_settings.h"
 #include "apps/mount/mount_guard.h"
 #include "apps/mount/mount_options.h"
 #include "apps/mount/mount_point.h"
@@ -36,6 +37,7 @@ DEFINE_bool(mount_guard, true,
             "after SIGTERM, keep the bare directory read-only until it is mounted again or `sandstore umount` is run");
 DEFINE_bool(mount_takeover, false,
             "if the directory is mounted, replace that mount's process; open files and locks stay valid");
+DEFINE_string(mount_wait, "0", "how long to wait for an unreachable cluster before mounting; 0: only for --timeout");
 DEFINE_bool(foreground, false, "stay in the foreground and log to standard output");
 DEFINE_string(
     cache_time, "60s",
@@ -53,6 +55,7 @@ namespace {
 
 const FlagRule kSubdirRule("subdir", {"absolute path",
                                       [](std::string_view path) { return path.empty() || path.starts_with('/'); }});
+const FlagRule kMountWaitRule("mount_wait", duration_between(0, 7 * 86'400'000'000));
 const FlagRule kCacheTimeRule("cache_time", duration_between(0, 3'600'000'000));
 const FlagRule kCacheWriteRule("cache_write", size_between(1 << 20, uint64_t{16} << 30));
 const FlagRule kCacheReadRule("cache_read", size_between(0, 64 << 20));
@@ -64,7 +67,7 @@ CommandSpec mount_spec() {
     spec.usage = "sandstore mount [SERVER:PORT,...][:/SUBDIRECTORY] DIRECTORY [-o OPTIONS] [flags]";
     spec.groups = {{"Mount",
                     {"options=mount_options", "sloppy=mount_sloppy", "foreground", "takeover=mount_takeover",
-                     "guard=mount_guard", "log_dir=mount_log_dir", "log_level", "log_format"}},
+                     "wait=mount_wait", "guard=mount_guard", "log_dir=mount_log_dir", "log_level", "log_format"}},
                    {"Caches", {"cache_time", "cache_write", "cache_read", "async_close"}},
                    {"Files", {"subdir", "trash"}},
                    {"Diagnostics", {"http_listen=mount_http_listen"}},
@@ -166,12 +169,14 @@ int mount_command(int argc, char** argv) {
         const std::string problem = apply_mount_source(parsed.positionals.front(), &settings);
         if (!problem.empty()) return usage_error(spec, problem);
     }
-    if (settings.servers.empty()) settings.servers = servers_from_flags();
+    if (settings.servers.empty() || has_updated_servers()) settings.servers = servers_from_flags();
     if (const int error = resolve_mount_point(parsed.positionals.back(), &settings.directory); error != 0) {
         std::fprintf(stderr, "sandstore mount: %s: %s\n", parsed.positionals.back().c_str(), std::strerror(error));
         return 1;
     }
     settings.timeout_us = parse_duration_us(FLAGS_timeout).value_or(settings.timeout_us);
+    settings.wait_us = parse_duration_us(FLAGS_mount_wait).value_or(0);
+    if (flag_value("access_key").empty()) settings.cluster_key_file = flag_value("cluster_key_file");
     settings.remember_us = parse_duration_us(FLAGS_cache_time).value_or(settings.remember_us);
     settings.write_bytes_max = parse_size(FLAGS_cache_write).value_or(settings.write_bytes_max);
     settings.ahead_bytes = parse_size(FLAGS_cache_read).value_or(settings.ahead_bytes);

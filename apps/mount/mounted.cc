@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
+#include <future>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -16,6 +18,8 @@
 #include "actors/mount/mount_actor.h"
 #include "actors/objects/view_places.h"
 #include "apps/common/add_bucket_view.h"
+#include "apps/common/known_voters.h"
+#include "apps/common/own_node.h"
 #include "apps/common/remote_path.h"
 #include "apps/mount/handover.h"
 #include "apps/mount/mount_guard.h"
@@ -45,6 +49,7 @@ namespace {
 constexpr uint64_t kDrainUs = 120'000'000;
 constexpr uint64_t kAskAgainUs = 200'000;
 constexpr uint64_t kPortReleaseUs = 5'000'000;  // For the previous process to close its HTTP port.
+constexpr uint64_t kHostLookUs = 1'000'000;
 constexpr int kHighDescriptor = 255;
 
 class Mounted {
@@ -73,6 +78,7 @@ class Mounted {
         const EventPointer on_hang_up = watch_signal(SIGHUP);
         was_admitted_ = true;
         ready();
+        look_at_host();
         while (runtime_.run_until([this] { return unmounted_ || handover_.has_caller(); }, UINT64_MAX) && !unmounted_) {
             if (const auto successor = handover_.hand_over({settings_, *door_, *view_, guard_->descriptor()})) {
                 http_.reset();
@@ -213,7 +219,11 @@ class Mounted {
 
     void add_actors() {
         Dispatcher& dispatcher = runtime_.dispatcher();
-        dispatcher.add_actor({LocalAddress{pb::ACTOR_CLIENT}, [] { return std::make_unique<ClientActor>(); }});
+        dispatcher.add_actor({LocalAddress{pb::ACTOR_CLIENT}, [this] {
+                                  auto actor = std::make_unique<ClientActor>();
+                                  client_ = actor.get();
+                                  return actor;
+                              }});
         dispatcher.add_actor({LocalAddress{pb::ACTOR_MOUNT}, [] { return std::make_unique<MountActor>(); }});
         TransportOptions transport = TransportOptions::of_client(pb::Hello::CLIENT);
         transport.equal_servers = settings_.servers;
@@ -259,12 +269,39 @@ class Mounted {
         return start;
     }
 
+    static bool is_unreachable(const pb::Status& status) {
+        return status.code() == pb::STATUS_UNAVAILABLE || status.code() == pb::STATUS_DEADLINE_EXCEEDED;
+    }
+
+    // Saves the voters for the next start, and ends a mount that would keep root's key on a host that has left.
+    void look_at_host() {
+        if (unmounted_) return;
+        host_timer_.start_us(kHostLookUs);
+        if (has_left_.valid()) {
+            if (has_left_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
+            if (has_left_.get()) {
+                warn("Unmounting", "this machine has left the cluster, and the mount used its node's key");
+                host_timer_.stop();
+                return on_signal(SIGTERM);
+            }
+        }
+        const std::vector<std::string>& voters = client_->finder().voters();
+        if (settings_.cluster_key_file.empty() && voters == saved_voters_) return;
+        // Either file may be on a slow disk, or even in this mount.
+        has_left_ = std::async(std::launch::async, [this, voters = saved_voters_ = voters] {
+            remember_voters(settings_.servers, voters);
+            return !settings_.cluster_key_file.empty() && was_erased_by_leave(settings_.cluster_key_file);
+        });
+    }
+
     std::string find_cluster() {
-        const uint64_t until_us = runtime_.dispatcher().now_us() + settings_.timeout_us;
+        const uint64_t started_us = runtime_.dispatcher().now_us();
+        const uint64_t until_us = started_us + std::max(settings_.timeout_us, settings_.wait_us);
         pb::Status status;
         do {
             status = wait_for(pb::ACTOR_MOUNT, message_of(start_request()), settings_.timeout_us);
-            if (status.code() != pb::STATUS_INVALID_ARGUMENT) break;
+            const bool waits = settings_.wait_us > 0 && is_unreachable(status);
+            if (status.code() != pb::STATUS_INVALID_ARGUMENT && !waits) break;
             // A cluster that has just begun raises its feature level as soon as all have answered.
             runtime_.run_until([] { return false; }, kAskAgainUs);
         } while (runtime_.dispatcher().now_us() < until_us);
@@ -289,9 +326,7 @@ class Mounted {
 
     std::string start_failure(const pb::Status& status) const {
         const std::string what = str_cat("cannot mount ", settings_.directory, ": ", ClientStatus(status).text());
-        const bool is_unreachable =
-            status.code() == pb::STATUS_UNAVAILABLE || status.code() == pb::STATUS_DEADLINE_EXCEEDED;
-        return is_unreachable ? str_cat(what, "; check --servers and `sandstore status`") : what;
+        return is_unreachable(status) ? str_cat(what, "; check --servers and `sandstore status`") : what;
     }
 
     pb::Status wait_for(pb::ActorKind actor, Message request, uint64_t timeout_us) {
@@ -351,6 +386,10 @@ class Mounted {
     bool is_terminated_ = false;
     bool was_admitted_ = false;
     bool unmounted_ = false;
+    const ClientActor* client_ = nullptr;  // The runtime's.
+    std::vector<std::string> saved_voters_;
+    std::future<bool> has_left_;
+    LoopTimer host_timer_{runtime_.base(), [this] { look_at_host(); }};
 };
 
 }  // namespace

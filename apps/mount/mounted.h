@@ -20,6 +20,8 @@ struct MountSettings {
     std::string directory;             // Absolute.
     std::vector<std::string> options;  // As mount(8) takes them, without those that are said below.
     uint64_t timeout_us = 30'000'000;
+    uint64_t wait_us = 0;  // How long to keep trying to reach the cluster before mounting, beyond the first attempt.
+    std::string cluster_key_file;  // The mount ends when `sandstore leave` erases it.
     uint64_t remember_us = 60'000'000;
     uint64_t write_bytes_max = uint64_t{64} << 20;
     uint64_t ahead_bytes = uint64_t{8} << 20;

@@ -57,7 +57,8 @@ class Mounting(unittest.TestCase):
         wait_until("the cluster stores a file", lambda: run(
             [SANDSTORE, "fs", "put", "-", "/file"], input=b"content", env=environment).returncode == 0)
         cls.helper = folder / "mount.sandstore"
-        cls.helper.write_text((PACKAGING / "mount.sandstore").read_text().replace("@SANDSTORE_PROGRAM@", SANDSTORE))
+        helper = (PACKAGING / "mount.sandstore").read_text().replace("/var/lib/sandstore-mount", f"{folder}/state")
+        cls.helper.write_text(helper.replace("@SANDSTORE_PROGRAM@", SANDSTORE))
         cls.helper.chmod(0o755)
 
     def setUp(self):

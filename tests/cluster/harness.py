@@ -49,6 +49,7 @@ def clean_environment(**extra):
     kept = {name: value for name, value in os.environ.items() if not isolation.NODE_VARIABLES.fullmatch(name)}
     # A developer's profile must not lead a test to a real cluster.
     kept["XDG_CONFIG_HOME"] = f"{isolation.private_home()}/.config"
+    kept["XDG_STATE_HOME"] = f"{isolation.private_home()}/.local/state"
     return {**kept, **extra}
 
 
