@@ -83,7 +83,7 @@ class Init(SetupTest):
 @unittest.skipUnless(os.geteuid() == 0 and run(["unshare", "--mount", "--net", "true"]).returncode == 0,
                      "needs root, for mount and network namespaces")
 class AsRoot(unittest.TestCase):
-    """Root sets up a node that the user sandstore will run. tests/containers/walkthrough_test.py covers systemd."""
+    """Root sets up a node that the user sandstore will run. tests/hosts covers systemd."""
 
     # An installation in the current directory, on a machine without systemd. The ioctl brings up loopback.
     MACHINE = """
@@ -116,10 +116,7 @@ class AsRoot(unittest.TestCase):
             sandstore init; sandstore cluster rotate-keys --overlap=0s
             test "$(runuser -u sandstore -- cat ca.crt)" != "$(cat ca.old)"
             setpriv --reuid=12345 --regid=12345 --clear-groups sh -ec 'test -r ca.crt; test ! -r ca.key'
-            mkdir -p /run/systemd/system  # From here on, a script plays systemd.
-            printf '#!/bin/sh\\necho "$*" >> /run/asked; echo loaded' > ../../bin/systemctl
-            chmod +x ../../bin/systemctl
-            sandstore leave --force; grep 'disable --now sandstore' /run/asked; } >&2; ls -R""")))
+            sandstore leave --force; } >&2; ls -R""")))
 
     def test_a_group_may_hold_the_key_and_a_log_directory_is_created(self):
         output_of(self.on_machine("""

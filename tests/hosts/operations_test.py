@@ -1,0 +1,261 @@
+"""The operations pages and the Debian package, on hosts with a real systemd. It needs root.
+
+documented() takes a command from its page, so a page cannot change without this test.
+"""
+import functools
+import os
+import re
+import shutil
+import tempfile
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import machines
+import packages
+from machines import Machine
+from packages import SOURCE_DIR
+
+BINARY_DIR = Path(os.environ.get("SANDSTORE_BINARY_DIR", SOURCE_DIR / "build/release")).resolve()
+RELEASES = {"0.5": "381f71fb", "0.6": "64dbe2de"}
+SETTINGS = "/etc/sandstore/sandstore.env"
+BACKUPS = "/var/lib/sandstore-backup/cluster"
+
+
+def page_text(page: str) -> str:
+    return (SOURCE_DIR / "docs" / page).read_text()
+
+
+def documented(page: str, command: str, **values: str) -> str:
+    """Returns a command that the page has, with the values that a reader fills in."""
+    assert re.search(rf"(^|`|sudo ){re.escape(command)}(`| *#| *$)", page_text(page), re.M), f"{page} lacks `{command}`"
+    for word, value in values.items():
+        command = command.replace(word, value)
+    return command
+
+
+@functools.cache
+def package(kind: str) -> Path:
+    if kind == "static":
+        return packages.static_package(package("current"))
+    if kind in RELEASES:
+        return packages.release_package(RELEASES[kind], package("current"))
+    folder = tempfile.mkdtemp(prefix="sandstore-packages-")
+    unittest.addModuleCleanup(shutil.rmtree, folder)
+    return packages.current_package(BINARY_DIR, Path(folder))
+
+
+class HostsTest(unittest.TestCase):
+    system: Path
+
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="sandstore-hosts-")))
+
+    def host(self, number: int, kind: str = "current") -> Machine:
+        host = Machine(number, self.system, self.folder)
+        self.addCleanup(host.discard)
+        host.boot()
+        self.install(host, kind)
+        return host
+
+    def install(self, host: Machine, kind: str, flags: str = "") -> None:
+        """Without a terminal, a question of dpkg fails the command."""
+        shutil.copy(package(kind), host.disk / "var/tmp/sandstore.deb")
+        host.run(f"apt-get install -y {flags} /var/tmp/sandstore.deb; rm /var/tmp/sandstore.deb")
+
+    def join(self, host: Machine, member: Machine) -> None:
+        token = member.run("sandstore token create").split()[0]
+        host.run(documented("operations/setup.md", "sandstore join TOKEN", TOKEN=token))
+
+    def await_tolerance(self, host: Machine) -> None:
+        host.run(documented("operations/setup.md", "sandstore health --fault-tolerant --wait=10m"))
+
+    def first_host(self, kind: str = "current") -> Machine:
+        host = self.host(1, kind)
+        host.run(documented("operations/setup.md", "sandstore init"))
+        host.run("echo kept | sandstore fs put - /file")
+        return host
+
+    def cluster(self, kind: str = "current") -> list[Machine]:
+        hosts = [self.first_host(kind), self.host(2, kind), self.host(3, kind)]
+        for host in hosts[1:]:
+            self.join(host, hosts[0])
+        self.await_tolerance(hosts[0])
+        return hosts
+
+    def assert_serves(self, host: Machine) -> None:
+        host.run("systemctl is-active sandstore; sandstore health --wait=5m")
+        self.assertEqual(host.run("sandstore fs cat --timeout=1m /file 2>/dev/null"), "kept\n")
+
+    def schedule_backups(self, host: Machine, settings: str = "") -> None:
+        host.write("/etc/sandstore/backup.env", settings, 0o600)
+        host.run(documented("operations/backup.md", "systemctl start sandstore-backup"))
+        host.run(documented("operations/backup.md", "systemctl enable --now sandstore-backup.timer"))
+
+    def add_mount(self, host: Machine, servers: str, options: str = "") -> None:
+        [rest] = re.findall(r"^\S+ (/data fuse.sandstore \S+) 0 0$", page_text("guides/mount.md"), re.M)
+        host.write("/etc/fstab", f"{servers} {rest}{options} 0 0\n")
+        host.run("mkdir /data; systemctl daemon-reload; systemctl start data.mount")
+
+
+class Packages(HostsTest):
+    def test_an_upgrade_asks_nothing_and_a_purge_of_the_replaced_package_keeps_the_settings(self) -> None:
+        for release, successor in ("0.5", "current"), ("0.6", "current"), ("0.6", "static"):
+            with self.subTest(release=release, successor=successor):
+                host = self.first_host(release)
+                host.run("systemctl enable --now sandstore-backup.timer")
+                settings = host.run(f"cat {SETTINGS}")
+                self.install(host, successor)
+                if successor == "static":
+                    host.run("dpkg --purge sandstore")
+                self.assertEqual(host.run(f"cat {SETTINGS}"), settings)
+                host.run("systemctl is-active sandstore-backup.timer")
+                self.assert_serves(host)
+                host.run("systemctl restart sandstore")
+                self.assert_serves(host)
+            self.doCleanups()
+            self.setUp()
+
+    def test_the_node_and_the_timer_survive_reinstalling_and_changing_the_package(self) -> None:
+        host = self.first_host()
+        self.schedule_backups(host)
+        for before, kind, flags in (("", "current", "--reinstall"), ("apt-get remove -y sandstore", "current", ""),
+                                    ("", "static", ""), ("dpkg --purge sandstore", "current", "")):
+            host.run(before)
+            self.install(host, kind, flags)
+            host.run("systemctl is-active sandstore-backup.timer")
+            self.assert_serves(host)
+        host.run("systemctl stop sandstore")
+        self.install(host, "current", "--reinstall")
+        self.assertFalse(host.succeeds("systemctl is-active sandstore"))
+
+    def test_a_purged_host_joins_again(self) -> None:
+        first, second, third = self.first_host(), self.host(2), self.host(3, "0.6")
+        for host in second, third:
+            self.join(host, first)
+        self.await_tolerance(first)
+        for host in second, third:
+            host.run(documented("operations/install.md", "apt-get purge sandstore") + " -y")
+            self.install(host, "current")
+            if host is third:  # That release's package has deleted the settings.
+                self.assertIn("sandstore leave", host.run("! sandstore init"))
+                host.run("sandstore leave --shrink; rm -r /var/lib/sandstore/*")
+            self.join(host, first)
+            self.assert_serves(host)
+            self.await_tolerance(host)
+
+
+class OneHost(HostsTest):
+    def test_a_mount_and_its_users_stop_before_the_node_and_wait_for_it_at_boot(self) -> None:
+        host = self.first_host()
+        self.add_mount(host, "host-1:8080", ",timeout=2s")
+        host.write("/etc/systemd/system/app.service", "[Unit]\nRequiresMountsFor=/data\n[Service]\n"
+                   "ExecStart=sleep infinity\nExecStop=sh -c 'sleep 3; echo state > /data/saved'\n")
+        host.run("systemctl start app; systemctl disable sandstore")
+        host.reboot()
+        host.run("sleep 6")  # Three of the mount's timeouts pass without a cluster.
+        self.assertEqual(host.run("systemctl show --value -p ActiveState data.mount"), "activating\n")
+        host.run("systemctl start sandstore")
+        host.eventually("systemctl is-active data.mount")
+        self.assertEqual(host.run("cat /data/saved"), "state\n")
+
+        host.run("sandstore leave --force")
+        host.eventually("! mountpoint /data")
+        self.assertFalse(host.succeeds("systemctl is-active sandstore || systemctl is-enabled sandstore"))
+
+    def test_the_maintenance_check_reads_the_settings_that_systemd_would(self) -> None:
+        host = self.cluster()[2]
+        check = documented("operations/upgrading.md", "sandstore health --maintenance")
+        host.eventually(check)
+        for line, why in ("SANDSTORE_COPIES=many", "SANDSTORE_COPIES"), ("SANDSTORE_LOG_DIR=/srv/logs", "/srv/logs"):
+            self.assertRegex(host.run(f"echo {line} >> {SETTINGS}; ! {check}"), f"could not start again: .*{why}")
+            host.run(f"sed -i '$d' {SETTINGS}; {check} --wait=1m")
+
+        old = host.address
+        host.set_address("10.0.0.99")
+        for command in "sandstore status", "sandstore doctor":
+            self.assertIn(f"replace {old} everywhere in {SETTINGS}", host.run(f"{command} || true"))
+        host.run(f"sed -i s/{old}/{host.address}/g {SETTINGS}; systemctl restart sandstore")
+        self.assert_serves(host)
+        self.await_tolerance(host)
+
+    def test_the_timer_takes_a_printed_key_and_a_failed_run_can_be_repeated_at_once(self) -> None:
+        host = self.first_host()
+        key = host.run("sandstore user add ops --role=admin >/dev/null; sandstore key add ops 2>/dev/null")
+        [secret] = re.findall(r"SECRET_KEY=(\S+)", key)
+        host.write("/etc/sandstore/backup.env", key.replace(secret, "wrong" + secret), 0o600)
+        self.assertFalse(host.succeeds("systemctl start sandstore-backup"))
+        host.run("systemctl is-active sandstore-backup-retry.timer")
+        self.schedule_backups(host, key)
+        self.assertFalse(host.succeeds("systemctl is-active sandstore-backup-retry.timer"))
+        self.assertNotIn(secret, host.run("journalctl --sync; journalctl; cat /run/*.env || true"))
+
+        host.write("/etc/systemd/system/sandstore-backup-retry.timer.d/soon.conf",
+                   "[Timer]\nOnActiveSec=1s\nAccuracySec=1ms\n")
+        host.write("/etc/sandstore/backup.env", key.replace(secret, "wrong"), 0o600)
+        host.run("systemctl daemon-reload; systemctl reset-failed; ! systemctl start sandstore-backup")
+        host.eventually("journalctl -u sandstore-backup | grep 'repeated too quickly'")
+
+
+class Procedures(HostsTest):
+    def test_a_rolling_upgrade_and_a_key_rotation(self) -> None:
+        hosts = self.cluster("0.6")
+        for host in hosts:
+            self.install(host, "current")
+            host.eventually(documented("operations/upgrading.md", "sandstore health --maintenance"))
+            host.run(documented("operations/upgrading.md", "systemctl restart sandstore"))
+            host.eventually(documented("operations/upgrading.md", "sandstore health"))
+        hosts[0].run(documented("operations/upgrading.md", "sandstore cluster raise-features"))
+        self.schedule_backups(hosts[1])
+        self.add_mount(hosts[2], "host-1:8080,host-2:8080")
+        old_key = hosts[2].run("cat /etc/sandstore/cluster.key")
+        hosts[0].run(documented("operations/key-rotation.md", "sandstore cluster rotate-keys --overlap=10s"))
+        self.assertNotEqual(hosts[2].run("cat /etc/sandstore/cluster.key"), old_key)
+        hosts[2].run("echo new > /data/new; sync /data/new")
+        hosts[1].run("systemctl start sandstore-backup; systemctl restart sandstore")
+        self.assert_serves(hosts[1])
+
+    def test_a_timer_a_mount_and_a_profile_outlive_all_first_hosts(self) -> None:
+        hosts, client = self.cluster(), self.host(9)
+        [servers] = re.findall(r"SANDSTORE_SERVERS=(\S+)", page_text("operations/backup.md"))
+        key = hosts[0].run("sandstore user add ops --role=admin >/dev/null; sandstore key add ops 2>/dev/null")
+        ca = "/etc/sandstore/ca.crt"
+        client.write(ca, hosts[0].run(f"cat {ca}"))
+        client.write("/etc/sandstore/mount.key", key, 0o600)
+        self.schedule_backups(client, f"SANDSTORE_SERVERS={servers}\nSANDSTORE_TLS_CA={ca}\n{key}")
+        self.add_mount(client, servers, f",tls-ca={ca},credentials=/etc/sandstore/mount.key")
+        client.run(f"sandstore login host-1 --tls-ca={ca} --credentials-file=/etc/sandstore/mount.key")
+        for number in 4, 5, 6:
+            old = hosts.pop(0)
+            hosts.append(self.host(number))
+            self.join(hosts[-1], old)
+            old.run(documented("operations/setup.md", "sandstore leave"))
+            old.discard()
+            self.await_tolerance(hosts[-1])
+            client.run("systemctl reset-failed; systemctl start sandstore-backup; sandstore fs ls /")
+            client.run(f"echo {number} > /data/newest")
+        client.reboot()
+        client.eventually("systemctl is-active data.mount")
+        self.assertEqual(client.run("cat /data/file /data/newest"), "kept\n6\n")
+
+    def test_a_restore_after_the_loss_of_all_disks(self) -> None:
+        hosts = self.cluster()
+        self.schedule_backups(hosts[0])
+        for host in hosts:
+            host.cut_power()
+            shutil.rmtree(host.disk / "var/lib/sandstore")
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Machine.boot, hosts))
+        hosts[1].run(documented("operations/backup.md", "sandstore init"))
+        self.await_tolerance(hosts[0])
+        restore = documented("operations/backup.md", "sandstore backup restore /backups/library")
+        hosts[0].run(restore.replace("/backups/library", BACKUPS))
+        hosts[0].run(documented("operations/backup.md", "sandstore fsck"))
+        self.assert_serves(hosts[2])
+        hosts[0].run("systemctl start sandstore-backup")
+
+
+if __name__ == "__main__":
+    HostsTest.system = machines.base_system(BINARY_DIR / "sandstore")
+    machines.enter_private_namespaces()
+    unittest.main(verbosity=2)
