@@ -34,13 +34,11 @@ bool reports_no_data(const Message& reply) {
     return node.founding().storage() != 0 && node.founding().founding().empty() && node.raft().last_index() == 0;
 }
 
-std::vector<Message> local_statuses(const std::vector<std::string>& servers) {
+// Each server needs calls of its own: with several, NodeCalls uses only the one that connects first.
+Message local_status_of(const std::string& server) {
     pb::ClusterStatusRequest request;
     request.set_local(true);
-    std::vector<NodeCalls::Question> questions;
-    questions.reserve(servers.size());
-    for (const std::string& server : servers) questions.push_back({server, pb::ACTOR_STATUS, message_of(request)});
-    return NodeCalls(servers).ask_all(std::move(questions), kLostClusterAskUs);
+    return NodeCalls({server}).ask(message_of(std::move(request)), kLostClusterAskUs);
 }
 
 // Whether the directory is as a node leaves it while it waits for a cluster to join. The node may be running.
@@ -78,12 +76,12 @@ bool recreate_lost_cluster(NodeInstaller* installer) {
     others.pop_back();
     if (!exists(settings.get("members_file")) || others.empty() || !has_never_joined(settings)) return false;
     use_keys_of_node(settings);
-    const std::vector<Message> replies = local_statuses(others);
     std::string silent;
-    for (size_t i = 0; i < others.size(); ++i) {
-        if (replies[i]->cluster_status().nodes().empty()) {
-            str_append(&silent, silent.empty() ? "" : ", ", others[i]);
-        } else if (!reports_no_data(replies[i])) {
+    for (const std::string& server : others) {
+        const Message reply = local_status_of(server);
+        if (reply->cluster_status().nodes().empty()) {
+            str_append(&silent, silent.empty() ? "" : ", ", server);
+        } else if (!reports_no_data(reply)) {
             return false;
         }
     }

@@ -146,6 +146,13 @@ class Machine:
 
     def run(self, script: str) -> str:
         """Runs a bash script as root, and returns its output and errors. It must succeed."""
+        try:
+            return self.execute(script)
+        except AssertionError as failure:
+            failure.add_note(f"--- the journal of {self.name}\n{self.execute('journalctl --lines=30')}")
+            raise
+
+    def execute(self, script: str) -> str:
         if os.environ.get("SANDSTORE_TEST_TRACE"):
             print(time.strftime("%T"), self.name, script, flush=True)
         init = (self.cgroup / "payload/init.scope/cgroup.procs").read_text().split()[0]
@@ -157,7 +164,7 @@ class Machine:
 
     def succeeds(self, script: str) -> bool:
         try:
-            self.run(script)
+            self.execute(script)
         except AssertionError:
             return False
         return True

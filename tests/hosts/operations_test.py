@@ -130,7 +130,7 @@ class Packages(HostsTest):
         self.assertFalse(host.succeeds("systemctl is-active sandstore"))
 
     def test_a_purged_host_joins_again(self) -> None:
-        first, second, third = self.first_host(), self.host(2), self.host(3, "0.6")
+        first, second, third = self.first_host("0.6"), self.host(2), self.host(3, "0.6")
         for host in second, third:
             self.join(host, first)
         self.await_tolerance(first)
