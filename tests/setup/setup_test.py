@@ -95,7 +95,7 @@ class Setup(unittest.TestCase):
         self.assertIn("chromium", self.packages)
         self.setup("--long")
         self.assertEqual(self.packages, {"postgresql", "unicode-data", "liblucene8-java", "libnet-domain-tld-perl",
-                                         "tzdata", "libacl1-dev", "docker-registry", "qemu-user-static"})
+                                         "tzdata", "libacl1-dev", "docker-registry", "qemu-user-static", "debootstrap"})
 
     def test_only_services_that_setup_installed_are_disabled(self):
         self.system(DEBIAN_12, installed={"haproxy": "1"})
