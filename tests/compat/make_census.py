@@ -24,7 +24,7 @@ def main():
           contextlib.closing(cluster_of(SANDSTORE, 3, **FLAGS)) as cluster):
         cli = Cli(SANDSTORE, start(cluster))
         cli("fs", "mkdir", "/two", "/coded")
-        cli("fs", "setrep", "2", "/two")
+        cli("fs", "setcopies", "2", "/two")
         cli("fs", "setcoding", "2+1", "/coded")
         for path, content in FILES.items():
             cli.put(path, content)
