@@ -54,7 +54,12 @@ void Mover::end_comparison(Context& context) {
         if (rate != 0 && lack.bytes / rate > kRefillMaxS) round.relieved.insert(finding.node);
     }
     const bool is_news = !has_counted_ || (!depleted.empty() && report_.fewer() == 0 && !report_.estimated());
-    census.only_counts = is_news && is_large(census.first_page);
+    // Even the chunks of one page can take long to copy.
+    const bool may_copy_long = std::ranges::any_of(places, [this](const pb::Census::Node& node) {
+        const uint64_t rate = copies_.rate_of(node.node_id());
+        return rate != 0 && node.bytes() / rate > kUncountedMaxUs / 1'000'000;
+    });
+    census.only_counts = is_news && (is_large(census.first_page) || may_copy_long);
     if (census.only_counts) round.balancing = false;
     if (!census.only_counts) census.lacks.clear();
     for (const ChunkSurvey::Finding& finding : findings) {

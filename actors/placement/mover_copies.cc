@@ -31,10 +31,13 @@ bool Mover::relieve(const ChunkKey& key, PageChunk& chunk) {
         if (!round.relieved.contains(node) || known == nodes_.all().end()) continue;
         if ((is_own_share && !known->second.nearly_full()) || !review(round.page).has_substitute(key, chunk, node))
             continue;
-        chunk.refused.insert(node);
         chunk.copies.unable.insert(node);
     }
-    return !chunk.copies.unable.empty() && review(round.page).needs(key, chunk).homeless > 0;
+    if (chunk.copies.unable.empty()) return false;
+    // It has its new home already, but the empty place cannot be released while another node is down. So it is filled.
+    if (review(round.page).needs(key, chunk).homeless == 0) chunk.copies.unable.clear();
+    chunk.refused.insert(chunk.copies.unable.begin(), chunk.copies.unable.end());
+    return !chunk.copies.unable.empty();
 }
 
 void Mover::make_copies(Context& context) {

@@ -232,18 +232,32 @@ TEST_F(SimCensusCost, health_is_known_and_copies_begin_before_a_failed_disk_is_l
     EXPECT_EQ(site.walk().short_of_replicas(), 0U);
 }
 
+TEST(SimRebuild, ends_while_another_node_is_down) {
+    SimOptions options = census_options(1);
+    options.repair_delay_us = 3600 * kSecond;
+    options.repairer_interval_ms = 0;
+    ChunkSite site(6, 1, options, kSmallBuckets);
+    site.write("", 300);
+    site.cluster().kill("node-5");
+    site.cluster().chunk_disks("node-6")[0]->set_broken(ENODEV);
+    ASSERT_TRUE(site.await([&] { return site.report().copies_to_make() > 0; }));
+    EXPECT_TRUE(site.await([&] { return site.report().current() && site.report().copies_to_make() == 0; }));
+}
+
 TEST(SimDrain, an_election_does_not_keep_the_maintenance_check_waiting_for_its_end) {
-    ChunkSite site(6, 1, census_options(1));
-    site.write("", 2000);
-    const std::string drained = site.cluster().ids().back();
-    site.change_members(pb::ChangeMembership::Change::LEAVE, drained);
-    site.run_for(3 * kSecond);
-    const std::string leader = site.cluster().leader();
-    site.cluster().kill(leader);
-    site.cluster().start(leader);
-    ASSERT_TRUE(site.await([&] { return may_be_stopped(site.status(), site.cluster().ids()[3]).yes; }));
-    EXPECT_GT(site.walk().places_on(drained), 500U);
-    EXPECT_TRUE(site.await([&] { return is_drained(site.status(), drained).yes; }));
+    for (const uint64_t chunks : {900, 2000}) {  // One page, and several.
+        ChunkSite site(6, 1, census_options(1));
+        site.write("", chunks);
+        const std::string drained = site.cluster().ids().back();
+        site.change_members(pb::ChangeMembership::Change::LEAVE, drained);
+        site.run_for(3 * kSecond);
+        const std::string leader = site.cluster().leader();
+        site.cluster().kill(leader);
+        site.cluster().start(leader);
+        ASSERT_TRUE(site.await([&] { return may_be_stopped(site.status(), site.cluster().ids()[3]).yes; }));
+        EXPECT_GT(site.walk().places_on(drained), chunks / 4);
+        EXPECT_TRUE(site.await([&] { return is_drained(site.status(), drained).yes; }));
+    }
 }
 
 TEST(SimRebalance, starts_by_itself_once_unless_it_is_off) {
