@@ -123,10 +123,9 @@ std::optional<pb::KeyRotation> next_rotation_record(const pb::RaftConfiguration&
         return std::nullopt;
     } else if (record.stage() == pb::KeyRotation::DISTRIBUTING) {
         if (!record.awaits_clients() || is_stable) next.set_stage(pb::KeyRotation::SWITCHING);
-    } else if (record.stage() == pb::KeyRotation::SWITCHING) {
-        begin_overlap(&next, leader.wall_us);
     } else {
-        next.set_stage(pb::KeyRotation::DONE);
+        const bool has_switched = record.stage() == pb::KeyRotation::SWITCHING;
+        has_switched ? begin_overlap(&next, leader.wall_us) : next.set_stage(pb::KeyRotation::DONE);
     }
     if (next.SerializeAsString() == record.SerializeAsString()) return std::nullopt;
     next.set_revision(record.revision() + 1);

@@ -27,7 +27,7 @@ enum class Event : uint8_t { kFullDriveFails, kHalfFullHostDrains };
 double hours_of(Event event, uint64_t object_bytes) {
     constexpr uint64_t kScaledChunkBytes = 4096;
     const auto scaled = [&](uint64_t bytes) { return bytes * kScaledChunkBytes / object_bytes; };
-    const char* given = std::getenv("SANDSTORE_CHUNKS_PER_DRIVE");
+    const char* given = std::getenv("SANDSTORE_TEST_CHUNKS_PER_DRIVE");
     const uint64_t per_drive = given != nullptr ? std::strtoull(given, nullptr, 10) : 300;
     SimOptions options;
     options.chunk_disks = kReferenceDrives;

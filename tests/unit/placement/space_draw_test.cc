@@ -86,6 +86,7 @@ TEST(SpaceDraw, unequal_nodes_fill_to_nine_tenths_of_what_was_promised) {
     for (const std::vector<uint64_t>& totals : std::vector<std::vector<uint64_t>>{
              {1, 1, 2, 2}, {1, 1, 1, 3}, {1, 2, 4, 8, 8}, {1, 1, 1, 1, 1, 1, 4, 4}, {2, 2, 2, 2}}) {
         std::vector<SizedNodes::Size> sizes;
+        sizes.reserve(totals.size());
         for (const uint64_t total : totals) sizes.push_back({total * 1000});
         SizedNodes nodes(sizes);
         const uint64_t promised = nodes.promised(3);
