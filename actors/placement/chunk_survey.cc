@@ -34,8 +34,8 @@ void ChunkSurvey::ask_pages(size_t search, Context& context) {
         chunks.set_only_digests(true);
         chunks.set_digests(!is_coarse);
         chunks.set_coarse_digests(is_coarse);
-        const RequestId request = context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kDigestsTimeoutUs);
-        asked_[request] = {search, is_of_held};
+        queries_.emplace_back(Asked{search, is_of_held}, std::move(query));
+        if (queries_.size() == 1) send_first_query(context);
     };
     at.wanted.reset();
     at.held.reset();
@@ -53,6 +53,11 @@ void ChunkSurvey::ask_pages(size_t search, Context& context) {
     asked_[context.ask(chunks, message_of(std::move(list)), kDigestsTimeoutUs)] = {search, true};
 }
 
+void ChunkSurvey::send_first_query(Context& context) {
+    auto& [asked, query] = queries_.front();
+    asked_[context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kDigestsTimeoutUs)] = asked;
+}
+
 bool ChunkSurvey::on_answer(const Message& message, Context& context) {
     const auto found = asked_.extract(message->reply_to());
     if (found.empty()) return false;
@@ -67,6 +72,8 @@ bool ChunkSurvey::on_answer(const Message& message, Context& context) {
     } else if (const pb::QueryResult& result = message->query_result();
                is_coarse ? result.has_coarse_chunk_digests() : result.has_chunk_digests()) {
         (is_of_held ? search.held : search.wanted) = is_coarse ? result.coarse_chunk_digests() : result.chunk_digests();
+        queries_.pop_front();
+        if (!queries_.empty()) send_first_query(context);
     } else {
         failure_ = status_of(pb::STATUS_UNAVAILABLE, "the state machine returned no digests");
         asked_.clear();

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -62,6 +63,7 @@ class ChunkSurvey {
     };
 
     void ask_pages(size_t search, Context& context);
+    void send_first_query(Context& context);
     // Returns whether there are further pages to compare.
     static bool compare(Search& search);
 
@@ -73,6 +75,8 @@ class ChunkSurvey {
         bool is_of_held = false;  // Otherwise of the wanted digests.
     };
     std::map<RequestId, Asked> asked_;
+    // The first is in flight. One for each node at once could overflow the state machine's mailbox in every round.
+    std::deque<std::pair<Asked, pb::Query>> queries_;
     pb::Status failure_;
 };
 
