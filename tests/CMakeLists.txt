@@ -406,6 +406,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
             sandstore_process_test(cluster_rotation_record cluster/rotation_record_test.py)
             sandstore_process_test(cluster_leaving cluster/leaving_test.py)
             sandstore_process_test(cluster_host_changes cluster/host_changes_test.py)
+            sandstore_process_test(cluster_standby cluster/standby_test.py)
             sandstore_process_test(cluster_growing cluster/growing_test.py)
             sandstore_process_test(cluster_other_servers cluster/other_servers_test.py)
             sandstore_process_test(cluster_proxies cluster/proxies_test.py)

@@ -42,7 +42,8 @@ Placement::Vacancy PageReview::vacancy(const ChunkKey& key, const PageChunk& chu
 PageReview::Needs PageReview::needs(const ChunkKey& key, const PageChunk& chunk) const {
     Needs needs;
     if (is_whole(chunk.copies, homes_)) {
-        needs.has_work = crowded_place(key, chunk).has_value();
+        // A whole chunk has no place on the standby, which may hold it all the same, as after an undone drain.
+        needs.has_work = chunk.copies.holders.contains(homes_.standby) || crowded_place(key, chunk).has_value();
         return needs;
     }
     const auto choose = [&](const std::vector<std::string>& taken) -> std::optional<std::string> {

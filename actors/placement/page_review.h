@@ -29,7 +29,7 @@ class PageReview {
                                const std::vector<std::string>& taken) const;
 
     struct Needs {
-        bool has_work = false;    // A copy can be made or a place be changed, other than for the standby.
+        bool has_work = false;    // A place can be changed, or a copy be made other than for the standby.
         uint32_t homeless = 0;    // Missing places that a node can take.
         bool lacks_node = false;  // A place is missing, and no node can take it.
     };
