@@ -280,7 +280,7 @@ void VolumeStore::take_stored(Volume& volume, uint64_t offset, Put& put, Context
     const std::optional<ChunkIndex::Entry> there = index_.find(put.head.key);
     put.is_refused = !put.moved_from && options_.is_index_full();
     garbage_came_ = garbage_came_ || put.is_refused;
-    // Or it was deleted, or stored anew, while it was being moved.
+    // Or it was deleted, or rewritten, while it was being moved.
     if (put.is_refused || (put.moved_from && (!there || there->place() != *put.moved_from))) {
         written.kind = VolumeIndexEntry::Kind::kGone;
         volume.pending.push_back(written);

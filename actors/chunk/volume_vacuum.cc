@@ -178,7 +178,7 @@ void VolumeStore::on_vacuum_read(const std::vector<ChunkIndex::Entry>& entries, 
         const Payload record = outcome.payload.slice(at, length);
         at += length;
         const std::optional<ChunkIndex::Entry> there = index_.find(entry.key);
-        if (!there || there->place() != entry.place()) continue;  // Removed, or stored anew, since.
+        if (!there || there->place() != entry.place()) continue;  // Removed, or rewritten, since.
         DecodedHead decoded = decode_head_of(record.slice(0, head).flat().flat_view(), entry);
         Payload data = record.slice(head, length - std::min(length, head));
         const bool whole = decoded.problem == HeadProblem::kNone && data.size() == entry.length &&

@@ -94,7 +94,7 @@ ChunkCount::Shortage ChunkCount::shortage_of(const ChunkPage& page, const PageCh
             return page.parts_readable(chunk, node, unverified_) < chunk.data &&
                    !planted("stripes-without-parity-counted");
         }
-        // Readers go to the places. What others still hold helps only whoever makes another copy.
+        // Clients read only from the places. A replica on another node is useful only as a source for repair.
         if (std::ranges::count(copies.places, node) == 0) return copies.holders.size() == 1;
         return !is_readable_without(copies, node, unverified_);
     };

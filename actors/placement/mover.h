@@ -16,8 +16,8 @@
 //
 // A round reads the census (actors/state/chunk_census.h), and compares each node's digests with the namespace's
 // (chunk_survey.h). It then lists, page by page, the ids where a node differs or where the census shows work
-// (census_plan.h). Without a census it lists all ids. For each page all nodes are asked what they hold, whoever lacks a
-// copy that it should have is made to fetch it, and then the places of the page are changed through the log where they
+// (census_plan.h). Without a census it lists all ids. For each page all nodes are asked what they hold, each node that
+// lacks one of its replicas is made to fetch it, and then the places of the page are changed through the log where they
 // must be (copy_plan.h), until there is nothing left to do on that page. All that counts is in the log and on the
 // nodes: a round that is broken off has done no harm, and the next leader goes on from what is there. The log also has
 // how long each node has been down (outages.h) and how far a long repair has come (repair_bookmark.h).

@@ -26,7 +26,7 @@ namespace sandstore::thread_disk_test {
 namespace fs = std::filesystem;
 using Operation = pb::DiskOperation;
 
-// Stands in for the dispatcher: remembers the answers in the order in which they come.
+// A fake dispatcher, which records the responses in the order of their arrival.
 class AnswerHost final : public PortHost {
  public:
     uint64_t now_us() const override { return 1; }
