@@ -1,8 +1,10 @@
 // How a call of the blocking client ended: a status, and a value when it is OK.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "messages/common.pb.h"
@@ -39,6 +41,16 @@ struct [[nodiscard]] ClientStatus {
     // Whether the failure has this cause, also if the server runs an earlier release.
     bool has_reason(pb::Status::Reason wanted) const;
     bool is_of_a_given_up_upload() const;  // Of write_file(): it may be begun again.
+
+    // `auto [code, message] = status` binds these two fields, whatever others there are.
+    template <size_t kIndex>
+    auto& get() {
+        return std::get<kIndex>(std::tie(code, message));
+    }
+    template <size_t kIndex>
+    const auto& get() const {
+        return std::get<kIndex>(std::tie(code, message));
+    }
 };
 
 template <typename Value>
@@ -68,3 +80,9 @@ class [[nodiscard]] Result {
 };
 
 }  // namespace sandstore
+
+template <>
+struct std::tuple_size<sandstore::ClientStatus> : std::integral_constant<size_t, 2> {};
+template <size_t kIndex>
+struct std::tuple_element<kIndex, sandstore::ClientStatus>
+    : std::tuple_element<kIndex, std::tuple<sandstore::pb::StatusCode, std::string>> {};
