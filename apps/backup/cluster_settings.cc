@@ -8,6 +8,7 @@
 #include "actors/root/cluster_dialect.h"
 #include "apps/backup/backup_tools.h"
 #include "apps/common/drive_defaults.h"
+#include "apps/salvage/damaged_pages.h"
 #include "client/calls.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
