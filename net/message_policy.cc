@@ -72,6 +72,7 @@ Travels between_nodes(Body body) {
         case Body::kGroupFigures:
         case Body::kHandRows:
         case Body::kRowsMoved:
+        case Body::kDroppedGroupsFenced:
         case Body::kGroupsCensus:
         case Body::kTableUsage:
         case Body::kShardCall:
@@ -160,6 +161,8 @@ Travels between_nodes(Body body) {
         case Body::kStartMover:
         case Body::kStartStripes:
         case Body::kStartCoder:
+        case Body::kCodingPolicy:
+        case Body::kCodingReport:
         case Body::kCopiesReport:
         case Body::kEarlierChunks:
         case Body::kLeaderNotes:

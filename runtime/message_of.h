@@ -80,6 +80,8 @@ namespace sandstore {
     X(StartStripes, start_stripes)                   \
     X(StripeWrite, stripe_write)                     \
     X(StartCoder, start_coder)                       \
+    X(CodingPolicy, coding_policy)                   \
+    X(CodingReport, coding_report)                   \
     X(StartMount, start_mount)                       \
     X(KernelCall, kernel_call)                       \
     X(KernelReply, kernel_reply)                     \
@@ -98,6 +100,7 @@ namespace sandstore {
     X(HandRows, hand_rows)                           \
     X(RowsTaken, rows_taken)                         \
     X(RowsMoved, rows_moved)                         \
+    X(DroppedGroupsFenced, dropped_groups_fenced)    \
     X(ReplicaState, replica_state)                   \
     X(GroupsCensus, groups_census)                   \
     X(ScrubRate, scrub_rate)                         \

@@ -1,5 +1,5 @@
-// A node's profile: its roles, storage tier, shard limit, zone and rack. The root group's configuration records the
-// profiles of its members, so every leader knows them, also for members that are down.
+// A node's profile: its roles, storage tier, shard limit, zone, rack and host. The root group's configuration records
+// the profiles of its members, so every leader knows them, also for members that are down.
 #pragma once
 
 #include <algorithm>
@@ -37,7 +37,8 @@ inline bool has_all_roles(const pb::NodeProfile& profile) {
 // Compares what an operator sets with flags.
 inline bool have_same_flags(const pb::NodeProfile& a, const pb::NodeProfile& b) {
     return a.no_master() == b.no_master() && a.no_data() == b.no_data() && a.no_coordination() == b.no_coordination() &&
-           a.tier() == b.tier() && a.max_shards() == b.max_shards() && a.zone() == b.zone() && a.rack() == b.rack();
+           a.tier() == b.tier() && a.max_shards() == b.max_shards() && a.zone() == b.zone() && a.rack() == b.rack() &&
+           a.host() == b.host();
 }
 
 // Compares everything but the id.

@@ -18,11 +18,12 @@ std::map<std::string, size_t> voters_by_domain(const std::vector<std::string>& v
         const std::string& rack = found->second.rack();
         if (!zone.empty()) ++counts["zone " + zone];
         if (!rack.empty()) ++counts[str_cat("rack ", rack, zone.empty() ? "" : " of zone ", zone)];
+        if (!found->second.host().empty()) ++counts["host " + found->second.host()];
     }
     return counts;
 }
 
-// Those with the fewest voters in their own zone and rack come first.
+// Those with the fewest voters in their own zone, rack and host come first.
 std::vector<std::string> by_crowding(std::vector<std::string> candidates, const std::vector<std::string>& voters,
                                      const NodeDomains& domains) {
     std::map<std::string, size_t> counts = voters_by_domain(voters, domains);

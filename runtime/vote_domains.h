@@ -1,4 +1,4 @@
-// The rule that a change of the root group's voters must not make the group depend on one more zone or rack.
+// The rule that a change of the root group's voters must not make the group depend on one more zone, rack or host.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace sandstore {
 
 inline constexpr uint32_t kCandidatesLevel = feature::kCandidates;
 
-// The zone and rack of each node, by id. A node without a label shares that domain with no other.
+// The zone, rack and host of each node, by id. A node without a label shares that domain with no other.
 using NodeDomains = std::map<std::string, pb::Member>;
 
 // Returns a clause such as "2 of 4 voters would be in zone a" if `before` keeps a majority without some domain and

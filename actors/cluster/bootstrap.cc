@@ -54,6 +54,7 @@ Message balancer_start(const std::string& node_id, const pb::StartMover& mover) 
     pb::StartBalancer start;
     start.set_node_id(node_id);
     start.set_replace_delay_us(mover.repair_delay_us());
+    start.set_host_replace_delay_us(mover.host_repair_delay_us());
     return message_of(std::move(start));
 }
 

@@ -24,7 +24,7 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
     }
     const uint64_t drawn = StateHasher(StateHasher::Kind::kGroup).add(table->name()).value();
     const SpreadRule rule = nodes_.domains().rule_for_voters(kGroupReplicas);
-    if (rule.by_zone || rule.by_rack) {
+    if (rule.has_domains()) {
         // In a mere rotation, the first node of each zone would be chosen far more often than its neighbors.
         std::ranges::sort(voters, {}, [drawn](const pb::RaftStorage* storage) {
             return StateHasher(StateHasher::Kind::kGroup).add(drawn).add(storage->id()).value();

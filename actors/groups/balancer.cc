@@ -107,6 +107,7 @@ void Balancer::receive(Message message, Context& context) {
 void Balancer::on_start(const pb::StartBalancer& start, Context& context) {
     settings_ = start;  // Also after a reload of the delay.
     up_.insert(start.node_id());
+    down_.note_working(start.node_id(), context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -132,7 +133,7 @@ void Balancer::on_peer(const std::string& node, bool up, Context& context) {
     storages_.erase(node);  // It may have a new disk.
     if (up) {
         up_.insert(node);
-        down_.note_working(node);
+        down_.note_working(node, context);
         tell_hosts(context);
     } else {
         up_.erase(node);
@@ -156,7 +157,8 @@ GroupNodes Balancer::known_nodes(Context& context) {
         node.rack = std::move(labels.rack);
         if (node.is_up) continue;
         down_.note_failing(name, context);
-        node.is_away = !maintenance_ && down_.has_lasted(name, settings_->replace_delay_us(), context.now_us());
+        const RepairDelays delays{settings_->replace_delay_us(), settings_->host_replace_delay_us()};
+        node.is_away = !maintenance_ && down_.judge(name, members_, delays, context.now_us()) != Outages::Loss::kNone;
     }
     for (const std::string& name : members_.leaving()) nodes[name].is_leaving = true;
     return nodes;

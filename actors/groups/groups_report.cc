@@ -1,6 +1,7 @@
 #include "actors/groups/groups_report.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <set>
 #include <string>
 #include <string_view>
@@ -10,7 +11,9 @@
 #include "actors/groups/replica_watch.h"
 #include "actors/groups/table_label.h"
 #include "actors/placement/shard_plan.h"
+#include "runtime/failure_margin.h"
 #include "runtime/node_pools.h"
+#include "runtime/planted.h"
 #include "runtime/redundancy.h"
 #include "runtime/replica_condition.h"
 #include "runtime/status_reason.h"
@@ -98,6 +101,8 @@ class GroupsJudge {
             add_demand(group, pb::NodeDemand::RANGES, is_catalog ? kMasterPool : kDataPool, kGroupReplicas);
         }
         for (const JudgedReplica& judged : replicas_) add_to_node(group, *judged.replica, serves && !lacks_documents);
+        add_to_hosts(group);
+        add_margin(group, serves && !lacks_documents);
         const std::string exposure = group.has_shard() ? shard_exposure(group, members_)
                                                        : group_exposure(group, is_catalog ? masters_ : data_nodes_);
         if (!exposure.empty()) {
@@ -110,6 +115,11 @@ class GroupsJudge {
             node.set_node_id(id);
             *report_.add_nodes() = std::move(node);
         }
+        for (auto& [name, host] : hosts_) {
+            host.set_node_id(name);
+            *report_.add_hosts() = std::move(host);
+        }
+        report_.mutable_margin();  // Also without ranges, it shows that the hosts were judged.
         for (const auto& [id, member] : members_) {
             if (member.is_member && member.is_away) report_.add_lost_nodes(id);
         }
@@ -282,6 +292,69 @@ class GroupsJudge {
         if (!serves) note(node.mutable_stuck(), group, [this] { return troubles(); });
     }
 
+    std::string_view host_of(const JudgedReplica& judged) const {
+        const auto member = members_.find(judged.replica->node());
+        return member == members_.end() ? std::string_view() : member->second.host;
+    }
+
+    // As add_to_node(), for all replicas on a labeled host at once.
+    void add_to_hosts(const pb::Group& group) {
+        std::set<std::string_view> hosts;
+        for (const JudgedReplica& judged : replicas_) hosts.insert(host_of(judged));
+        hosts.erase("");
+        for (const std::string_view host : hosts) {
+            const auto continues = [&](const JudgedReplica& each) {
+                return host_of(each) != host && each.counts() && !each.is_full;
+            };
+            const auto keeps_documents = [&](const JudgedReplica& each) {
+                return host_of(each) != host && each.counts() && each.has_documents();
+            };
+            const bool is_dispensable = has_majority(pb::GroupReplica::COMES, continues) &&
+                                        has_majority(pb::GroupReplica::GOES, continues) &&
+                                        (!group.has_shard() || std::ranges::any_of(replicas_, keeps_documents));
+            if (is_dispensable || planted("host-stop-ignores-ranges")) continue;
+            note(hosts_[std::string(host)].mutable_needed(), group, [&] {
+                const auto here =
+                    std::ranges::count_if(replicas_, [&](const auto& one) { return host_of(one) == host; });
+                const std::string why = troubles();
+                return str_cat("the host has ", here, " of its ", replicas_.size(), " replicas",
+                               why.empty() ? "" : ", and ", why);
+            });
+        }
+    }
+
+    void add_margin(const pb::Group& group, bool serves) {
+        int32_t drives = INT32_MAX;
+        int32_t hosts = INT32_MAX;
+        const auto require = [&](size_t needed, const auto& counts) {
+            std::vector<std::string_view> on_drives;
+            std::vector<std::string_view> on_hosts;
+            for (const JudgedReplica& each : replicas_) {
+                if (!counts(each)) continue;
+                on_drives.push_back(each.replica->node());
+                on_hosts.push_back(host_or_node(host_of(each), each.replica->node()));
+            }
+            drives = std::min(drives, spare_domains(std::move(on_drives), needed));
+            hosts = std::min(hosts, spare_domains(std::move(on_hosts), needed));
+        };
+        // A new replica gets its vote only after it has caught up, so a move costs no margin unless its node fails.
+        const auto comes = [](const JudgedReplica& each) { return each.replica->phase() == pb::GroupReplica::COMES; };
+        const bool has_moved =
+            std::ranges::all_of(replicas_, [&](const auto& one) { return !comes(one) || one.counts(); });
+        for (const pb::GroupReplica::Phase without : {pb::GroupReplica::COMES, pb::GroupReplica::GOES}) {
+            if (has_moved && without == pb::GroupReplica::COMES) continue;
+            const auto votes = [without](const JudgedReplica& each) { return each.replica->phase() != without; };
+            require(static_cast<size_t>(std::ranges::count_if(replicas_, votes)) / 2 + 1,
+                    [&](const JudgedReplica& each) {
+                        return votes(each) && (each.nearly_counts() || (comes(each) && !each.is_down));
+                    });
+        }
+        if (group.has_shard()) require(1, [](const JudgedReplica& each) { return each.nearly_has_documents(); });
+        const int32_t least = serves ? 0 : -1;
+        const auto name = [&group] { return str_cat(table_label(group.name()), " (group ", group.id(), ")"); };
+        lower_margin(std::max(drives, least), std::max(hosts, least), name, report_.mutable_margin());
+    }
+
     std::string troubles() const {
         std::string text;
         for (const JudgedReplica& judged : replicas_) {
@@ -320,6 +393,7 @@ class GroupsJudge {
     size_t wanted_of_catalog_ = 0;
     std::vector<JudgedReplica> replicas_;  // Of the group being added.
     std::map<std::string, pb::GroupsReport::Node> nodes_;
+    std::map<std::string, pb::GroupsReport::Node> hosts_;
     pb::GroupsReport report_;
 };
 

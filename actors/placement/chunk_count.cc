@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/failure_margin.h"
 #include "runtime/node_pools.h"
 #include "runtime/planted.h"
 #include "runtime/redundancy.h"
@@ -27,6 +28,7 @@ void ChunkCount::add_walked(const PageReview& page) {
     for (const auto& [key, chunk] : page.page().chunks) {
         add_demand(chunk, page.homes(), 1);
         add_shortage(shortage_of(page.page(), chunk, page.homes()), {}, 1);
+        add_margin(page, key, chunk, nullptr, 1);
         add_copies(chunk.homeless, chunk.homeless * chunk.bytes);
         add_findings(page, key, chunk);
         add_exposure(page, key, chunk, to_string(chunk.is_single_fragment() ? chunk.stripe : key), 1);
@@ -42,6 +44,7 @@ void ChunkCount::add_row(const pb::Census::Row& row, const PageReview& example) 
         add_demand(chunk, example.homes(), row.count());
         const Shortage shortage = shortage_of(example.page(), chunk, example.homes());
         add_shortage(shortage, {}, row.count());
+        add_margin(example, key, chunk, nullptr, row.count());
         if (shortage.has_none && report_.problem().empty()) {
             std::string places;
             for (const std::string& node : chunk.copies.places) str_append(&places, places.empty() ? "" : ", ", node);
@@ -61,8 +64,10 @@ void ChunkCount::add_listed(const PageReview& page) {
         return;
     ChunkPage assumed = page.page();
     assumed.assume_held(homes);
+    const PageReview assumed_review = page.of(assumed);
     for (const auto& [key, chunk] : chunks) {
         add_shortage(shortage_of(page.page(), chunk, homes), shortage_of(assumed, assumed.chunks.at(key), homes), 1);
+        add_margin(page, key, chunk, &assumed_review, 1);
         add_findings(page, key, chunk);
     }
 }
@@ -82,6 +87,12 @@ pb::CopiesReport ChunkCount::finish(const CopyHomes& homes) const {
         count.set_node_id(node);
         *report.add_nodes() = std::move(count);
     }
+    for (const auto& [host, last] : last_on_hosts_) {
+        pb::CopiesReport::Node& line = *report.add_hosts();
+        line.set_node_id(host);
+        line.set_last(last);
+    }
+    report.mutable_margin();  // Also without chunks, it shows that the hosts were counted.
     return report;
 }
 
@@ -109,6 +120,23 @@ void ChunkCount::add_shortage(const Shortage& shortage, const Shortage& counted,
     if (shortage.has_none && !counted.has_none) report_.set_none(report_.none() + chunks);
     for (const std::string& node : shortage.last) {
         if (std::ranges::count(counted.last, node) == 0) nodes_[node].set_last(nodes_[node].last() + chunks);
+    }
+}
+
+void ChunkCount::add_margin(const PageReview& page, const ChunkKey& key, const PageChunk& chunk,
+                            const PageReview* assumed, uint64_t chunks) {
+    if (chunk.parts > 0 && key != chunk.stripe) return;  // A stripe counts once.
+    const PageReview::Margin margin = page.margin(chunk, unverified_);
+    const auto name = [&] {
+        if (chunk.parts > 0) return str_cat("data with erasure coding ", chunk.data, "+", chunk.parts - chunk.data);
+        return str_cat("data with a replication factor of ", page.homes().copies_of(chunk.copies));
+    };
+    lower_margin(margin.drives, margin.hosts, name, report_.mutable_margin());
+    if (margin.needed_hosts.empty() || planted("host-stop-ignores-chunks")) return;
+    std::vector<std::string> counted;
+    if (assumed != nullptr) counted = assumed->margin(assumed->page().chunks.at(key), unverified_).needed_hosts;
+    for (const std::string& host : margin.needed_hosts) {
+        if (std::ranges::count(counted, host) == 0) last_on_hosts_[host] += chunks;
     }
 }
 

@@ -1,4 +1,5 @@
-// The count of one round of the Mover: missing replicas, last copies and exposure (pb::CopiesReport). A plain object.
+// The count of one round of the Mover: missing replicas, last copies, exposure and the failure margin
+// (pb::CopiesReport). A plain object.
 //
 // A walk adds every chunk. With a census, the round adds its rows, which assume that each node that answers holds what
 // belongs there, and then what the listed chunks lack beyond that. A listed chunk never improves the count, since it
@@ -46,6 +47,9 @@ class ChunkCount {
 
     Shortage shortage_of(const ChunkPage& page, const PageChunk& chunk, const CopyHomes& homes) const;
     void add_shortage(const Shortage& shortage, const Shortage& counted, uint64_t chunks);
+    // Call it for each chunk of the page. `assumed`: the page as the census has counted it already, or null.
+    void add_margin(const PageReview& page, const ChunkKey& key, const PageChunk& chunk, const PageReview* assumed,
+                    uint64_t chunks);
     void add_demand(const PageChunk& chunk, const CopyHomes& homes, uint64_t chunks);
     // `example` names the chunk or stripe; "": any of several.
     void add_exposure(const PageReview& page, const ChunkKey& key, const PageChunk& chunk, const std::string& example,
@@ -59,6 +63,7 @@ class ChunkCount {
     pb::CopiesReport report_;
     std::map<std::string, pb::CopiesReport::Node> nodes_;
     std::map<std::string, uint64_t> bytes_;
+    std::map<std::string, uint64_t> last_on_hosts_;
 };
 
 }  // namespace sandstore

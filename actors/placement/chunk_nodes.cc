@@ -49,7 +49,7 @@ void ChunkNodes::decide_members() {
         relabel(id, &node);
         node.is_member =
             has_configuration_ ? node.is_configured && !node.is_leaving && !node.address.empty() : node.is_listed;
-        if (node.is_member) members.push_back({id, node.zone, node.rack});
+        if (node.is_member) members.push_back({id, node.zone, node.rack, node.host});
     }
     member_count_ = members.size();
     domains_ = FailureDomains(members);
@@ -63,9 +63,10 @@ void ChunkNodes::decide_members() {
 
 bool ChunkNodes::relabel(std::string_view id, Node* node) {
     NodeLabels::Labels labels = labels_.of(id);
-    if (labels.zone == node->zone && labels.rack == node->rack) return false;
+    if (labels.zone == node->zone && labels.rack == node->rack && labels.host == node->host) return false;
     node->zone = std::move(labels.zone);
     node->rack = std::move(labels.rack);
+    node->host = std::move(labels.host);
     ++labels_version_;
     return true;
 }
@@ -73,7 +74,7 @@ bool ChunkNodes::relabel(std::string_view id, Node* node) {
 Location ChunkNodes::location_of(std::string_view node) const {
     const auto found = nodes_.find(node);
     if (found == nodes_.end()) return {node, "", ""};
-    return {found->first, found->second.zone, found->second.rack};
+    return {found->first, found->second.zone, found->second.rack, found->second.host};
 }
 
 void ChunkNodes::set_up(std::string_view node, bool up) {

@@ -32,6 +32,7 @@ class ChunkNodes {
         std::string address;
         std::string zone;  // Empty: not known.
         std::string rack;  // Of those in its zone.
+        std::string host;
         uint64_t chunk_bytes = 0;
         uint64_t disk_total_bytes = 0;
         uint64_t disk_free_bytes = 0;
@@ -71,7 +72,7 @@ class ChunkNodes {
     // The result refers to `node` and to this object, and is valid until the next change to either.
     Location location_of(std::string_view node) const;
     const FailureDomains& domains() const { return domains_; }   // Of the members, up or down.
-    uint64_t labels_version() const { return labels_version_; }  // Rises whenever a node's zone or rack changes.
+    uint64_t labels_version() const { return labels_version_; }  // Rises whenever a node's label changes.
 
  private:
     static constexpr uint64_t kNearlyFullPercent = 5;  // Of the disk free: such a node comes last.

@@ -47,9 +47,12 @@ std::vector<std::string> places_left(const ChunkCopies& chunk, const CopyHomes& 
     const size_t possible = std::min(wanted, nodes.answering_homes());
     const bool all = verified >= wanted;
     const bool leavers = verified >= wanted / 2 + 1 && verified >= possible;
+    const bool has_room = chunk.places.size() <= std::min(2 * wanted, kChunkReplicasMax - 2);  // For two more repairs.
     std::vector<std::string> left;
     for (const std::string& node : chunk.places) {
-        const bool may_go = !stays(node) && (all || (leavers && !nodes.homes.contains(node)));
+        const bool is_awaited = has_room && nodes.may_return.contains(node) && nodes.homes.contains(node) &&
+                                !planted("silent-host-loses-its-places");
+        const bool may_go = !stays(node) && !is_awaited && (all || (leavers && !nodes.homes.contains(node)));
         if (!may_go) left.push_back(node);
     }
     return left;

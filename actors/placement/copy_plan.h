@@ -30,6 +30,9 @@ struct CopyHomes {
     std::set<std::string> answering;  // Nodes that told what they hold.
     uint32_t copies = 0;              // Of each chunk that does not say; at most as many as there are homes.
     std::string standby = {};         // No home, but it gets one more copy of every chunk. Empty: there is none.
+    // Those of `gone` that went down with their whole host. They keep their places beside the new ones, so that nothing
+    // has to be copied back if the host returns.
+    std::set<std::string> may_return = {};
 
     bool stays(const std::string& node) const { return homes.contains(node) && !gone.contains(node); }
     bool answers(const std::string& node) const { return answering.contains(node); }

@@ -1,5 +1,5 @@
-// Failure domains: the one rule by which table ranges, chunks and stripes are spread over nodes, racks and zones. No
-// I/O.
+// Failure domains: the one rule by which table ranges, chunks and stripes are spread over nodes, hosts, racks and
+// zones. No I/O.
 //
 // A "piece" is a replica or a fragment. Each kind of data survives the loss of a certain number of its pieces, and no
 // domain may hold more than that. Placement puts each piece where its Crowding is lowest, and repair moves a piece only
@@ -7,7 +7,8 @@
 // repair always ends, and ends at the best placement that the available nodes allow.
 //
 // A node without a label shares a domain with no other. Zones count only if the members name at least two, and
-// likewise racks: one name alone is no evidence that any node is elsewhere.
+// likewise racks: one name alone is no evidence that any node is elsewhere. Hosts count if there are two, and a node
+// without a host label is a host of its own. Within the limit, pieces are also spread evenly over the hosts.
 #pragma once
 
 #include <array>
@@ -27,35 +28,45 @@ namespace sandstore {
 // Where a node is. The strings belong to the caller.
 struct Location {
     std::string_view node;
-    std::string_view zone;  // Empty: unknown.
-    std::string_view rack;  // Local to the zone. Empty: unknown.
+    std::string_view zone;       // Empty: unknown.
+    std::string_view rack;       // Local to the zone. Empty: unknown.
+    std::string_view host = {};  // Unique in the cluster. Empty: the node has a host to itself.
 };
 using Locations = std::vector<Location>;
 
 // The cost of one piece's location, compared lexicographically. All zero: the piece adds no risk.
-using Crowding = std::array<size_t, 6>;
+using Crowding = std::array<size_t, 9>;
 
 // How the pieces of one range, chunk or stripe are to be spread. The default only keeps them on different nodes.
 struct SpreadRule {
     size_t per_domain_max = 1;
     bool by_zone = false;
     bool by_rack = false;
-    // There are enough zones, or racks, for all pieces. That limit then outranks one node per fragment.
+    bool by_host = false;
+    // There are enough zones, racks or hosts for all pieces. That limit then outranks one node per fragment.
     bool zones_suffice = false;
     bool racks_suffice = false;
+    bool hosts_suffice = false;
+    // A host's even share of the pieces. More is no overload, but costs more than a host that has fewer.
+    size_t per_host_even = 1;
+
+    bool has_domains() const { return by_zone || by_rack || by_host; }
 
     // Returns the cost of a piece at `location`, given the locations of the other pieces.
     Crowding crowding(const Location& location, std::span<const Location> others) const;
 
-    // Returns "on node-1", "in zone a" or "in rack r1 of zone a" for a node that holds several of `pieces` or a domain
-    // that holds too many, and sets `count` to their number. Returns "" if there is none.
+    // Returns "on node-1", "on host h1", "in zone a" or "in rack r1 of zone a" for a node that holds several of
+    // `pieces` or a domain that holds too many, and sets `count` to their number. Returns "" if there is none.
     std::string overloaded_domain(std::span<const Location> pieces, size_t* count) const;
 
     // Returns how many of `nodes` can get a piece each without overloading a domain, up to `wanted`.
     size_t capacity(std::span<const Location> nodes, size_t wanted) const;
 };
 
-// The zones and racks of a cluster. Keeps no reference to `members`.
+// Finds any two pieces that share a domain.
+inline constexpr SpreadRule kNoSharedDomain{.by_zone = true, .by_rack = true, .by_host = true};
+
+// The zones, racks and hosts of a cluster. Keeps no reference to `members`.
 class FailureDomains {
  public:
     FailureDomains() = default;
@@ -75,15 +86,20 @@ class FailureDomains {
 
     Level zones_;
     Level racks_;
+    bool has_hosts_ = false;
+    // How many pieces the members take, one per node, if no host takes more than the index.
+    std::array<size_t, 17> host_capacity_{};
 };
 
 // The zone and rack of each node: those that it has recorded in the log (--zone, --rack), or else from this node's
 // discovery, or else as the node itself reported them. A node that joined by itself is in no other node's --peers.
+// A node's host (--host) is known only from the log.
 class NodeLabels {
  public:
     struct Labels {
         std::string zone;
         std::string rack;
+        std::string host = {};
         bool operator==(const Labels&) const = default;
     };
 

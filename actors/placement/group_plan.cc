@@ -47,14 +47,14 @@ constexpr size_t kTargetsPerDomainMax = 8;
 Location location_of_node(const GroupNodes& nodes, const std::string& node) {
     const auto found = nodes.find(node);
     if (found == nodes.end()) return {node, "", ""};
-    return {node, found->second.zone, found->second.rack};
+    return {node, found->second.zone, found->second.rack, found->second.host};
 }
 
 Locations staying_members(const GroupNodes& nodes) {
     Locations members;
     members.reserve(nodes.size());
     for (const auto& [id, node] : nodes) {
-        if (node.is_member && !node.is_leaving) members.push_back({id, node.zone, node.rack});
+        if (node.is_member && !node.is_leaving) members.push_back({id, node.zone, node.rack, node.host});
     }
     return members;
 }
@@ -73,7 +73,7 @@ struct Layout {
 
     Loads loads;
     SpreadRule rule;
-    std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each zone and rack.
+    std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each domain.
 };
 
 Layout layout_of(GroupList groups, const GroupNodes& nodes) {
@@ -81,12 +81,13 @@ Layout layout_of(GroupList groups, const GroupNodes& nodes) {
     std::vector<Layout::Target> homes;
     for (const auto& [id, node] : nodes) {
         if (node.is_home() && node.is_up && !node.is_full)
-            homes.push_back({{id, node.zone, node.rack}, layout.loads.at(id)});
+            homes.push_back({{id, node.zone, node.rack, node.host}, layout.loads.at(id)});
     }
     std::ranges::stable_sort(homes, {}, &Layout::Target::load);
-    std::map<std::pair<std::string_view, std::string_view>, size_t> seen;
+    std::map<std::tuple<std::string_view, std::string_view, std::string_view>, size_t> seen;
     for (const Layout::Target& home : homes) {
-        if (++seen[{home.location.zone, home.location.rack}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
+        const Location& at = home.location;
+        if (++seen[{at.zone, at.rack, at.host}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
     }
     return layout;
 }
@@ -293,7 +294,7 @@ std::optional<GroupMove> plan_table_move(GroupList groups, const GroupNodes& nod
         if (std::optional<GroupMove> move = mend(*group, nodes, layout)) return move;
     }
     if (aim == Aim::kRepair) return std::nullopt;
-    if (unsettled < kSpreadMovesMax && (layout.rule.by_zone || layout.rule.by_rack)) {
+    if (unsettled < kSpreadMovesMax && layout.rule.has_domains()) {
         for (const pb::Group* group : groups) {
             if (splitting.contains(group->id()) || is_moving(*group) || group->gone_at_us() != 0) continue;
             if (immovable.contains(group->id())) continue;
@@ -330,6 +331,7 @@ void GroupNode::set_profile(const pb::NodeProfile& profile) {
     has_search = !profile.no_search();
     tier = profile.tier();
     max_shards = profile.max_shards();
+    host = profile.host();
 }
 
 GroupNodes nodes_for_tables(GroupNodes nodes) {
@@ -388,12 +390,12 @@ std::string group_exposure(const pb::Group& group, const GroupNodes& nodes) {
     }
     size_t count = 0;
     // Most groups are settled here, without a look at the other nodes.
-    if (SpreadRule{.by_zone = true, .by_rack = true}.overloaded_domain(voters, &count).empty()) return "";
+    if (kNoSharedDomain.overloaded_domain(voters, &count).empty()) return "";
     const Locations members = staying_members(nodes);
     const SpreadRule rule = FailureDomains(members).rule_for_voters(kGroupReplicas);
     if (!better_exchange(voters, members, rule)) return "";
     const std::string where = rule.overloaded_domain(voters, &count);
-    return str_cat(count, " of its ", voters.size(), " replicas are ", where);
+    return where.empty() ? "" : str_cat(count, " of its ", voters.size(), " replicas are ", where);
 }
 
 std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes) {

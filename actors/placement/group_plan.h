@@ -27,6 +27,7 @@ struct GroupNode {
     bool has_search = true;
     std::string tier = {};
     uint32_t max_shards = 0;  // 0: no limit.
+    std::string host = {};    // Empty: the node has a host to itself.
     void set_profile(const pb::NodeProfile& profile);
     bool is_home() const { return is_member && !is_leaving && !is_away; }
     bool operator==(const GroupNode&) const = default;

@@ -83,8 +83,9 @@ void Mover::receive(Message message, Context& context) {
 void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
     copies_.set_rate(start.repair_bytes_per_s());
     settings_.set_repair_delay_us(start.repair_delay_us());
+    settings_.set_host_repair_delay_us(start.host_repair_delay_us());
     settings_.set_rebalance_after_us(start.rebalance_after_us());
-    if (started_) return;  // A repeated start changes only these three.
+    if (started_) return;  // A repeated start changes only these settings.
     started_ = true;
     settings_ = start;
     MetricsRegistry& metrics = context.metrics();
@@ -112,7 +113,7 @@ void Mover::on_start_mover(const pb::StartMover& start, Context& context) {
                                        "On the leader: chunks that still have a replica on a draining node.");
     export_counts(report_, 0);
     up_.insert(settings_.node_id());
-    down_.note_working(settings_.node_id());
+    down_.note_working(settings_.node_id(), context);
     nodes_.set_up(settings_.node_id(), true);
     placement_.set_strategy(settings_.placement());
     if (leads_) begin_anew(kEarlyRoundUs, context);
@@ -184,7 +185,7 @@ void Mover::on_chunk_stats(const pb::ChunkStats& stats, Context& context) {
     if (stats_.size() >= kNodesKeptMax && !stats_.contains(stats.node_id())) return;
     const pb::ChunkStats before = std::exchange(stats_[stats.node_id()], stats);
     note_labels(before, stats, context);
-    if (stats.problem().empty()) without_disk_.note_working(stats.node_id());
+    if (stats.problem().empty()) without_disk_.note_working(stats.node_id(), context);
     const std::optional<uint64_t> rate =
         stats.has_repair_bytes_per_s() ? std::optional(stats.repair_bytes_per_s()) : std::nullopt;
     copies_.set_node(stats.node_id(), rate, static_cast<size_t>(stats.disks_size()) - disks_out(stats));
@@ -207,7 +208,7 @@ void Mover::on_peer(const std::string& node, bool up, Context& context) {
         up_.insert(node);
         // It may have come back with an empty disk.
         if (members_of(configuration_.configuration()).contains(node)) report_.set_outdated(true);
-        down_.note_working(node);
+        down_.note_working(node, context);
     } else {
         up_.erase(node);
         down_.note_failing(node, context);
@@ -322,9 +323,10 @@ void Mover::know_nodes(Round& round, Context& context) {
     if (members.voters().empty()) nodes.homes = listed_;
     observe_nodes(context);
     for (const std::string& node : nodes.homes) {
-        for (const Outages* outages : {&down_, &without_disk_}) {
-            if (outages->has_lasted(node, settings_.repair_delay_us(), context.now_us())) nodes.gone.insert(node);
-        }
+        const Outages::Loss loss = down_.judge(node, members, repair_delays(), context.now_us());
+        const bool lacks_disk = without_disk_.has_lasted(node, settings_.repair_delay_us(), context.now_us());
+        if (loss != Outages::Loss::kNone || lacks_disk) nodes.gone.insert(node);
+        if (loss == Outages::Loss::kWithHost && !lacks_disk) nodes.may_return.insert(node);
     }
     for (const std::string& node : members.leaving()) nodes.homes.erase(node);
     nodes.answering = up_;
@@ -349,6 +351,7 @@ uint64_t Mover::fingerprint(const pb::QueryResult& first_page) const {
     }
     for (const auto& [name, node] : nodes_.all()) {
         hasher.add(name).add(node.zone).add(node.rack);
+        if (!node.host.empty()) hasher.add(node.host);
         for (const bool fact : {node.is_member, node.serves(), node.nearly_full(), node.full()})
             hasher.add(fact ? 1 : 0);
     }

@@ -233,6 +233,7 @@ class Mover final : public Actor {
     void export_counts(const pb::CopiesReport& report, uint64_t to_drain) const;
     void report(Context& context);
     void on_leader_notes(const pb::LeaderNotes& notes, Context& context);
+    RepairDelays repair_delays() const { return {settings_.repair_delay_us(), settings_.host_repair_delay_us()}; }
     void observe_nodes(Context& context);
     void plan_notes(Context& context);
     void write_notes(Context& context);

@@ -171,12 +171,12 @@ void Mover::plan_notes(Context& context) {
 void Mover::write_notes(Context& context) {
     notes_timer_ = 0;
     if (!leads_ || !(has_current_notes_ || settings_.interval_ms() == 0)) return plan_notes(context);
-    const std::set<std::string> members = members_of(configuration_.configuration());
     pb::Mutation mutation;
     pb::LeaderNotes& notes = *mutation.mutable_leader_notes();
-    if (auto record = down_.next_record(members, settings_.repair_delay_us(), context.now_us()))
+    if (auto record = down_.next_record(configuration_.configuration(), repair_delays(), context.now_us()))
         *notes.mutable_down() = std::move(*record);
-    if (auto record = without_disk_.next_record(members, settings_.repair_delay_us(), context.now_us()))
+    if (auto record =
+            without_disk_.next_record(configuration_.configuration(), {settings_.repair_delay_us()}, context.now_us()))
         *notes.mutable_without_disk() = std::move(*record);
     if (auto record = bookmark_.next_record()) *notes.mutable_repair() = std::move(*record);
     if (!std::exchange(starts_census_, false) && notes.ByteSizeLong() == 0) return plan_notes(context);

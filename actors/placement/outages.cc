@@ -3,13 +3,17 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/members.h"
+#include "runtime/node_profile.h"
+#include "runtime/planted.h"
+
 namespace sandstore {
 
 void Outages::set_recorded(const pb::LeaderNotes::Outages& record, uint64_t now_us) {
     const std::map<std::string, Recorded> before = std::exchange(recorded_, {});
     for (const pb::LeaderNotes::Outage& line : record.nodes()) {
         Recorded& entry = recorded_[line.node_id()];
-        entry = {{line.since_us(), static_cast<int64_t>(now_us - line.lasted_us())},
+        entry = {{line.since_us(), static_cast<int64_t>(now_us - line.lasted_us()), line.host_was_up()},
                  line.lasted_us(),
                  working_.contains(line.node_id())};
         const auto known = before.find(line.node_id());
@@ -19,8 +23,8 @@ void Outages::set_recorded(const pb::LeaderNotes::Outages& record, uint64_t now_
     }
 }
 
-void Outages::note_working(const std::string& node) {
-    working_.insert(node);
+void Outages::note_working(const std::string& node, const Context& context) {
+    working_.try_emplace(node, context.now_us());
     observed_.erase(node);
     if (const auto entry = recorded_.find(node); entry != recorded_.end()) entry->second.is_over = true;
 }
@@ -41,6 +45,7 @@ std::optional<Outages::Outage> Outages::outage_of(const std::string& node) const
     if (entry == recorded_.end() || entry->second.is_over) return own;
     Outage outage = entry->second.outage;
     if (own) outage.began_us = std::min(outage.began_us, own->began_us);
+    if (own && own->host_was_up) outage.host_was_up = true;
     return outage;
 }
 
@@ -49,11 +54,28 @@ bool Outages::has_lasted(const std::string& node, uint64_t delay_us, uint64_t no
     return outage && now_us - static_cast<uint64_t>(outage->began_us) >= delay_us;
 }
 
-std::optional<pb::LeaderNotes::Outages> Outages::next_record(const std::set<std::string>& members, uint64_t delay_us,
+Outages::Loss Outages::judge(const std::string& node, const pb::RaftConfiguration& members, RepairDelays delays,
+                             uint64_t now_us) {
+    if (!has_lasted(node, delays.node_us, now_us)) return Loss::kNone;
+    const std::string& host = profile_of(members, node).host();
+    if (host.empty() || planted("silent-host-rebuilt-at-once")) return Loss::kAlone;
+    const auto shows_host_up = [&](const pb::NodeProfile& other) {
+        const auto since = other.host() == host ? working_.find(other.id()) : working_.end();
+        return since != working_.end() && now_us - since->second >= delays.node_us;
+    };
+    const std::optional<Outage> outage = outage_of(node);
+    if ((outage && outage->host_was_up) || std::ranges::any_of(members.profiles(), shows_host_up)) {
+        if (const auto own = observed_.find(node); own != observed_.end()) own->second.host_was_up = true;
+        return Loss::kAlone;
+    }
+    return has_lasted(node, delays.host_us, now_us) ? Loss::kWithHost : Loss::kNone;
+}
+
+std::optional<pb::LeaderNotes::Outages> Outages::next_record(const pb::RaftConfiguration& members, RepairDelays delays,
                                                              uint64_t now_us) const {
     pb::LeaderNotes::Outages record;
     size_t recent = 0;
-    for (const std::string& node : members) {
+    for (const std::string& node : members_of(members)) {
         const std::optional<Outage> outage = outage_of(node);
         if (!outage || record.nodes_size() == kRecordedMax) continue;
         const uint64_t lasted_us = now_us - static_cast<uint64_t>(outage->began_us);
@@ -62,9 +84,14 @@ std::optional<pb::LeaderNotes::Outages> Outages::next_record(const std::set<std:
         line.set_node_id(node);
         line.set_since_us(outage->since_us);
         line.set_lasted_us(lasted_us);
+        line.set_host_was_up(outage->host_was_up);
         const auto entry = recorded_.find(node);
         if (entry == recorded_.end() || entry->second.is_over) continue;
+        if (entry->second.outage.host_was_up != outage->host_was_up) continue;
         const uint64_t recorded_us = entry->second.lasted_us;
+        const bool waits_for_host =
+            recorded_us >= delays.node_us && !outage->host_was_up && !profile_of(members, node).host().empty();
+        const uint64_t delay_us = waits_for_host ? delays.host_us : delays.node_us;
         if (recorded_us >= delay_us || lasted_us < std::min(delay_us, recorded_us + delay_us / kRecordsPerDelay))
             ++recent;
     }

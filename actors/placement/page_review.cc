@@ -1,9 +1,11 @@
 #include "actors/placement/page_review.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "actors/chunk/chunk_file.h"
+#include "runtime/failure_margin.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -93,11 +95,14 @@ bool PageReview::keeps_spread(const ChunkKey& key, const PageChunk& chunk, const
 
 std::optional<PageReview::Crowded> PageReview::crowded_place(const ChunkKey& key, const PageChunk& chunk) const {
     const std::vector<std::string>& places = chunk.copies.places;
-    const SpreadRule rule = spread_rule(chunk);
-    if (!chunk.is_single_fragment() && !rule.by_zone && !rule.by_rack) return std::nullopt;
+    SpreadRule rule = spread_rule(chunk);
+    if (!chunk.is_single_fragment() && !rule.has_domains()) return std::nullopt;
+    // With too few hosts for the scheme, no move lets the stripe survive the loss of each of them.
+    if (chunk.is_single_fragment() && !rule.hosts_suffice) rule.by_host = false;
     if (!chunk.giver.empty() || places.empty() || !is_whole(chunk.copies, homes_)) return std::nullopt;
-    // Either all replicas are crowded or none is, so any of them can be the one to move.
-    const std::string& giver = places[key.number % places.size()];
+    // Without hosts, either all replicas are crowded or none is.
+    const std::vector<std::string> givers = rule.by_host ? most_crowded(key, chunk, places) : places;
+    const std::string& giver = givers[key.number % givers.size()];
     Locations neighbors = neighbors_of(key, chunk, places, giver);
     // Until each other fragment has one place, it is not known where the stripe will be.
     if (chunk.is_single_fragment() && neighbors.size() + 1 != page_.single_fragments(chunk).size()) return std::nullopt;
@@ -113,7 +118,7 @@ std::string PageReview::exposure(const ChunkKey& key, const PageChunk& chunk) co
     const SpreadRule rule = spread_rule(chunk);
     const bool is_stripe = chunk.is_single_fragment();
     const std::vector<ChunkKey> fragments = is_stripe ? page_.single_fragments(chunk) : std::vector<ChunkKey>();
-    if (is_stripe ? key != fragments.front() : !rule.by_zone && !rule.by_rack) return "";
+    if (is_stripe ? key != fragments.front() : !rule.has_domains()) return "";
     Locations pieces;
     if (!is_stripe) pieces = neighbors_of(key, chunk, chunk.copies.places, "");
     for (const ChunkKey& fragment : fragments) {
@@ -137,6 +142,41 @@ std::string PageReview::exposure(const ChunkKey& key, const PageChunk& chunk) co
             : str_cat(obstacle, ": add nodes, or choose another scheme with `fs setcoding` and rewrite the files");
     return str_cat("(erasure coding ", chunk.data, "+", parity, ") has ", count, " of its ", chunk.parts, " fragments ",
                    where, "; ", remedy);
+}
+
+PageReview::Margin PageReview::margin(const PageChunk& chunk, const std::set<std::string>& ignored) const {
+    std::vector<Locations> pieces;  // Where each one can be read.
+    const auto add = [&](const ChunkCopies& copies) {
+        Locations readable;
+        for (const std::string& node : copies.places) {
+            if (copies.holders.contains(node) && !ignored.contains(node)) readable.push_back(nodes_.location_of(node));
+        }
+        if (readable.empty()) return;
+        if (chunk.parts > 0) return pieces.push_back(std::move(readable));
+        for (const Location& replica : readable) pieces.push_back({replica});
+    };
+    if (chunk.parts == 0) add(chunk.copies);
+    for (uint32_t i = 0; i < chunk.parts; ++i) {
+        const auto part = page_.chunks.find({chunk.stripe.term, chunk.stripe.number + i});
+        if (part != page_.chunks.end()) add(part->second.copies);
+    }
+    // A fragment with several replicas counts at its first one, which can only understate the margin.
+    std::vector<std::string_view> drives;
+    std::vector<std::string_view> hosts;
+    std::map<std::string_view, size_t> only_on;  // The pieces that each labeled host alone has.
+    for (const Locations& piece : pieces) {
+        const Location& first = piece.front();
+        drives.push_back(first.node);
+        hosts.push_back(host_or_node(first.host, first.node));
+        const bool is_on_one_host = std::ranges::all_of(piece, [&](const auto& at) { return at.host == first.host; });
+        if (!first.host.empty() && is_on_one_host) ++only_on[first.host];
+    }
+    const size_t needed = chunk.parts > 0 ? chunk.data : 1;
+    Margin margin{spare_domains(std::move(drives), needed), spare_domains(std::move(hosts), needed), {}};
+    for (const auto& [host, count] : only_on) {
+        if (pieces.size() - count < needed) margin.needed_hosts.emplace_back(host);
+    }
+    return margin;
 }
 
 std::string PageReview::why_no_node(const PageChunk& chunk) const {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,7 @@ class PageReview {
     PageReview(const ChunkPage& page, const CopyHomes& homes, const ChunkNodes& nodes, const Placement& placement)
         : page_(page), homes_(homes), nodes_(nodes), placement_(placement) {}
 
+    PageReview of(const ChunkPage& other) const { return {other, homes_, nodes_, placement_}; }
     const ChunkPage& page() const { return page_; }
     const CopyHomes& homes() const { return homes_; }
 
@@ -50,9 +52,16 @@ class PageReview {
     // Returns the place to replace, if the chunk is whole and a node elsewhere would spread it better.
     std::optional<Crowded> crowded_place(const ChunkKey& key, const PageChunk& chunk) const;
 
-    // If the loss of one node, rack or zone makes the chunk unreadable, returns a sentence without its subject: "has
-    // all its 3 replicas in zone a; ...". A stripe is reported at its first single fragment. Otherwise returns "".
+    // If the loss of one node, host, rack or zone makes the chunk unreadable, returns a sentence without its subject:
+    // "has all its 3 replicas in zone a; ...". A stripe is reported at its first single fragment. Otherwise "".
     std::string exposure(const ChunkKey& key, const PageChunk& chunk) const;
+    struct Margin {
+        int32_t drives = 0;  // That may fail before the chunk or its stripe is unreadable (runtime/failure_margin.h).
+        int32_t hosts = 0;
+        std::vector<std::string> needed_hosts;  // The labeled hosts without any one of which it is unreadable.
+    };
+    // The replicas on `ignored` nodes do not count.
+    Margin margin(const PageChunk& chunk, const std::set<std::string>& ignored) const;
     // Names the members that could take a replica of the chunk if they were up and had free space.
     std::string why_no_node(const PageChunk& chunk) const;
 

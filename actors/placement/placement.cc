@@ -22,7 +22,7 @@ bool is_among(const std::vector<std::string>& nodes, std::string_view id) {
 }
 
 Location location_of_home(const Home& home) {
-    return {home.id, home.zone, home.rack};
+    return {home.id, home.zone, home.rack, home.host};
 }
 
 bool can_fill(const std::vector<std::string>& taken, std::string_view id, const ChunkNodes::Node& node) {
@@ -45,7 +45,7 @@ NodeSpace space_of(const ChunkNodes::Node& node) {
 // Takes the free homes out of the choice that would crowd the pieces more than necessary. Whether a nearly full home is
 // used for a better spread remains the strategy's decision.
 void exclude_crowded(const SpreadRule& rule, const Locations& chosen, std::vector<Home>* homes) {
-    if (!rule.by_zone && !rule.by_rack) return;
+    if (!rule.has_domains()) return;
     std::optional<std::pair<bool, Crowding>> least;
     for (const Home& home : *homes) {
         if (home.state != Home::State::kFree) continue;
@@ -82,6 +82,7 @@ std::vector<Home> Placement::homes(const Random& random) const {
         if (!node.is_member) continue;
         const uint64_t load = (node.has_stats ? node.chunk_bytes : greatest_load) + node.promised_bytes;
         homes.push_back({id, node.zone, node.rack, node.nearly_full(), load, random(), Home::State::kFree});
+        homes.back().host = node.host;
     }
     return homes;
 }
@@ -204,7 +205,7 @@ std::optional<Crowding> Placement::least_crowding(const Vacancy& vacancy) const 
     std::optional<Crowding> least;
     for (const auto& [id, node] : nodes_.all()) {
         if (!can_fill(vacancy.taken, id, node)) continue;
-        const Crowding crowding = vacancy.rule.crowding({id, node.zone, node.rack}, vacancy.neighbors);
+        const Crowding crowding = vacancy.rule.crowding({id, node.zone, node.rack, node.host}, vacancy.neighbors);
         if (!least || crowding < *least) least = crowding;
     }
     return least;
@@ -215,7 +216,7 @@ std::string Placement::stripe_obstacle(uint32_t data, uint32_t parity, Among amo
     Locations writable;
     for (const auto& [id, node] : nodes_.all()) {
         if (!node.is_member) continue;
-        members.push_back({id, node.zone, node.rack});
+        members.push_back({id, node.zone, node.rack, node.host});
         if (node.serves() && !node.full() && !nodes_.is_avoided(id)) writable.push_back(members.back());
     }
     const size_t parts = data + parity;
@@ -224,7 +225,9 @@ std::string Placement::stripe_obstacle(uint32_t data, uint32_t parity, Among amo
     if (members.size() < parts) return str_cat(need, ", but the cluster has ", members.size());
     if (rule.by_zone || rule.by_rack) {
         const std::string_view domain = !rule.by_rack ? "zone" : rule.by_zone ? "zone or rack" : "rack";
-        str_append(&need, ", at most ", parity, " in any one ", domain);
+        str_append(&need, ", at most ", parity, " in any one ", domain, rule.by_host ? " or host" : "");
+    } else if (rule.by_host) {
+        str_append(&need, ", at most ", parity, " on any one host");
     }
     if (const size_t fit = rule.capacity(members, parts); fit < parts) {
         return str_cat(need, ", but the cluster has only ", fit, " such nodes");

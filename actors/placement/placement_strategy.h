@@ -36,6 +36,7 @@ struct Home {
     uint64_t lot = 0;  // Drawn for this chunk: decides between equals.
     State state = State::kFree;
     double draw = 0;  // Drawn for this chunk by free space (space_draw.h): the lowest come first.
+    std::string_view host = {};
 };
 
 class PlacementStrategy {

@@ -24,7 +24,7 @@ const GroupNode& node_in(const GroupNodes& nodes, const std::string& id) {
 
 Location location_in(const GroupNodes& nodes, const std::string& id) {
     const GroupNode& node = node_in(nodes, id);
-    return {id, node.zone, node.rack};
+    return {id, node.zone, node.rack, node.host};
 }
 
 bool stays_member(const GroupNode& node) {
@@ -57,7 +57,7 @@ size_t data_replicas_of(const pb::ShardPlacement& placement) {
 FailureDomains shard_domains(const GroupNodes& nodes) {
     Locations members;
     for (const auto& [id, node] : nodes) {
-        if (may_keep(node, true)) members.push_back({id, node.zone, node.rack});
+        if (may_keep(node, true)) members.push_back({id, node.zone, node.rack, node.host});
     }
     return FailureDomains(members);
 }
@@ -161,7 +161,7 @@ std::string shard_exposure(const pb::Group& shard, const GroupNodes& nodes) {
         are_witnesses.push_back(replica.witness());
     }
     size_t count = 0;
-    if (SpreadRule{.by_zone = true, .by_rack = true}.overloaded_domain(voters, &count).empty()) return "";
+    if (kNoSharedDomain.overloaded_domain(voters, &count).empty()) return "";
     const SpreadRule rule = shard_domains(nodes).rule_for_voters(std::max(voters.size(), kGroupReplicas));
     const std::string where = rule.overloaded_domain(voters, &count);
     const std::string_view tier = tier_of(shard.shard(), nodes);
@@ -172,7 +172,7 @@ std::string shard_exposure(const pb::Group& shard, const GroupNodes& nodes) {
         for (const auto& [id, node] : nodes) {
             const bool fits = may_keep(node, are_witnesses[i]) && (are_witnesses[i] || is_in_tier(node, tier));
             if (!fits || std::ranges::count(voters, id, &Location::node) > 0) continue;
-            if (rule.crowding({id, node.zone, node.rack}, others) >= now) continue;
+            if (rule.crowding({id, node.zone, node.rack, node.host}, others) >= now) continue;
             return str_cat(count, " of its ", voters.size(), " replicas are ", where);
         }
     }
@@ -430,7 +430,7 @@ std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb
     if (to.empty() || crowding(to) > before) return std::nullopt;
     std::string why;
     if (crowding(to) < before) {
-        why = str_cat(from, " shares a zone or rack with another replica");
+        why = str_cat(from, " shares a zone, rack or host with another replica");
     } else if (!may_be_uneven) {
         return std::nullopt;
     } else if (is_over_limit) {

@@ -198,7 +198,9 @@ void add_joining_node(const Change& change, NodeSets* nodes) {
         nodes->voters.size() + nodes->rejoining.size() + (needs_partner ? nodes->candidates.size() : 0);
     const bool wants_vote = is_master && votes < change.voters();
     // Only the vote of a node with a label can weaken a failure domain (runtime/vote_domains.h).
-    const bool has_domain = change.has_domain() || !change.profile().zone().empty() || !change.profile().rack().empty();
+    const pb::NodeProfile& profile = change.profile();
+    const bool has_domain =
+        change.has_domain() || !profile.zone().empty() || !profile.rack().empty() || !profile.host().empty();
     const bool must_wait = needs_partner || (has_domain && votes >= kRootVotersWanted && nodes->has_candidates_level);
     const bool gets_vote = wants_vote && (!must_wait || nodes->candidates.size() < kVoteCandidatesMax);
     if (gets_vote) (must_wait ? nodes->candidates : nodes->rejoining).insert(change.node_id());

@@ -5,6 +5,14 @@
 
 namespace sandstore {
 
+// The leader's pb::CodingPolicy.
+struct AutoCoding {
+    uint32_t data = 0;  // What `auto` stands for. 0: replicas.
+    uint32_t parity = 0;
+    bool is_default = false;
+    uint32_t promised = 0;
+};
+
 struct Occasion {
     uint64_t time_us = 0;   // Wall clock of the leader at the proposal: what inodes record.
     uint64_t clock_us = 0;  // The cluster's clock: what ages are measured by.
@@ -24,6 +32,7 @@ struct Occasion {
     uint32_t default_copies = 0;  // See pb::Command. 0 below feature level 12.
     uint64_t new_inode = 0;       // Not 0: the reserved number of the file that is created.
     bool journal_full = false;    // See pb::Command.
+    AutoCoding auto_coding = {};
 };
 
 }  // namespace sandstore

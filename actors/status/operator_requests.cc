@@ -98,8 +98,8 @@ std::string complete(pb::ChangeMembership* request, const OperatorRequests::Addr
             return str_cat("\"", change.node_id().substr(0, kNodeIdBytesMax),
                            "\" is not a valid node id: use letters, digits, '-', '_' and '.'");
         }
-        for (const std::string& label : {change.profile().zone(), change.profile().rack()}) {
-            if (!label.empty() && !is_domain_name(label)) return "a zone or rack name is not valid";
+        for (const std::string& label : {change.profile().zone(), change.profile().rack(), change.profile().host()}) {
+            if (!label.empty() && !is_domain_name(label)) return "a zone, rack or host name is not valid";
         }
         // A node that joins by itself always names its address.
         const bool needs_address =

@@ -25,7 +25,9 @@ void ProfileRegistrar::reconcile(const pb::StartStatus& self, const std::string&
     const bool lacks_directory = members.feature_level() >= feature::kMemberDirectories && storage_ != 0 &&
                                  recorded != storage_ &&
                                  (recorded != 0 || std::ranges::count(members.voters(), id) == 0);
-    if (!lacks_address && !lacks_directory && is_same_profile(self.node_profile(), profile_of(members, id))) return;
+    pb::NodeProfile profile = self.node_profile();
+    if (members.feature_level() < feature::kHostLabels) profile.clear_host();
+    if (!lacks_address && !lacks_directory && is_same_profile(profile, profile_of(members, id))) return;
     if (!members_of(members).contains(id)) return;
     pb::ChangeMembership request;
     pb::ChangeMembership::Change& change = *request.add_changes();
@@ -34,7 +36,7 @@ void ProfileRegistrar::reconcile(const pb::StartStatus& self, const std::string&
     change.set_restarted(restarted_);
     change.set_storage(storage_);
     if (lacks_address) change.set_address(address);
-    *change.mutable_profile() = self.node_profile();
+    *change.mutable_profile() = std::move(profile);
     reports_directory_ = lacks_directory;
     const Address leader(leader_ == id ? "" : leader_, pb::ACTOR_RAFT);
     request_ = context.ask(leader, message_of(std::move(request)), kTimeoutUs);

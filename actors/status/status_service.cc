@@ -176,7 +176,8 @@ NodeDomains StatusService::known_domains() const {
         pb::Member labels;
         labels.set_zone(line.zone().empty() ? reported.zone() : line.zone());
         labels.set_rack(line.rack().empty() ? reported.rack() : line.rack());
-        if (!labels.zone().empty() || !labels.rack().empty()) domains[id] = std::move(labels);
+        labels.set_host(line.host());
+        if (!labels.zone().empty() || !labels.rack().empty() || !labels.host().empty()) domains[id] = std::move(labels);
     }
     return domains;
 }

@@ -26,6 +26,7 @@ void set_profile(const pb::NodeProfile& profile, pb::NodeStatus* line) {
     *line->mutable_node_profile() = profile;
     if (!profile.zone().empty()) line->set_zone(profile.zone());
     if (!profile.rack().empty()) line->set_rack(profile.rack());
+    line->set_host(profile.host());
 }
 
 }  // namespace

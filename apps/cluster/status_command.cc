@@ -33,6 +33,7 @@
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
 #include "services/status/health.h"
+#include "services/status/host_checks.h"
 #include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -44,6 +45,7 @@ DEFINE_bool(memory_shares, false, "also show the memory limit of each node and t
 DEFINE_bool(state_hash, false, "also compute a hash of each node's replicated state");
 DEFINE_string(http, ":9400", "HTTP address of the node");
 DEFINE_bool(maintenance, false, "check instead whether the node can be stopped safely now");
+DEFINE_bool(whole_host, false, "with --maintenance, check all nodes that have this node's --host");
 DEFINE_bool(fault_tolerant, false, "check instead that the cluster is healthy and survives the loss of any one node");
 DEFINE_string(health_delay, "0", "time to wait before the first check");
 DEFINE_string(health_wait, "0", "repeat a failing check for up to this long; 0: check once");
@@ -80,15 +82,15 @@ const CommandSpec& health_spec() {
         .summary = "Check whether one node is ready: in contact with the leader, and able to write to its disk.",
         .usage = "sandstore health [flags]",
         .groups = {with_security({"Node",
-                                  {"config", "http", "servers", "maintenance", "fault_tolerant", "delay=health_delay",
-                                   "wait=health_wait"}})},
+                                  {"config", "http", "servers", "maintenance", "whole_host", "fault_tolerant",
+                                   "delay=health_delay", "wait=health_wait"}})},
         .notes =
             "Exit status: 0 if the node is ready (with --maintenance: safe to stop), 1 otherwise.\n"
             "Inside a node's container no flags are needed. With --servers, every listed node must be ready.\n"
             "SANDSTORE_SERVERS counts only if no node responds on this machine.",
-        .command_line_only = {"fault_tolerant", "delay", "wait"},
+        .command_line_only = {"whole_host", "fault_tolerant", "delay", "wait"},
         .read_config = read_config_file,
-        .not_in_config = {"http", "servers", "maintenance", "fault_tolerant", "delay", "wait"},
+        .not_in_config = {"http", "servers", "maintenance", "whole_host", "fault_tolerant", "delay", "wait"},
     };
     return kSpec;
 }
@@ -218,6 +220,7 @@ void print_roles(const pb::ClusterStatus& status) {
         pb::NodeProfile profile = node.node_profile();
         profile.clear_zone();
         profile.clear_rack();
+        profile.clear_host();
         is_of_interest = is_of_interest || !have_same_flags(profile, pb::NodeProfile()) || node.groups().shards() > 0;
         rows.push_back({node.id(), roles_text(profile), profile.tier().empty() ? "-" : profile.tier(),
                         node.up() ? str_cat(node.groups().shards()) : "-",
@@ -257,6 +260,19 @@ void print_last_backup(const pb::ClusterStatus& status) {
     std::printf("\nlast good backup: %s ago (%s)\n", format_duration(age_us).c_str(), format_time(at_us).c_str());
 }
 
+void print_hosts(const pb::ClusterStatus& status) {
+    std::vector<std::vector<std::string>> rows = {{"HOST", "NODES", "MAY STOP", ""}};
+    for (const auto& [host, nodes] : labeled_hosts(status)) {
+        const Verdict verdict = host_may_be_restarted(status, host);
+        std::string names;
+        for (const std::string& node : nodes) str_append(&names, names.empty() ? "" : ",", node);
+        rows.push_back({host, names, verdict.yes ? "yes" : "no", verdict.yes ? "" : verdict.why});
+    }
+    if (rows.size() <= 2) return;  // A cluster on one host stops with it.
+    std::puts("");
+    print_table(rows, {});
+}
+
 void print_status(const pb::ClusterStatus& status) {
     const ClusterHealth health = health_of(status);
     std::printf("cluster %s   leader %s   term %llu   %s\n", status.cluster_id().c_str(),
@@ -264,6 +280,7 @@ void print_status(const pb::ClusterStatus& status) {
                 static_cast<unsigned long long>(status.term()), std::string(health.name()).c_str());
     print_member_summary(status);
     if (health.state != ClusterHealth::State::kUnavailable) std::puts(survives_node_loss(status).why.c_str());
+    if (const std::string margin = margin_text(status); !margin.empty()) std::puts(margin.c_str());
     std::puts("");
     std::vector<std::vector<std::string>> rows = {{"NODE", "ADDRESS", "ROLE", "TERM", "COMMITTED", "APPLIED", "LAG",
                                                    "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME", "VERSION", ""}};
@@ -271,6 +288,7 @@ void print_status(const pb::ClusterStatus& status) {
     for (const pb::NodeStatus& node : status.nodes()) rows.push_back(row_of(node, status));
     print_table(rows, {"TERM", "COMMITTED", "APPLIED", "LAG", "SNAPSHOT", "CHUNKS", "STORED", "FREE", "UPTIME"});
     print_disks(status);
+    print_hosts(status);
     print_roles(status);
     print_feed_lags(status);
     print_last_backup(status);
@@ -296,6 +314,7 @@ std::string local_http_address(std::string address) {
 
 HttpAnswer ask_for_health(const std::string& address) {
     const char* question = FLAGS_maintenance ? "/health?maintenance" : "/readyz?verbose";
+    if (FLAGS_whole_host) question = "/health?maintenance=host";
     if (FLAGS_fault_tolerant) question = "/health?fault-tolerant";
     const char* scheme = program_security() ? "https://" : "http://";
     return http_call(str_cat(scheme, address, question), "",
@@ -411,6 +430,7 @@ int health_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_with_optional_variables(
         argc, argv, health_spec(), {"SANDSTORE_SERVERS", "SANDSTORE_ADDR"}, needs_servers);
     if (parsed.exit_code) return finish(parsed);
+    if (FLAGS_whole_host && !FLAGS_maintenance) return usage_error(health_spec(), "--whole-host needs --maintenance");
     if (FLAGS_maintenance && FLAGS_fault_tolerant)
         return usage_error(health_spec(), "give either --maintenance or --fault-tolerant");
     if (flag_source("servers") == "command line") {

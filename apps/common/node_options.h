@@ -107,11 +107,12 @@ struct NodeOptions {
     uint64_t chunk_index_bytes = 0;            // Memory limit of the chunk index. 0: none.
     uint64_t code_after_us = 3600'000'000;   // A file that has not changed for so long is coded, where it is asked for.
     uint64_t repair_delay_us = 600'000'000;  // A node away for longer gets its chunks' copies made elsewhere.
-    uint64_t repair_interval_us = 10'000'000;    // Between rounds of the chunk audit, repair and erasure coding.
-    uint64_t repair_bytes_per_s = 64 << 20;      // Of copies, to each node that gets some. 0: no limit.
-    bool repair_auto = true;                     // That is only the minimum (actors/chunk/repair_budget.h).
-    uint64_t link_bytes_per_s = 0;               // Of the interface that peers reach. 0: unknown.
-    uint64_t rebalance_after_us = 3600'000'000;  // Of imbalance, before a rebalance starts. 0: never.
+    uint64_t host_repair_delay_us = 14'400'000'000;  // Likewise, while all nodes of its host are down.
+    uint64_t repair_interval_us = 10'000'000;        // Between rounds of the chunk audit, repair and erasure coding.
+    uint64_t repair_bytes_per_s = 64 << 20;          // Of copies, to each node that gets some. 0: no limit.
+    bool repair_auto = true;                         // That is only the minimum (actors/chunk/repair_budget.h).
+    uint64_t link_bytes_per_s = 0;                   // Of the interface that peers reach. 0: unknown.
+    uint64_t rebalance_after_us = 3600'000'000;      // Of imbalance, before a rebalance starts. 0: never.
 };
 
 }  // namespace sandstore

@@ -238,6 +238,7 @@ void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
     mover.set_chunk_bytes_max(options.chunk_bytes_max);
     mover.set_interval_ms(options.repair_interval_us / 1000);
     mover.set_repair_delay_us(options.repair_delay_us);
+    mover.set_host_repair_delay_us(options.host_repair_delay_us);
     mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
     mover.set_rebalance_after_us(options.rebalance_after_us);
     send(mover);

@@ -96,6 +96,7 @@ DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exc
 DEFINE_uint64(range_rows, 0, "split a table's key range when it exceeds this number of rows; 0: no row limit");
 DEFINE_string(repair_interval, "10s", "pause between rounds of the chunk audit, replica repair and erasure coding");
 DEFINE_string(repair_delay, "10m", "how long a node may be down before its chunks are re-replicated on other nodes");
+DEFINE_string(host_repair_delay, "4h", "replaces a shorter --repair-delay while all nodes of a --host are down");
 DEFINE_string(repair_rate, "auto",
               "rate limit for repair and rebalancing traffic into each node, in bytes per second; auto: 32MiB for each "
               "chunk disk, at least 64MiB, at most half of the network link; 0: no limit");
@@ -193,6 +194,7 @@ const FlagRule kStateCacheRule("state_cache", {"auto, all, or a size", [](std::s
 const FlagRule kCodeAfterRule("code_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
+const FlagRule kHostRepairDelayRule("host_repair_delay", duration_between(1'000'000, 7 * 86'400'000'000));
 const FlagRule kRepairDelayRule("repair_delay", duration_between(1'000'000, 86'400'000'000));
 const FlagRule kRepairRateRule("repair_rate", auto_or_rate());
 const FlagRule kRebalanceAfterRule("rebalance_after", duration_between(0, 365 * 86'400'000'000));
@@ -232,17 +234,21 @@ const CommandSpec& spec() {
                    {"etcd gateway", tls_module().etcd_api_flags},
                    group("Search", {&search_module()}, {}),
                    group("Discovery", {&discovery_module()},
-                         {"peers", "advertise", "rejoin_removed", "zone", "rack", "zones", "racks"}),
+                         {"peers", "advertise", "rejoin_removed", "zone", "rack", "host", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
-                   group("Storage", {&chunk_store_module()},
-                         {"snapshot_log_size",  "disk_reserve",       "chunk_size",
-                          "inline_size",        "volume_size",        "vacuum_garbage",
-                          "vacuum_rate",        "scrub_rate",         "code_after",
-                          "range_size",         "range_rows",         "repair_interval",
-                          "repair_delay",       "repair_rate",        "rebalance_after",
-                          "memory_limit",       "memory_budget",      "state_memory",
-                          "state_cache",        "read_damaged_state", "spin",
-                          "keep_copy_on_write", "chunk_index_memory", "io_threads"}),
+                   group("Storage", {&chunk_store_module()}, {"snapshot_log_size",  "disk_reserve",
+                                                              "chunk_size",         "inline_size",
+                                                              "volume_size",        "vacuum_garbage",
+                                                              "vacuum_rate",        "scrub_rate",
+                                                              "code_after",         "range_size",
+                                                              "range_rows",         "repair_interval",
+                                                              "repair_delay",       "host_repair_delay",
+                                                              "repair_rate",        "rebalance_after",
+                                                              "memory_limit",       "memory_budget",
+                                                              "state_memory",       "state_cache",
+                                                              "read_damaged_state", "spin",
+                                                              "keep_copy_on_write", "chunk_index_memory",
+                                                              "io_threads"}),
                    group("Logging", {&communicator_module(), &trace_module(), &tools_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},

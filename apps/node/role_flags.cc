@@ -25,6 +25,9 @@ DEFINE_string(advertise, "",
 DEFINE_bool(rejoin_removed, false, "if this node was removed from the cluster, add it again when it starts");
 DEFINE_string(zone, "", "zone of this node, which overrides --zones and etcd");
 DEFINE_string(rack, "", "rack of this node within its zone, which overrides --racks and etcd");
+DEFINE_string(host, "",
+              "name of this node's machine, if that runs a node for each drive: data then survives the loss of any two "
+              "drives or any one host; empty: the node has a machine to itself");
 
 namespace sandstore {
 
@@ -71,6 +74,7 @@ bool is_domain_name_or_empty(std::string_view text) {
 
 const FlagRule kZoneRule("zone", {"up to 64 letters, digits, '-', '_' and '.'", is_domain_name_or_empty});
 const FlagRule kRackRule("rack", {"up to 64 letters, digits, '-', '_' and '.'", is_domain_name_or_empty});
+const FlagRule kHostRule("host", {"up to 64 letters, digits, '-', '_' and '.'", is_domain_name_or_empty});
 
 }  // namespace
 
@@ -80,6 +84,7 @@ void read_role_flags(NodeOptions* options) {
     options->profile.set_max_shards(FLAGS_max_shards);
     options->profile.set_zone(FLAGS_zone);
     options->profile.set_rack(FLAGS_rack);
+    options->profile.set_host(FLAGS_host);
     options->address = FLAGS_advertise.empty() ? advertised_address(options->listen) : FLAGS_advertise;
     options->rejoins_after_removal = FLAGS_rejoin_removed;
     options->masters = split_servers(FLAGS_masters);

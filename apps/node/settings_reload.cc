@@ -19,9 +19,9 @@
 namespace sandstore {
 namespace {
 
-constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format",   "log_file_size",  "log_files",
-                                                 "repair_rate", "code_after",   "state_memory",   "vacuum_rate",
-                                                 "scrub_rate",  "repair_delay", "rebalance_after"};
+constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format",   "log_file_size",   "log_files",
+                                                 "repair_rate", "code_after",   "state_memory",    "vacuum_rate",
+                                                 "scrub_rate",  "repair_delay", "rebalance_after", "host_repair_delay"};
 
 // A process's variables cannot change. So ExecReload= of sandstore.service writes those that a new start would get to
 // the first file, separated by null bytes, and waits for the second.
@@ -134,6 +134,7 @@ void SettingsReload::fill_reloadable(NodeOptions* options) const {
     options->scrub_bytes_per_s = parse_size(values_.at("scrub_rate")).value_or(kAutoScrubBytesPerSecondMin);
     options->rebalance_after_us = parse_duration_us(values_.at("rebalance_after")).value();
     options->repair_delay_us = parse_duration_us(values_.at("repair_delay")).value();
+    options->host_repair_delay_us = parse_duration_us(values_.at("host_repair_delay")).value();
     options->code_after_us = parse_duration_us(values_.at("code_after")).value();
     options->state_memory_bytes = parse_size(values_.at("state_memory"));  // Absent for "auto".
 }

@@ -12,7 +12,12 @@ inline constexpr Level kKeyRotation = 15;  // The cluster key's file may hold se
 
 inline constexpr Level kStandbyCopies = 16;      // A standby stores a copy of every kind of data.
 inline constexpr Level kMemberDirectories = 16;  // The root group records each change of a member's data directory.
+inline constexpr Level kVoterReplacement = 16;   // The leader moves votes, and a former voter can become a host.
 inline constexpr Level kCensus = 16;             // The root group's checkpoints hold a census of the chunks.
 inline constexpr Level kRotationRecord = 16;     // The root group records the stage of a key rotation.
+inline constexpr Level kHostLabels = 16;         // A node's profile names its host.
+inline constexpr Level kDroppedTables = 16;      // A dropped table's name is reserved until its replicas have stopped.
+inline constexpr Level kPendingRemovals = 16;    // The root group records which draining members are to be removed.
+inline constexpr Level kCommandRecords = 16;     // The root group records commands that have begun and not finished.
 
 }  // namespace sandstore::feature

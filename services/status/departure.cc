@@ -122,6 +122,7 @@ NodeDomains domains_of(const pb::ClusterStatus& status) {
     for (const pb::NodeStatus& line : status.nodes()) {
         domains[line.id()].set_zone(line.zone());
         domains[line.id()].set_rack(line.rack());
+        domains[line.id()].set_host(line.host());
     }
     return domains;
 }

@@ -8,6 +8,7 @@
 #include "services/status/feed_status.h"
 #include "services/status/health.h"
 #include "services/status/history_json.h"
+#include "services/status/host_checks.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
 #include "services/status/readiness.h"
@@ -96,15 +97,28 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
     return ready_answer(ready_checks_of(nullptr, error), query);
 }
 
+// People stop hosts, so a node that may be stopped also says if its host may not.
+Verdict maintenance_verdict(const pb::ClusterStatus& status, const std::string& self, bool of_host) {
+    const std::string host = host_label_of(status, self);
+    if (of_host && !host.empty()) return host_may_be_restarted(status, host);
+    Verdict verdict = may_be_restarted(status, self);
+    if (!verdict.yes || host.empty()) return verdict;
+    const Verdict whole = host_may_be_restarted(status, host);
+    if (!whole.yes) str_append(&verdict.why, "\nwarning: do not stop all of host ", host, ": ", whole.why);
+    return verdict;
+}
+
 HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
-    if (query.contains("maintenance"))
-        return verdict_answer(may_be_restarted(status, self), status, kPreconditionFailed);
+    if (const auto asked = query.find("maintenance"); asked != query.end())
+        return verdict_answer(maintenance_verdict(status, self, asked->second == "host"), status, kPreconditionFailed);
+    const std::string margin = margin_text(status);
     const ClusterHealth verdict = health_of(status);
     const Verdict survives = survives_node_loss(status);
     const bool passes = verdict.passes && (survives.yes || !query.contains("fault-tolerant"));
-    return text_answer(passes ? 200 : kServiceUnavailable,
-                       str_cat(verdict.summary, "\n", problems_text(verdict.problems, verdict.summary),
-                               survives.why == verdict.summary ? "" : survives.why + "\n"));
+    return text_answer(
+        passes ? 200 : kServiceUnavailable,
+        str_cat(verdict.summary, "\n", problems_text(verdict.problems, verdict.summary),
+                margin.empty() ? "" : margin + "\n", survives.why == verdict.summary ? "" : survives.why + "\n"));
 }
 
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {

@@ -7,6 +7,7 @@
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
 #include "services/status/health.h"
+#include "services/status/host_checks.h"
 #include "services/status/readiness.h"
 #include "services/status/replicated_data.h"
 
@@ -25,8 +26,8 @@ uint64_t behind(uint64_t ahead, uint64_t index) {
 }
 
 const pb::NodeStatus* leader_of(const pb::ClusterStatus& status) {
-    const pb::NodeStatus* leader = status.leader_id().empty() ? nullptr : find(status, status.leader_id());
-    return leader != nullptr && leader->up() && leader->has_raft() ? leader : nullptr;
+    const std::optional<LedCluster> cluster = led_cluster(status);
+    return cluster ? &cluster->leader : nullptr;
 }
 
 // The first problem that any kind of data has.
@@ -62,15 +63,8 @@ Verdict may_be_stopped(const pb::ClusterStatus& status, std::string_view node_id
     if (!node->up()) return {true, str_cat(node_id, " is not serving, so it may be stopped")};
     const pb::NodeStatus* leader = leader_of(status);
     if (leader == nullptr) return {false, "the cluster has no leader: do not stop another node"};
-    const auto needs = [&](const ReplicatedData& kind) { return kind.needs({status, *leader}, *node); };
-    if (std::string problem = first_problem(needs); !problem.empty()) return {false, problem};
-    for (const pb::NodeStatus& other : status.nodes()) {
-        for (const pb::PeerView::Peer& peer : other.view().peers()) {
-            if (peer.via() != node_id) continue;
-            return {false, str_cat(node_id, " relays the messages between ", other.id(), " and ", peer.id(),
-                                   ", whose link is broken")};
-        }
-    }
+    const Stop stop{node->id(), {node->id()}};
+    if (std::string problem = why_needed({status, *leader}, stop); !problem.empty()) return {false, problem};
     if (leader == node) {
         return {true,
                 str_cat(node_id,
@@ -149,8 +143,16 @@ Verdict survives_node_loss(const pb::ClusterStatus& status) {
         const Verdict stop = may_be_stopped(status, node.id());
         if (!stop.yes) return {false, str_cat("the cluster is not fault tolerant: ", stop.why)};
     }
-    return {true,
-            str_cat("the cluster survives the loss of any one ", members_down(status).empty() ? "" : "more ", "node")};
+    const auto hosts = labeled_hosts(status);
+    const bool is_one_host =
+        hosts.size() == 1 && std::ranges::none_of(status.nodes(), [](const auto& node) { return node.host().empty(); });
+    const bool by_host = !hosts.empty() && !is_one_host;
+    for (const auto& [host, nodes] : hosts) {
+        const Verdict stop = by_host ? host_may_be_stopped(status, host) : Verdict{true, ""};
+        if (!stop.yes) return {false, str_cat("the cluster is not fault tolerant: ", stop.why)};
+    }
+    return {true, str_cat("the cluster survives the loss of any one ", members_down(status).empty() ? "" : "more ",
+                          by_host ? "host" : "node")};
 }
 
 Verdict is_drained(const pb::ClusterStatus& status, const std::string& node_id) {
@@ -195,6 +197,7 @@ std::vector<std::string> warnings(const pb::ClusterStatus& status) {
             if (std::string why = kind->exposed({status, *leader}); !why.empty()) found.push_back(std::move(why));
         }
     }
+    if (std::string why = broken_promise(status); !why.empty()) found.push_back(std::move(why));
     return found;
 }
 

@@ -40,7 +40,8 @@ uint64_t under_replicated_ranges(const pb::ClusterStatus& status);
 // Whether health_of() passes (health.h), and its summary.
 Verdict cluster_health(const pb::ClusterStatus& status);
 
-// Whether all data would stay readable and writable after the loss of any one node that is up now.
+// Whether all data would stay readable and writable after the loss of any one node that is up now, and of any
+// one labeled host if there are several hosts.
 Verdict survives_node_loss(const pb::ClusterStatus& status);
 
 // Whether a draining node, up or down, can be removed because other nodes have taken over all its data.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "runtime/features/membership.h"
 #include "runtime/node_condition.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
@@ -124,6 +125,10 @@ std::string unrecorded_roles(const pb::NodeStatus& node, const pb::RaftConfigura
     if (profile.no_master() && std::ranges::count(members.voters(), node.id()) > 0) {
         return str_cat("the node votes in the root group, but was started without the master role; restore its ",
                        "--roles, or run `sandstore cluster demote ", node.id(), "`");
+    }
+    if (!profile.host().empty() && members.feature_level() < feature::kHostLabels) {
+        return str_cat("--host requires feature level ", static_cast<uint32_t>(feature::kHostLabels),
+                       "; start all initial members, or run `sandstore cluster raise-features`");
     }
     if (members.feature_level() < kProfilesLevel) {
         // The tier and the shard limit affect only shards, which this level does not have.

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <set>
+#include <vector>
 
+#include "runtime/failure_margin.h"
 #include "runtime/members.h"
 #include "runtime/node_condition.h"
 #include "runtime/node_pools.h"
@@ -66,13 +68,14 @@ std::string hindrance(const LedCluster& cluster, const std::string& id) {
     return "";
 }
 
-// A majority of the voters without `leaving` could commit; otherwise the reason.
-std::string no_quorum(const LedCluster& cluster, const Names& voters, std::string_view leaving) {
+// A majority of the voters without `stop` could commit; otherwise the reason.
+std::string no_quorum(const LedCluster& cluster, const Names& voters, const Stop& stop) {
+    const std::string& leaving = stop.name;
     const int needed = voters.size() / 2 + 1;
     int able = 0;
     std::string hindrances;
     for (const std::string& id : voters) {
-        if (id == leaving) continue;
+        if (stop.nodes.contains(id)) continue;
         const std::string why = hindrance(cluster, id);
         if (why.empty()) ++able;
         if (!why.empty()) str_append(&hindrances, hindrances.empty() ? "" : ", ", why);
@@ -87,6 +90,17 @@ std::string no_quorum(const LedCluster& cluster, const Names& voters, std::strin
     return text;
 }
 
+// Of data that needs `needed` of the `working` nodes.
+void lower_to_nodes(const LedCluster& cluster, const std::vector<std::string>& working, size_t needed,
+                    std::string_view name, pb::FailureMargin* margin) {
+    std::vector<std::string_view> hosts;
+    hosts.reserve(working.size());
+    for (const std::string& id : working) hosts.push_back(host_or_node(profile_of(cluster.members(), id).host(), id));
+    lower_margin(
+        spare_domains({working.begin(), working.end()}, needed), spare_domains(std::move(hosts), needed),
+        [name] { return std::string(name); }, margin);
+}
+
 const pb::CopiesReport::Node* find_count(const pb::CopiesReport& report, std::string_view id) {
     for (const pb::CopiesReport::Node& node : report.nodes()) {
         if (node.node_id() == id) return &node;
@@ -96,6 +110,16 @@ const pb::CopiesReport::Node* find_count(const pb::CopiesReport& report, std::st
 
 bool is_member(const pb::RaftConfiguration& members, std::string_view id) {
     return members_of(members).contains(std::string(id));
+}
+
+// A node that the leader has counted on, and that is down now. Empty: there is none.
+std::string lost_since_count(const LedCluster& cluster) {
+    for (const pb::CopiesReport::Node& counted : cluster.leader.copies_report().nodes()) {
+        const pb::NodeStatus* line = cluster.find(counted.node_id());
+        // One that was removed has no line any more.
+        if (counted.counted() && line != nullptr && !line->up()) return counted.node_id();
+    }
+    return "";
 }
 
 // Why no chunk can be known to outlive this node; empty when all can. The leader has counted who holds what. Whatever
@@ -118,15 +142,22 @@ std::string last_copies(const LedCluster& cluster, const pb::NodeStatus& node) {
         return str_cat(node.id(), report.estimated() ? " may hold" : " holds", " the only reachable intact replica of ",
                        own->last(), own->last() == 1 ? " chunk" : " chunks");
     }
-    for (const pb::CopiesReport::Node& other : report.nodes()) {
-        if (!other.counted() || other.node_id() == node.id()) continue;
-        const pb::NodeStatus* line = cluster.find(other.node_id());
-        // One that was removed has no line any more.
-        if (line != nullptr && !line->up()) {
-            return str_cat(other.node_id(), " went down after chunk replicas were counted: try again shortly");
-        }
+    const std::string lost = lost_since_count(cluster);
+    return lost.empty() ? "" : str_cat(lost, " went down after chunk replicas were counted: try again shortly");
+}
+
+std::string last_copies_on_host(const LedCluster& cluster, const Stop& stop) {
+    for (const std::string& id : stop.nodes) {
+        const pb::NodeStatus& node = *cluster.find(id);
+        if (std::string problem = node.up() ? last_copies(cluster, node) : ""; !problem.empty()) return problem;
     }
-    return "";
+    const pb::CopiesReport& report = cluster.leader.copies_report();
+    if (!report.has_margin() || !report.current()) return kChunksUncounted;
+    const auto own = std::ranges::find(report.hosts(), stop.host, &pb::CopiesReport::Node::node_id);
+    if (own == report.hosts().end()) return "";
+    return str_cat("without ", stop.name, ", ", own->last(),
+                   own->last() == 1 ? " chunk or stripe" : " chunks or stripes",
+                   report.estimated() ? " might" : " would", " be unreadable");
 }
 
 // A program from before feature levels has no Mover.
@@ -135,22 +166,25 @@ bool counts_no_chunks(const pb::NodeStatus& leader) {
 }
 
 // A new chunk is on a majority of its copies when it is acknowledged: so many nodes must be there that store some.
-std::string no_room_for_copies(const LedCluster& cluster, std::string_view leaving) {
+std::string no_room_for_copies(const LedCluster& cluster, const Stop& stop) {
+    const std::string& leaving = stop.name;
     const pb::NodeStatus& leader = cluster.leader;
     const pb::RaftConfiguration& members = leader.raft().configuration();
     std::set<std::string> nodes = data_nodes_of(members);
     // A search cluster with two data nodes must survive the loss of one, which file writes would not.
     const bool has_no_chunks = leader.copies_report().rounds() > 0 && leader.copies_report().chunks() == 0;
-    if ((separates_roles(members) && has_no_chunks) || !is_data_node(members, leaving)) return "";
+    const auto stores_data = [&members](const std::string& id) { return is_data_node(members, id); };
+    if (separates_roles(members) && has_no_chunks) return "";
+    if (!stop.nodes.empty() && std::ranges::none_of(stop.nodes, stores_data)) return "";
     std::erase_if(nodes, [&](const std::string& id) { return std::ranges::count(members.leaving(), id) > 0; });
     const uint32_t most = std::max(leader.copies(), leader.copies_report().most_copies());
     const size_t copies = std::min<size_t>(most, nodes.size());
     const size_t needed = copies / 2 + 1;
     // Where writes fail already, full disks must not forbid the restart that adds a disk.
-    const bool needs_space = leaving.empty() || no_room_for_copies(cluster, "").empty();
+    const bool needs_space = leaving.empty() || no_room_for_copies(cluster, {}).empty();
     std::string full;
     const auto able = [&](const std::string& id) {
-        const pb::NodeStatus* node = id == leaving ? nullptr : cluster.find(id);
+        const pb::NodeStatus* node = stop.nodes.contains(id) ? nullptr : cluster.find(id);
         if (node != nullptr && needs_space && has_full_chunk_store(*node)) {
             str_append(&full, full.empty() ? "; no free space on " : ", ", id);
             return false;
@@ -183,7 +217,7 @@ std::string ranges_need_by_nodes(const LedCluster& cluster, const pb::NodeStatus
 
 class RootGroupData final : public ReplicatedData {
  public:
-    std::string unavailable(const LedCluster& cluster) const override { return quorum_problem(cluster, ""); }
+    std::string unavailable(const LedCluster& cluster) const override { return quorum_problem(cluster, {}); }
 
     NodeDemands demands(const LedCluster& /*cluster*/) const override { return root_group_demands(); }
 
@@ -213,8 +247,19 @@ class RootGroupData final : public ReplicatedData {
         return str_cat("the root group has ", left, " of ", members.voters_size(), " voters; start or replace ", lost);
     }
 
-    std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const override {
-        return quorum_problem(cluster, node.id());
+    std::string needs(const LedCluster& cluster, const Stop& stop) const override {
+        return quorum_problem(cluster, stop);
+    }
+
+    std::optional<pb::FailureMargin> margin(const LedCluster& cluster) const override {
+        pb::FailureMargin margin;
+        for (const Names* voters : {&cluster.members().voters(), &cluster.members().old_voters()}) {
+            if (voters->empty()) continue;
+            std::vector<std::string> working(voters->begin(), voters->end());
+            std::erase_if(working, [&](const std::string& id) { return !hindrance(cluster, id).empty(); });
+            lower_to_nodes(cluster, working, static_cast<size_t>(voters->size()) / 2 + 1, "the root group", &margin);
+        }
+        return margin;
     }
 
     // A drained node keeps its vote; the membership change that removes it needs a quorum itself.
@@ -227,12 +272,12 @@ class RootGroupData final : public ReplicatedData {
     }
 
  private:
-    static std::string quorum_problem(const LedCluster& cluster, std::string_view leaving) {
+    static std::string quorum_problem(const LedCluster& cluster, const Stop& stop) {
         const pb::RaftConfiguration& members = cluster.members();
         const Names& voters = members.voters().empty() ? cluster.leader.raft().voters() : members.voters();
-        std::string problem = no_quorum(cluster, voters, leaving);
+        std::string problem = no_quorum(cluster, voters, stop);
         if (!problem.empty() || members.old_voters().empty()) return problem;
-        problem = no_quorum(cluster, members.old_voters(), leaving);
+        problem = no_quorum(cluster, members.old_voters(), stop);
         if (problem.empty()) return problem;
         return problem +
                " (a membership change is in progress and needs a majority of both the old and the new voters)";
@@ -242,7 +287,7 @@ class RootGroupData final : public ReplicatedData {
 // Replicated chunks and the fragments of stripes, as the leader's Mover has counted them.
 class ChunkData final : public ReplicatedData {
  public:
-    std::string unavailable(const LedCluster& cluster) const override { return no_room_for_copies(cluster, ""); }
+    std::string unavailable(const LedCluster& cluster) const override { return no_room_for_copies(cluster, {}); }
 
     NodeDemands demands(const LedCluster& cluster) const override {
         NodeDemands demands = cluster.leader.copies_report().demands();
@@ -268,9 +313,16 @@ class ChunkData final : public ReplicatedData {
         return text;
     }
 
-    std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const override {
-        const std::string problem = no_room_for_copies(cluster, node.id());
-        return problem.empty() ? last_copies(cluster, node) : problem;
+    std::string needs(const LedCluster& cluster, const Stop& stop) const override {
+        if (std::string problem = no_room_for_copies(cluster, stop); !problem.empty()) return problem;
+        return stop.host.empty() ? last_copies(cluster, *cluster.find(stop.name)) : last_copies_on_host(cluster, stop);
+    }
+
+    std::optional<pb::FailureMargin> margin(const LedCluster& cluster) const override {
+        const pb::CopiesReport& report = cluster.leader.copies_report();
+        if (!report.has_margin() || !report.current() || report.outdated() || !lost_since_count(cluster).empty())
+            return std::nullopt;
+        return report.margin();
     }
 
     std::string remains_on(const LedCluster& cluster, const std::string& node_id) const override {
@@ -343,7 +395,9 @@ class RangeData final : public ReplicatedData {
         return text.empty() ? unready_member(cluster, "") : text;
     }
 
-    std::string needs(const LedCluster& cluster, const pb::NodeStatus& node) const override {
+    std::string needs(const LedCluster& cluster, const Stop& stop) const override {
+        if (!stop.host.empty()) return needs_host(cluster.status.groups(), stop);
+        const pb::NodeStatus& node = *cluster.find(stop.name);
         if (!cluster.status.has_groups()) {
             const std::string problem = ranges_need_by_nodes(cluster, node);
             return problem.empty() ? unready_member(cluster, node.id()) : problem;
@@ -373,7 +427,20 @@ class RangeData final : public ReplicatedData {
         return str_cat(single, single.empty() || crowded.empty() ? "" : "; ", crowded);
     }
 
+    std::optional<pb::FailureMargin> margin(const LedCluster& cluster) const override {
+        const pb::GroupsReport& report = cluster.status.groups();
+        return report.has_margin() && report.problem().empty() ? std::optional(report.margin()) : std::nullopt;
+    }
+
  private:
+    static std::string needs_host(const pb::GroupsReport& report, const Stop& stop) {
+        if (!report.problem().empty()) return report.problem();
+        if (!report.has_margin()) return "tables are judged by host only when all nodes run release 0.7 or later";
+        const auto own = std::ranges::find(report.hosts(), stop.host, &pb::GroupsReport::Node::node_id);
+        if (own == report.hosts().end()) return "";
+        return str_cat("without ", stop.name, ", ", finding_text(own->needed(), "would be unavailable"));
+    }
+
     static std::string unready_member(const LedCluster& cluster, std::string_view besides) {
         for (const pb::NodeStatus& node : cluster.status.nodes()) {
             const std::string& why = node.groups().replicas().not_ready();
@@ -397,6 +464,28 @@ std::span<const ReplicatedData* const> replicated_data() {
     static const ChunkData kChunks;
     static const std::array<const ReplicatedData*, 3> kAll = {&kRanges, &kRoot, &kChunks};
     return kAll;
+}
+
+std::optional<LedCluster> led_cluster(const pb::ClusterStatus& status) {
+    const auto leader = std::ranges::find(status.nodes(), status.leader_id(), &pb::NodeStatus::id);
+    if (status.leader_id().empty() || leader == status.nodes().end() || !leader->up() || !leader->has_raft())
+        return std::nullopt;
+    return LedCluster{status, *leader};
+}
+
+std::string why_needed(const LedCluster& cluster, const Stop& stop) {
+    for (const ReplicatedData* kind : replicated_data()) {
+        if (std::string problem = kind->needs(cluster, stop); !problem.empty()) return problem;
+    }
+    for (const pb::NodeStatus& other : cluster.status.nodes()) {
+        for (const pb::PeerView::Peer& peer : other.view().peers()) {
+            if (!stop.nodes.contains(peer.via()) || stop.nodes.contains(other.id()) || stop.nodes.contains(peer.id()))
+                continue;
+            return str_cat(peer.via(), " relays the messages between ", other.id(), " and ", peer.id(),
+                           ", whose link is broken");
+        }
+    }
+    return "";
 }
 
 NodeDemands node_demands(const LedCluster& cluster) {

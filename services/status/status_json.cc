@@ -10,6 +10,7 @@
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
 #include "services/status/health.h"
+#include "services/status/host_checks.h"
 #include "services/status/last_backup.h"
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -244,6 +245,7 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["http_address"] = node.http_address();
     json["zone"] = node.zone();
     json["rack"] = node.rack();
+    json["host"] = node.host();
     json["roles"] = roles_text(node.node_profile());
     json["storage_tier"] = node.node_profile().tier();
     json["max_shards"] = node.node_profile().max_shards();
@@ -400,6 +402,23 @@ static Json::Value standby_json(const StandbyStatus& standby) {
     return json;
 }
 
+static void add_hosts(const pb::ClusterStatus& status, Json::Value* json) {
+    Json::Value& hosts = (*json)["hosts"] = Json::Value(Json::arrayValue);
+    for (const auto& [name, nodes] : labeled_hosts(status)) {
+        Json::Value& host = hosts.append(Json::objectValue);
+        host["name"] = name;
+        for (const std::string& node : nodes) host["nodes"].append(node);
+        host["may_be_stopped"] = verdict_json(host_may_be_restarted(status, name));
+    }
+    Json::Value& may_fail = (*json)["may_fail"];
+    const std::optional<pb::FailureMargin> margin = failure_margin(status);
+    if (!margin) return;
+    may_fail["drives"] = margin->drives();
+    may_fail["hosts"] = margin->hosts();
+    may_fail["weakest_by_drives"] = margin->weakest_by_drives();
+    may_fail["weakest_by_hosts"] = margin->weakest_by_hosts();
+}
+
 Json::Value status_json(const pb::ClusterStatus& status) {
     Json::Value json(Json::objectValue);
     json["cluster_id"] = status.cluster_id();
@@ -413,6 +432,7 @@ Json::Value status_json(const pb::ClusterStatus& status) {
     json["nodes"] = Json::Value(Json::arrayValue);
     json["serves"] = verdict_json(cluster_serves(status));
     json["fault_tolerant"] = verdict_json(survives_node_loss(status));
+    add_hosts(status, &json);
     json["intact"] = verdict_json(copies_are_intact(status));
     json["warnings"] = Json::Value(Json::arrayValue);
     for (const std::string& warning : warnings(status)) json["warnings"].append(warning);

@@ -319,6 +319,10 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     node.set_may_stand_by(options_.may_stand_by);
     node.set_voters(options_.voters);
     node.set_instance_id(str_cat(id, "-", runtime_.now_us()));
+    if (const auto host = options_.host_labels.find(id); host != options_.host_labels.end()) {
+        node.mutable_profile()->set_host(host->second);
+        *status.mutable_node_profile() = node.profile();
+    }
     pb::StartPoller poller;
     poller.add_endpoints("etcd:2379");
     poller.set_poll_interval_ms(1000);

@@ -68,6 +68,8 @@ struct SimOptions {
     uint64_t repair_bytes_per_s = 0;  // Of the copies that each node receives. 0: no limit.
     uint64_t repairer_interval_ms = 2000;
     uint64_t repair_delay_us = 3'000'000;
+    uint64_t host_repair_delay_us = 0;
+    std::map<std::string, std::string> host_labels;  // By node, as --host sets them.
     uint64_t rebalance_after_us = 0;
     uint64_t code_after_us = 500'000;
     uint64_t inline_bytes = 0;  // That clients may put into the log.

@@ -22,6 +22,7 @@ pb::StartMover mover_settings_of(const SimOptions& options) {
     mover.set_interval_ms(options.mover_interval_ms);
     mover.set_repair_bytes_per_s(options.repair_bytes_per_s);
     mover.set_repair_delay_us(options.repair_delay_us);
+    mover.set_host_repair_delay_us(options.host_repair_delay_us);
     mover.set_rebalance_after_us(options.rebalance_after_us);
     return mover;
 }
