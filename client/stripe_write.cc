@@ -8,18 +8,8 @@
 
 namespace sandstore {
 
-pb::AllocateChunks StripeWrite::allocation(const pb::Coding& coding, uint64_t bytes) {
-    pb::AllocateChunks request;
-    request.set_count(coding.data() + coding.parity());
-    request.set_chunk_bytes((bytes + coding.data() - 1) / coding.data());
-    *request.mutable_coding() = coding;
-    request.mutable_coded_like();
-    return request;
-}
-
-StripeWrite::StripeWrite(const pb::Coding& coding, uint64_t bytes, Places places)
-    : fragment_bytes_(allocation(coding, bytes).chunk_bytes()) {
-    stripe_.set_data(coding.data());
+StripeWrite::StripeWrite(uint32_t data, uint64_t bytes, Places places) : fragment_bytes_((bytes + data - 1) / data) {
+    stripe_.set_data(data);
     *stripe_.mutable_fragments() = std::move(places);
 }
 

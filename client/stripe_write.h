@@ -13,11 +13,8 @@ class StripeWrite {
  public:
     using Places = google::protobuf::RepeatedPtrField<pb::ChunkPlace>;
 
-    // Returns the request for the places of a stripe that holds `bytes`. The leader refuses it with ENOSPC.
-    static pb::AllocateChunks allocation(const pb::Coding& coding, uint64_t bytes);
-
-    // `places` is the leader's answer to allocation().
-    StripeWrite(const pb::Coding& coding, uint64_t bytes, Places places);
+    // `places` is the leader's answer to stripe_allocation(), and `data` of them are for data fragments.
+    StripeWrite(uint32_t data, uint64_t bytes, Places places);
 
     const Places& places() const { return stripe_.fragments(); }
     // Encodes `bytes`, and returns one ChunkPut for each place.

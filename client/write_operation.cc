@@ -8,10 +8,12 @@
 // back.
 //
 // Where the leader answers with an erasure coding instead of places, each chunk is stored as a stripe. A stripe needs
-// all of its nodes, so after any failure the write continues with replicas, which the Coder encodes later.
+// all of its nodes. After a failure a scheme that narrows is tried on the other nodes. Otherwise the write continues
+// with replicas, which the Coder encodes later.
 #include <algorithm>
 
 #include "actors/fs/file_coding.h"
+#include "actors/stripe/stripe_allocation.h"
 #include "client/checksums.h"
 #include "client/operation.h"
 #include "client/result.h"
@@ -82,11 +84,12 @@ class WriteOperation final : public Operation {
         std::vector<std::string> holders;  // Likewise: replicas that have the bytes, though too few do.
         unsigned full_places = 0;
         std::optional<StripeWrite> stripe;  // Instead of `place`.
+        unsigned stripe_attempts = 0;
     };
 
-    // A call's tag: the round it belongs to, the step, and the piece, or the first one.
-    uint64_t tag(Step step, size_t piece = 0) const {
-        return (static_cast<uint64_t>(round_) << 32) | (static_cast<uint64_t>(step) << 16) | piece;
+    // A call's tag: the round it belongs to, the fragment, the step, and the piece, or the first one.
+    uint64_t tag(Step step, size_t piece = 0, uint64_t fragment = 0) const {
+        return (static_cast<uint64_t>(round_) << 32) | (fragment << 24) | (static_cast<uint64_t>(step) << 16) | piece;
     }
 
     void store_in_chunks(Work& work);
@@ -99,10 +102,13 @@ class WriteOperation final : public Operation {
     void on_places(size_t first, CallEnd end, Work& work);
     void on_new_place(size_t index, CallEnd end, Work& work);
     void store_waiting(Work& work);
+    bool can_store_stripes() const;
     const pb::At* coded_like() const;
+    void avoid_for_stripes(const pb::ChunkPlace& place);
+    void replace_stripe(size_t index, Work& work);
     void place_piece(size_t index, Work& work);
     void on_stripe_placed(size_t index, CallEnd end, Work& work);
-    void on_fragment_stored(size_t index, const CallEnd& end, Work& work);
+    void on_fragment_stored(size_t index, int fragment, const CallEnd& end, Work& work);
     void note_stored(size_t index, Work& work);
     void store(size_t index, Work& work);
     void send(size_t index, Work& work);
@@ -130,6 +136,7 @@ class WriteOperation final : public Operation {
     static constexpr unsigned kRefusalsMax = 2;
     static constexpr unsigned kFullPlacesMax = 3;
     static constexpr unsigned kTriesPerPlaceMax = 2;
+    static constexpr uint64_t kCodedInPlaceBytesMin = 1 << 20;  // Shorter writes are likely to be overwritten soon.
     static constexpr uint64_t kStorePauseMaxUs = 2'000'000;
 
     pb::ClientWrite write_;
@@ -139,7 +146,8 @@ class WriteOperation final : public Operation {
     bool waits_for_turn_ = false;  // Earlier writes of its stream have yet to commit.
     std::vector<Piece> pieces_;
     std::vector<pb::AbandonChunks::Chunk> given_back_;  // Places that may hold bytes for nothing.
-    pb::Coding coding_;  // Of the pieces that have no place yet. Empty: they are replicated.
+    pb::Coding coding_;                      // Of the pieces that have no place yet. Empty: they are replicated.
+    std::vector<std::string> failed_nodes_;  // Further stripes avoid them.
     unsigned splits_ = 0;
     uint32_t round_ = 0;  // Rises when everything is done again; ends of earlier rounds are ignored.
     size_t storing_ = 0;
@@ -257,14 +265,21 @@ void WriteOperation::allocate(size_t first, Work& work, uint64_t delay_us) {
     if (const pb::At* file = first == 0 ? coded_like() : nullptr) {
         request.mutable_coded_like()->set_inode(file->inode());
         request.mutable_coded_like()->set_path(file->path());
+    } else if (first == 0 && can_store_stripes() && longest_piece() >= kCodedInPlaceBytesMin) {
+        request.set_may_code(true);
     }
+    request.set_narrows(request.has_coded_like() || request.may_code());
     call_leader(tag(Step::kAllocate, first), message_of(std::move(request)), work, delay_us);
 }
 
-// Null if this write stores replicas. That includes a mount's writes, whose data may soon be overwritten in part.
-const pb::At* WriteOperation::coded_like() const {
+bool WriteOperation::can_store_stripes() const {
     const uint64_t extents = pieces_.size() * kCodedDataMax + static_cast<uint64_t>(write_.ranges_size());
-    if (longest_piece() < kCodedDataMin * kCodedPartBytesMin || extents > kChunksPerWriteMax) return nullptr;
+    return longest_piece() >= kCodedDataMin * kCodedPartBytesMin && extents <= kChunksPerWriteMax;
+}
+
+// Null unless this is an upload. Other writes, such as a mount's, are coded only if the scheme narrows.
+const pb::At* WriteOperation::coded_like() const {
+    if (!can_store_stripes()) return nullptr;
     if (write_.has_coded_like()) return &write_.coded_like();
     const bool is_whole_file = write_.has_object() || (write_.create() && write_.truncate());
     return is_whole_file && !write_.has_deferred() ? &write_.at() : nullptr;
@@ -272,7 +287,7 @@ const pb::At* WriteOperation::coded_like() const {
 
 void WriteOperation::on_call_ended(CallEnd end, Work& work) {
     if (end.owner.tag >> 32 != round_) return;
-    const auto step = static_cast<Step>(end.owner.tag >> 16 & 0xffff);
+    const auto step = static_cast<Step>(end.owner.tag >> 16 & 0xff);
     const size_t index = end.owner.tag & 0xffff;
     switch (step) {
         case Step::kStat: {
@@ -293,7 +308,7 @@ void WriteOperation::on_call_ended(CallEnd end, Work& work) {
         case Step::kPlaceStripe:
             return on_stripe_placed(index, std::move(end), work);
         case Step::kPutFragment:
-            return on_fragment_stored(index, end, work);
+            return on_fragment_stored(index, static_cast<int>(end.owner.tag >> 24 & 0xff), end, work);
         case Step::kCommit:
         case Step::kSetMode:
             return on_committed(std::move(end), work);
@@ -377,38 +392,57 @@ void WriteOperation::store(size_t index, Work& work) {
 
 void WriteOperation::place_piece(size_t index, Work& work) {
     const uint64_t bytes = pieces_[index].length;
-    if (coding_.data() == 0 || bytes < coding_.data() * kCodedPartBytesMin)
-        return call_leader(tag(Step::kAllocateAgain, index), message_of(places_for(1, bytes)), work);
-    call_leader(tag(Step::kPlaceStripe, index), message_of(StripeWrite::allocation(coding_, bytes)), work);
+    std::optional<pb::AllocateChunks> stripe = stripe_allocation(coding_, bytes, failed_nodes_);
+    if (!stripe) return call_leader(tag(Step::kAllocateAgain, index), message_of(places_for(1, bytes)), work);
+    stripe->mutable_coded_like();
+    call_leader(tag(Step::kPlaceStripe, index), message_of(std::move(*stripe)), work);
 }
 
 void WriteOperation::on_stripe_placed(size_t index, CallEnd end, Work& work) {
+    const uint32_t data = placed_data_fragments(coding_, end.reply->allocate_chunks_reply());
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
-    const auto is_good = [&](const pb::ChunkPlace& place) {
-        return place_is_usable(place) && !work.calls.distrusted(place.addresses(0), work.context.now_us());
-    };
-    if (places.empty() || static_cast<uint32_t>(places.size()) != coding_.data() + coding_.parity() ||
-        !std::ranges::all_of(places, is_good)) {
+    if (data == 0 || !std::ranges::all_of(places, [this](const auto& place) { return place_is_usable(place); })) {
         coding_.Clear();
         return place_piece(index, work);
     }
+    bool is_trusted = true;
+    for (const pb::ChunkPlace& place : places) {
+        if (!work.calls.distrusted(place.addresses(0), work.context.now_us())) continue;
+        avoid_for_stripes(place);
+        is_trusted = false;
+    }
+    if (!is_trusted) return replace_stripe(index, work);
     Piece& piece = pieces_[index];
-    const StripeWrite& stripe = piece.stripe.emplace(coding_, piece.length, std::move(places));
+    const StripeWrite& stripe = piece.stripe.emplace(data, piece.length, std::move(places));
+    uint64_t fragment = 0;
     for (Message& put : stripe.make_puts(bytes_.slice(piece.offset, piece.length))) {
         const std::string server = put->chunk_put().place().addresses(0);
-        call_chunks(tag(Step::kPutFragment, index), server, std::move(put), piece.length / coding_.data(), work);
+        call_chunks(tag(Step::kPutFragment, index, fragment++), server, std::move(put), piece.length / data, work);
     }
 }
 
-void WriteOperation::on_fragment_stored(size_t index, const CallEnd& end, Work& work) {
+void WriteOperation::on_fragment_stored(size_t index, int fragment, const CallEnd& end, Work& work) {
     StripeWrite& stripe = pieces_[index].stripe.value();
     const bool is_stored = end.status.code() == pb::STATUS_OK && !end.reply->chunk_put_reply().stored_on().empty();
-    if (!is_stored) last_error_ = end.status.message();
+    if (!is_stored) {
+        last_error_ = end.status.message();
+        avoid_for_stripes(stripe.places()[fragment]);
+    }
     if (!stripe.end_put(is_stored)) return;
     if (stripe.is_stored()) return note_stored(index, work);
-    work.context.warn("Cannot store a stripe; storing replicas instead", {{"why", last_error_}});
     give_back(&pieces_[index]);
-    coding_.Clear();
+    work.context.warn(coding_.narrows() ? "Cannot store a stripe; retrying on other nodes"
+                                        : "Cannot store a stripe; storing replicas instead",
+                      {{"why", last_error_}});
+    replace_stripe(index, work);
+}
+
+void WriteOperation::avoid_for_stripes(const pb::ChunkPlace& place) {
+    if (std::ranges::count(failed_nodes_, place.replicas(0)) == 0) failed_nodes_.push_back(place.replicas(0));
+}
+
+void WriteOperation::replace_stripe(size_t index, Work& work) {
+    if (!coding_.narrows() || ++pieces_[index].stripe_attempts >= kStripeAttemptsMax) coding_.Clear();
     place_piece(index, work);
 }
 

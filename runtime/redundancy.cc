@@ -5,6 +5,7 @@
 
 #include "runtime/node_pools.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 
 namespace sandstore {
 
@@ -84,6 +85,10 @@ std::string shortfalls_text(const std::vector<Shortfall>& found) {
         if (text.find(clause) == std::string::npos) str_append(&text, text.empty() ? "" : "; ", clause);
     }
     return text;
+}
+
+uint32_t default_copies_for(uint32_t copies, const pb::RaftConfiguration& members) {
+    return copies == kUsualCopies ? std::max(copies, promised_failures(members) + 1) : copies;
 }
 
 // The largest node holds at most one replica of each byte, so all others must hold the remaining ones, and so on.

@@ -15,6 +15,11 @@ namespace sandstore {
 // With fewer voters than this, one failure stops the root group.
 inline constexpr uint32_t kRootVotersWanted = 3;
 
+inline constexpr uint32_t kUsualCopies = 3;  // The default of --copies.
+
+// Returns the default replication factor for a node's --copies. The usual one rises with the promised failures.
+uint32_t default_copies_for(uint32_t copies, const pb::RaftConfiguration& members);
+
 using NodeDemands = google::protobuf::RepeatedPtrField<pb::NodeDemand>;
 
 // Returns the entry of `demands` with these properties, after adding it if there was none.

@@ -431,6 +431,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_people s3/people_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_drives s3/drives_test.py)
+        sandstore_process_test(s3_auto_coding s3/auto_coding_test.py)
         sandstore_process_test(s3_restored_settings s3/restored_settings_test.py)
         sandstore_process_test(s3_website s3/website_test.py)
         sandstore_process_test(s3_addresses s3/addresses_test.py)

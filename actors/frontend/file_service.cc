@@ -84,13 +84,17 @@ void FileService::receive(Message message, Context& context) {
     if (!has_files() && is_about_chunks(message->body_case())) return context.unexpected(message);
     switch (message->body_case()) {
         case pb::Envelope::kStartFiles:
-            return on_start_files(message->start_files(), context);
+            on_start_files(message->start_files(), context);
+            return update_coding_policy(context);
         case pb::Envelope::kClusterView:
-            return nodes_.set_members(message->cluster_view());
+            nodes_.set_members(message->cluster_view());
+            return update_coding_policy(context);
         case pb::Envelope::kConfigurationChanged:
-            return on_configuration_changed(message->configuration_changed());
+            on_configuration_changed(message->configuration_changed());
+            return update_coding_policy(context);
         case pb::Envelope::kRoleChanged:
-            return on_role_changed(message->role_changed(), context);
+            on_role_changed(message->role_changed(), context);
+            return update_coding_policy(context);
         case pb::Envelope::kUnfinishedWork:
             if (message->unfinished_work().has_applied())
                 return on_applied_changes(message->unfinished_work().applied(), context);
@@ -114,7 +118,9 @@ void FileService::receive(Message message, Context& context) {
             if (!message->from_node().empty() && message->from_node() != message->chunk_stats().node_id()) {
                 return context.unexpected(message);
             }
-            return nodes_.set_stats(message->chunk_stats());
+            nodes_.set_stats(message->chunk_stats());
+            if (nodes_.labels_version() != policy_labels_version_) update_coding_policy(context);
+            return;
         case pb::Envelope::kMutation:
             return on_mutation(std::move(message), context);
         case pb::Envelope::kQuery:
@@ -203,7 +209,11 @@ std::string FileService::command(pb::Command command, const Context& context) co
     command.set_time_us(context.wall_us());
     command.set_clock_us(cluster_clock_us(context));
     if (usable_level() >= kPosixLevel) command.set_level(usable_level());
-    if (has_files() && usable_level() >= kProtectionLevel) command.set_default_copies(settings_.copies());
+    if (has_files() && usable_level() >= kProtectionLevel) command.set_default_copies(default_copies());
+    if (coding_policy_) {
+        *command.mutable_coding_policy() = *coding_policy_;
+        command.mutable_coding_policy()->clear_data_max();
+    }
     return command.SerializeAsString();
 }
 
@@ -415,8 +425,8 @@ void FileService::on_query(Message message, Context& context) {
     if (pending.query.has_read_rows() && message->from_node().starts_with('~'))
         pending.query.mutable_read_rows()->clear_with_heartbeats();
     if (pending.query.has_copies_at() || pending.query.read_extents().mismatches() ||
-        pending.query.chunks_of_node().has_mismatches_from()) {
-        pending.query.set_default_copies(settings_.copies());
+        pending.query.chunks_of_node().has_mismatches_from() || pending.query.has_stat_file_system()) {
+        add_defaults(&pending.query);
     }
     if (pending.query.read_journal().has_wait()) {  // A read index would wake the group.
         Message question = message_of(pending.query);

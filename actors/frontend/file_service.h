@@ -6,7 +6,7 @@
 //      StateMachine), TimerFired.
 //      Requests: Mutation, Query, AllocateChunks from clients, ChunkAudit from the repairers of all nodes.
 // Out: Propose and ReadIndex to RaftNode, Query to the StateMachine, Mutation (RecoverGroup, MakeTable) to the
-//      Balancer, which chooses the nodes (requests); EarlierChunks to the Mover; one answer
+//      Balancer, which chooses the nodes (requests); EarlierChunks to the Mover; CodingPolicy to the Coder; one answer
 //      to each request, always of the matching kind with a status in it: MutationResult, QueryResult,
 //      AllocateChunksReply, ChunkAuditReply.
 //
@@ -30,6 +30,7 @@
 #include "actors/frontend/admission.h"
 #include "actors/frontend/read_leases.h"
 #include "actors/frontend/row_heartbeats.h"
+#include "actors/fs/file_coding.h"
 #include "actors/keyspace/lease_renewals.h"
 #include "actors/placement/chunk_nodes.h"
 #include "actors/placement/placement.h"
@@ -119,6 +120,13 @@ class FileService final : public Actor {
     bool offer_coding(const Origin& origin, const pb::AllocateChunks& request, const pb::Coding& coding,
                       Context& context);
     void give_parts(const Origin& origin, const pb::AllocateChunks& request, Context& context);
+    // Chooses the nodes of a stripe. Otherwise returns why it cannot be placed.
+    std::string place_stripe(const FileCoding& coding, uint64_t part_bytes, const std::vector<std::string>& avoid,
+                             pb::ChunkPlace* nodes, Context& context);
+    void update_coding_policy(Context& context);
+    uint32_t default_copies() const;
+    void add_defaults(pb::Query* query) const;
+    void fill_usable_space(pb::QueryResult* result) const;
     uint64_t allocation_time_us(Context& context) const;
     void on_chunk_audit(const Message& message, Context& context);
     void on_propose_reply(Message message, Context& context);
@@ -202,7 +210,10 @@ class FileService final : public Actor {
     TimerId stall_check_ = 0;  // Armed while that streak grows.
     pb::RaftConfiguration configuration_;
     Placement placement_{nodes_};
-    bool own_copies_ = false;  // Some file or directory has a number of copies of its own.
+    bool own_copies_ = false;                        // Some file or directory has a number of copies of its own.
+    std::optional<pb::CodingPolicy> coding_policy_;  // In the root group, from feature level 16 on.
+    uint64_t policy_labels_version_ = 0;
+    std::string told_policy_;  // To the Coder, serialized.
     bool role_known_ = false;
     pb::RoleChanged role_;
     bool knew_leader_ = false;  // At any time since the start.

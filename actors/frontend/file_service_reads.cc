@@ -159,10 +159,8 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, Pending
     if (pending.query.has_stat_file_system()) {
         result->set_disk_total_bytes(nodes_.disk_total_bytes());
         result->set_disk_free_bytes(nodes_.disk_free_bytes());
-        const UsableCapacity capacity = nodes_.usable_capacity();
-        result->set_usable_total_bytes(capacity.total_bytes(settings_.copies()));
-        result->set_usable_free_bytes(capacity.free_bytes(settings_.copies()));
-        result->set_copies(nodes_.copies_of(settings_.copies()));
+        fill_usable_space(result);
+        result->set_copies(nodes_.copies_of(default_copies()));
         if (feature_level_ >= feature::kUnlimitedInodes) {
             constexpr uint64_t kDiskBytesPerInode = 1024;  // An estimate for `df -i`, which limits nothing.
             const uint64_t estimate = result->inode_count() + result->usable_free_bytes() / kDiskBytesPerInode;

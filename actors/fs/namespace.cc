@@ -421,8 +421,8 @@ Outcome Namespace::rename(const pb::Rename& request, const Occasion& when, pb::M
         if (edit->is_directory()) edit->parent = to.parent;
     }
     if (to.inode != from.inode) drop_if_empty(from.parent);
-    protect_moved(from.inode, before, result);
-    protect_moved(to.inode, other_before, result);
+    protect_moved(from.inode, before, when, result);
+    protect_moved(to.inode, other_before, when, result);
     if (when.level >= kFencingLevel) tell_directory(to.parent, when, result);
     fill_attributes(from.inode, result->mutable_attributes());
     return {};

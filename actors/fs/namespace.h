@@ -153,19 +153,19 @@ class Namespace {
     // Of Changes what stands in the state: removed and waiting, and the index.
     void watch_changes(const pb::WatchChanges& query, uint64_t applied_index, pb::QueryResult* result) const;
     // How many copies the chunks of a file at this place shall have, there or not. 0: as many as of each chunk.
-    // With `default_copies` (pb::Command), all names of an existing file count.
-    uint32_t copies_at(const pb::At& at, uint32_t default_copies = 0) const;
+    // With `defaults`, all names of an existing file count.
+    uint32_t copies_at(const pb::At& at, const StorageDefaults& defaults = {}) const;
     // The same, but missing directories on the way count as if they had been created.
-    uint32_t copies_for_new(const pb::At& at, uint32_t default_copies) const;
-    // The erasure coding for new data of a file. Neither it nor its directories need exist. Empty: replicate the data.
-    pb::Coding coding_for_file(const pb::At& at, uint32_t default_copies) const;
-    pb::Coding coding_for_new(const pb::At& directory) const;  // Empty if its files are not erasure-coded.
+    uint32_t copies_for_new(const pb::At& at, const StorageDefaults& defaults) const;
+    // The erasure coding for new data of a file. Neither it nor its directories need exist.
+    AppliedCoding coding_for_file(const pb::At& at, const StorageDefaults& defaults) const;
+    AppliedCoding coding_for_new(const pb::At& directory, const StorageDefaults& defaults) const;
     // Fills in one page of pb::Mismatches for a ReadExtents or ChunksOfNode query (namespace_protection.cc).
     Outcome find_mismatches(const pb::Query& query, pb::QueryResult* result) const;
     bool has_own_copies() const { return !inodes_.wishes().empty(); }
     void chunks_of_node(const pb::ChunksOfNode& query, pb::QueryResult* result) const;
     // What directories want coded, and is not yet. Looks at no more than a short turn allows.
-    void ranges_to_code(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const;
+    void ranges_to_code(const pb::Query& request, pb::QueryResult* result) const;
 
     // --- The tables, to be read
     const InodeTable& inodes() const { return inodes_; }
@@ -330,20 +330,21 @@ class Namespace {
     void copy_some_extents();
 
     // The protection of chunks with several owners (namespace_protection.cc).
-    bool has_protection_settings(uint32_t default_copies) const;
-    Protection protection_in(uint64_t directory, uint32_t own_copies, uint32_t default_copies) const;
-    std::optional<Protection> protection_of(uint64_t id, uint32_t default_copies) const;
+    bool has_protection_settings(const StorageDefaults& defaults) const;
+    Protection protection_in(uint64_t directory, uint32_t own_copies, const StorageDefaults& defaults) const;
+    std::optional<Protection> protection_of(uint64_t id, const StorageDefaults& defaults) const;
     uint32_t factor_for(const ChunkKey& key, const Protection& wanted) const;
     bool raise_chunk(const ChunkKey& key, const Protection& wanted);
     bool protect_extents(uint64_t id, const google::protobuf::RepeatedPtrField<pb::Extent>& extents,
                          const Occasion& when);
-    uint32_t agreed_factor(uint64_t id, const pb::ReplaceExtents& request, uint32_t default_copies) const;
+    uint32_t agreed_factor(uint64_t id, const pb::ReplaceExtents& request, const StorageDefaults& defaults) const;
     std::optional<Protection> protection_before_move(uint64_t id, const Occasion& when) const;
-    void protect_moved(uint64_t id, const std::optional<Protection>& before, pb::MutationResult* result);
+    void protect_moved(uint64_t id, const std::optional<Protection>& before, const Occasion& when,
+                       pb::MutationResult* result);
     void protect_clone(uint64_t from, uint64_t clone, uint64_t parent, const Occasion& when,
                        pb::MutationResult* result);
-    void drop_factor_below_links(uint64_t id, uint32_t default_copies);
-    void protect_tree(uint64_t id, uint32_t default_copies);
+    void drop_factor_below_links(uint64_t id, const StorageDefaults& defaults);
+    void protect_tree(uint64_t id, const StorageDefaults& defaults);
     void raise_some_chunks();
     bool add_mismatches(uint64_t id, const pb::Query& query, uint64_t* offset, uint32_t* looked_at,
                         pb::Mismatches* page) const;
@@ -418,14 +419,18 @@ class Namespace {
     std::string path_of(uint64_t directory) const;  // Empty if it cannot be found within one turn.
     void tell_directory(uint64_t id, const Occasion& when, pb::MutationResult* result) const;
     uint32_t copies_of_first_chunk(const Inode& file) const;
-    FileCoding coding_at(uint64_t directory) const;
+    AppliedCoding coding_at(uint64_t directory, const StorageDefaults& defaults) const;
+    bool may_have_coding(const StorageDefaults& defaults) const {
+        return has_own_copies() || defaults.coding.is_default;
+    }
+    bool accepts_coding(uint64_t id, const AppliedCoding& coding, const StorageDefaults& defaults) const;
     // Writes extents of unknown chunks to a file, whose size stays. With `data_fragments` they form a stripe. Returns
     // whether they need more replicas than they were given.
     bool add_new_chunks(uint64_t id, RequestedExtents extents, uint32_t data_fragments, const Occasion& when);
-    void describe_settings(pb::QueryResult* result) const;
-    void ranges_of_files(const pb::RangesToCode& query, uint32_t default_copies, pb::QueryResult* result) const;
-    bool add_ranges(uint64_t id, const FileCoding& coding, const pb::RangesToCode& query, uint32_t default_copies,
-                    uint64_t* offset, uint32_t* looked_at, pb::QueryResult* result) const;
+    void describe_settings(const StorageDefaults& defaults, pb::QueryResult* result) const;
+    void ranges_of_files(const pb::Query& request, pb::QueryResult* result) const;
+    bool add_ranges(uint64_t id, const AppliedCoding& coding, const pb::Query& request, uint64_t* offset,
+                    uint32_t* looked_at, pb::QueryResult* result) const;
     void fill_jobs(pb::QueryResult* result) const;
     pb::ChunkVerdict verdict_of(const pb::ChunkStatus& candidate, std::string_view node_id) const;
 

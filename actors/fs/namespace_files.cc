@@ -248,7 +248,7 @@ Outcome Namespace::set_attributes(const pb::SetAttributes& request, const Occasi
     if (request.has_mode()) change_acl_mode(inode, request.mode());
     if (request.has_copies()) {
         inodes_.set_copies(inode, request.copies());
-        drop_factor_below_links(inode, when.default_copies);
+        drop_factor_below_links(inode, defaults_of(when));
     }
     if (request.has_coding()) inodes_.set_coding(inode, coding_of(request.coding()));
     fill_attributes(inode, result->mutable_attributes());
@@ -457,7 +457,7 @@ Outcome Namespace::replace_extents(const pb::ReplaceExtents& request, const Occa
     bool is_raised = false;
     if (when.default_copies != 0 && chunks_.find(key) != nullptr) {
         const uint32_t before = chunks_.factor_of(key);
-        chunks_.set_factor(key, agreed_factor(id, request, when.default_copies));
+        chunks_.set_factor(key, agreed_factor(id, request, defaults_of(when)));
         is_raised = stronger_factor(before, chunks_.factor_of(key), when.default_copies) != before;
     }
     add_extent(id, 0, extent, &content);

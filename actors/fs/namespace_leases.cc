@@ -72,7 +72,7 @@ Outcome Namespace::make_upload(const pb::At& target, const Occasion& when, uint6
     inode.uid = when.uid;
     inode.gid = when.gid;
     inode.access_time_us = inode.modify_time_us = inode.change_time_us = inode.birth_time_us = when.time_us;
-    const uint32_t copies = copies_at(target, when.default_copies);
+    const uint32_t copies = copies_at(target, defaults_of(when));
     *id = inodes_.add(inode);
     inodes_.set_copies(*id, copies);
     return {};

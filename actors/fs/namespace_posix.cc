@@ -87,7 +87,7 @@ Outcome Namespace::link_file(const pb::LinkFile& request, const Occasion& when, 
         ++edit->links;
         edit->touch(when.time_us);
     }
-    protect_moved(from.inode, before, result);
+    protect_moved(from.inode, before, when, result);
     tell_directory(to.parent, when, result);
     fill_attributes(from.inode, result->mutable_attributes());
     return {};

@@ -25,11 +25,12 @@ void strengthen(const Protection& other, std::optional<Protection>* strongest) {
 // --- What owners ask for ---------------------------------------------------------------------------------------------
 
 // False if the rules do not apply yet, or if all chunks have the default factor and all files ask for it.
-bool Namespace::has_protection_settings(uint32_t default_copies) const {
-    return default_copies != 0 && (has_own_copies() || !chunks_.own_copies().empty() || !chunks_.stripes().empty());
+bool Namespace::has_protection_settings(const StorageDefaults& defaults) const {
+    return defaults.copies != 0 &&
+           (may_have_coding(defaults) || !chunks_.own_copies().empty() || !chunks_.stripes().empty());
 }
 
-Protection Namespace::protection_in(uint64_t directory, uint32_t own_copies, uint32_t default_copies) const {
+Protection Namespace::protection_in(uint64_t directory, uint32_t own_copies, const StorageDefaults& defaults) const {
     uint32_t copies = own_copies;
     FileCoding coding;
     // A snapshot has copied the settings of its directory, so later changes to that directory do not apply to it.
@@ -40,14 +41,15 @@ Protection Namespace::protection_in(uint64_t directory, uint32_t own_copies, uin
         if (at == kRootInode) break;
         is_skipped = inodes_.at(at).is_apart() && inodes_.at(at).is_frozen();
     }
-    const uint32_t parity = is_coded(coding) ? coding.parity : replicas_for(copies, default_copies) - 1;
-    return {.copies = copies, .parity = parity, .default_copies = default_copies};
+    coding = defaults.resolve(coding, copies != 0).scheme;
+    const uint32_t parity = is_coded(coding) ? coding.parity : replicas_for(copies, defaults.copies) - 1;
+    return {.copies = copies, .parity = parity, .default_copies = defaults.copies};
 }
 
 // Returns nothing for an upload, a removed file, or a part of a removed tree.
-std::optional<Protection> Namespace::protection_of(uint64_t id, uint32_t default_copies) const {
+std::optional<Protection> Namespace::protection_of(uint64_t id, const StorageDefaults& defaults) const {
     if (inodes_.at(id).is_directory()) {
-        return is_removed(id) ? std::nullopt : std::optional(protection_in(id, 0, default_copies));
+        return is_removed(id) ? std::nullopt : std::optional(protection_in(id, 0, defaults));
     }
     const uint32_t own_copies = inodes_.copies_of(id);
     std::optional<Protection> strongest;
@@ -55,9 +57,9 @@ std::optional<Protection> Namespace::protection_of(uint64_t id, uint32_t default
     const bool has_several_homes = first != 0 && usage_.first_home(id, first + 1).directory != 0;
     for (uint64_t home = first; home != 0; home = usage_.first_home(id, home + 1).directory) {
         if (is_removed(home)) continue;
-        strengthen(protection_in(home, own_copies, default_copies), &strongest);
+        strengthen(protection_in(home, own_copies, defaults), &strongest);
         // The file's own factor was set through one of its names, and must not weaken the others.
-        if (has_several_homes && own_copies != 0) strengthen(protection_in(home, 0, default_copies), &strongest);
+        if (has_several_homes && own_copies != 0) strengthen(protection_in(home, 0, defaults), &strongest);
     }
     return strongest;
 }
@@ -82,8 +84,8 @@ bool Namespace::raise_chunk(const ChunkKey& key, const Protection& wanted) {
 
 // The extents have just become part of the file. Returns true if a chunk was raised.
 bool Namespace::protect_extents(uint64_t id, const RequestedExtents& extents, const Occasion& when) {
-    if (!has_protection_settings(when.default_copies)) return false;
-    const std::optional<Protection> wanted = protection_of(id, when.default_copies);
+    if (!has_protection_settings(defaults_of(when))) return false;
+    const std::optional<Protection> wanted = protection_of(id, defaults_of(when));
     if (!wanted) return false;
     bool is_raised = false;
     for (const pb::Extent& extent : extents) {
@@ -93,46 +95,47 @@ bool Namespace::protect_extents(uint64_t id, const RequestedExtents& extents, co
 }
 
 std::optional<Protection> Namespace::protection_before_move(uint64_t id, const Occasion& when) const {
-    if (id == 0 || !has_protection_settings(when.default_copies)) return std::nullopt;
-    return protection_of(id, when.default_copies);
+    if (id == 0 || !has_protection_settings(defaults_of(when))) return std::nullopt;
+    return protection_of(id, defaults_of(when));
 }
 
 // The inode has been renamed or linked.
-void Namespace::protect_moved(uint64_t id, const std::optional<Protection>& before, pb::MutationResult* result) {
+void Namespace::protect_moved(uint64_t id, const std::optional<Protection>& before, const Occasion& when,
+                              pb::MutationResult* result) {
     if (!before) return;
-    drop_factor_below_links(id, before->default_copies);
-    const std::optional<Protection> now = protection_of(id, before->default_copies);
+    const StorageDefaults defaults = defaults_of(when);
+    drop_factor_below_links(id, defaults);
+    const std::optional<Protection> now = protection_of(id, defaults);
     if (!now || !now->exceeds(*before)) return;
-    protect_tree(id, before->default_copies);
+    protect_tree(id, defaults);
     result->set_raises_copies(true);
 }
 
 // The clone has the settings of its original, except where its destination asks for more.
 void Namespace::protect_clone(uint64_t from, uint64_t clone, uint64_t parent, const Occasion& when,
                               pb::MutationResult* result) {
-    if (!has_protection_settings(when.default_copies)) return;
-    const Protection wanted = protection_in(parent, 0, when.default_copies);
+    if (!has_protection_settings(defaults_of(when))) return;
+    const Protection wanted = protection_in(parent, 0, defaults_of(when));
     if (inodes_.copies_of(clone) < replicas_for(wanted.copies, when.default_copies)) inodes_.set_copies(clone, 0);
-    if (const FileCoding coding = inodes_.coding_of(clone); is_coded(coding) && coding.parity < wanted.parity) {
-        inodes_.set_coding(clone, {});
-    }
-    protect_tree(clone, when.default_copies);
-    const std::optional<Protection> original = protection_of(from, when.default_copies);
+    const FileCoding coding = defaults_of(when).resolve(inodes_.coding_of(clone), true).scheme;
+    if (is_coded(coding) && coding.parity < wanted.parity) inodes_.set_coding(clone, {});
+    protect_tree(clone, defaults_of(when));
+    const std::optional<Protection> original = protection_of(from, defaults_of(when));
     result->set_raises_copies(!original || wanted.exceeds(*original));
 }
 
 // A file's own factor would take effect for its other hard links once the name through which it was set is removed.
-void Namespace::drop_factor_below_links(uint64_t id, uint32_t default_copies) {
+void Namespace::drop_factor_below_links(uint64_t id, const StorageDefaults& defaults) {
     const uint32_t own_copies = inodes_.copies_of(id);
-    if (default_copies == 0 || own_copies == 0) return;
-    const std::optional<Protection> wanted = protection_of(id, default_copies);
-    if (wanted && replicas_for(wanted->copies, default_copies) > own_copies) inodes_.set_copies(id, 0);
+    if (defaults.copies == 0 || own_copies == 0) return;
+    const std::optional<Protection> wanted = protection_of(id, defaults);
+    if (wanted && replicas_for(wanted->copies, defaults.copies) > own_copies) inodes_.set_copies(id, 0);
 }
 
-void Namespace::protect_tree(uint64_t id, uint32_t default_copies) {
-    if (!has_protection_settings(default_copies)) return;
+void Namespace::protect_tree(uint64_t id, const StorageDefaults& defaults) {
+    if (!has_protection_settings(defaults)) return;
     if (raising_.stack.empty()) raising_.names = 0;
-    raising_.default_copies = default_copies;
+    raising_.defaults = defaults;
     raising_.stack.push_back({.inode = id});
 }
 
@@ -160,7 +163,7 @@ void Namespace::raise_some_chunks() {
                 continue;
             }
         } else if (inode.is_file() && inode.extents > 0) {
-            const std::optional<Protection> wanted = protection_of(at.inode, raising_.default_copies);
+            const std::optional<Protection> wanted = protection_of(at.inode, raising_.defaults);
             bool has_more = false;
             extents_.for_each_in(inode.content, at.offset, wanted ? UINT64_MAX : 0, [&](const FileExtent& extent) {
                 if (wanted) raise_chunk(extent.chunk, *wanted);
@@ -179,7 +182,8 @@ void Namespace::raise_some_chunks() {
 
 // Returns the factor that a chunk in use gets when file `id` asks for the one in the request. There is no index from
 // chunks to files, so the request names the other owners, and the chunk's reference count shows whether these are all.
-uint32_t Namespace::agreed_factor(uint64_t id, const pb::ReplaceExtents& request, uint32_t default_copies) const {
+uint32_t Namespace::agreed_factor(uint64_t id, const pb::ReplaceExtents& request,
+                                  const StorageDefaults& defaults) const {
     const ChunkKey key = key_of(request.extent().chunk().id());
     const uint32_t before = chunks_.factor_of(key);
     uint32_t factor = request.extent().chunk().copies();
@@ -192,12 +196,12 @@ uint32_t Namespace::agreed_factor(uint64_t id, const pb::ReplaceExtents& request
         const Inode* inode = inodes_.find(owner);
         if (inode == nullptr || !inode->is_file() || inode->is_frozen()) continue;
         const ExtentTable::Run* run = extents_.runs().find(ExtentTable::Key{inode->content, offset});
-        const std::optional<Protection> wanted = protection_of(owner, default_copies);
+        const std::optional<Protection> wanted = protection_of(owner, defaults);
         if (run == nullptr || run->chunk != key || !wanted) continue;
-        factor = stronger_factor(factor, factor_for(key, *wanted), default_copies);
+        factor = stronger_factor(factor, factor_for(key, *wanted), defaults.copies);
         ++agreeing;
     }
-    return agreeing == chunks_.extent_references(key) ? factor : stronger_factor(before, factor, default_copies);
+    return agreeing == chunks_.extent_references(key) ? factor : stronger_factor(before, factor, defaults.copies);
 }
 
 // --- Finding chunks that differ --------------------------------------------------------------------------------------
@@ -207,7 +211,7 @@ bool Namespace::add_mismatches(uint64_t id, const pb::Query& query, uint64_t* of
                                pb::Mismatches* page) const {
     const Inode& inode = inodes_.at(id);
     if (!inode.is_file() || inode.extents == 0) return true;
-    const std::optional<Protection> wanted = protection_of(id, query.default_copies());
+    const std::optional<Protection> wanted = protection_of(id, defaults_of(query));
     if (!wanted) return true;
     const bool only_weak = query.chunks_of_node().only_weak() || inode.is_frozen();
     bool is_complete = true;
@@ -241,7 +245,7 @@ Outcome Namespace::find_mismatches(const pb::Query& query, pb::QueryResult* resu
     }
     pb::Mismatches& page = *result->mutable_mismatches();
     page.set_default_copies(query.default_copies());
-    if (!has_protection_settings(query.default_copies())) return {};
+    if (!has_protection_settings(defaults_of(query))) return {};
     uint32_t looked_at = 0;
     for (auto at = inodes_.inodes().lower_bound(first); at.valid(); at.next()) {
         if (at.key() != first && is_of_one_file) break;

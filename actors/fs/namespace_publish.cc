@@ -61,7 +61,7 @@ Namespace::Content Namespace::give_up_content(uint64_t id) {
 
 void Namespace::adopt_content(const Content& content, uint64_t from, uint64_t to, const Occasion& when) {
     if (content.extents == 0) return;
-    protect_tree(to, when.default_copies);  // The settings may have changed during the upload.
+    protect_tree(to, defaults_of(when));  // The settings may have changed during the upload.
     moving_ = ContentMove{.content = content.id, .from_inode = from, .to_inode = to, .offset = 0};
     rehash_moved_extents();
 }

@@ -147,12 +147,12 @@ Outcome Namespace::read_extents(const pb::ReadExtents& query, pb::QueryResult* r
 }
 
 // The nearest number on the way up counts. A file without a name goes on as it began, and so does, without
-// `default_copies`, one that is addressed by its inode alone.
-uint32_t Namespace::copies_at(const pb::At& at, uint32_t default_copies) const {
+// `defaults`, one that is addressed by its inode alone.
+uint32_t Namespace::copies_at(const pb::At& at, const StorageDefaults& defaults) const {
     Located place;
     if (!has_own_copies() || !locate(at, &place).ok()) return 0;
-    if (default_copies != 0 && place.inode != 0) {
-        if (const std::optional<Protection> wanted = protection_of(place.inode, default_copies)) return wanted->copies;
+    if (defaults.copies != 0 && place.inode != 0) {
+        if (const std::optional<Protection> wanted = protection_of(place.inode, defaults)) return wanted->copies;
     }
     uint64_t id = place.inode == 0 ? place.parent : place.inode;
     const Inode& inode = inodes_.at(id);
@@ -164,14 +164,14 @@ uint32_t Namespace::copies_at(const pb::At& at, uint32_t default_copies) const {
     return inodes_.copies_of(id);
 }
 
-uint32_t Namespace::copies_for_new(const pb::At& at, uint32_t default_copies) const {
+uint32_t Namespace::copies_for_new(const pb::At& at, const StorageDefaults& defaults) const {
     std::vector<uint64_t> searched;
     Located place;
     place.searched = &searched;
-    if (locate(at, &place).code != pb::STATUS_ENOENT || searched.empty()) return copies_at(at, default_copies);
+    if (locate(at, &place).code != pb::STATUS_ENOENT || searched.empty()) return copies_at(at, defaults);
     pb::At nearest;
     nearest.set_inode(searched.back());
-    return copies_at(nearest, default_copies);
+    return copies_at(nearest, defaults);
 }
 
 uint32_t Namespace::copies_of_first_chunk(const Inode& file) const {

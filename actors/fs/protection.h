@@ -13,6 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "actors/fs/file_coding.h"
+#include "actors/state/occasion.h"
+#include "messages/fs.pb.h"
 #include "runtime/features.h"
 
 namespace sandstore {
@@ -28,6 +31,29 @@ constexpr uint32_t replicas_for(uint32_t factor, uint32_t default_copies) {
 // Returns the factor with more replicas, and the first one if both have the same number.
 constexpr uint32_t stronger_factor(uint32_t first, uint32_t second, uint32_t default_copies) {
     return replicas_for(second, default_copies) > replicas_for(first, default_copies) ? second : first;
+}
+
+// The leader's defaults. They arrive with each command and query, so that all replicas decide alike.
+struct StorageDefaults {
+    uint32_t copies = 0;  // 0: the rules above do not apply yet.
+    AutoCoding coding = {};
+
+    // `setting` is the nearest on the way to the root, and `has_factor` whether a replication factor is set on it.
+    AppliedCoding resolve(const FileCoding& setting, bool has_factor) const {
+        const bool is_default = setting.data == 0 && !has_factor && coding.is_default;
+        if (!is_default && setting != kAutoCoding) return {.scheme = setting, .narrows = coding.promised != 0};
+        return {.scheme = {coding.data, coding.parity}, .is_auto = true, .is_default = is_default, .narrows = true};
+    }
+};
+
+inline StorageDefaults defaults_of(const Occasion& when) {
+    return {when.default_copies, when.auto_coding};
+}
+
+inline StorageDefaults defaults_of(const pb::Query& query) {
+    const pb::CodingPolicy& policy = query.coding_policy();
+    return {query.default_copies(),
+            {policy.automatic().data(), policy.automatic().parity(), policy.is_default(), policy.promised()}};
 }
 
 struct Protection {
@@ -50,7 +76,7 @@ struct ProtectionWalk {
     };
     std::vector<Position> stack;  // Empty: no walk is in progress.
     uint64_t names = 0;           // Visited so far.
-    uint32_t default_copies = 0;
+    StorageDefaults defaults;
 };
 
 }  // namespace sandstore

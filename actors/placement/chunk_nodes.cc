@@ -134,8 +134,9 @@ uint64_t ChunkNodes::disk_free_bytes() const {
 UsableCapacity ChunkNodes::usable_capacity() const {
     UsableCapacity capacity;
     for (const auto& [id, node] : nodes_) {
-        if (!node.is_member || !node.is_up) continue;
-        capacity.add(node.disk_total_bytes, node.disk_free_bytes, node.disk_reserve_bytes);
+        if (!node.is_member) continue;
+        capacity.add(node.is_up ? node.disk_total_bytes : 0, node.disk_free_bytes, node.disk_reserve_bytes,
+                     {node.zone, node.rack, node.host});
     }
     return capacity;
 }

@@ -291,7 +291,7 @@ void Mover::begin_round(Context& context) {
     round_->began_us = context.now_us();
     round_->intact_max = next_intact_max_;
     round_->balancing = plan_.has_value();
-    round_->count = ChunkCount(settings_.copies(), {});
+    round_->count = ChunkCount(default_copies_for(settings_.copies(), configuration_.configuration()), {});
     count_again_ = false;
     pb::ReadIndex read;
     read.set_leader_only(true);
@@ -334,7 +334,8 @@ void Mover::know_nodes(Round& round, Context& context) {
         if (disks_out(stats) > 0 && stats.problem().empty()) round.relieved.insert(node);
     }
     nodes.standby = standby_with_copies(members);
-    nodes.copies = std::min(settings_.copies(), static_cast<uint32_t>(nodes.homes.size()));
+    nodes.copies = std::min(default_copies_for(settings_.copies(), configuration_.configuration()),
+                            static_cast<uint32_t>(nodes.homes.size()));
 }
 
 // A node's statistics may be older than the count. Its version never returns to an earlier value, so the next
@@ -373,7 +374,8 @@ void Mover::end_round(Context& context) {
     report.set_configuration_index(configuration_.index());
     // New files need the default too, unless the cluster has roles and no files, and so may be meant for search alone.
     if (report.chunks() > 0 || !separates_roles(configuration_.configuration())) {
-        demand_for(pb::NodeDemand::CHUNKS, kDataPool, settings_.copies(), report.mutable_demands());
+        demand_for(pb::NodeDemand::CHUNKS, kDataPool,
+                   default_copies_for(settings_.copies(), configuration_.configuration()), report.mutable_demands());
     }
     if (report.fewer() != report_.fewer() || report.none() != report_.none()) {
         context.info("Replica count updated", {{"chunks", report.chunks()},

@@ -5,6 +5,7 @@
 #include "actors/placement/mover.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
+#include "runtime/redundancy.h"
 
 namespace sandstore {
 
@@ -80,7 +81,8 @@ void Mover::restart_count() {
     std::set<std::string> unverified;
     for (const auto& [node, lack] : round_->census->lacks) unverified.insert(node);
     if (planted("depleted-node-counted")) unverified.clear();
-    round_->count = ChunkCount(settings_.copies(), std::move(unverified));
+    round_->count =
+        ChunkCount(default_copies_for(settings_.copies(), configuration_.configuration()), std::move(unverified));
 }
 
 void Mover::ask_census(const pb::Census::Row& after, Context& context) {

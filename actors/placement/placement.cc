@@ -1,10 +1,13 @@
 #include "actors/placement/placement.h"
 
 #include <algorithm>
+#include <climits>
 #include <tuple>
 #include <utility>
 
+#include "actors/placement/coding_policy.h"
 #include "actors/placement/space_draw.h"
+#include "runtime/planted.h"
 #include "runtime/random.h"
 #include "runtime/text.h"
 
@@ -111,17 +114,25 @@ std::optional<std::string> Placement::any_fit(const std::vector<std::string>& ta
 }
 
 Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::ChunkPlace* place, std::string* why) {
+    const bool waits_for_all = wish.waits_for_all_healthy && wish.acknowledge != pb::ACKNOWLEDGE_ONE;
+    // A disk refuses a chunk that does not fit before it reports that it is full.
+    const auto is_healthy = [&](std::string_view id) {
+        const ChunkNodes::Node& node = nodes_.all().find(id)->second;
+        return is_writable(id, node) && !(node.nearly_full() && is_among(wish.avoid, id));
+    };
     std::vector<Home> homes = this->homes(random);
     size_t up = 0;
     size_t up_with_room = 0;
     bool has_full_index = false;
     std::string full;
-    std::vector<std::tuple<bool, bool, bool>> shortcomings;  // Of each home: down, full, unwanted.
+    std::vector<std::tuple<bool, bool, int>> shortcomings;  // Of each home: down, full, unwanted.
     for (const Home& home : homes) {
         const ChunkNodes::Node& node = nodes_.all().find(home.id)->second;
-        // A stripe waits for all its nodes. Replicas need only a majority, so they keep their spread over zones.
+        // A stripe waits for all its nodes. Replicas that need only a majority keep their spread over zones.
         const bool is_unwanted = is_among(wish.avoid, home.id) || (wish.parity > 0 && nodes_.is_avoided(home.id));
-        shortcomings.emplace_back(!node.serves(), node.full(), is_unwanted);
+        // A write does not wait for an unhealthy node, so one that has merely refused is better.
+        const int unwanted = waits_for_all && !is_healthy(home.id) ? 2 : is_unwanted ? 1 : 0;
+        shortcomings.emplace_back(!node.serves(), node.full(), unwanted);
         if (!node.serves()) continue;
         ++up;
         up_with_room += !node.full();
@@ -151,7 +162,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     draw(wanted, homes.front().lot % kPatterns, &homes);
     Locations locations;
     for (size_t i = 0; i < wanted; ++i) {
-        std::tuple best(true, true, true);
+        std::tuple best(true, true, INT_MAX);
         for (size_t at = 0; at < homes.size(); ++at) {
             if (homes[at].state != Home::State::kTaken) best = std::min(best, shortcomings[at]);
         }
@@ -174,7 +185,9 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         *why = str_cat(count, " fragments would be ", where, ", because the nodes elsewhere are down or nearly full");
         return Choice::kNoRoom;
     }
-    place->set_acknowledgements_needed(needed);
+    const auto healthy = std::ranges::count_if(place->replicas(), is_healthy);
+    const bool is_raised = waits_for_all && !planted("small-chunk-acknowledged-by-majority");
+    place->set_acknowledgements_needed(is_raised ? std::max(needed, static_cast<uint32_t>(healthy)) : needed);
     return Choice::kMade;
 }
 
@@ -211,13 +224,25 @@ std::optional<Crowding> Placement::least_crowding(const Vacancy& vacancy) const 
     return least;
 }
 
+bool Placement::is_writable(std::string_view id, const ChunkNodes::Node& node) const {
+    return node.is_member && node.serves() && !node.full() && !nodes_.is_avoided(id);
+}
+
+uint32_t Placement::writable_data_max(uint32_t parity, const std::vector<std::string>& avoid) const {
+    Locations writable;
+    for (const auto& [id, node] : nodes_.all()) {
+        if (is_writable(id, node) && !is_among(avoid, id)) writable.push_back(nodes_.location_of(id));
+    }
+    return data_that_fits(nodes_.domains(), writable, parity);
+}
+
 std::string Placement::stripe_obstacle(uint32_t data, uint32_t parity, Among among) const {
     Locations members;
     Locations writable;
     for (const auto& [id, node] : nodes_.all()) {
         if (!node.is_member) continue;
         members.push_back({id, node.zone, node.rack, node.host});
-        if (node.serves() && !node.full() && !nodes_.is_avoided(id)) writable.push_back(members.back());
+        if (is_writable(id, node)) writable.push_back(members.back());
     }
     const size_t parts = data + parity;
     const SpreadRule rule = nodes_.domains().rule_for_stripe(data, parity);

@@ -13,6 +13,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "actors/chunk/chunk_key.h"
@@ -41,6 +42,8 @@ class Placement {
         std::vector<std::string> avoid;  // These nodes come last.
         pb::Acknowledge acknowledge = pb::ACKNOWLEDGE_QUORUM;
         uint32_t parity = 0;  // Not 0: the "copies" are the fragments of a stripe with this many parity fragments.
+        // A write that asks for a quorum also waits for its other replicas, unless their nodes are known to be bad.
+        bool waits_for_all_healthy = false;
     };
     enum class Choice { kMade, kTooFewUp, kNoRoom };
     // For the chunk whose id stands in `place`: fills in replicas, addresses and acknowledgements_needed. Otherwise a
@@ -67,12 +70,16 @@ class Placement {
     // as a clause. Returns "" if they can.
     std::string stripe_obstacle(uint32_t data, uint32_t parity, Among among) const;
 
+    // Returns the most data fragments of a stripe with this parity that the writable members take, without `avoid`.
+    uint32_t writable_data_max(uint32_t parity, const std::vector<std::string>& avoid) const;
+
     // Of nodes that hold a chunk those that shall go on doing so, when so many are enough. In the order given.
     std::vector<std::string> choose_kept(const ChunkKey& chunk, const std::vector<std::string>& holders, size_t count,
                                          const Random& random) const;
 
  private:
     std::vector<Home> homes(const Random& random) const;
+    bool is_writable(std::string_view id, const ChunkNodes::Node& node) const;
     // Sets the draws with which `pieces` of the homes that are not out of the choice are chosen. In a large cluster
     // they follow from `pattern`.
     void draw(size_t pieces, uint64_t pattern, std::vector<Home>* homes) const;

@@ -152,7 +152,7 @@ void BlobRegistry::open_blocks(const pb::ChangeBlobs& request) {
         !files_.check_room(directory_, {kBeyondAnyQuota, kBeyondAnyQuota}, {}, when_).ok()) {
         return;
     }
-    *result_->mutable_coding() = files_.coding_for_new(at);
+    *result_->mutable_coding() = to_message(files_.coding_for_new(at, defaults_of(when_)));
     for (uint32_t i = 0; i < std::min(request.opened(), kBlocksPerEntryMax); ++i) {
         if (grants_.is_full(GrantTable::kBlock)) return;
         // Ids rise, so the blobs of a bucket are appended to its directory.

@@ -63,6 +63,28 @@ Outcome keep_files(const pb::Mutation& mutation, const Occasion& when, Namespace
     return {};
 }
 
+void tell_coding(const AppliedCoding& coding, pb::QueryResult* result) {
+    if (is_coded(coding.scheme)) *result->mutable_coding() = to_message(coding);
+    result->set_coding_is_auto(coding.is_auto);
+}
+
+void describe_new_data(const Namespace& files, const pb::Query& query, pb::QueryResult* result) {
+    const pb::CopiesAt& asked = query.copies_at();
+    const StorageDefaults defaults = defaults_of(query);
+    result->set_copies(files.copies_for_new(asked.at(), defaults));
+    tell_coding(asked.has_coded_like() ? files.coding_for_file(asked.coded_like(), defaults)
+                                       : files.coding_for_new(asked.at(), defaults),
+                result);
+}
+
+// The FileService computes the usable space from this.
+void describe_redundancy(const Namespace& files, const pb::Query& query, pb::QueryResult* result) {
+    pb::At directory;
+    directory.set_inode(result->quotas().empty() ? kRootInode : result->quotas(0).inode());
+    result->set_usable_copies(files.copies_at(directory, defaults_of(query)));
+    tell_coding(files.coding_for_new(directory, defaults_of(query)), result);
+}
+
 // Empty fields are left out, so a cluster without outages stores nothing.
 std::string updated_notes(const std::string& stored, const pb::LeaderNotes& change) {
     pb::LeaderNotes before;
@@ -71,7 +93,9 @@ std::string updated_notes(const std::string& stored, const pb::LeaderNotes& chan
     const auto& without_disk = (change.has_without_disk() ? change : before).without_disk();
     const auto& repair = (change.has_repair() ? change : before).repair();
     const auto& coding = (change.has_coding() ? change : before).coding();
+    const auto& stable_members = (change.has_stable_members() ? change : before).stable_members();
     pb::LeaderNotes after;
+    if (stable_members.ByteSizeLong() > 0) *after.mutable_stable_members() = stable_members;
     if (down.ByteSizeLong() > 0) *after.mutable_down() = down;
     if (without_disk.ByteSizeLong() > 0) *after.mutable_without_disk() = without_disk;
     if (repair.ByteSizeLong() > 0) *after.mutable_repair() = repair;
@@ -293,7 +317,7 @@ Outcome FileState::perform_guarded(const pb::Mutation& mutation, const Occasion&
     if (mutation.storage_access() != pb::STORAGE_ACCESS_GUARDED) return perform_allowed(mutation, when, result);
     const StorageGuard guard(namespace_, groups_);
     if (Outcome outcome = guard.check(mutation); !outcome.ok()) return outcome;
-    const auto kept = guard.settings_to_keep(mutation.set_attributes(), when.default_copies);
+    const auto kept = guard.settings_to_keep(mutation.set_attributes(), defaults_of(when));
     const Outcome outcome = perform_allowed(mutation, when, result);
     if (outcome.ok() && kept) {
         pb::MutationResult unused;
@@ -432,6 +456,7 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 break;
             case pb::Query::kStatFileSystem:
                 outcome = namespace_.stat_file_system(query.stat_file_system(), result);
+                if (outcome.ok()) describe_redundancy(namespace_, query, result);
                 break;
             case pb::Query::kChunksOfNode:
                 if (query.chunks_of_node().has_mismatches_from()) {
@@ -445,16 +470,10 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 }
                 break;
             case pb::Query::kCopiesAt:
-                result->set_copies(namespace_.copies_for_new(query.copies_at().at(), query.default_copies()));
-                if (pb::Coding coding =
-                        query.copies_at().has_coded_like()
-                            ? namespace_.coding_for_file(query.copies_at().coded_like(), query.default_copies())
-                            : namespace_.coding_for_new(query.copies_at().at());
-                    coding.data() != 0)
-                    *result->mutable_coding() = std::move(coding);
+                describe_new_data(namespace_, query, result);
                 break;
             case pb::Query::kRangesToCode:
-                namespace_.ranges_to_code(query.ranges_to_code(), query.default_copies(), result);
+                namespace_.ranges_to_code(query, result);
                 break;
             case pb::Query::kReadLink:
                 outcome = namespace_.read_link(query.read_link(), result);

@@ -250,12 +250,13 @@ Outcome StorageGuard::check(const pb::Mutation& mutation) const {
 
 // Whether a bucket that inherits the root's erasure coding would survive fewer failures with `coding`. That depends on
 // the bucket's own replication factor.
-bool StorageGuard::weakens_buckets(const FileCoding& coding, uint32_t default_copies) const {
+bool StorageGuard::weakens_buckets(const FileCoding& coding, const StorageDefaults& defaults) const {
     if (files_.inodes_.coding_of(objects_).data != 0) return false;
     const auto is_weakened = [&](uint64_t directory) {
         if (!files_.inodes_.at(directory).is_directory() || files_.inodes_.coding_of(directory).data != 0) return false;
-        const Protection now = files_.protection_in(directory, 0, default_copies);
-        return (is_coded(coding) ? coding.parity : replicas_for(now.copies, default_copies) - 1) < now.parity;
+        const Protection now = files_.protection_in(directory, 0, defaults);
+        const FileCoding then = defaults.resolve(coding, now.copies != 0).scheme;
+        return (is_coded(then) ? then.parity : replicas_for(now.copies, defaults.copies) - 1) < now.parity;
     };
     if (files_.inodes_.at(objects_).entries > kComparedBucketsMax || is_weakened(objects_)) return true;
     auto at = files_.inodes_.entries().lower_bound(EntryView{objects_, ""});
@@ -266,19 +267,22 @@ bool StorageGuard::weakens_buckets(const FileCoding& coding, uint32_t default_co
 }
 
 std::optional<pb::SetAttributes> StorageGuard::settings_to_keep(const pb::SetAttributes& request,
-                                                                uint32_t default_copies) const {
+                                                                const StorageDefaults& defaults) const {
     if (objects_ == 0 || (!request.has_copies() && !request.has_coding())) return std::nullopt;
     uint64_t inode = 0;
     if (!files_.locate_existing(request.at(), &inode).ok() || inode != kRootInode) return std::nullopt;
     if (is_restore_finishing()) return std::nullopt;  // The restored buckets had the restored root's settings.
-    const uint32_t replicas = replicas_for(files_.protection_in(objects_, 0, default_copies).copies, default_copies);
+    const uint32_t replicas = replicas_for(files_.protection_in(objects_, 0, defaults).copies, defaults.copies);
     pb::SetAttributes keep;
     if (request.has_copies() && files_.inodes_.copies_of(objects_) == 0 &&
-        replicas_for(request.copies(), default_copies) < replicas) {
+        replicas_for(request.copies(), defaults.copies) < replicas) {
         keep.set_copies(std::min(replicas, kOwnCopiesMax));
     }
-    if (request.has_coding() && weakens_buckets(coding_of(request.coding()), default_copies)) {
-        const FileCoding coding = files_.inodes_.coding_of(kRootInode);
+    // The factor that is kept would end the default coding.
+    const bool has_default = files_.coding_at(objects_, defaults).is_default;
+    if ((has_default && keep.has_copies()) ||
+        (request.has_coding() && weakens_buckets(coding_of(request.coding()), defaults))) {
+        const FileCoding coding = has_default ? kAutoCoding : files_.inodes_.coding_of(kRootInode);
         keep.mutable_coding()->set_data(std::max<uint32_t>(coding.data, 1));  // 1: off.
         keep.mutable_coding()->set_parity(coding.parity);
     }

@@ -26,7 +26,8 @@ class StorageGuard {
 
     // If `request` changes the root's replication factor or erasure coding, and that would weaken a bucket that
     // inherits the setting, returns the change that gives /.objects the current one as its own.
-    std::optional<pb::SetAttributes> settings_to_keep(const pb::SetAttributes& request, uint32_t default_copies) const;
+    std::optional<pb::SetAttributes> settings_to_keep(const pb::SetAttributes& request,
+                                                      const StorageDefaults& defaults) const;
 
     // The inode of /.objects if `directory` is the root, or of its copy if `directory` is a snapshot of the root that
     // an earlier release made. Otherwise 0. Listings, clones and snapshots of `directory` leave that inode out.
@@ -61,7 +62,7 @@ class StorageGuard {
     bool may_set(const pb::SetAttributes& request) const;
     bool may_set(const pb::SetExtendedAttribute& request) const;
     bool allows(const pb::Mutation& mutation) const;
-    bool weakens_buckets(const FileCoding& coding, uint32_t default_copies) const;
+    bool weakens_buckets(const FileCoding& coding, const StorageDefaults& defaults) const;
 
     const Namespace& files_;
     const GroupTable& groups_;

@@ -18,6 +18,7 @@
 #include "actors/root/grant_table.h"
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
+#include "runtime/features/coding.h"
 #include "runtime/features/membership.h"
 #include "runtime/features/objects.h"
 #include "runtime/features/replication.h"
@@ -405,6 +406,9 @@ Outcome check_operation(const pb::Mutation& mutation) {
 
 uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.has_first_dialect()) return feature::kFirstDialect;
+    if (coding_of(mutation.set_attributes().coding()) == kAutoCoding || mutation.start_job().kind() == pb::JOB_RECODE ||
+        mutation.leader_notes().has_stable_members())
+        return feature::kAutoCoding;
     const pb::ChangeFileObject& object =
         mutation.has_commit_extents() ? mutation.commit_extents().object() : mutation.change_file_object();
     if (mutation.change_group().has_standby() ||

@@ -107,6 +107,8 @@ std::string SessionedState::carry_out(const pb::Command& command, uint64_t index
     }
     Occasion when{command.time_us(), clock_us_, 0, 0, chunk_commit_window_us_, index, term, 0};
     when.default_copies = command.default_copies();
+    const pb::CodingPolicy& policy = command.coding_policy();
+    when.auto_coding = {policy.automatic().data(), policy.automatic().parity(), policy.is_default(), policy.promised()};
     when.journal_full = command.journal_full();
     if (perform_for_cluster(mutation, when, &result)) return result.SerializeAsString();
     if (mutation.has_close_session()) {

@@ -79,6 +79,9 @@ void StatusService::receive(Message message, Context& context) {
             return on_chunk_stats(std::move(message), context);
         case pb::Envelope::kCopiesReport:
             return on_copies_report(std::move(message), context);
+        case pb::Envelope::kCodingReport:
+            coding_report_ = std::move(*message->mutable_coding_report());
+            return;
         case pb::Envelope::kGroupsHere:
             groups_here_ = std::move(*message->mutable_groups_here());
             return;
@@ -322,14 +325,17 @@ void StatusService::set_redundancy_gauges(const pb::GroupsReport& report, Contex
         for (const std::string& id : members.voters().empty() ? std::set{self_id()} : data_nodes_of(members)) {
             const auto stats = chunk_stats_.find(id);
             const bool serves = (id == self_id() || peers_up_.contains(id)) && stats != chunk_stats_.end();
-            if (serves && std::ranges::count(members.leaving(), id) == 0) capacity.add(stats->second);
+            if (std::ranges::count(members.leaving(), id) == 0)
+                capacity.add(id, serves ? stats->second : pb::ChunkStats::default_instance(), members);
         }
     }
+    const uint32_t copies =
+        coding_report_.copies() != 0 ? coding_report_.copies() : default_copies_for(config_.copies(), members);
     MetricsRegistry& metrics = context.metrics();
     metrics.gauge("sandstore_nodes_missing", "On the leader: nodes to add for the configured redundancy.")
         .set_count(missing, is_known);
-    metrics.gauge("sandstore_usable_free_bytes", "On the leader: file data that still fits, at the default --copies.")
-        .set_count(capacity.free_bytes(config_.copies()), is_known);
+    metrics.gauge("sandstore_usable_free_bytes", "On the leader: file data that still fits in the root directory.")
+        .set_count(capacity.estimate(coding_report_.coding(), copies).free_bytes, is_known);
 }
 
 }  // namespace sandstore

@@ -13,6 +13,7 @@
 //      NodeFigures           from the sampler, each second: what this node did.
 //      ChunkStats            from the ChunkService of every member, now and then.
 //      CopiesReport          from the Mover, where this node leads.
+//      CodingReport          from the Coder, likewise.
 //      GroupsHere            from GroupHost.
 //      JobHealth             from this node's background jobs.
 //      ReportedProblem       from this node's front ends, groups and transport.
@@ -144,6 +145,7 @@ class StatusService final : public Actor {
     pb::MemoryAccountStatus memory_account_;
     pb::DiskAccount disk_account_;
     pb::CopiesReport copies_report_;  // Without rounds unless this node leads.
+    pb::CodingReport coding_report_;  // Empty unless this node leads.
     pb::GroupsHere groups_here_;
     pb::BucketTraffic bucket_traffic_;
     std::set<std::string> peers_up_;

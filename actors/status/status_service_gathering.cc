@@ -10,6 +10,7 @@
 #include "runtime/node_addresses.h"
 #include "runtime/node_condition.h"
 #include "runtime/node_profile.h"
+#include "runtime/redundancy.h"
 #include "runtime/standby.h"
 #include "runtime/text.h"
 
@@ -81,7 +82,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     line.set_version(config_.version());
     line.set_commit(config_.commit());
     line.set_profile(config_.profile());
-    line.set_copies(config_.copies());
+    line.set_copies(default_copies_for(config_.copies(), configuration_.configuration()));
     line.set_up(booted());
     *line.mutable_founding() = founding_;
     line.set_detail(waiting_for_.empty() ? "" : str_cat("starting, waiting for ", waiting_for_));
@@ -112,6 +113,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     if (disk_account_.total_bytes() != 0) *line.mutable_disk() = disk_account_;
     if (groups_here_.hosted() > 0 || groups_here_.has_replicas()) *line.mutable_groups() = groups_here_;
     if (copies_report_.rounds() > 0 || copies_report_.maintenance()) *line.mutable_copies_report() = copies_report_;
+    if (coding_report_.ByteSizeLong() > 0) *line.mutable_coding_report() = coding_report_;
     if (history_.newest() != nullptr) *line.mutable_figures() = *history_.newest();
     if (request.bucket_traffic()) *line.mutable_bucket_traffic() = bucket_traffic_;
     history_.copy_newest(request.samples_max(), &line);

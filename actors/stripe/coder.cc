@@ -4,12 +4,15 @@
 #include <utility>
 
 #include "actors/fs/protection.h"
+#include "actors/fs/recoding.h"
 #include "actors/state/change_feed.h"
 #include "actors/stripe/stripe_checks.h"
 #include "runtime/check.h"
 #include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/node_pools.h"
+#include "runtime/planted.h"
+#include "runtime/redundancy.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
 
@@ -32,6 +35,7 @@ void Coder::receive(Message message, Context& context) {
         case Body::kStartCoder:
             if (started_) {  // The node has reloaded its settings.
                 settings_.set_after_us(message->start_coder().after_us());
+                settings_.set_recode_after_us(message->start_coder().recode_after_us());
                 return settings_.set_bytes_per_s(message->start_coder().bytes_per_s());
             }
             started_ = true;
@@ -47,7 +51,10 @@ void Coder::receive(Message message, Context& context) {
             return on_role_changed(message->role_changed(), context);
         case Body::kLeaderNotes:
             recorded_ = message->leader_notes().coding();
-            return;
+            return recoding_.set_recorded(message->leader_notes().stable_members());
+        case Body::kCodingPolicy:
+            policy_ = message->coding_policy();
+            return recoding_.recheck_census();
         case Body::kTimerFired:
             return on_timer_fired(message->timer_fired(), context);
         case Body::kReadIndexReply:
@@ -59,8 +66,10 @@ void Coder::receive(Message message, Context& context) {
         case Body::kRequestFailed:
             return on_answer(std::move(message), context);
         case Body::kConfigurationChanged:
-            feature_level_ = message->configuration_changed().configuration().feature_level();
-            data_nodes_ = pool_size(expected_nodes(message->configuration_changed().configuration()), kDataPool);
+            members_ = message->configuration_changed().configuration();
+            feature_level_ = members_.feature_level();
+            data_nodes_ = pool_size(expected_nodes(members_), kDataPool);
+            recoding_.set_members(members_);
             report_unmet_setting(context);
             [[fallthrough]];
         case Body::kPeerUp:
@@ -79,6 +88,8 @@ void Coder::on_role_changed(const pb::RoleChanged& role, Context& context) {
     leads_ = leads;
     widest_setting_.Clear();
     report_unmet_setting(context);
+    report_coding({}, context);
+    recoding_.stop();
     drop_round(context);
     stop_watching(context);
     is_first_walk_ = true;
@@ -143,6 +154,7 @@ void Coder::on_answer(Message message, Context& context) {
     const Asked asked = found.mapped();
     if (message->has_request_failed()) {
         const pb::Status status = message->request_failed().status();
+        if (asked.step == Step::kWrite && planted("stripe-used-before-stored")) return code(asked.range, context);
         return asked.range == 0 ? fail_round(status, context) : end_range(asked.range, status, context);
     }
     switch (asked.step) {
@@ -160,6 +172,8 @@ void Coder::on_answer(Message message, Context& context) {
         case Step::kFirstWatch:
             take_changes(message, context);
             return watched_index_ ? begin_pages(context) : fail_round(message->query_result().status(), context);
+        case Step::kCensus:
+            return take_census(message->query_result(), context);
         case Step::kQuery:
             return take_ranges(std::move(*message->mutable_query_result()), context);
         case Step::kAllocate:
@@ -187,9 +201,19 @@ CodingBacklog::Times Coder::times(const Context& context) const {
 
 void Coder::take_settings(const pb::QueryResult& result, Context& context) {
     if (result.status().code() != pb::STATUS_OK) return fail_round(result.status(), context);
+    clock_us_ = result.clock_us();
     widest_setting_ = result.widest_setting();
     report_unmet_setting(context);
+    report_coding(result, context);
+    schemes_ = result.schemes();
+    if (policy_) recoding_.begin_round(result, context.now_us(), settings_.recode_after_us());
+    if (const auto& note = recoding_.note()) {
+        pb::LeaderNotes notes;
+        *notes.mutable_stable_members() = *note;
+        record(std::move(notes), context);
+    }
     if (result.fingerprint() == 0) {  // No directory is coded.
+        end_job(context);
         stop_watching(context);
         record_position(context);
         return plan_round(settings_.interval_ms() * 1000, context);
@@ -227,7 +251,41 @@ void Coder::stop_watching(Context& context) {
     backlog_ = {};
 }
 
+void Coder::ask_census(const pb::Census::Row& after, Context& context) {
+    pb::Query query;
+    query.set_minimum_index(index_);
+    query.mutable_chunks_of_node()->set_every_node(true);
+    query.mutable_chunks_of_node()->set_limit(1);
+    *query.mutable_chunks_of_node()->mutable_census_after() = after;
+    ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {Step::kCensus}, context);
+}
+
+void Coder::take_census(const pb::QueryResult& result, Context& context) {
+    if (result.status().code() != pb::STATUS_OK) return fail_round(result.status(), context);
+    const pb::Census& census = result.census();
+    const RecodeRules rules{recoding_.mode(), policy_.value(), settings_.part_bytes_min()};
+    const auto has_work = [&](const pb::Census::Row& row) {
+        return std::ranges::any_of(schemes_, [&](const auto& wanted) { return may_be_recoded(wanted, row, rules); });
+    };
+    if (!census.complete() || std::ranges::any_of(census.rows(), has_work)) {
+        backlog_.want_walk();
+    } else if (census.more() && !census.rows().empty()) {
+        return ask_census(*census.rows().rbegin(), context);
+    }
+    recoding_.note_census();
+    begin_pages(context);
+}
+
+// If the proposal fails, the next round repeats it.
+void Coder::end_job(Context& context) {
+    if (recoding_.job() == 0) return;
+    pb::Command command = new_command(context);
+    command.mutable_mutation()->mutable_end_job()->set_job_id(recoding_.job());
+    context.ask(pb::ACTOR_RAFT, message_of(pb::Propose(), Payload(command.SerializeAsString())), kRaftTimeoutUs);
+}
+
 void Coder::begin_pages(Context& context) {
+    if (recoding_.wants_census()) return ask_census({}, context);
     if (std::exchange(is_first_walk_, false) && recorded_.ByteSizeLong() > 0)
         backlog_.resume_walk(recorded_, context.now_us());
     const bool was_walking = backlog_.walk().has_value();
@@ -240,6 +298,7 @@ void Coder::ask_next_page(Context& context) {
     const bool is_over = context.now_us() - began_us_ >= kRoundMaxUs && page_.has_value();
     const std::optional<pb::RangesToCode> next = is_over ? std::nullopt : backlog_.next_page();
     if (!next) {
+        if (backlog_.is_idle() && !recoding_.wants_census()) end_job(context);
         drop_round(context);
         return plan_round(is_over ? 0 : settings_.interval_ms() * 1000, context);
     }
@@ -252,9 +311,11 @@ void Coder::ask_ranges(pb::RangesToCode ranges, Step step, Context& context) {
     ranges.set_changed_before_us(context.wall_us() - std::min(context.wall_us(), settings_.after_us()));
     ranges.set_range_bytes_max(settings_.chunk_bytes_max());
     ranges.set_part_bytes_min(settings_.part_bytes_min());
+    ranges.set_recode(recoding_.mode());
     pb::Query query;
     query.set_minimum_index(index_);
-    query.set_default_copies(settings_.copies());
+    query.set_default_copies(default_copies_for(settings_.copies(), members_));
+    if (policy_) *query.mutable_coding_policy() = *policy_;
     *query.mutable_ranges_to_code() = std::move(ranges);
     ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kRaftTimeoutUs, {step}, context);
 }
@@ -293,15 +354,29 @@ void Coder::report_unmet_setting(Context& context) {
     context.send(pb::ACTOR_STATUS, message_of(std::move(problem)));
 }
 
+void Coder::report_coding(const pb::QueryResult& settings, Context& context) {
+    pb::CodingReport report;
+    if (settings.has_coding()) *report.mutable_coding() = settings.coding();
+    report.set_copies(settings.copies());
+    if (const std::string text = report.SerializeAsString(); std::exchange(reported_, text) != text)
+        context.send(pb::ACTOR_STATUS, message_of(std::move(report)));
+}
+
+void Coder::record(pb::LeaderNotes notes, Context& context) {
+    pb::Mutation mutation;
+    *mutation.mutable_leader_notes() = std::move(notes);
+    context.ask(pb::ACTOR_FILES, message_of(std::move(mutation)), kRaftTimeoutUs);
+}
+
 // A record that fails only makes the next leader repeat a part of the walk.
 void Coder::record_position(Context& context) {
     const std::optional<pb::FileCursor>& walk = backlog_.walk();
     const bool is_due = walk ? context.now_us() - recorded_at_us_ >= kRecordEveryUs : recorded_.ByteSizeLong() > 0;
     if (!is_due || feature_level_ < feature::kLeaderNotes) return;
     recorded_at_us_ = context.now_us();
-    pb::Mutation mutation;
-    *mutation.mutable_leader_notes()->mutable_coding() = walk.value_or(pb::FileCursor());
-    context.ask(pb::ACTOR_FILES, message_of(std::move(mutation)), kRaftTimeoutUs);
+    pb::LeaderNotes notes;
+    *notes.mutable_coding() = walk.value_or(pb::FileCursor());
+    record(std::move(notes), context);
 }
 
 void Coder::go_on(Context& context) {
@@ -361,14 +436,25 @@ void Coder::write(uint64_t number, const pb::AllocateChunksReply& parts, Context
     ask(service, message_of(std::move(write)), kWriteTimeoutUs, {Step::kWrite, number}, context);
 }
 
-void Coder::code(uint64_t number, Context& context) {
-    const Range& range = ranges_.at(number);
+pb::Command Coder::new_command(const Context& context) const {
     pb::Command command;
     command.set_time_us(context.wall_us());
+    command.set_clock_us(clock_us_);
+    if (feature_level_ >= kProtectionLevel)
+        command.set_default_copies(default_copies_for(settings_.copies(), members_));
+    if (policy_) {
+        *command.mutable_coding_policy() = *policy_;
+        command.mutable_coding_policy()->clear_data_max();
+    }
+    return command;
+}
+
+void Coder::code(uint64_t number, Context& context) {
+    const Range& range = ranges_.at(number);
+    pb::Command command = new_command(context);
     // No wall clock moves the cluster's. The state's may be behind, and what is released is kept for a while from now.
     const uint64_t written_for_us = context.now_us() - range.allocated_us;
     command.set_clock_us(std::max(clock_us_, range.parts.places(0).allocated_at_us() + written_for_us));
-    if (feature_level_ >= kProtectionLevel) command.set_default_copies(settings_.copies());
     pb::CodeRange& code = *command.mutable_mutation()->mutable_code_range();
     code.set_inode(range.found.inode());
     code.set_offset(range.offset);

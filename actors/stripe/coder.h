@@ -3,6 +3,7 @@
 //
 // In    StartCoder                    from Bootstrap
 //       RoleChanged                   from RaftNode
+//       CodingPolicy                  from the FileService
 //       LeaderNotes                   from the StateMachine
 //       ConfigurationChanged, PeerUp, PeerDown    members come and go
 //       ReadIndexReply, QueryResult, AllocateChunksReply, StatusReply, ProposeReply, RequestFailed    to its requests
@@ -11,7 +12,7 @@
 //       AllocateChunks to the FileService of
 //       its node; StripeWrite to the StripeService of a node that holds the bytes; EarlierChunks to the Mover, when
 //       parts came into use whose nodes may not be what they were; ReportedProblem to the StatusService, while a
-//       replication factor or scheme needs more nodes than there are
+//       replication factor or scheme needs more nodes than there are, and CodingReport
 // Disk  nothing
 //
 // A round reads the settings, and then takes pages of files from the CodingBacklog. For each range the parts get
@@ -21,6 +22,9 @@
 //
 // While any directory is coded, the Coder follows the state machine's changes, so its cost follows them too. A long
 // walk records its position (a Mutation to the FileService), and the next leader continues from there.
+//
+// Stripes are recoded by the same steps (actors/fs/recoding.h). When that becomes due (recode_schedule.h), the Coder
+// reads the census, and walks the files only if it has a row of stripes that may need it.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +35,7 @@
 #include <utility>
 
 #include "actors/stripe/coding_backlog.h"
+#include "actors/stripe/recode_schedule.h"
 #include "messages/envelope.pb.h"
 #include "runtime/actor.h"
 #include "runtime/metrics.h"
@@ -55,7 +60,7 @@ class Coder final : public Actor {
 
  private:
     enum TimerTag : uint32_t { kRoundTimer = 1, kRateTimer = 2, kWatchTimer = 3 };
-    enum class Step { kIndex, kSettings, kFirstWatch, kQuery, kAllocate, kWrite, kCode };
+    enum class Step { kIndex, kSettings, kFirstWatch, kCensus, kQuery, kAllocate, kWrite, kCode };
     struct Asked {
         Step step = Step::kIndex;
         uint64_t range = 0;  // Key in ranges_.
@@ -81,6 +86,12 @@ class Coder final : public Actor {
     void take_changes(const Message& reply, Context& context);
     void stop_watching(Context& context);
     void begin_pages(Context& context);
+    void ask_census(const pb::Census::Row& after, Context& context);
+    void take_census(const pb::QueryResult& result, Context& context);
+    void end_job(Context& context);
+    void report_coding(const pb::QueryResult& settings, Context& context);
+    void record(pb::LeaderNotes notes, Context& context);
+    pb::Command new_command(const Context& context) const;
     void ask_next_page(Context& context);
     void ask_ranges(pb::RangesToCode ranges, Step step, Context& context);
     void take_ranges(pb::QueryResult result, Context& context);
@@ -103,7 +114,12 @@ class Coder final : public Actor {
     uint32_t data_nodes_ = 0;  // That the cluster expects to have.
     pb::RedundancySetting widest_setting_;
     bool has_unmet_setting_ = false;
-    uint64_t changes_ = 0;  // Among the nodes, so far.
+    pb::RaftConfiguration members_;
+    std::optional<pb::CodingPolicy> policy_;  // From feature level 16 on.
+    RecodeSchedule recoding_;
+    google::protobuf::RepeatedPtrField<pb::Coding> schemes_;  // That any directory asks for.
+    std::string reported_;                                    // The last CodingReport, serialized.
+    uint64_t changes_ = 0;                                    // Among the nodes, so far.
     TimerId round_timer_ = 0;
     TimerId rate_timer_ = 0;
     CodingBacklog backlog_;

@@ -58,6 +58,11 @@ class CodingBacklog {
     void note_changes(const pb::Changes& changes, const Times& times);
     void note_failure(uint64_t inode, uint64_t now_us);
     void retry_soon() { retries_at_us_ = 0; }  // The nodes have changed.
+    void want_walk() { wants_walk_ = true; }
+    // Nothing is left but files that have changed too recently.
+    bool is_idle() const {
+        return !wants_walk_ && !walk_ && due_.empty() && failed_.empty() && directories_.empty() && !directory_;
+    }
 
     // Makes due what has become so since the last call.
     void begin_round(const Times& times);

@@ -25,6 +25,14 @@ bool is_same_scheme(const pb::Coding& one, const pb::Coding& other) {
     return one.data() == other.data() && one.parity() == other.parity();
 }
 
+// The scheme that a server of release 0.6 has set on its root directory.
+pb::Coding default_coding_of(size_t drives) {
+    pb::Coding coding;
+    coding.set_data(drives < 6 ? 2 : 4);
+    coding.set_parity(drives < 4 ? 1 : 2);
+    return coding;
+}
+
 // A backup of an earlier release does not say how many drives its server had.
 bool is_default_of_server(const pb::BackupHeader& header, const pb::Coding& coding) {
     constexpr size_t kDrivesOfEachDefault[] = {3, 4, 6};

@@ -25,6 +25,7 @@ constexpr Command kCommands[] = {
     {"demote", cluster_demote, "demote a voter to learner", "demote NODE"},
     {"drain", cluster_drain, "move all chunks off a node, which remains a member", "drain NODE"},
     {"rebalance", cluster_rebalance, "move chunks from fuller to emptier nodes", "rebalance"},
+    {"recode", cluster_recode, "give erasure-coded data its current scheme", "recode [start | status | cancel]"},
     {"groups", cluster_groups, "show the Raft groups with their members and leaders", "groups"},
     {"mounts", cluster_mounts, "list the mounts with their locks and delegations", "mounts"},
     {"evict", cluster_evict, "release the locks and delegations of a mount", "evict ID"},

@@ -28,6 +28,7 @@ int cluster_evict(int argc, char** argv);
 int cluster_groups(int argc, char** argv);          // cluster_groups.cc
 int cluster_recover(int argc, char** argv);         // cluster_recover.cc
 int cluster_recover_tables(int argc, char** argv);  // cluster_recover_tables.cc
+int cluster_recode(int argc, char** argv);          // cluster_recode.cc
 int cluster_rebalance(int argc, char** argv);       // cluster_rebalance.cc
 
 }  // namespace sandstore

@@ -35,6 +35,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"cluster promote", "node-4"},
     {"cluster raise-features", ""},
     {"cluster rebalance", "--dry-run"},
+    {"cluster recode", "start"},
     {"cluster recover", "--data-dir=/var/lib/sandstore"},
     {"cluster recover-tables", ""},
     {"cluster rejoin", "node-2"},

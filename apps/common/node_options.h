@@ -100,11 +100,12 @@ struct NodeOptions {
     uint32_t copies = 3;  // Of each chunk; of as many nodes as there are when they are fewer.
     pb::PlacementStrategy placement = pb::PLACEMENT_LOAD;
     uint64_t chunk_bytes_max = 8 << 20;
-    uint64_t inline_bytes_max = 4096;          // Of content that clients put into the log itself. 0: none.
-    uint64_t memory_budget_bytes = 256 << 20;  // That clients may make the node hold.
-    uint64_t spin_us = 0;                      // Loop and log's disk thread look for more before they sleep.
-    size_t io_threads = 0;                     // 0: the event loop does their work.
-    uint64_t chunk_index_bytes = 0;            // Memory limit of the chunk index. 0: none.
+    uint64_t inline_bytes_max = 4096;           // Of content that clients put into the log itself. 0: none.
+    uint64_t memory_budget_bytes = 256 << 20;   // That clients may make the node hold.
+    uint64_t spin_us = 0;                       // Loop and log's disk thread look for more before they sleep.
+    size_t io_threads = 0;                      // 0: the event loop does their work.
+    uint64_t chunk_index_bytes = 0;             // Memory limit of the chunk index. 0: none.
+    uint64_t recode_after_us = 86'400'000'000;  // Stripes are recoded once the members have not changed for so long.
     uint64_t code_after_us = 3600'000'000;   // A file that has not changed for so long is coded, where it is asked for.
     uint64_t repair_delay_us = 600'000'000;  // A node away for longer gets its chunks' copies made elsewhere.
     uint64_t host_repair_delay_us = 14'400'000'000;  // Likewise, while all nodes of its host are down.

@@ -15,11 +15,29 @@ namespace sandstore {
 
 std::optional<FileCoding> parse_coding(std::string_view text) {
     if (text == "inherit") return FileCoding{0, 0};
+    if (text == "auto") return kAutoCoding;
     if (text == "off") return FileCoding{1, 0};
     if (text.size() != 3 || text[1] != '+' || text[0] < '0' || text[0] > '9' || text[2] < '0' || text[2] > '9')
         return {};
     const FileCoding coding{static_cast<uint32_t>(text[0] - '0'), static_cast<uint32_t>(text[2] - '0')};
     return is_coded(coding) ? std::optional(coding) : std::nullopt;
+}
+
+std::string scheme_text(const pb::QueryResult& result) {
+    const pb::Coding& coding = result.coding();
+    const std::string scheme = coding.data() == 0 ? "" : str_cat(coding.data(), "+", coding.parity());
+    if (!result.coding_is_auto()) return scheme;
+    return str_cat(scheme.empty() ? "off" : scheme, " (auto)");
+}
+
+std::string coding_in_force(Client& client, const std::string& directory) {
+    pb::Query query;
+    query.mutable_stat_file_system()->mutable_at()->set_path(directory);
+    const auto text = std::make_shared<std::optional<std::string>>();
+    client.submit(message_of(std::move(query)),
+                  [text](const Message& reply) { *text = scheme_text(reply->query_result()); });
+    client.run_until([&text] { return text->has_value(); }, client.options().timeout_us);
+    return text->value_or("");
 }
 
 // The setting stands either way: it takes effect when the cluster has grown or its nodes are back.
@@ -58,20 +76,21 @@ int fs_setcoding(int argc, char** argv) {
                                                     "fragments, each on a different node. Like 3 replicas it\n"
                                                     "survives the loss of any 2 nodes, in half the space. DATA is 2 to "
                                                     "8 and PARITY is 1 to 4; the cluster needs\n"
-                                                    "DATA+PARITY nodes, at most PARITY of them in one zone or rack. "
-                                                    "Otherwise the command warns and files stay replicated.\n"
-                                                    "`off` keeps files replicated; `inherit` uses "
-                                                    "the parent directory's setting. Uploads are\n"
-                                                    "encoded as they are written. Other files are encoded in the "
-                                                    "background once they have been unmodified for the\n"
-                                                    "nodes' --code-after, and remain readable and writable. Encoded "
-                                                    "data stays encoded until it is rewritten.\n"});
+                                                    "DATA+PARITY nodes, at most PARITY of them on one host or in one "
+                                                    "zone or rack. Otherwise the command warns.\n"
+                                                    "`auto` derives the scheme from the members; `off` keeps files "
+                                                    "replicated; `inherit` uses the parent directory's\n"
+                                                    "setting. Uploads are encoded as they are written. Other files are "
+                                                    "encoded in the background once they have been\n"
+                                                    "unmodified for the nodes' --code-after, and remain readable and "
+                                                    "writable. `sandstore cluster recode` gives encoded\n"
+                                                    "data the new scheme.\n"});
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     const std::optional<FileCoding> coding = parse_coding(parsed.positionals.front());
     if (!coding) {
         return usage_error(spec, str_cat("bad erasure coding scheme \"", parsed.positionals.front(),
-                                         "\": expected 2+1 to 8+4, off or inherit"));
+                                         "\": expected 2+1 to 8+4, auto, off or inherit"));
     }
     Client client(fs_client_options());
     FsErrors errors;

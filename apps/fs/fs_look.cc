@@ -4,7 +4,9 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include "actors/fs/file_coding.h"
 #include "apps/common/remote_path.h"
+#include "apps/fs/fs_redundancy.h"
 #include "apps/fs/fs_tools.h"
 #include "apps/terminal/units.h"
 #include "runtime/text.h"
@@ -102,7 +104,8 @@ void print_stat(const std::string& path, const pb::Attributes& of, const std::st
     std::printf("  Mode: %04o (%s)  Uid: %u  Gid: %u\n", of.mode(), mode_of(of).c_str(), of.uid(), of.gid());
     if (!copies.empty()) std::printf("Copies: %s\n", copies.c_str());
     if (of.coding().data() > 1) std::printf("Coding: %u+%u (set here)\n", of.coding().data(), of.coding().parity());
-    if (of.coding().data() == 1) std::printf("Coding: off (set here)\n");
+    if (of.coding().data() == 1)
+        std::printf("Coding: %s (set here)\n", coding_of(of.coding()) == kAutoCoding ? "auto" : "off");
     std::printf("Access: %s\nModify: %s\nChange: %s\n Birth: %s\n", format_time(of.access_time_us()).c_str(),
                 format_time(of.modify_time_us()).c_str(), format_time(of.change_time_us()).c_str(),
                 format_time(of.birth_time_us()).c_str());
@@ -197,12 +200,14 @@ int fs_stat(int argc, char** argv) {
 }
 
 int fs_df(int argc, char** argv) {
-    const CommandSpec spec =
-        command_spec({.name = "fs df",
-                      .summary = "Show the cluster's used and free space.",
-                      .usage = "sandstore fs df",
-                      .notes = "Total, used and available space are in bytes of file data at the default "
-                               "replication factor, on the data nodes that are up and not draining.\n"});
+    constexpr uint64_t kNegligibleShare = 100;
+    const CommandSpec spec = command_spec(
+        {.name = "fs df",
+         .summary = "Show the cluster's used and free space.",
+         .usage = "sandstore fs df",
+         .notes =
+             "Total, used and available space are in bytes of large files with the root directory's erasure coding or\n"
+             "replication factor, on the data nodes that are up and not draining.\n"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>&, FsErrors& errors) {
         const Result<pb::QueryResult> result = client.stat_file_system();
         if (!result.ok()) return errors.say("df", result.status());
@@ -218,9 +223,20 @@ int fs_df(int argc, char** argv) {
                     format_bytes(total - free).c_str(), format_bytes(free).c_str(), used_share * 100,
                     format_bytes(result->file_bytes()).c_str(), result->inode_count(), result->chunk_count(),
                     result->copies());
-        if (result->coded_bytes() == 0) return;
-        std::printf("\n%s are erasure coded, with %s of parity.\n", format_bytes(result->coded_bytes()).c_str(),
-                    format_bytes(result->parity_bytes()).c_str());
+        const std::string scheme = scheme_text(*result);
+        const bool is_stranded = result->stranded_bytes() > result->disk_total_bytes() / kNegligibleShare;
+        if (!scheme.empty() || is_stranded || result->coded_bytes() != 0) std::printf("\n");
+        if (result->coded_bytes() != 0) {
+            std::printf("%s are erasure coded, with %s of parity.\n", format_bytes(result->coded_bytes()).c_str(),
+                        format_bytes(result->parity_bytes()).c_str());
+        }
+        if (!scheme.empty()) std::printf("Erasure coding: %s\n", scheme.c_str());
+        if (is_stranded) {
+            std::printf(
+                "%s of disk space is stranded: the nodes or hosts that are up differ too much in size to fill it with "
+                "%s. Add space to the smaller ones.\n",
+                format_bytes(result->stranded_bytes()).c_str(), result->has_coding() ? "this scheme" : "replicas");
+        }
     });
 }
 

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 
-#include "actors/objects/object_keys.h"
-#include "apps/common/drive_defaults.h"
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
+#include "runtime/features/coding.h"
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
+#include "runtime/tolerance.h"
 #include "services/objects/router.h"
 #include "services/status/http_server.h"
 #include "services/status/readiness.h"
@@ -22,41 +22,11 @@ constexpr uint64_t kDriveHeartbeatUs = 500'000;
 constexpr uint64_t kEagerHeartbeatUs = 50'000;  // While the supervisor waits for a start or a drain.
 constexpr uint64_t kOfflineReportUs = 4 * kDriveHeartbeatUs;
 
-Task<bool> has_own_coding(cluster::Router& router, std::string_view path) {
-    Message stat;
-    stat->mutable_query()->mutable_stat()->mutable_at()->set_path(std::string(path));
-    const Message reply = co_await router.ask_root(std::move(stat), pb::STATUS_ENOENT);
-    co_return reply->query_result().attributes().coding().data() != 0;
-}
-
-Task<> store_coding(cluster::Router& router, std::string_view path, uint32_t data, uint32_t parity) {
-    Message change;
-    pb::SetAttributes& set = *change->mutable_mutation()->mutable_set_attributes();
-    set.mutable_at()->set_path(std::string(path));
-    set.mutable_coding()->set_data(data);
-    set.mutable_coding()->set_parity(parity);
-    co_await router.ask_root(std::move(change), pb::STATUS_ENOENT);
-}
-
-// A scheme that the operator has chosen, including `off`, stays.
-Task<> set_default_coding(cluster::Router& router, size_t drives) {
-    while (true) {
-        try {
-            const bool buckets_have_own = co_await has_own_coding(router, kBlobsDirectory);
-            const bool is_set = co_await has_own_coding(router, "/");
-            if (is_set) co_return;
-            const pb::Coding coding = default_coding_of(drives);
-            co_await store_coding(router, "/", coding.data(), coding.parity());
-            // Buckets that another node has just created would keep their three replicas rather than inherit 2+1.
-            if (!buckets_have_own) co_await store_coding(router, kBlobsDirectory, 0, 0);
-            co_return;
-        } catch (const cluster::Error& error) {
-            router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "main",
-                                                     "Cannot set the default erasure coding yet",
-                                                     {{"error", error.what()}});
-        }
-        co_await router.sleep(kOfflineReportUs);
-    }
+// Until then the cluster may make no promise, and would store replicas instead of stripes.
+bool waits_for_host_label(const pb::NodeStatus& self) {
+    const pb::RaftConfiguration& members = self.raft().configuration();
+    return !self.node_profile().host().empty() && members.feature_level() >= feature::kAutoCoding &&
+           !has_host_labels(members);
 }
 
 void report_offline_drives(Dispatcher& dispatcher, const Json::Value& reasons) {
@@ -95,7 +65,6 @@ std::optional<Json::Value> receive_drive_message(int link) {
 
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting) {
     const int link = minio_mode().supervisor;
-    std::optional<Task<>> coding;
     bool is_draining = false;
     for (bool is_eager = true;;) {
         const uint64_t pause_us = is_eager ? kEagerHeartbeatUs : kDriveHeartbeatUs;
@@ -107,8 +76,7 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
         }
         const pb::NodeStatus self = co_await read_own_status(router);
         const bool is_ready = not_ready(self).empty();
-        if (is_ready && !coding) coding.emplace(set_default_coding(router, minio_mode().drives));
-        const bool is_preparing = is_starting() || (coding && !coding->is_done());
+        const bool is_preparing = is_starting() || (is_ready && waits_for_host_label(self));
         Json::Value heartbeat;
         heartbeat["ready"] = is_ready && !is_preparing;
         heartbeat["hung"] = has_hung_disk(self);

@@ -24,7 +24,7 @@ class Router;
 void send_drive_message(int link, const Json::Value& message);
 std::optional<Json::Value> receive_drive_message(int link);
 
-// Serves MinioMode::supervisor until the task is destroyed, and sets the server's default erasure coding.
+// Serves MinioMode::supervisor until the task is destroyed.
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting);
 
 }  // namespace sandstore

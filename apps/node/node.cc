@@ -246,6 +246,7 @@ void send_reloadable(Dispatcher& dispatcher, const NodeOptions& options) {
     coder.set_copies(options.copies);
     coder.set_interval_ms(options.repair_interval_us / 1000);
     coder.set_after_us(options.code_after_us);
+    coder.set_recode_after_us(options.recode_after_us);
     coder.set_chunk_bytes_max(options.chunk_bytes_max);
     coder.set_bytes_per_s(options.repair_auto
                               ? auto_repair_bytes_per_s(options.repair_bytes_per_s, options.chunk_directories.size(),

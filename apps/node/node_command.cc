@@ -90,6 +90,8 @@ DEFINE_bool(read_damaged_state, false,
 DEFINE_string(state_memory, "auto",
               "memory limit for replicated state (metadata, rows, inline content); auto: derive it from "
               "--memory-limit; 0: no limit");
+DEFINE_string(recode_after, "1d",
+              "how long the data nodes must stay the same before stripes are recoded automatically");
 DEFINE_string(code_after, "1h",
               "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`); 0: no delay");
 DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");
@@ -191,6 +193,7 @@ const FlagRule kStateCacheRule("state_cache", {"auto, all, or a size", [](std::s
                                                    return text == "auto" || text == "all" ||
                                                           parse_size(text).has_value();
                                                }});
+const FlagRule kRecodeAfterRule("recode_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kCodeAfterRule("code_after", duration_between(0, 365 * 86'400'000'000));
 const FlagRule kRangeSizeRule("range_size", size_between(0, uint64_t{1} << 40));
 const FlagRule kRepairIntervalRule("repair_interval", duration_between(100'000, 600'000'000));
@@ -236,19 +239,33 @@ const CommandSpec& spec() {
                    group("Discovery", {&discovery_module()},
                          {"peers", "advertise", "rejoin_removed", "zone", "rack", "host", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
-                   group("Storage", {&chunk_store_module()}, {"snapshot_log_size",  "disk_reserve",
-                                                              "chunk_size",         "inline_size",
-                                                              "volume_size",        "vacuum_garbage",
-                                                              "vacuum_rate",        "scrub_rate",
-                                                              "code_after",         "range_size",
-                                                              "range_rows",         "repair_interval",
-                                                              "repair_delay",       "host_repair_delay",
-                                                              "repair_rate",        "rebalance_after",
-                                                              "memory_limit",       "memory_budget",
-                                                              "state_memory",       "state_cache",
-                                                              "read_damaged_state", "spin",
-                                                              "keep_copy_on_write", "chunk_index_memory",
-                                                              "io_threads"}),
+                   group("Storage", {&chunk_store_module()},
+                         {"snapshot_log_size",
+                          "disk_reserve",
+                          "chunk_size",
+                          "inline_size",
+                          "volume_size",
+                          "vacuum_garbage",
+                          "vacuum_rate",
+                          "scrub_rate",
+                          "code_after",
+                          "recode_after",
+                          "range_size",
+                          "range_rows",
+                          "repair_interval",
+                          "repair_delay",
+                          "host_repair_delay",
+                          "repair_rate",
+                          "rebalance_after",
+                          "memory_limit",
+                          "memory_budget",
+                          "state_memory",
+                          "state_cache",
+                          "read_damaged_state",
+                          "spin",
+                          "keep_copy_on_write",
+                          "chunk_index_memory",
+                          "io_threads"}),
                    group("Logging", {&communicator_module(), &trace_module(), &tools_module()},
                          {"log_level", "log_format", "log_dir", "log_file_size", "log_files"}),
                    {"Testing", {"debug_faults"}}},

@@ -19,9 +19,9 @@
 namespace sandstore {
 namespace {
 
-constexpr std::string_view kReloadableFlags[] = {"log_level",   "log_format",   "log_file_size",   "log_files",
-                                                 "repair_rate", "code_after",   "state_memory",    "vacuum_rate",
-                                                 "scrub_rate",  "repair_delay", "rebalance_after", "host_repair_delay"};
+constexpr std::string_view kReloadableFlags[] = {
+    "log_level",   "log_format", "log_file_size", "log_files",       "repair_rate",       "code_after",  "state_memory",
+    "vacuum_rate", "scrub_rate", "repair_delay",  "rebalance_after", "host_repair_delay", "recode_after"};
 
 // A process's variables cannot change. So ExecReload= of sandstore.service writes those that a new start would get to
 // the first file, separated by null bytes, and waits for the second.
@@ -136,6 +136,7 @@ void SettingsReload::fill_reloadable(NodeOptions* options) const {
     options->repair_delay_us = parse_duration_us(values_.at("repair_delay")).value();
     options->host_repair_delay_us = parse_duration_us(values_.at("host_repair_delay")).value();
     options->code_after_us = parse_duration_us(values_.at("code_after")).value();
+    options->recode_after_us = parse_duration_us(values_.at("recode_after")).value();
     options->state_memory_bytes = parse_size(values_.at("state_memory"));  // Absent for "auto".
 }
 

@@ -16,7 +16,7 @@
 #include "services/s3/protocol/settings.h"
 
 DEFINE_string(s3_copies, "", "replication factor: 1 to 5, or inherit; empty: unchanged");
-DEFINE_string(s3_coding, "", "erasure coding scheme: 2+1 to 8+4, off or inherit; empty: unchanged");
+DEFINE_string(s3_coding, "", "erasure coding scheme: 2+1 to 8+4, auto, off or inherit; empty: unchanged");
 DEFINE_string(s3_bucket_id, "", "the ID in the name of the bucket's table, s3.BUCKET.ID; empty: its only table");
 
 namespace sandstore::s3 {
@@ -58,7 +58,7 @@ Result<std::string> table_of_bucket(Client& client, const std::string& bucket, b
 std::string_view problem_with_redundancy() {
     if (!FLAGS_s3_copies.empty() && !parse_copies(FLAGS_s3_copies)) return "--copies: expected 1 to 5, or inherit";
     if (!FLAGS_s3_coding.empty() && !parse_coding(FLAGS_s3_coding)) {
-        return "--coding: expected 2+1 to 8+4, off or inherit";
+        return "--coding: expected 2+1 to 8+4, auto, off or inherit";
     }
     return {};
 }
@@ -76,10 +76,13 @@ ClientStatus print_redundancy(Client& client, const std::string& directory) {
             warn_if_too_few_nodes(client, found->copies());
         }
         if (coding.empty() && scheme.data != 0) {
-            coding = (is_coded(scheme) ? str_cat(scheme.data, "+", scheme.parity) : "off") + origin;
+            coding = is_coded(scheme) ? str_cat(scheme.data, "+", scheme.parity) : "off";
+            if (scheme == kAutoCoding) coding = coding_in_force(client, directory);
+            coding += origin;
             if (is_coded(scheme)) warn_if_coding_waits(client, scheme);
         }
     }
+    if (coding.empty()) coding = coding_in_force(client, directory);
     std::printf("Replication factor: %s\nErasure coding: %s\n",
                 copies.empty() ? "the nodes' default (--copies)" : copies.c_str(),
                 coding.empty() ? "off" : coding.c_str());

@@ -32,6 +32,7 @@ constexpr uint64_t kJoinStepTimeoutUs = 5'000'000;
 // All nodes of a cluster should agree on these.
 constexpr std::string_view kSharedFlags =
     "voters copies placement election_timeout heartbeat_interval repair_delay repair_interval code_after chunk_size "
+    "recode_after "
     "range_size range_rows s3_region s3_domain s3_inline_size s3_inline_memory s3_reclaim_delay etcd_api_retention "
     "etcd_api_quota etcd_api_progress_interval search_tika_url open_metrics http_data_api audit_webhook "
     "proxy_protocol_from forwarded_for_from tls_cert_lifetime search_embeddings_url search_embeddings_model "

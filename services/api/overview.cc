@@ -89,7 +89,7 @@ void add_drain_notice(const pb::ClusterStatus& status, const Json::Value& node, 
     }
 }
 
-// In bytes of user data at the default replication factor.
+// In bytes of user data with the root directory's erasure coding or replication factor.
 Json::Value usable_capacity_of(const pb::ClusterStatus& status, const pb::NodeStatus* informed) {
     const pb::NodeStatus& leader = informed == nullptr ? pb::NodeStatus::default_instance() : *informed;
     const pb::RaftConfiguration& members = leader.raft().configuration();
@@ -97,13 +97,14 @@ Json::Value usable_capacity_of(const pb::ClusterStatus& status, const pb::NodeSt
     UsableCapacity usable;
     for (const pb::NodeStatus& node : status.nodes()) {
         const bool stays = data_nodes.contains(node.id()) && std::ranges::count(members.leaving(), node.id()) == 0;
-        if (node.up() && (stays || members.voters().empty())) usable.add(node.chunks());
+        if (stays || members.voters().empty())
+            usable.add(node.id(), node.up() ? node.chunks() : pb::ChunkStats::default_instance(), members);
     }
-    const uint64_t total = usable.total_bytes(leader.copies());
-    const uint64_t free = std::min(usable.free_bytes(leader.copies()), total);
+    const pb::CodingReport& root = leader.coding_report();
+    const auto estimate = usable.estimate(root.coding(), root.copies() != 0 ? root.copies() : leader.copies());
     Json::Value json;
-    json["usable_total_bytes"] = total;
-    json["usable_free_bytes"] = free;
+    json["usable_total_bytes"] = estimate.total_bytes;
+    json["usable_free_bytes"] = estimate.free_bytes;
     return json;
 }
 

@@ -146,8 +146,7 @@ Task<> BlobWriter::write_at(uint64_t offset, Payload bytes, WriteMemory::Grant g
     write.mutable_at()->set_path(reservation_.path());
     write.set_offset(offset);
     write.set_acknowledge(acknowledge_);
-    if (is_whole_chunk && bucket_->is_directory() && coding_ && coding_->data() != 0)
-        *write.mutable_coded_like() = served_file();
+    if (is_whole_chunk && bucket_->is_directory()) *write.mutable_coded_like() = served_file();
     if (is_whole_chunk && !places_.places().empty() && content.size() <= places_.chunk_bytes_max()) {
         write.mutable_placed()->set_part_bytes(places_.part_bytes());
         *write.mutable_placed()->mutable_place() = places_.places(0);
@@ -177,6 +176,8 @@ Task<> BlobWriter::allocate_places(uint64_t offset, uint64_t chunk_bytes) {
     wanted.set_path(reservation_.path());
     wanted.set_acknowledge(acknowledge_);
     if (!coding_) wanted.mutable_coded_like()->set_path(reservation_.path());
+    wanted.set_may_code(coding_.has_value());  // A stripe may fit again.
+    wanted.set_narrows(true);
     const Message reply = co_await router.ask_root(std::move(request), pb::STATUS_ENOSPC);
     places_ = reply->allocate_chunks_reply();
     placed_us_ = router.now_us();
@@ -224,7 +225,7 @@ Task<bool> BlobWriter::write_stripe(uint64_t offset, Payload bytes) {
     ChunkWriter writer(store_, bucket_->table());
     std::optional<pb::StoredBlob> stored = co_await writer.store_stripe(std::move(bytes), *coding_);
     if (!stored) {
-        coding_->Clear();
+        if (!coding_->narrows()) coding_->Clear();
         co_return false;
     }
     stored->set_blob(id());

@@ -7,6 +7,7 @@
 #include "actors/objects/object_keys.h"
 #include "actors/objects/stored_blob.h"
 #include "actors/stripe/erasure_code.h"
+#include "actors/stripe/stripe_allocation.h"
 #include "runtime/io_pool.h"
 #include "runtime/message_of.h"
 #include "services/objects/object_store.h"
@@ -87,17 +88,27 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_replicas(Payload bytes, p
 }
 
 Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb::Coding coding) {
-    if (coding.data() == 0 || bytes.size() < coding.data() * kCodedPartBytesMin) co_return std::nullopt;
-    pb::AllocateChunks request;
-    request.set_count(coding.data() + coding.parity());
-    request.set_chunk_bytes((bytes.size() + coding.data() - 1) / coding.data());
-    request.set_path(directory_);
-    *request.mutable_coding() = coding;
-    const Message placed = co_await router_.ask_root(message_of(std::move(request)), pb::STATUS_ENOSPC);
+    std::vector<std::string> failed_nodes;
+    for (unsigned attempt = 1;; ++attempt) {
+        const size_t failed_before = failed_nodes.size();
+        std::optional<pb::StoredBlob> stored = co_await try_stripe(bytes, coding, &failed_nodes);
+        if (!coding.narrows() || failed_nodes.size() == failed_before || attempt == kStripeAttemptsMax)
+            co_return stored;
+    }
+}
+
+// Avoids `failed_nodes`, and adds those that fail now.
+Task<std::optional<pb::StoredBlob>> ChunkWriter::try_stripe(Payload bytes, pb::Coding coding,
+                                                            std::vector<std::string>* failed_nodes) {
+    std::optional<pb::AllocateChunks> request = stripe_allocation(coding, bytes.size(), *failed_nodes);
+    if (!request) co_return std::nullopt;
+    request->set_path(directory_);
+    const Message placed = co_await router_.ask_root(message_of(std::move(*request)), pb::STATUS_ENOSPC);
     const auto& places = placed->allocate_chunks_reply().places();
-    if (places.empty() || bytes.size() > placed->allocate_chunks_reply().chunk_bytes_max()) co_return std::nullopt;
+    const uint32_t data = placed_data_fragments(coding, placed->allocate_chunks_reply());
+    if (data == 0 || bytes.size() > placed->allocate_chunks_reply().chunk_bytes_max()) co_return std::nullopt;
     std::vector<Payload> fragments;
-    const std::function<void()> encode = [&] { fragments = fragments_of(bytes, coding.data(), coding.parity()); };
+    const std::function<void()> encode = [&] { fragments = fragments_of(bytes, data, coding.parity()); };
     co_await run_byte_work(bytes.size(), encode);
     std::vector<Task<Message>> puts;
     for (Payload& fragment : fragments) {
@@ -108,10 +119,15 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
     }
     pb::StoredBlob stored;
     stored.set_length(bytes.size());
-    stored.set_data_fragments(coding.data());
-    for (const Task<Message>& one : puts) {
+    stored.set_data_fragments(data);
+    for (int i = 0; i < places.size(); ++i) {
+        const Task<Message>& one = puts[static_cast<size_t>(i)];
         Message reply = co_await one;
-        if (status_of(reply).code() == pb::STATUS_OK) add_chunk(std::move(reply), &stored);
+        if (status_of(reply).code() == pb::STATUS_OK) {
+            add_chunk(std::move(reply), &stored);
+        } else {
+            failed_nodes->insert(failed_nodes->end(), places[i].replicas().begin(), places[i].replicas().end());
+        }
     }
     if (stored.chunks_size() == places.size()) co_return stored;
     std::vector<pb::ChunkPlace> useless(stored.chunks().begin(), stored.chunks().end());

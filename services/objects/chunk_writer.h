@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "services/objects/router.h"
@@ -19,7 +20,7 @@ class ChunkWriter {
     // Both return the length and the chunks once these are durable. They throw Error.
     // Returns nothing if the cluster wants shorter chunks, or has no room for a batch of them.
     Task<std::optional<pb::StoredBlob>> store_replicas(Payload bytes, pb::Acknowledge acknowledge);
-    // Returns nothing if the content is too short for `coding`, or any fragment cannot be stored.
+    // Returns nothing if the content is too short for `coding`, or no stripe can be stored.
     Task<std::optional<pb::StoredBlob>> store_stripe(Payload bytes, pb::Coding coding);
     Task<> prefetch_places();  // For a few small chunks, which saves each of them a round trip.
 
@@ -27,6 +28,8 @@ class ChunkWriter {
     using Place = pb::ClientWrite::Uncommitted;
 
     Task<std::optional<Place>> take_place(uint64_t bytes, pb::Acknowledge acknowledge);
+    Task<std::optional<pb::StoredBlob>> try_stripe(Payload bytes, pb::Coding coding,
+                                                   std::vector<std::string>* failed_nodes);
     Task<Message> put(Place place, Payload bytes, pb::Acknowledge acknowledge);
 
     Router& router_;

@@ -108,7 +108,7 @@ class Coding(ClusterTest):
         cluster.await_leader()
         refused = cluster.sandstore("fs", "setcoding", "9+1", "/")
         self.assertEqual(refused.returncode, 2)
-        self.assertIn(b'bad erasure coding scheme "9+1": expected 2+1 to 8+4, off or inherit', refused.stderr)
+        self.assertIn(b'bad erasure coding scheme "9+1": expected 2+1 to 8+4, auto, off or inherit', refused.stderr)
 
 
 if __name__ == "__main__":

@@ -46,7 +46,7 @@ class DriveFaults(DrivesTest):
 
     def test_emptied_among_six_of_which_one_has_no_vote(self):
         self.serve(6)
-        self.assertIn("Erasure coding: 4+2", self.sandstore("s3", "redundancy", "s3://data"))
+        self.assertIn("Erasure coding: 3+2 (auto)", self.sandstore("s3", "redundancy", "s3://data"))
         for drive in self.drives[-2:]:
             self.empty_and_replace(drive)
         self.assertEqual(self.stop(), 0)

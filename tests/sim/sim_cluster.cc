@@ -305,6 +305,7 @@ void SimCluster::post_start_messages(Dispatcher& dispatcher, const std::string& 
     coder.set_copies(kSimCopies);
     coder.set_interval_ms(options_.mover_interval_ms);
     coder.set_after_us(options_.code_after_us);
+    coder.set_recode_after_us(options_.recode_after_us);
     coder.set_chunk_bytes_max(kSimRangeBytesMax);
     coder.set_part_bytes_min(kSimPartBytesMin);
     pb::StartStatus status;

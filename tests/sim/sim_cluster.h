@@ -72,6 +72,7 @@ struct SimOptions {
     std::map<std::string, std::string> host_labels;  // By node, as --host sets them.
     uint64_t rebalance_after_us = 0;
     uint64_t code_after_us = 500'000;
+    uint64_t recode_after_us = 0;
     uint64_t inline_bytes = 0;  // That clients may put into the log.
     uint64_t part_bytes = 0;    // Of a chunk that does not come whole.
     uint64_t attempt_timeout_ms = 500;

@@ -389,14 +389,16 @@ std::string Run::file_to_code() {
         members.push_back({node, label.zone, label.rack});
         if (!faults_->is_lost(node)) homes.push_back(members.back());
     }
-    pb::RangesToCode query;
+    pb::Query request;
+    request.set_default_copies(kSimCopies);
+    pb::RangesToCode& query = *request.mutable_ranges_to_code();
     query.set_limit(1);
     // A leader whose clock was fast has changed files in what is the future of this one: they are not at rest.
     query.set_changed_before_us(cluster_.runtime().node(cluster_.leader())->wall_us());
     query.set_range_bytes_max(kSimRangeBytesMax);
     query.set_part_bytes_min(kSimPartBytesMin);
     pb::QueryResult result;
-    static_cast<const FileState&>(machine->state()).files().ranges_to_code(query, kSimCopies, &result);
+    static_cast<const FileState&>(machine->state()).files().ranges_to_code(request, &result);
     if (result.ranges().empty()) return "";
     const pb::RangeToCode& range = result.ranges(0);
     const size_t parts = range.coding().data() + range.coding().parity();

@@ -72,6 +72,27 @@ TEST(UsableCapacity, needs_a_different_node_for_each_replica_and_spares_the_rese
     EXPECT_EQ(capacity.total_bytes(2), 90U);
 }
 
+TEST(UsableCapacity, follows_the_scheme_and_the_smallest_hosts) {
+    const auto estimate = [](const std::vector<uint64_t>& drive_of_host, bool narrows) {
+        UsableCapacity capacity;
+        for (size_t drive = 0; drive < 2 * drive_of_host.size(); ++drive) {
+            const uint64_t bytes = drive_of_host[drive / 2];
+            capacity.add(bytes, bytes / 2, 0, {"", "", std::to_string(drive / 2)});
+        }
+        pb::Coding coding;
+        coding.set_data(4);
+        coding.set_parity(2);
+        coding.set_narrows(narrows);
+        const UsableCapacity::Estimate found = capacity.estimate(coding, 3);
+        return std::vector{found.total_bytes, found.free_bytes, found.stranded_bytes};
+    };
+    using Bytes = std::vector<uint64_t>;
+    EXPECT_EQ(estimate({600, 600, 600}, true), Bytes({2400, 1200, 0}));
+    EXPECT_EQ(estimate({600, 600, 6000}, true), Bytes({2400, 1200, 10800}));
+    EXPECT_EQ(estimate({600, 600, 0}, true), Bytes({1200, 600, 0})) << "2+2 while a host is down";
+    EXPECT_EQ(estimate({600, 600, 0}, false), Bytes({800, 400, 0})) << "replicas";
+}
+
 // The first letter of a node's name is its zone.
 std::vector<std::string> new_voters(const std::vector<std::string>& voters, const std::vector<std::string>& candidates,
                                     size_t voters_max = 5) {
