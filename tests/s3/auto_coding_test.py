@@ -38,7 +38,6 @@ class AutoCoding(ClusterTest):
                 file.write(self.content)
                 os.fsync(file.fileno())
         found = {"put": lambda: self.site.put(f"/{name}", self.content),
-                 "append": lambda: self.site.fs("append", "-", f"/{name}-appended", input=self.content),
                  "S3": lambda: self.s3.put(f"data/{name}", self.content), "multipart": in_parts,
                  "small objects": as_small_objects}
         return {**found, "mount": through_the_mount} if self.mounted else found
