@@ -181,6 +181,9 @@ sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 # The leader's count of replicas beside the disks, and the reference cluster's rebuild.
 sandstore_test(sim_census_test sim/census sim LINK sandstore_planted)
 
+# Hosts with several drives, which are lost, replaced, added and rebooted.
+sandstore_test(sim_hosts_test sim/hosts sim LINK sandstore_planted)
+
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
 sandstore_hot_objects(hot_objects sandstore_sim)
@@ -390,7 +393,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     set(tls_tests)
     if(SELECTED_TLS STREQUAL "on")
         set(tls_tests access cert contract encryption etcd_api etcd_differential etcd_grpc etcd_https fstab input paged
-            etcd_migrate etcd_services mount_coherence page_login roles tls)
+            etcd_migrate etcd_services host_loss mount_coherence page_login roles tls)
         sandstore_process_test(compat compat/compat_test.py)
         foreach(name api authorization backup clients client_safety cluster commands consistency data isolation memory
                 blocks damage disk_space directory directory_model operations protocol)

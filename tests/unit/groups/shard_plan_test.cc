@@ -213,5 +213,27 @@ TEST_F(ShardPlanTest, moves_end_with_every_shard_at_its_target) {
     }
 }
 
+TEST_F(ShardPlanTest, no_two_voters_of_a_shard_share_one_of_three_hosts) {
+    add_nodes({"a1", "a2", "a3", "a4", "a5", "a6", "a7"});
+    for (const auto& [id, host] :
+         {std::pair{"a1", "x"}, {"a2", "x"}, {"a3", "x"}, {"a4", "x"}, {"a5", "y"}, {"a6", "y"}})
+        nodes_[id].host = host;
+    for (uint32_t i = 0; i < 12; ++i) create("index", 2 + i % 2);
+    ASSERT_EQ(groups_.size(), 12U);
+    for (const pb::Group& shard : groups_) {
+        std::string hosts;
+        for (const pb::GroupReplica& replica : shard.replicas()) hosts += nodes_[replica.node()].host;
+        std::ranges::sort(hosts);
+        EXPECT_EQ(hosts, "xy") << text_of(shard.replicas());
+        EXPECT_EQ(shard.replicas_size(), 3);
+        EXPECT_EQ(shard_exposure(shard, nodes_), "");
+    }
+    nodes_["a7"].host = "x";
+    nodes_["a1"].host = "z";
+    EXPECT_TRUE(std::ranges::any_of(groups_, [this](const pb::Group& shard) {
+        return shard_exposure(shard, nodes_) == "2 of its 3 replicas are on host x";
+    }));
+}
+
 }  // namespace
 }  // namespace sandstore
