@@ -252,7 +252,10 @@ bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion
     } else if (mutation.has_recall()) {
         recall(mutation.recall());
     } else if (mutation.has_leader_notes()) {
-        leader_notes_ = updated_notes(leader_notes_, mutation.leader_notes());
+        pb::LeaderNotes change = mutation.leader_notes();
+        // The Coder knows only the clock of the last entry, which may be old, or 0 in a new cluster.
+        if (change.has_stable_members()) change.mutable_stable_members()->set_since_us(when.clock_us);
+        leader_notes_ = updated_notes(leader_notes_, change);
     } else if (mutation.has_change_group()) {
         fill_status(groups_.change(mutation.change_group(), when.index, result), result->mutable_status());
     } else if (mutation.has_split_group()) {

@@ -28,10 +28,7 @@ void RecodeSchedule::begin_round(const pb::QueryResult& settings, uint64_t now_u
     const bool is_followed = std::ranges::any_of(settings.schemes(), &pb::Coding::narrows);
     const bool is_recorded = recorded_.hash() == members_;
     note_.reset();
-    if (is_followed && !is_recorded) {
-        note_.emplace().set_hash(members_);
-        note_->set_since_us(clock_us);
-    }
+    if (is_followed && !is_recorded) note_.emplace().set_hash(members_);
     const bool is_stable = is_recorded && clock_us >= recorded_.since_us() + after_us;
     const auto job = std::ranges::find(settings.jobs(), pb::JOB_RECODE, &pb::Job::kind);
     const uint64_t job_before = std::exchange(job_, job == settings.jobs().end() ? 0 : job->id());

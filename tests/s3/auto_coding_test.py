@@ -17,6 +17,7 @@ class AutoCoding(ClusterTest):
         wait_until("the labels are known", lambda: b"Erasure coding: 4+2 (auto)" in self.site.fs("df"))
         self.s3 = S3(self.site.nodes[0].s3_port)
         self.s3.put("data")
+        self.backup = f"{self.site.folder}/backup"
         self.content = os.urandom(12 * MIB)
 
     def coded_mib(self):
@@ -37,7 +38,16 @@ class AutoCoding(ClusterTest):
             with open(f"{self.mounted}/{name}-mounted", "wb") as file:
                 file.write(self.content)
                 os.fsync(file.fileno())
-        found = {"put": lambda: self.site.put(f"/{name}", self.content),
+
+        def by_restore():
+            done = self.site.sandstore("backup", "restore", self.backup, "--path=/healthy", f"--into=/{name}-restored")
+            self.assertEqual(done.returncode, 0, done.stderr)
+
+        def put():
+            self.site.put(f"/{name}", self.content)
+            if not os.path.exists(self.backup):
+                self.assertEqual(self.site.sandstore("backup", "create", self.backup).returncode, 0)
+        found = {"put": put, "restore": by_restore,
                  "S3": lambda: self.s3.put(f"data/{name}", self.content), "multipart": in_parts,
                  "small objects": as_small_objects}
         return {**found, "mount": through_the_mount} if self.mounted else found
