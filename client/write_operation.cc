@@ -11,11 +11,13 @@
 // all of its nodes. After a failure a scheme that narrows is tried on the other nodes. Otherwise the write continues
 // with replicas, which the Coder encodes later.
 #include <algorithm>
+#include <set>
 
 #include "actors/fs/file_coding.h"
 #include "actors/stripe/stripe_allocation.h"
 #include "client/checksums.h"
 #include "client/operation.h"
+#include "client/replica_order.h"
 #include "client/result.h"
 #include "client/stripe_write.h"
 #include "runtime/message_of.h"
@@ -25,23 +27,6 @@
 namespace sandstore {
 
 namespace {
-
-bool on_the_same_nodes(const pb::ChunkPlace& a, const pb::ChunkPlace& b) {
-    const auto& of_a = a.replicas();
-    return of_a.size() == b.replicas_size() && std::is_permutation(of_a.begin(), of_a.end(), b.replicas().begin());
-}
-
-// The first one takes the bytes, and passes them on.
-void begin_with(int replica, pb::ChunkPlace* place) {
-    auto& addresses = *place->mutable_addresses();
-    auto& replicas = *place->mutable_replicas();
-    std::rotate(addresses.begin(), addresses.begin() + replica, addresses.end());
-    std::rotate(replicas.begin(), replicas.begin() + replica, replicas.end());
-}
-
-void ask_next_replica(pb::ChunkPlace* place) {
-    if (place->replicas_size() > 1) begin_with(1, place);
-}
 
 class WriteOperation final : public Operation {
  public:
@@ -104,7 +89,6 @@ class WriteOperation final : public Operation {
     void store_waiting(Work& work);
     bool can_store_stripes() const;
     const pb::At* coded_like() const;
-    void avoid_for_stripes(const pb::ChunkPlace& place);
     void replace_stripe(size_t index, Work& work);
     void place_piece(size_t index, Work& work);
     void on_stripe_placed(size_t index, CallEnd end, Work& work);
@@ -127,8 +111,6 @@ class WriteOperation final : public Operation {
     void finish(pb::ClientWriteReply reply, Work& work);
     void fail(pb::Status status, Work& work);
     pb::Status before_commit(const pb::Status& status) const;
-    bool place_is_usable(const pb::ChunkPlace& place) const;
-    void put_trusted_first(pb::ChunkPlace* place, const Work& work) const;
 
     static constexpr uint32_t kRoundsMax = 3;
     static constexpr int kRangesMax = 1000;  // One commit names them all, and where chunks begin between them.
@@ -146,8 +128,8 @@ class WriteOperation final : public Operation {
     bool waits_for_turn_ = false;  // Earlier writes of its stream have yet to commit.
     std::vector<Piece> pieces_;
     std::vector<pb::AbandonChunks::Chunk> given_back_;  // Places that may hold bytes for nothing.
-    pb::Coding coding_;                      // Of the pieces that have no place yet. Empty: they are replicated.
-    std::vector<std::string> failed_nodes_;  // Further stripes avoid them.
+    pb::Coding coding_;                   // Of the pieces that have no place yet. Empty: they are replicated.
+    std::set<std::string> failed_nodes_;  // Further stripes avoid them.
     unsigned splits_ = 0;
     uint32_t round_ = 0;  // Rises when everything is done again; ends of earlier rounds are ignored.
     size_t storing_ = 0;
@@ -321,11 +303,6 @@ void WriteOperation::on_call_ended(CallEnd end, Work& work) {
     }
 }
 
-bool WriteOperation::place_is_usable(const pb::ChunkPlace& place) const {
-    return place.has_id() && place.replicas_size() > 0 && place.replicas_size() == place.addresses_size() &&
-           is_server_address(place.addresses(0));
-}
-
 // Whether the bytes are to be split anew.
 bool WriteOperation::learn_chunk_size(const pb::AllocateChunksReply& reply, Work& work) {
     if (reply.chunk_bytes_max() == 0) return false;  // Of a server that does not say.
@@ -349,8 +326,8 @@ void WriteOperation::on_places(size_t first, CallEnd end, Work& work) {
         return store_waiting(work);
     }
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
-    const bool usable = places.size() == static_cast<int>(allocated_with(first)) &&
-                        std::all_of(places.begin(), places.end(), [this](const auto& p) { return place_is_usable(p); });
+    const bool usable =
+        places.size() == static_cast<int>(allocated_with(first)) && std::ranges::all_of(places, place_is_usable);
     if (!usable) return fail(make_status(pb::STATUS_INTERNAL, "the server returned invalid chunk placements"), work);
     size_t next = first;
     for (pb::ChunkPlace& place : places) {
@@ -370,22 +347,13 @@ void WriteOperation::store_waiting(Work& work) {
     }
 }
 
-// The first replica takes the bytes and forwards them, so it should be near and healthy.
-void WriteOperation::put_trusted_first(pb::ChunkPlace* place, const Work& work) const {
-    const auto rank = [&work](const std::string& address) {
-        return std::pair(!is_server_address(address), work.calls.rank_of(address, work.context.now_us()));
-    };
-    begin_with(static_cast<int>(std::ranges::min_element(place->addresses(), {}, rank) - place->addresses().begin()),
-               place);
-}
-
 void WriteOperation::store(size_t index, Work& work) {
     Piece& piece = pieces_[index];
     piece.state = PieceState::kStoring;
     ++storing_;
     if (!piece.place.has_id()) return place_piece(index, work);
     ++piece.tries_here;
-    put_trusted_first(&piece.place, work);
+    put_trusted_first(&piece.place, work.calls, work.context.now_us());
     piece.sent = 0;
     send(index, work);
 }
@@ -401,14 +369,14 @@ void WriteOperation::place_piece(size_t index, Work& work) {
 void WriteOperation::on_stripe_placed(size_t index, CallEnd end, Work& work) {
     const uint32_t data = placed_data_fragments(coding_, end.reply->allocate_chunks_reply());
     auto& places = *end.reply->mutable_allocate_chunks_reply()->mutable_places();
-    if (data == 0 || !std::ranges::all_of(places, [this](const auto& place) { return place_is_usable(place); })) {
+    if (data == 0 || !std::ranges::all_of(places, place_is_usable)) {
         coding_.Clear();
         return place_piece(index, work);
     }
     bool is_trusted = true;
     for (const pb::ChunkPlace& place : places) {
         if (!work.calls.distrusted(place.addresses(0), work.context.now_us())) continue;
-        avoid_for_stripes(place);
+        failed_nodes_.insert(place.replicas(0));
         is_trusted = false;
     }
     if (!is_trusted) return replace_stripe(index, work);
@@ -426,7 +394,7 @@ void WriteOperation::on_fragment_stored(size_t index, int fragment, const CallEn
     const bool is_stored = end.status.code() == pb::STATUS_OK && !end.reply->chunk_put_reply().stored_on().empty();
     if (!is_stored) {
         last_error_ = end.status.message();
-        avoid_for_stripes(stripe.places()[fragment]);
+        failed_nodes_.insert(stripe.places()[fragment].replicas(0));
     }
     if (!stripe.end_put(is_stored)) return;
     if (stripe.is_stored()) return note_stored(index, work);
@@ -435,10 +403,6 @@ void WriteOperation::on_fragment_stored(size_t index, int fragment, const CallEn
                                         : "Cannot store a stripe; storing replicas instead",
                       {{"why", last_error_}});
     replace_stripe(index, work);
-}
-
-void WriteOperation::avoid_for_stripes(const pb::ChunkPlace& place) {
-    if (std::ranges::count(failed_nodes_, place.replicas(0)) == 0) failed_nodes_.push_back(place.replicas(0));
 }
 
 void WriteOperation::replace_stripe(size_t index, Work& work) {

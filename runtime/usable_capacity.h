@@ -34,7 +34,7 @@ class UsableCapacity {
     // Of data with `copies` replicas.
     uint64_t total_bytes(uint32_t copies) const;
     uint64_t free_bytes(uint32_t copies) const;
-    // Of large files with `coding`, if that is set. A write that does not fit with it gets a narrower stripe or `copies`
+    // Of large files with `coding`, if that is set. A write that does not fit gets a narrower stripe or `copies`
     // replicas, so the form that holds most counts.
     Estimate estimate(const pb::Coding& coding, uint32_t copies) const;
 

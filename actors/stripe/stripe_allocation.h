@@ -3,8 +3,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
-#include <vector>
 
 #include "actors/fs/file_coding.h"
 #include "actors/fs/limits.h"
@@ -18,7 +18,7 @@ inline constexpr unsigned kStripeAttemptsMax = 3;
 // Returns nothing if `bytes` are too short for `coding`. The leader refuses the request with ENOSPC, provided that it
 // has a path or `coded_like`. `avoid` lists nodes that have just failed.
 inline std::optional<pb::AllocateChunks> stripe_allocation(const pb::Coding& coding, uint64_t bytes,
-                                                           const std::vector<std::string>& avoid) {
+                                                           const std::set<std::string>& avoid) {
     const uint32_t data = data_for_length(coding.data(), bytes);
     if (data < kCodedDataMin || (!coding.narrows() && data < coding.data())) return std::nullopt;
     pb::AllocateChunks request;

@@ -52,7 +52,8 @@ void warn_if_coding_waits(Client& client, const FileCoding& coding) {
     const std::string why = one_line(obstacle->value_or(""));
     if (why.empty()) return;
     std::fprintf(stderr,
-                 "sandstore: warning: erasure coding %u+%u is set but cannot be applied: %s. Files stay replicated "
+                 "sandstore: warning: erasure coding %u+%u is set but cannot be applied: %s. Files stay replicated or "
+                 "get narrower stripes "
                  "until enough nodes are available; add or start nodes, or choose another scheme.\n",
                  coding.data, coding.parity, why.c_str());
 }

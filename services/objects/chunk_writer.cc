@@ -88,7 +88,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_replicas(Payload bytes, p
 }
 
 Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb::Coding coding) {
-    std::vector<std::string> failed_nodes;
+    std::set<std::string> failed_nodes;
     for (unsigned attempt = 1;; ++attempt) {
         const size_t failed_before = failed_nodes.size();
         std::optional<pb::StoredBlob> stored = co_await try_stripe(bytes, coding, &failed_nodes);
@@ -99,7 +99,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::store_stripe(Payload bytes, pb:
 
 // Avoids `failed_nodes`, and adds those that fail now.
 Task<std::optional<pb::StoredBlob>> ChunkWriter::try_stripe(Payload bytes, pb::Coding coding,
-                                                            std::vector<std::string>* failed_nodes) {
+                                                            std::set<std::string>* failed_nodes) {
     std::optional<pb::AllocateChunks> request = stripe_allocation(coding, bytes.size(), *failed_nodes);
     if (!request) co_return std::nullopt;
     request->set_path(directory_);
@@ -126,7 +126,7 @@ Task<std::optional<pb::StoredBlob>> ChunkWriter::try_stripe(Payload bytes, pb::C
         if (status_of(reply).code() == pb::STATUS_OK) {
             add_chunk(std::move(reply), &stored);
         } else {
-            failed_nodes->insert(failed_nodes->end(), places[i].replicas().begin(), places[i].replicas().end());
+            failed_nodes->insert(places[i].replicas().begin(), places[i].replicas().end());
         }
     }
     if (stored.chunks_size() == places.size()) co_return stored;

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,7 +30,7 @@ class ChunkWriter {
 
     Task<std::optional<Place>> take_place(uint64_t bytes, pb::Acknowledge acknowledge);
     Task<std::optional<pb::StoredBlob>> try_stripe(Payload bytes, pb::Coding coding,
-                                                   std::vector<std::string>* failed_nodes);
+                                                   std::set<std::string>* failed_nodes);
     Task<Message> put(Place place, Payload bytes, pb::Acknowledge acknowledge);
 
     Router& router_;

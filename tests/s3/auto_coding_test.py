@@ -76,8 +76,8 @@ class AutoCoding(ClusterTest):
         for node in away:
             node.kill()
         self.site.await_leader()
-        wait_until("the leader misses both drives",
-                   lambda: b"only 4 such" in self.site.sandstore("s3", "redundancy", "s3://data", "--coding=4+2").stderr)
+        fix_scheme = ("s3", "redundancy", "s3://data", "--coding=4+2")
+        wait_until("the leader misses both drives", lambda: b"only 4 such" in self.site.sandstore(*fix_scheme).stderr)
         self.check_writers("degraded", 12)
         self.assertTrue(self.s3.get("data/healthy").body == self.content)
 
