@@ -1,4 +1,4 @@
-// Decides when the Coder recodes stripes: on command, or automatically once the data nodes have been stable for a while.
+// Decides when the Coder recodes stripes: on command, or automatically after a while without membership changes.
 // Since when they are the same is recorded in the root log, so an election does not restart the wait.
 #pragma once
 
