@@ -121,7 +121,8 @@ sandstore_library(services/feed/jobs COLD USES net/curl services/feed services/s
 sandstore_library(services/s3 USES services/feed/jobs services/http services/s3/protocol NEEDS openssl
                   ALONE authorization)
 sandstore_library(services/requests USES net/curl runtime/async services/http NEEDS openssl)
-sandstore_library(services/etcd USES actors/keyspace net/grpc services/cluster services/http NEEDS openssl)
+sandstore_library(services/etcd USES actors/keyspace net/grpc services/cluster services/http services/status
+                  NEEDS openssl)
 sandstore_library(services/shards USES actors/shard runtime/disk search/shard NEEDS search)
 sandstore_library(services/search/catalog COLD USES search/index services/cluster NEEDS search HOT catalog
                   catalog_mirror)
@@ -129,7 +130,7 @@ sandstore_library(services/search/sources COLD USES search/index services/access
 sandstore_library(services/search/core USES services/http services/search/catalog services/search/sources
                   services/shards LINK ZLIB::ZLIB NEEDS search)
 sandstore_library(services/search/semantic COLD USES services/search/core NEEDS search HOT passage_text)
-sandstore_library(services/search/admin COLD USES services/search/core NEEDS search)
+sandstore_library(services/search/admin COLD USES services/search/core services/status NEEDS search)
 sandstore_library(services/search/indexer COLD USES services/search/admin services/search/semantic NEEDS search
                   HOT charsets plain_text)
 sandstore_library(services/search/readers COLD USES services/search/indexer

@@ -260,7 +260,7 @@ Calls::Next Calls::judge(Call& call, const pb::Status& status, bool from_runtime
         case pb::STATUS_DEADLINE_EXCEEDED:
             call.any_index++;
             if (from_runtime) {
-                finder_.failed(call.server, now_us, call.last_error);
+                finder_.failed(call.server, now_us, call.last_error, status.reason() == pb::Status::HANDSHAKE_REFUSED);
                 if (repeated) call.last_error = finder_.last_failure();
             } else if (repeated) {
                 finder_.refused(call.server, now_us);

@@ -17,6 +17,7 @@
 #include "client/zeros.h"
 #include "runtime/event_runtime.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -29,8 +30,8 @@ constexpr uint64_t kPatienceUs =
     10'000;  // For the client's own affairs, before a silent source or a full sink is asked again.
 constexpr uint64_t kReadLeaseTimeoutUs = 5'000'000;  // A cluster that takes no changes may be read all the same.
 
-ClientStatus local_error(int error) {
-    return ClientStatus(static_cast<pb::StatusCode>(error), std::string(kOnThisMachine));
+std::string_view without_prefix(std::string_view text, std::string_view prefix) {
+    return text.substr(text.starts_with(prefix) ? prefix.size() : 0);
 }
 
 ClientStatus no_answer() {
@@ -39,11 +40,10 @@ ClientStatus no_answer() {
 
 // Whatever became of the pieces: they had no name yet.
 ClientStatus nothing_changed(ClientStatus status) {
-    if (status.message == kOnThisMachine) return status;
+    if (status.reason == pb::Status::LOCAL_FILE) return status;
+    status.changed_nothing = true;
     std::string_view why = status.message;
-    for (const std::string_view prefix : {kNothingChanged, kOutcomeUnknown}) {
-        if (why.starts_with(prefix)) why.remove_prefix(prefix.size());
-    }
+    for (const std::string_view prefix : {kNothingChanged, kOutcomeUnknown}) why = without_prefix(why, prefix);
     status.message = str_cat(kNothingChanged, why.empty() ? text_of(status.code) : std::string(why));
     return status;
 }
@@ -102,7 +102,7 @@ ClientStatus truncated_during_read() {
 }
 
 ClientStatus given_up() {
-    return ClientStatus(pb::STATUS_ESTALE, str_cat(kNothingChanged, kUploadGivenUp));
+    return nothing_changed(ClientStatus(make_status(pb::STATUS_ESTALE, pb::Status::UPLOAD_EXPIRED, kUploadGivenUp)));
 }
 
 std::string directory_of(std::string_view path) {
@@ -157,7 +157,7 @@ Result<pb::Attributes> Client::write_sparse_file(std::string_view path, const By
     const bool is_short = first->is_last && first->data_end() == first->end;
     if (is_short) {
         Result<pb::Attributes> written = write_short_file(path, *first, mode, acknowledge);
-        const bool is_too_slow = !written.ok() && written.status().message.starts_with(kNothingChanged) &&
+        const bool is_too_slow = !written.ok() && written.status().changed_nothing &&
                                  PacedTransfer::can_help(written.status(), first->bytes.size());
         if (!is_too_slow) return written;
     }
@@ -196,7 +196,7 @@ Result<pb::Attributes> Client::write_long_file(std::string_view path, FilePiece 
     }
     if (ClientStatus status = write_pieces(path, upload, std::move(first), source, progress, acknowledge);
         !status.ok()) {
-        const bool is_stale = status.code == pb::STATUS_ESTALE && status.message != kOnThisMachine;
+        const bool is_stale = status.code == pb::STATUS_ESTALE && status.reason != pb::Status::LOCAL_FILE;
         return is_stale && upload.has_ended() ? given_up() : nothing_changed(status);
     }
     pb::Mutation mutation;
@@ -314,7 +314,7 @@ Result<pb::Attributes> Client::read_sparse_file(std::string_view path, const Byt
     const pb::Attributes& attributes = reply->client_read_reply().attributes();
     // Another file by now, or a longer one.
     if (attributes.size() > reply.payload.size()) return read_long_file(path, sink, holes, progress);
-    if (const int error = hand_over(sink, reply.payload, [] {}); error != 0) return local_error(error);
+    if (const int error = hand_over(sink, reply.payload, [] {}); error != 0) return ClientStatus::of_local_file(error);
     if (progress) progress(reply.payload.size());
     return attributes;
 }
@@ -417,7 +417,8 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
         }
         const Payload& bytes = piece->reply->payload;
         if (bytes.size() < piece->length) return truncated_during_read();
-        if (const int error = delivery.deliver(piece->offset, bytes, meanwhile); error != 0) return local_error(error);
+        if (const int error = delivery.deliver(piece->offset, bytes, meanwhile); error != 0)
+            return ClientStatus::of_local_file(error);
         if (progress) progress(delivery.done());
     }
     PacedTransfer paced(*this, lease);  // For what the loop above has left.
@@ -429,11 +430,11 @@ Result<pb::Attributes> Client::read_long_file(std::string_view path, const ByteS
             if (const ClientStatus status(status_of_reply(reply)); !status.ok()) return status;
             if (reply.payload.empty()) return truncated_during_read();
             if (const int error = delivery.deliver(offset, reply.payload, meanwhile); error != 0)
-                return local_error(error);
+                return ClientStatus::of_local_file(error);
             if (progress) progress(delivery.done());
         }
     }
-    if (const int error = delivery.skip_to(size); error != 0) return local_error(error);
+    if (const int error = delivery.skip_to(size); error != 0) return ClientStatus::of_local_file(error);
     return opened->attributes;
 }
 

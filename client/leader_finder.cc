@@ -12,11 +12,6 @@ namespace {
 
 constexpr uint64_t kRefusalPrecedenceUs = 10'000'000;  // Long enough to try the other servers in between.
 
-// The transport reports all failed connections as UNAVAILABLE, so only the text identifies a rejected handshake.
-bool is_handshake_refusal(std::string_view why) {
-    return why.find(": refused: ") != std::string_view::npos || why.find("TLS") != std::string_view::npos;
-}
-
 }  // namespace
 
 bool is_server_address(std::string_view text) {
@@ -69,7 +64,7 @@ void LeaderFinder::pass_over(const std::function<bool(const std::string& server)
 
 void LeaderFinder::answered(std::string_view server) {
     heard_anybody_ = true;
-    if (last_failure_.starts_with(server)) refusal_until_us_ = 0;
+    if (refusing_server_ == server) refusal_until_us_ = 0;
     const auto found = distrusted_until_us_.find(server);
     if (found != distrusted_until_us_.end()) distrusted_until_us_.erase(found);
 }
@@ -98,10 +93,12 @@ void LeaderFinder::refused(std::string_view server, uint64_t now_us) {
     if (servers_[current_] == server) move_on(now_us);
 }
 
-void LeaderFinder::failed(std::string_view server, uint64_t now_us, std::string_view why) {
-    const bool is_refusal = is_handshake_refusal(why);
+void LeaderFinder::failed(std::string_view server, uint64_t now_us, std::string_view why, bool is_refusal) {
     if (is_refusal || now_us >= refusal_until_us_) last_failure_ = why;
-    if (is_refusal) refusal_until_us_ = now_us + kRefusalPrecedenceUs;
+    if (is_refusal) {
+        refusing_server_ = server;
+        refusal_until_us_ = now_us + kRefusalPrecedenceUs;
+    }
     if (distrusted_until_us_.size() < 4 * kServersMax || distrusted_until_us_.contains(server)) {
         distrusted_until_us_[std::string(server)] = now_us + kDistrustUs;
     } else {

@@ -43,8 +43,8 @@ class LeaderFinder {
     bool redirected(std::string_view server, const std::string& hint, uint64_t now_us);
     // `server` leads no more or cannot serve, but it is there.
     void refused(std::string_view server, uint64_t now_us);
-    // `server` could not be reached or did not answer in time.
-    void failed(std::string_view server, uint64_t now_us, std::string_view why = {});
+    // `server` could not be reached or did not answer in time. `is_refusal`: its handshake failed.
+    void failed(std::string_view server, uint64_t now_us, std::string_view why = {}, bool is_refusal = false);
     bool distrusted(std::string_view server, uint64_t now_us) const;
 
     // For a person who waits: whether any server ever answered, and why the last one did not. A recent refusal by a
@@ -65,6 +65,7 @@ class LeaderFinder {
     bool leader_known_ = false;
     bool heard_anybody_ = false;
     std::string last_failure_;
+    std::string refusing_server_;    // The last one whose handshake failed.
     uint64_t refusal_until_us_ = 0;  // Until then, only another refusal replaces last_failure_.
 };
 

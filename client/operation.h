@@ -152,5 +152,7 @@ inline void Operation::put_extents_together(const pb::At& file, const pb::FileRa
 
 // The end of a mutation in words: what a program must know is whether it may have happened.
 pb::Status mutation_status(const CallEnd& end);
+// The failure of a change that is known to have had no effect.
+pb::Status failure_without_effect(pb::StatusCode code, pb::Status::Reason reason, std::string_view why);
 
 }  // namespace sandstore

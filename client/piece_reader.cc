@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kRangesPerPieceMax = 500;
 
 ClientStatus source_error(int64_t negated_errno) {
-    return ClientStatus(static_cast<pb::StatusCode>(-negated_errno), std::string(kOnThisMachine));
+    return ClientStatus::of_local_file(static_cast<int>(-negated_errno));
 }
 
 }  // namespace

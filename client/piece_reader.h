@@ -27,7 +27,7 @@ class PieceReader {
         : source_(source), holes_(holes), piece_bytes_(piece_bytes) {}
 
     // Reads the next piece, and calls `while_waiting` whenever the source returns -EAGAIN. Fails with the source's
-    // errno and the message kOnThisMachine. Must not be called after the last piece.
+    // errno and the reason LOCAL_FILE. Must not be called after the last piece.
     Result<FilePiece> next(const std::function<void()>& while_waiting);
 
  private:

@@ -33,6 +33,12 @@ std::string text_of(pb::StatusCode code) {
     }
 }
 
+ClientStatus ClientStatus::of_local_file(int error) {
+    ClientStatus status(static_cast<pb::StatusCode>(error), std::string(kOnThisMachine));
+    status.reason = pb::Status::LOCAL_FILE;
+    return status;
+}
+
 std::string ClientStatus::text() const {
     const std::string usual = text_of(code);
     if (message.empty() || message == usual) return usual;
@@ -44,7 +50,7 @@ bool ClientStatus::has_reason(pb::Status::Reason wanted) const {
 }
 
 bool ClientStatus::is_of_a_given_up_upload() const {
-    return code == pb::STATUS_ESTALE && message == str_cat(kNothingChanged, kUploadGivenUp);
+    return reason == pb::Status::UPLOAD_EXPIRED;
 }
 
 }  // namespace sandstore

@@ -15,10 +15,11 @@ namespace sandstore {
 // The usual text of a code: "No such file or directory"; "out of time" for Sandstore's own.
 std::string text_of(pb::StatusCode code);
 
-// The message of an error that this machine's files gave, not the cluster.
+// The message of an error that this machine's files gave, not the cluster. Test for the reason LOCAL_FILE.
 inline constexpr std::string_view kOnThisMachine = "on this machine";
 
 // How the message of a failed change begins where it is known that nothing came of it, and where it is not.
+// Test ClientStatus::changed_nothing.
 inline constexpr std::string_view kNothingChanged = "nothing was changed: ";
 inline constexpr std::string_view kUploadGivenUp =
     "the upload expired because the cluster heard nothing from the client for a minute; restart the upload";
@@ -28,12 +29,17 @@ struct [[nodiscard]] ClientStatus {
     pb::StatusCode code = pb::STATUS_OK;
     std::string message;  // What the server or the client said beyond the code; may be empty.
     pb::Status::Reason reason = pb::Status::NO_REASON;  // Servers of earlier releases send none.
+    bool changed_nothing = false;  // The failed change is known to have had no effect. False: it is not known.
 
     ClientStatus() = default;
     explicit ClientStatus(pb::StatusCode status_code, std::string what = {})
         : code(status_code), message(std::move(what)) {}
     explicit ClientStatus(const pb::Status& status)
-        : code(status.code()), message(status.message()), reason(status.reason()) {}
+        : code(status.code()),
+          message(status.message()),
+          reason(status.reason()),
+          changed_nothing(status.changed_nothing()) {}
+    static ClientStatus of_local_file(int error);  // Has the reason LOCAL_FILE, and `error`, an errno, as its code.
 
     bool ok() const { return code == pb::STATUS_OK; }
     // For a person: the code's text, and the message where it says more.

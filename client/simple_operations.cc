@@ -4,14 +4,22 @@
 #include "client/operation.h"
 #include "client/result.h"
 #include "runtime/message_of.h"
+#include "runtime/status_reason.h"
 #include "runtime/text.h"
 
 namespace sandstore {
+
+pb::Status failure_without_effect(pb::StatusCode code, pb::Status::Reason reason, std::string_view why) {
+    pb::Status status = make_status(code, reason, str_cat(kNothingChanged, why));
+    status.set_changed_nothing(true);
+    return status;
+}
 
 pb::Status mutation_status(const CallEnd& end) {
     pb::Status status = end.status;
     if (status.code() == pb::STATUS_DEADLINE_EXCEEDED) {
         status.set_message(str_cat(end.outcome_unknown ? kOutcomeUnknown : kNothingChanged, end.status.message()));
+        status.set_changed_nothing(!end.outcome_unknown);
     }
     return status;
 }
@@ -60,9 +68,6 @@ class MutationOperation final : public Operation {
     pb::Mutation mutation_;
 };
 
-// The exact answer of a node of feature level 0 to any later query.
-constexpr std::string_view kUnknownQueryAtLevel0 = "The query has no operation that this version knows";
-
 class QueryOperation final : public Operation {
  public:
     QueryOperation(uint64_t id, ReplyTo asker, uint64_t until_us, pb::Query query)
@@ -93,7 +98,7 @@ class QueryOperation final : public Operation {
             query_.clear_ticket();
             return call_reader(0, std::move(query_), work);
         }
-        if (end.status.message() == kUnknownQueryAtLevel0) {
+        if (is_unknown_query_at_level_0(end.status)) {
             end.status.set_message(std::string(kNotAtLevel0));
             end.status.set_reason(pb::Status::AT_LEVEL_0);
         } else if (end.reply->has_query_result()) {

@@ -566,7 +566,7 @@ void WriteOperation::commit(Work& work) {
     waits_for_turn_ = !work.streams.is_first(write_.stream(), id());
     if (waits_for_turn_) return;
     if (work.streams.has_failed(write_.stream())) {
-        return fail(make_status(pb::STATUS_ECANCELED, str_cat(kNothingChanged, "an earlier write failed")), work);
+        return fail(failure_without_effect(pb::STATUS_ECANCELED, {}, "an earlier write failed"), work);
     }
     pb::Mutation mutation;
     mutation.set_fenced(write_.fenced());
@@ -679,7 +679,7 @@ pb::Status WriteOperation::before_commit(const pb::Status& status) const {
     const std::string why = last_error_.empty()
                                 ? status.message()
                                 : str_cat("no response before the timeout (last error: ", last_error_, ")");
-    return make_status(status.code(), status.reason(), str_cat(kNothingChanged, why));
+    return failure_without_effect(status.code(), status.reason(), why);
 }
 
 void WriteOperation::fail(pb::Status status, Work& work) {

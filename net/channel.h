@@ -54,6 +54,8 @@ class Channel {
     virtual std::string binding() const { return ""; }  // Known to the two ends of this TLS connection alone.
     virtual std::string problem() const { return ""; }  // What errno cannot say.
     virtual bool was_refused() const { return false; }  // The peer ended the connection with a TLS alert.
+    // The greeting failed over a certificate or the protocol, and not because the connection was lost.
+    virtual bool is_mismatched() const { return false; }
 
  protected:
     const int socket_;

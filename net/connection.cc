@@ -146,6 +146,7 @@ void Connection::greet() {
             event_add(write_event_.get(), nullptr);
             return;
         case Channel::Greeting::kFailed:
+            is_mismatched_ = channel_->is_mismatched();
             return fail(str_cat("TLS: ", channel_->problem()));
         case Channel::Greeting::kDone:
             break;
@@ -331,6 +332,7 @@ bool Connection::deliver_messages(size_t* messages) {
 
 void Connection::bad_frame() {
     const std::string reason(wire_->error());
+    received_http_ = wire_->received_http();
     net_.count_bad_frame(reason);
     net_.log(LogLevel::kWarning, "bad frame, connection closed", {{"from", remote_}, {"reason", reason}});
     // What tells the other side so is sent if it can be at once; nobody waits for it.

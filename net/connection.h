@@ -81,10 +81,12 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     bool closed() const { return closed_; }
     const std::string& remote() const { return remote_; }  // For logs: "10.0.0.7:41234".
     bool secure() const { return channel_ != nullptr && channel_->secure(); }
-    const PeerIdentity& peer() const { return peer_; }                     // Once connected.
-    std::string binding() const { return channel_->binding(); }            // Likewise, and not closed.
-    bool closed_by_peer() const { return closed_by_peer_; }                // By end of file or a reset.
-    bool was_refused() const { return was_refused_; }                      // Closed: as in Channel.
+    const PeerIdentity& peer() const { return peer_; }           // Once connected.
+    std::string binding() const { return channel_->binding(); }  // Likewise, and not closed.
+    bool closed_by_peer() const { return closed_by_peer_; }      // By end of file or a reset.
+    bool was_refused() const { return was_refused_; }            // Closed: as in Channel.
+    bool is_mismatched() const { return is_mismatched_; }        // Likewise.
+    bool received_http() const { return received_http_; }        // Closed: the peer sent HTTP instead of a frame.
     bool failed_at_greeting() const { return greeting_ && !connecting_; }  // Closed: TLS had not been agreed upon.
     size_t queued_messages() const { return queue_.size(); }
     size_t queued_bytes() const { return queued_bytes_; }
@@ -143,6 +145,8 @@ class Connection : public std::enable_shared_from_this<Connection>, private Memo
     bool connecting_ = false;
     bool closed_by_peer_ = false;
     bool was_refused_ = false;
+    bool is_mismatched_ = false;
+    bool received_http_ = false;
     bool greeting_ = false;  // TLS is being agreed upon.
     bool closed_ = false;
     bool closing_when_flushed_ = false;

@@ -119,11 +119,12 @@ bool Dialer::try_without_tls(const std::string& why) {
 }
 
 void Dialer::on_closed(Connection&, const std::string& why) {
+    is_tls_mismatch_ = is_tls_mismatch_ || connection_->is_mismatched() || connection_->was_refused();
     if (try_without_tls(why)) return;
     tls_failed_ = net_.security != nullptr && !timed_out_ && (connected_ || connection_->failed_at_greeting());
     plain_ = false;
     if (!connected_ && next_address_ < addresses_.size()) return try_next_address();
-    if (connected_ && why == str_cat("bad frame: ", to_string(FrameError::kHttp))) {
+    if (connected_ && connection_->received_http()) {
         return fail(str_cat(address_, " is an HTTP port: use the node's --listen port, not its --http-listen port"));
     }
     fail(connected_ ? str_cat(address_, " closed the connection during the handshake: ", why) : why);
@@ -154,6 +155,7 @@ void Dialer::fail(std::string why) {
     if (connection_) connection_->close();
     result.error = std::move(why);
     result.tls_failed = tls_failed_;
+    result.is_tls_mismatch = is_tls_mismatch_;
     if (!tls_problem_.empty()) str_append(&result.error, " (and with TLS: ", tls_problem_, ")");
     finish(std::move(result));
 }

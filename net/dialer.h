@@ -29,9 +29,10 @@ class Dialer : private ConnectionOwner {
         pb::HelloReply reply;                    // Also of a refusal.
         std::string tls_problem;                 // Why it had to be without TLS, where that is optional.
         std::string error;
-        bool peer_absent = false;  // The failure is that of a peer that is not running, or is still starting.
-        bool tls_failed = false;   // The TLS handshake failed, or the server closed the connection right after it.
-        bool is_refused = false;   // The server does not accept this side's certificate or cluster key.
+        bool peer_absent = false;      // The failure is that of a peer that is not running, or is still starting.
+        bool tls_failed = false;       // The TLS handshake failed, or the server closed the connection right after it.
+        bool is_tls_mismatch = false;  // It failed over a certificate, or because the server does not use TLS.
+        bool is_refused = false;       // The server does not accept this side's certificate or cluster key.
     };
     // Called once, from the loop; the dialer may be destroyed in it.
     using Done = std::function<void(Result)>;
@@ -68,6 +69,7 @@ class Dialer : private ConnectionOwner {
     bool plain_ = false;
     bool timed_out_ = false;
     bool tls_failed_ = false;
+    bool is_tls_mismatch_ = false;
     std::string tls_problem_;
     std::string start_failure_;
 };

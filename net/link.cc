@@ -11,12 +11,6 @@
 namespace sandstore {
 namespace {
 
-// Whether the error of a failed TLS connection is about a certificate, or about a server without TLS.
-bool names_tls_mismatch(std::string_view error) {
-    return error.find("certificate") != std::string_view::npos || error.find("alert") != std::string_view::npos ||
-           error.find("does not use TLS") != std::string_view::npos;
-}
-
 std::string_view kind_name(const LinkConfig& config) {
     switch (config.kind) {
         case pb::Hello::PEER_CONTROL:
@@ -105,6 +99,7 @@ void Link::on_dialed(Dialer::Result result) {
     has_timed_out_ = config_.keep_up && !result.connection && was_slow;
     // A reset can overtake the server's alert.
     if (result.is_refused || !result.tls_failed) is_refused_ = result.is_refused;
+    has_failed_handshake_ = result.tls_failed || result.reply.status().code() != pb::STATUS_OK;
     takes_probes_ = result.reply.takes_probes();
     takes_request_link_ = result.reply.takes_request_link();
     // A client whose key is refused need not try again.
@@ -114,7 +109,7 @@ void Link::on_dialed(Dialer::Result result) {
         }
     }
     // Commands with TLS flags wait out a handshake that is merely dropped, as by a port forwarder while a node starts.
-    const bool is_final = options_.security != program_security() || names_tls_mismatch(result.error);
+    const bool is_final = options_.security != program_security() || result.is_tls_mismatch;
     const bool refused = (result.tls_failed && is_final) || result.reply.status().code() == pb::STATUS_EACCES;
     if (options_.give_up_after_dial && options_.give_up_after_dial(address_, refused)) {
         for (Message& message : std::exchange(pending_, {})) {

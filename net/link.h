@@ -61,6 +61,8 @@ class Link : private ConnectionOwner {
     const std::string& node() const { return config_.node; }
     pb::Hello::Kind kind() const { return config_.kind; }
     bool is_refused() const { return is_refused_; }  // As in Dialer::Result, of the last conclusive attempt.
+    // The last attempt reached the server, but TLS failed or the server refused the greeting, for any reason.
+    bool has_failed_handshake() const { return has_failed_handshake_; }
     bool up() const { return state_ == State::kUp; }
     bool idle() const { return state_ == State::kIdle; }
     bool flushed() const { return pending_.empty() && (!connection_ || connection_->queued_messages() == 0); }
@@ -104,6 +106,7 @@ class Link : private ConnectionOwner {
     uint64_t backoff_us_;
     std::string problem_;  // The last one, so that each is logged once.
     bool is_refused_ = false;
+    bool has_failed_handshake_ = false;
     bool warned_ = false;        // `problem_` was logged as a warning.
     uint64_t grace_end_us_ = 0;  // Until this time an absent peer is not worth a warning.
     std::deque<Message> pending_;

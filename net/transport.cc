@@ -504,9 +504,10 @@ void Transport::on_link_message(Link& link, Message message) {
 
 void Transport::on_link_undeliverable(Link& link, Message message, std::string_view reason, pb::StatusCode code,
                                       const std::string& why) {
-    undeliverable(message, reason, code, why,
-                  link.is_refused() ? pb::Status::HANDSHAKE_REFUSED : pb::Status::NO_REASON);
     const bool is_peer = link.kind() != options_.client_kind;
+    // A member concludes from this reason that its own keys are outdated. A client only chooses which error to show.
+    const bool is_refused = link.is_refused() || (!is_peer && link.has_failed_handshake());
+    undeliverable(message, reason, code, why, is_refused ? pb::Status::HANDSHAKE_REFUSED : pb::Status::NO_REASON);
     if (is_peer && message->to_actor() == pb::ACTOR_RAFT) net_.count_raft_send_failure(link.node());
     if (reason == "too_large" && message->reply_to() != 0) link.send(too_large_reply(message.envelope()));
 }

@@ -30,6 +30,7 @@ class Wire {
     virtual FrameDecoder::Next next(uint64_t now_us, Message* message) { return decoder_.next(now_us, message); }
     virtual bool mid_frame() const { return decoder_.mid_frame(); }
     virtual std::string_view error() const { return to_string(decoder_.error()); }  // As in metrics.
+    bool received_http() const { return decoder_.error() == FrameError::kHttp; }
     void set_limits(const FrameLimits& limits) { decoder_.set_limits(limits); }
     size_t memory_wanted() const { return decoder_.memory_wanted(); }
     size_t payload_wanted() const { return decoder_.payload_wanted(); }

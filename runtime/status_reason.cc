@@ -50,4 +50,12 @@ bool has_reason(StatusReason sent, std::string_view message, StatusReason wanted
     });
 }
 
+bool is_unknown_query_at_level_0(const pb::Status& status) {
+    return status.message() == legacy_words::kUnknownQueryAtLevel0;
+}
+
+bool says_documents_are_lacking(std::string_view why) {
+    return why.starts_with(legacy_words::kLacksDocuments);
+}
+
 }  // namespace sandstore

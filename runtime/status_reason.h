@@ -32,6 +32,7 @@ inline constexpr std::string_view kTooManyGroups = "too many Raft groups";
 inline constexpr std::string_view kShardLimit = "--max-shards";
 inline constexpr std::string_view kNodeFull = "out of memory";
 inline constexpr std::string_view kLacksDocuments = "no data replica";  // In GroupsReport.Range.why.
+inline constexpr std::string_view kUnknownQueryAtLevel0 = "The query has no operation that this version knows";
 
 }  // namespace legacy_words
 
@@ -44,5 +45,11 @@ bool has_reason(StatusReason sent, std::string_view message, StatusReason wanted
 inline bool has_reason(const pb::Status& status, StatusReason wanted) {
     return has_reason(status.reason(), status.message(), wanted);
 }
+
+// The refusal of a query by a release without feature levels, which is the only one to send these words.
+bool is_unknown_query_at_level_0(const pb::Status& status);
+
+// For the `why` of a GroupsReport.Range, from a leader of a release that does not set `lacks_documents`.
+bool says_documents_are_lacking(std::string_view why);
 
 }  // namespace sandstore

@@ -203,12 +203,14 @@ void RaftNode::announce_condition(Context& context) {
     const pb::Standing& standing = core_->standing();
     const uint64_t committed = core_->follows() ? standing.commit_index() : 0;
     const bool has_leader = core_->is_leader() || core_->follows();
+    const uint64_t behind = committed - std::min(committed, std::max(standing.match_index(), core_->commit_index()));
     const pb::ReplicaCondition condition = condition_of({
         .votes = members.is_voter(self) && !core_->is_removed(),
         .lost_promises = core_->has_forgotten() || members.is_rejoining(self) || core_->owed_index() != 0,
         .is_damaged = !damage_.empty(),
         .has_leader = has_leader,
-        .entries_behind = committed - std::min(committed, std::max(standing.match_index(), core_->commit_index())),
+        // A log without space does not catch up in a moment, however little it lacks.
+        .entries_behind = disk_exhausted_ && behind > 0 ? UINT64_MAX : behind,
     });
     const bool learns = condition == pb::REPLICA_NO_VOTE && members.is_member(self) && has_leader;
     const std::tuple now(condition, core_->is_disk_full(), has_leader, learns);

@@ -9,6 +9,7 @@
 
 #include "apps/access/minio_policy.h"
 #include "apps/access/zip_reader.h"
+#include "apps/operator/access_call.h"
 #include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
@@ -166,8 +167,8 @@ class MinioImport {
             probe[path] = record;
             if (record.isMember("secret")) send(probe, true);  // Only the cluster can compare the secret.
             if (present_[path] == fields) return true;
-        } catch (const std::runtime_error& error) {
-            if (!std::string_view(error.what()).starts_with(path)) throw;
+        } catch (const AccessRefused& refusal) {
+            if (refusal.code != AccessRefused::kConflict) throw;
         }
         throw SkippedRecord(str_cat("the cluster has a different ", kind.noun, " named ", name));
     }

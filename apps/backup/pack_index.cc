@@ -28,12 +28,11 @@ PackIndex::PackIndex(BackupStorage& storage, const BackupCipher* cipher) : stora
     require_success(storage.list("index", add_index), storage, "index");
     for (const std::string& file : files_) {
         if (file.ends_with(".tmp")) continue;
+        RecordFileReader reader(storage, file, {file}, cipher);
         const std::string problem =
-            RecordFileReader(storage, file, {file}, cipher).read_all([this](const pb::BackupRecord& record) {
-                learn(record.pack()).is_indexed = true;
-            });
+            reader.read_all([this](const pb::BackupRecord& record) { learn(record.pack()).is_indexed = true; });
         // A concurrent writer may have merged it into another file.
-        if (!problem.empty() && !problem.ends_with(strerror(ENOENT)))
+        if (!problem.empty() && !reader.is_missing())
             problems_.push_back(str_cat(storage.address_of(file), ": ", problem));
     }
     for (const Pack& pack : packs_) {

@@ -1,6 +1,7 @@
 #include "apps/backup/record_file.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 
 #include "actors/log/little_endian.h"
@@ -145,6 +146,10 @@ bool RecordFileReader::skip_damage(pb::BackupRecord* record) {
         }
     }
     return false;
+}
+
+bool RecordFileReader::is_missing() const {
+    return std::ranges::all_of(copies_, [](const Copy& copy) { return copy.error == ENOENT; });
 }
 
 bool RecordFileReader::ends_with(const pb::BackupTrailer& last) const {

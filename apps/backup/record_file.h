@@ -55,6 +55,7 @@ class RecordFileReader {
     std::string read_all(const std::function<void(const pb::BackupRecord&)>& visit);
     // Whether skip_damage() has just read the second record of the file.
     bool has_skipped_only_first() const { return has_skipped_only_first_; }
+    bool is_missing() const;                     // Whether a read has found that no copy exists.
     uint64_t offset() const { return offset_; }  // Of the next record.
 
  private:

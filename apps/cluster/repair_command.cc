@@ -29,10 +29,11 @@ int repair_status(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, kSpec);
     if (parsed.exit_code) return finish(parsed);
     std::string error;
+    NodeCalls calls(servers_from_flags());
     const std::optional<pb::ClusterStatus> status =
-        NodeCalls(servers_from_flags()).cluster_status(false, client_options_from_flags().timeout_us, &error);
+        calls.cluster_status(false, client_options_from_flags().timeout_us, &error);
     if (!status) {
-        std::fprintf(stderr, "sandstore repair status: %s\n", why_no_status(error).c_str());
+        std::fprintf(stderr, "sandstore repair status: %s\n", calls.why_no_status(error).c_str());
         return 1;
     }
     const Verdict intact = copies_are_intact(*status);

@@ -329,9 +329,10 @@ HttpAnswer check_servers(bool are_guesses) {
     for (const std::string& server : servers) {
         HttpAnswer one;
         const bool any_will_do = FLAGS_fault_tolerant && server == servers.front();
+        bool is_denied = false;
         const std::optional<pb::NodeStatus> node =
-            endpoints_of(any_will_do ? servers : std::vector{server}, kHealthTimeoutMs * 1000, &one.error);
-        if (!node && are_guesses && !is_denied(one.error)) continue;
+            endpoints_of(any_will_do ? servers : std::vector{server}, kHealthTimeoutMs * 1000, &one.error, &is_denied);
+        if (!node && are_guesses && !is_denied) continue;
         if (node) {
             const std::string address = reachable_address(node->http_address(), node->address());
             one.error = "its HTTP address is unknown; use --http";
@@ -401,16 +402,15 @@ int status_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, status_spec());
     if (parsed.exit_code) return finish(parsed);
     std::string error;
-    std::optional<pb::ClusterStatus> status =
-        NodeCalls(servers_from_flags())
-            .cluster_status(FLAGS_state_hash, client_options_from_flags().timeout_us, &error,
-                            status_timeout_ms_from_flags());
+    NodeCalls calls(servers_from_flags());
+    std::optional<pb::ClusterStatus> status = calls.cluster_status(
+        FLAGS_state_hash, client_options_from_flags().timeout_us, &error, status_timeout_ms_from_flags());
     const auto is_up = [](const pb::NodeStatus& node) { return node.up(); };
     const bool is_whole = status && !status->leader_id().empty() && std::ranges::all_of(status->nodes(), is_up);
     if (const std::string advice = is_whole ? "" : advice_on_own_address(); !advice.empty())
         std::fprintf(stderr, "sandstore status: warning: %s\n", advice.c_str());
     if (!status) {
-        std::fprintf(stderr, "sandstore status: %s\n", why_no_status(error).c_str());
+        std::fprintf(stderr, "sandstore status: %s\n", calls.why_no_status(error).c_str());
         return 1;
     }
     remember_voters(servers_from_flags(), voter_addresses(*status));

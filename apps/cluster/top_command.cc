@@ -84,7 +84,7 @@ class Top {
         }
     }
 
-    const std::string& problem() const { return view_.problem; }
+    std::string why_no_status() const { return calls_.why_no_status(view_.problem); }
 
  private:
     void draw_into_view() {
@@ -108,7 +108,7 @@ int top_command(int argc, char** argv) {
     if (parsed.exit_code) return finish(parsed);
     Top top;
     if (!top.ask(client_options_from_flags().timeout_us)) {
-        std::fprintf(stderr, "sandstore top: %s\n", why_no_status(top.problem()).c_str());
+        std::fprintf(stderr, "sandstore top: %s\n", top.why_no_status().c_str());
         return 1;
     }
     return FLAGS_once || !is_terminal() ? top.print_once() : top.run();

@@ -16,4 +16,8 @@ std::vector<std::string_view> encryption_flags();
 // command: not on the loop. Empty, or a sentence.
 std::string take_new_disk_key();
 
+// Why a start could not open `directory` with the master key, or an empty string. It runs the key's command, and
+// changes nothing. Throws std::runtime_error if the key cannot be read.
+std::string problem_with_master_key(const std::string& directory);
+
 }  // namespace sandstore

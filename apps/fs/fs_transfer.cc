@@ -124,7 +124,7 @@ HoleSink hole_sink_of(int descriptor) {
 
 // A transfer that this machine broke off had nothing under way that could be seen.
 PathError transfer_error(const std::string& local, const std::string& remote, const ClientStatus& status) {
-    const bool local_error = status.message == kOnThisMachine;
+    const bool local_error = status.reason == pb::Status::LOCAL_FILE;
     if (local_error && static_cast<int>(status.code) == EINTR)
         return PathError(remote, "interrupted, nothing was changed");
     return PathError(local_error ? local : remote, local_error ? text_of(status.code) : status.text());

@@ -9,7 +9,8 @@
 namespace sandstore {
 
 bool is_permission_denied(const ClientStatus& status) {
-    return (status.code == pb::STATUS_EACCES || status.code == pb::STATUS_EPERM) && status.message != kOnThisMachine;
+    return (status.code == pb::STATUS_EACCES || status.code == pb::STATUS_EPERM) &&
+           status.reason != pb::Status::LOCAL_FILE;
 }
 
 Replacement::Replacement(Client& client, std::string path, pb::Attributes old)

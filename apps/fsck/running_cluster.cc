@@ -35,7 +35,7 @@ DamagedReplicas damaged_state_of(const pb::ClusterStatus& status) {
 std::string RunningCluster::look() {
     std::string error;
     const std::optional<pb::ClusterStatus> status = calls_.cluster_status(false, timeout_us_, &error);
-    if (!status) return why_no_status(error);
+    if (!status) return calls_.why_no_status(error);
     calls_.learn(*status);
     const pb::NodeStatus* informed = best_informed(*status);
     if (informed == nullptr || status->leader_id().empty()) return "the cluster has no leader; see `sandstore status`";

@@ -1,6 +1,7 @@
 #include "apps/gateways/minio_routes.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "apps/gateways/minio_identities.h"
 #include "apps/gateways/minio_mode.h"
@@ -9,8 +10,7 @@
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"
-#include "services/status/maintenance.h"
-#include "services/status/readiness.h"
+#include "services/status/health.h"
 #include "services/status/restart_check.h"
 
 namespace sandstore {
@@ -18,6 +18,8 @@ namespace {
 
 constexpr uint64_t kMinioStartUs = 20'000'000;  // A node that is not ready by then, as with a full disk, still serves.
 constexpr uint64_t kMinioStartPollUs = 20'000;
+constexpr uint64_t kMinioQuorumWaitUs = 500'000;
+constexpr uint64_t kMinioQuorumAgeMaxUs = 200'000;
 constexpr size_t kMinioChecksMax = 64;
 constexpr std::string_view kMinioHeaders = "Server: Sandstore\r\nCache-Control: no-store\r\n";
 
@@ -47,8 +49,11 @@ Task<> refuse_minio_request(HttpExchange& exchange, std::string_view why) {
 
 }  // namespace
 
-MinioRoutes::MinioRoutes(event_base* loop, s3::Gateway& gateway)
-    : gateway_(gateway), buckets_(loop, gateway.store(), gateway.dialect()), is_starting_(minio_mode().is_on) {
+MinioRoutes::MinioRoutes(event_base* loop, s3::Gateway& gateway, std::function<Task<>()> before_maintenance_check)
+    : gateway_(gateway),
+      buckets_(loop, gateway.store(), gateway.dialect()),
+      is_starting_(minio_mode().is_on),
+      before_maintenance_check_(std::move(before_maintenance_check)) {
     if (is_starting_) start_.emplace(start());
 }
 
@@ -80,7 +85,7 @@ Task<> MinioRoutes::serve(HttpExchange& exchange) {
         if (path == "/minio/health/cluster/read") return answer_check(exchange, Check::kRead);
         if (path == "/minio/health/cluster") {
             const bool is_maintenance = has_parameter_starting(query, "maintenance=true");
-            return answer_check(exchange, is_maintenance ? Check::kMaintenance : Check::kWrite);
+            return answer_check(exchange, is_maintenance ? Check::kMaintenance : Check::kCluster);
         }
     }
     if (is_minio_api(path)) return refuse_unless_object(exchange);
@@ -106,6 +111,7 @@ Task<> MinioRoutes::serve_after_start(HttpExchange& exchange) {
 Task<bool> MinioRoutes::passes(Check check) {
     if (check == Check::kMaintenance && minio_mode().drives > 1) co_return false;  // All nodes stop with the server.
     cluster::Router& router = gateway_.store().router();
+    if (check == Check::kMaintenance && before_maintenance_check_) co_await before_maintenance_check_();
     pb::ClusterStatus status;
     try {
         status = co_await router.status(check != Check::kMaintenance);
@@ -113,10 +119,32 @@ Task<bool> MinioRoutes::passes(Check check) {
         co_return false;
     }
     if (check == Check::kMaintenance) co_return may_be_restarted(status, router.world().dispatcher.node_id()).yes;
-    if (status.nodes().empty()) co_return false;
-    co_return std::ranges::all_of(ready_checks(status.nodes(0)), [check](const ReadyCheck& part) {
-        return part.passed || (check == Check::kRead && (part.name == "disk" || part.name == "chunks"));
-    });
+    const bool serves = node_serves(status, check == Check::kRead ? NodeUse::kReads : NodeUse::kWrites).yes;
+    if (!serves || check != Check::kCluster) co_return serves;
+    co_return co_await has_quorum();
+}
+
+// Load balancers poll this too. One slow node must not make the checks of all others time out, so the last verdict
+// stands in for one that is late.
+Task<bool> MinioRoutes::has_quorum() {
+    cluster::Router& router = gateway_.store().router();
+    if (router.now_us() >= quorum_known_until_us_ && (!quorum_look_ || quorum_look_->is_done()))
+        quorum_look_.emplace(look_at_quorum());
+    const Deadline deadline(router, kMinioQuorumWaitUs);
+    if (!quorum_look_->is_done()) co_await quorum_known_.wait(deadline);
+    co_return has_quorum_;
+}
+
+Task<> MinioRoutes::look_at_quorum() {
+    cluster::Router& router = gateway_.store().router();
+    try {
+        const pb::ClusterStatus status = co_await router.status(false);
+        has_quorum_ = health_of(status).has_table_quorum();
+    } catch (const std::runtime_error&) {
+        has_quorum_ = false;
+    }
+    quorum_known_until_us_ = router.now_us() + kMinioQuorumAgeMaxUs;
+    quorum_known_.notify_all();
 }
 
 // The response has no body, because the reason is the cluster's state. /readyz on the HTTP port gives it.

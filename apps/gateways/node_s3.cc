@@ -204,7 +204,7 @@ struct Doors {
         : http(node.http),
           store(world_of(node), store_options()),
           gateway(store, with_feeds(gateway_options(node), node, store)),
-          minio_routes(node.runtime.base(), gateway) {
+          minio_routes(node.runtime.base(), gateway, node.http.before_maintenance_check()) {
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
             s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node),

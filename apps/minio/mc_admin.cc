@@ -131,7 +131,7 @@ class McAdmin {
         Json::Value result;
         if (!bytes || !reply.ParseFromString(*bytes) || !Json::Reader().parse(reply.json(), result))
             throw std::runtime_error(endpoint_.url() + " is not a `sandstore server`");
-        if (reply.code() / 100 != 2) throw s3::Refused(static_cast<int>(reply.code()), result["error"].asString());
+        if (reply.code() / 100 != 2) throw s3::Refused(static_cast<int>(reply.code()), "", result["error"].asString());
         return result;
     }
 

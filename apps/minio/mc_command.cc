@@ -82,7 +82,7 @@ void mc_set_alias(const std::string& alias, const std::string& url, const std::s
     try {
         s3::Endpoint({url, {key, secret, "us-east-1"}, "", "", nullptr, true}).call("", "", {});
     } catch (const s3::Refused& refused) {
-        if (!std::string_view(refused.what()).starts_with("AccessDenied")) throw;  // The key may not list buckets.
+        if (refused.name != "AccessDenied") throw;  // The key may not list buckets.
     }
     std::error_code error = create_private_directory(alias_directory());
     const std::string text = std::string(url).insert(url.find("//") + 2, str_cat(key, ":", secret, "@"));
@@ -133,7 +133,7 @@ void mc_make_buckets(std::vector<std::string> words, bool may_exist) {
         try {
             McBucket(target).call(ask);
         } catch (const s3::Refused& refused) {
-            if (!may_exist || !std::string_view(refused.what()).starts_with("BucketAlreadyOwnedByYou")) throw;
+            if (!may_exist || refused.name != "BucketAlreadyOwnedByYou") throw;
             if (has_lock) McBucket(target).call({"GET", {{"object-lock", ""}}});  // Fails if the bucket has none.
         }
         std::puts(str_cat("Bucket created successfully `", target, "`.").c_str());
@@ -150,7 +150,7 @@ void mc_set_anonymous(const std::string& permission, const std::string& target) 
     try {
         stored = bucket.call({"GET", {{"policy", ""}}}).body;
     } catch (const s3::Refused& refused) {
-        if (!std::string_view(refused.what()).starts_with("NoSuchBucketPolicy")) throw;
+        if (refused.name != "NoSuchBucketPolicy") throw;
     }
     std::optional<AnonymousPermissions> permissions = anonymous_permissions_in(stored, bucket.name());
     if (!permissions)

@@ -53,7 +53,7 @@ void mc_add_lifecycle_rule(std::vector<std::string> words,
     try {
         document = bucket({"GET", {{"lifecycle", ""}}}).body;
     } catch (const s3::Refused& refused) {
-        if (!std::string_view(refused.what()).starts_with("NoSuchLifecycleConfiguration")) throw;
+        if (refused.name != "NoSuchLifecycleConfiguration") throw;
     }
     const std::string id = s3::sha256_hex(filter + actions).substr(0, kMcRuleIdDigits);
     if (document.find(id) == std::string::npos) {

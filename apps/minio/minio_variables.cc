@@ -43,9 +43,20 @@ std::string take_variable(Environment* environment, const std::string& name) {
 }
 
 // As in MinIO, a relative name is first looked up among Docker's secrets.
-std::string read_named_file(const std::string& variable, const std::string& name) {
+std::string path_of_named_file(const std::string& name) {
     const std::string secret = str_cat(kDockerSecrets, name);
-    const std::string path = !name.starts_with('/') && exists(secret) ? secret : name;
+    return !name.starts_with('/') && exists(secret) ? secret : name;
+}
+
+void add_named_files(const Environment& environment, std::vector<std::string>* files) {
+    for (const auto& [name, value] : environment) {
+        if (name.starts_with("MINIO_") && name.ends_with("_FILE") && !value.empty())
+            files->push_back(path_of_named_file(value));
+    }
+}
+
+std::string read_named_file(const std::string& variable, const std::string& name) {
+    const std::string path = path_of_named_file(name);
     std::string error = "it is too large";
     const std::optional<std::string> text = read_text_file(path, kMinioFileBytesMax, &error);
     if (text && text->size() <= kMinioFileBytesMax) return std::string(trim_blanks(*text));
@@ -150,7 +161,9 @@ std::string take_public_hosts(Environment* environment) {
 }  // namespace
 
 MinioVariables::MinioVariables(Environment environment) {
+    add_named_files(environment, &files);
     read_minio_env_file(&environment);
+    add_named_files(environment, &files);  // That file may name more.
     take_minio_webhooks(&environment);
     for (const auto& [name, value] : environment) {
         if (name.starts_with("SANDSTORE_") && !value.empty()) node.emplace(name, value);

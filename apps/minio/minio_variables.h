@@ -25,6 +25,7 @@ struct MinioVariables {
     std::vector<std::string> cors_origins;
     std::map<std::string, std::string> buckets;    // Of MINIO_DEFAULT_BUCKETS, each with its policy or an empty string.
     std::map<std::string, std::string> providers;  // As in MinioMode.
+    std::vector<std::string> files;                // That the variables name.
     std::vector<std::string> unused;               // The names of the MINIO_ variables that have no effect.
 };
 

@@ -5,19 +5,23 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <span>
 #include <stdexcept>
 #include <system_error>
+#include <utility>
 
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
+#include "apps/minio/drive_label.h"
 #include "apps/minio/drive_list.h"
 #include "apps/minio/drive_settings.h"
 #include "apps/minio/drive_supervisor.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/minio/minio_variables.h"
 #include "apps/minio/server_directory.h"
+#include "apps/node/next_start.h"
 #include "apps/node/node_command.h"
 #include "net/address.h"
 #include "net/tls/public_tls.h"
@@ -143,12 +147,35 @@ std::vector<std::string> node_addresses(const Environment& node, size_t count,
     return addresses;
 }
 
-int serve_directory(const ServerDirectory& directory, Environment node) {
+// What the command line and the variables ask for.
+struct ServerPlan {
+    MinioVariables variables;
+    std::vector<std::string> drives = {};
+    std::vector<std::string> peers = {};  // The address of each drive's node.
+    std::vector<FileDescriptor> reservations = {};
+};
+
+Environment with_directory(Environment node, const ServerDirectory& directory) {
     node["SANDSTORE_DATA_DIR"] = directory.node_path;
     node.emplace("SANDSTORE_CLUSTER_KEY_FILE", directory.cluster_key_path);
+    return node;
+}
+
+Environment of_only_node(const ServerPlan& plan) {
+    const std::string& listen = plan.peers[0];
+    Environment node = plan.variables.node;
+    node["SANDSTORE_LISTEN"] = listen;
+    node.emplace("SANDSTORE_NODE_ID", "node-1");
+    // A Raft group of one, because --replicator=noop has neither buckets nor snapshots.
+    node.emplace("SANDSTORE_PEERS",
+                 str_cat(node["SANDSTORE_NODE_ID"], listen.starts_with(':') ? "=127.0.0.1" : "=", listen));
+    return node;
+}
+
+int serve_directory(const ServerDirectory& directory, Environment node, const StartCommand& command) {
     minio_mode().directory = directory.path;
     minio_mode().buckets.insert(minio_mode().buckets.end(), directory.buckets.begin(), directory.buckets.end());
-    return run_node(node);
+    return run_node(with_directory(std::move(node), directory), command);
 }
 
 void prepare_directory(const ServerDirectory& directory, const MinioVariables& variables) {
@@ -171,61 +198,89 @@ void print_server_summary(const MinioVariables& variables) {
     }
 }
 
-int serve_one_drive(const std::string& path, const std::string& listen, const MinioVariables& variables) {
+int serve_one_drive(const ServerPlan& plan, const StartCommand& command) {
+    const std::string& path = plan.drives[0];
     const ServerDirectory directory(path);
     if (exists(directory.label_path))
         throw std::runtime_error(str_cat(path, " is one of several drives; name them all"));
-    prepare_directory(directory, variables);
-    Environment node = variables.node;
-    node["SANDSTORE_LISTEN"] = listen;
-    node.emplace("SANDSTORE_NODE_ID", "node-1");
-    // A Raft group of one, because --replicator=noop has neither buckets nor snapshots.
-    node.emplace("SANDSTORE_PEERS",
-                 str_cat(node["SANDSTORE_NODE_ID"], listen.starts_with(':') ? "=127.0.0.1" : "=", listen));
-    print_server_summary(variables);
+    prepare_directory(directory, plan.variables);
+    Environment node = of_only_node(plan);
+    print_server_summary(plan.variables);
     // The image's health check, `sandstore health`, does not see this command line.
     announce_http_address("", node["SANDSTORE_HTTP_LISTEN"]);
-    return serve_directory(directory, std::move(node));
+    return serve_directory(directory, std::move(node), command);
 }
 
-int serve_drives(const std::vector<std::string>& drives, const std::vector<std::string>& peers,
-                 const MinioVariables& variables) {
-    const DriveSettings settings(variables.node, peers);
+int serve_drives(const ServerPlan& plan, const StartCommand& command) {
+    const MinioVariables& variables = plan.variables;
+    const DriveSettings settings(variables.node, plan.peers);
     const auto run = [&](const std::string& path, const DriveLabel& label) {
         const ServerDirectory directory(path);
         prepare_directory(directory, variables);
-        return serve_directory(directory, settings.of_node(label));
+        return serve_directory(directory, settings.of_node(label), command);
     };
     LogOptions log;
     log.node_id = "server";
     log.json = plain_variable(variables.node, "SANDSTORE_LOG_FORMAT") == "json";
     parse_log_level(plain_variable(variables.node, "SANDSTORE_LOG_LEVEL"), &log.level);
     print_server_summary(variables);
-    supervise_drives({drives, settings.shared_addresses(), variables.has_default_credentials, log, run});
+    supervise_drives({plan.drives, settings.shared_addresses(), variables.has_default_credentials, log, run});
     return 0;
 }
 
-int run_server(const std::vector<std::string>& directories) {
+// Also sets minio_mode().
+ServerPlan plan_server(const std::vector<std::string>& directories) {
     if (replicator_module().value == "noop") throw std::invalid_argument("needs REPLICATOR=raft; this build has noop");
     const Environment environment = process_environment();
-    MinioVariables variables(environment);
-    const std::vector<std::string> drives = expand_drives(directories.empty() ? variables.volumes : directories);
+    ServerPlan plan{MinioVariables(environment)};
+    MinioVariables& variables = plan.variables;
+    plan.drives = expand_drives(directories.empty() ? variables.volumes : directories);
     Environment& node = variables.node;
     find_minio_certificates(environment, &node);
-    std::vector<FileDescriptor> reservations;
-    choose_addresses(&variables, &reservations);
-    const std::vector<std::string> peers = node_addresses(node, drives.size(), &reservations);
+    choose_addresses(&variables, &plan.reservations);
+    plan.peers = node_addresses(node, plan.drives.size(), &plan.reservations);
     if (FLAGS_minio_quiet) node.emplace("SANDSTORE_LOG_LEVEL", "warning");
     if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
     minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), {}, variables.cors_origins};
-    minio_mode().drives = drives.size();
+    minio_mode().drives = plan.drives.size();
     minio_mode().providers = variables.providers;
     for (const auto& [name, policy] : variables.buckets) {
         minio_mode().buckets.push_back(name);
         if (!policy.empty()) minio_mode().bucket_policies[name] = policy;
     }
-    return drives.size() == 1 ? serve_one_drive(drives[0], peers[0], variables)
-                              : serve_drives(drives, peers, variables);
+    return plan;
+}
+
+int run_server(const std::vector<std::string>& arguments, const std::vector<std::string>& directories) {
+    const ServerPlan plan = plan_server(directories);
+    const StartCommand command{"server", arguments, process_environment(), plan.variables.files};
+    return plan.drives.size() == 1 ? serve_one_drive(plan, command) : serve_drives(plan, command);
+}
+
+// The child process of apps/node/next_start.h. Of several drives it reads only its parent's, because another may hang.
+std::string problem_of_next_server(std::span<const std::string> running) {
+    const ParsedCommandLine parsed = parse_flags(running.subspan(kNextStartArguments), {}, server_spec());
+    if (parsed.exit_code) return parsed.error;
+    try {
+        const ServerPlan plan = plan_server(parsed.positionals);
+        const auto holds_node = [&](const std::string& drive) {
+            return running[3].starts_with(drive + "/.sandstore/");
+        };
+        const auto own = std::ranges::find_if(plan.drives, holds_node);
+        if (own == plan.drives.end()) return str_cat(running[3], " is no longer on one of the server's drives");
+        const ServerDirectory directory(*own);
+        directory.check(plan.variables.has_default_credentials);
+        if (plan.drives.size() == 1 && !exists(directory.label_path))
+            return problem_of_next_run(with_directory(of_only_node(plan), directory), running);
+        const DriveContents contents = DriveContents::read(*own);
+        if (!contents.error.empty()) return contents.error;
+        if (contents.label.drives != plan.drives.size())
+            return str_cat(*own, " does not belong to a server with ", plan.drives.size(), " drives");
+        const Environment node = DriveSettings(plan.variables.node, plan.peers).of_node(contents.label);
+        return problem_of_next_run(with_directory(node, directory), running);
+    } catch (const std::exception& why) {
+        return one_line(why.what());
+    }
 }
 
 }  // namespace
@@ -236,6 +291,8 @@ int server_command(int argc, char** argv) {
     if (program == "mc") return mc_command(argc, argv);
     if (program == "curl") return curl_command(argc, argv);
     std::vector<std::string> arguments(argv + 1, argv + argc);
+    if (is_next_start_child(arguments))
+        return std::fputs(problem_of_next_server(arguments).c_str(), stdout) < 0 ? 1 : 0;
     if (program != "server") {  // [minio] [flags] server ...
         if (!arguments.empty() && arguments[0] == "minio") arguments.erase(arguments.begin());
         const auto command = std::ranges::find(arguments, "server");
@@ -252,7 +309,7 @@ int server_command(int argc, char** argv) {
     const ParsedCommandLine parsed = parse_flags(arguments, {}, server_spec());
     if (parsed.exit_code) return finish(parsed);
     try {
-        return run_server(parsed.positionals);
+        return run_server(arguments, parsed.positionals);
     } catch (const std::invalid_argument& why) {
         return usage_error(server_spec(), why.what());
     } catch (const std::runtime_error& why) {

@@ -83,18 +83,22 @@ ServerDirectory::ServerDirectory(const std::string& directory)
     if (error) throw cannot_use_directory(path, error);
 }
 
-void ServerDirectory::prepare(bool has_default_credentials) const {
+void ServerDirectory::check(bool has_default_credentials) const {
     if (exists(adoption_mark_path)) {
         throw std::runtime_error(str_cat(path,
                                          " belongs to a cluster since `sandstore init --adopt`; start it with "
                                          "`systemctl start sandstore` or `sandstore node --settings-file=FILE`"));
     }
     // A variable that was forgotten must not open the data to everyone.
-    const std::string& mark = credentials_mark_path;
-    if (has_default_credentials && exists(mark)) {
+    if (has_default_credentials && exists(credentials_mark_path)) {
         throw std::runtime_error(str_cat(path, " was last served with its own credentials, but none are set now; set ",
                                          "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"));
     }
+}
+
+void ServerDirectory::prepare(bool has_default_credentials) const {
+    check(has_default_credentials);
+    const std::string& mark = credentials_mark_path;
     if (const std::error_code error = create_private_directory(own_path)) throw cannot_use_directory(path, error);
     int failure = ::access(own_path.c_str(), R_OK | W_OK | X_OK) == 0 ? sync_directory_of(own_path) : errno;
     if (failure == 0 && !has_default_credentials && !exists(mark)) failure = write_file_durably(mark, "");

@@ -14,6 +14,7 @@ struct ServerDirectory {
     // Creates .sandstore and the cluster key. Throws std::runtime_error if that fails, or if default credentials would
     // replace the user's own.
     void prepare(bool has_default_credentials) const;
+    void check(bool has_default_credentials) const;  // The part of prepare() that changes nothing.
 
     std::string path;
     std::string own_path;

@@ -7,6 +7,7 @@
 #include <stdexcept>
 
 #include "apps/common/backup_cipher.h"
+#include "apps/common/files.h"
 #include "apps/common/key_flags.h"
 #include "runtime/flags.h"
 #include "runtime/text.h"
@@ -117,6 +118,12 @@ std::string take_new_disk_key() {
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
+}
+
+std::string problem_with_master_key(const std::string& directory) {
+    if (const std::optional<MasterKeys> master = master_keys()) return problem_opening_disk_keys(directory, *master);
+    if (!exists(str_cat(directory, "/", kDiskKeysName))) return "";
+    return str_cat(directory, " is encrypted, but no key is given: set --encryption-key-file");
 }
 
 std::unique_ptr<BackupCipher> program_backup_cipher(std::string* sealed_key) {

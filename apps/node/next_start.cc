@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@
 #include <utility>
 
 #include "actors/status/next_start_job.h"
+#include "apps/common/encryption_flags.h"
 #include "apps/common/files.h"
 #include "apps/common/security_flags.h"
 #include "apps/common/settings_file.h"
@@ -36,6 +38,7 @@ constexpr uint64_t kNextStartLookUs = 5'000'000;
 constexpr uint64_t kNextStartWaitUs = 8'000'000;
 constexpr uint64_t kNextStartPollUs = 10'000;
 constexpr int kNextStartChildMs = 30'000;
+constexpr int kNextStartUnknownStatus = 2;  // The usage error of a release that lacks kNextStartArgument.
 constexpr size_t kNextStartOutputMax = 4096;
 constexpr const char* kOwnProgram = "/proc/self/exe";
 constexpr const char* kServiceFileVariable = "SERVICE_ENVIRONMENT_FILE";  // From sandstore.service.
@@ -43,7 +46,8 @@ constexpr const char* kServiceFileVariable = "SERVICE_ENVIRONMENT_FILE";  // Fro
 // A start reads the first of these with its options, and the others only later.
 constexpr const char* kEarlyFileFlags[] = {"config",  "settings_file",    "tls_ca",          "tls_cert",
                                            "tls_key", "cluster_key_file", "tls_ca_key_file", "root_secret_key_file"};
-constexpr const char* kLateFileFlags[] = {"encryption_key_file", "search_embeddings_key_file"};
+constexpr const char* kLateFileFlags[] = {"encryption_key_file", "encryption_former_key_file",
+                                          "search_embeddings_key_file"};
 constexpr const char* kListenerFlags[] = {"listen",          "http_listen",   "s3_listen",
                                           "etcd_api_listen", "search_listen", "website_listen"};
 
@@ -89,7 +93,18 @@ std::vector<char*> pointers_to(std::vector<std::string>* words) {
     return pointers;
 }
 
-std::string problem_of_child(std::vector<std::string> arguments, const Environment& environment) {
+// Unlike kOwnProgram, the path that exec() was given leads to a program that was installed since, also through a link.
+std::string installed_program() {
+    const auto* given = reinterpret_cast<const char*>(::getauxval(AT_EXECFN));  // NOLINT(performance-no-int-to-ptr)
+    std::error_code ignored;
+    const std::string path = given == nullptr ? "" : std::filesystem::absolute(given, ignored).string();
+    const bool is_own = !path.starts_with("/dev/") && !path.starts_with("/proc/") &&
+                        std::filesystem::equivalent(path, kOwnProgram, ignored);
+    return is_own ? path : kOwnProgram;
+}
+
+std::string problem_of_child(const std::string& program, std::vector<std::string> arguments,
+                             const Environment& environment) {
     std::vector<std::string> variables;
     for (const auto& [name, value] : environment) variables.push_back(str_cat(name, "=", value));
     std::array<int, 2> ends = {};
@@ -101,11 +116,11 @@ std::string problem_of_child(std::vector<std::string> arguments, const Environme
     posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
     pid_t child = 0;
-    const int error = ::posix_spawn(&child, kOwnProgram, &actions, nullptr, pointers_to(&arguments).data(),
+    const int error = ::posix_spawn(&child, program.c_str(), &actions, nullptr, pointers_to(&arguments).data(),
                                     pointers_to(&variables).data());
     posix_spawn_file_actions_destroy(&actions);
     ::close(ends[1]);
-    if (error != 0) return "cannot run the check: " + text_of_errno(error);
+    if (error != 0) return str_cat("cannot run ", program, ": ", text_of_errno(error));
     std::string output;
     std::array<char, kNextStartOutputMax> buffer = {};
     bool has_ended = false;
@@ -122,7 +137,9 @@ std::string problem_of_child(std::vector<std::string> arguments, const Environme
     int status = 0;
     while (::waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
     if (!output.empty() || status == 0) return output;
-    return has_ended ? str_cat("the check ended with wait status ", status) : "reading the settings does not finish";
+    if (WIFEXITED(status) && WEXITSTATUS(status) == kNextStartUnknownStatus && program != kOwnProgram)
+        return problem_of_child(kOwnProgram, std::move(arguments), environment);
+    return has_ended ? str_cat(program, " ended with wait status ", status) : "reading the settings does not finish";
 }
 
 // The node creates a missing directory.
@@ -148,13 +165,19 @@ std::string problem_with_listeners() {
 
 }  // namespace
 
-std::optional<NodeStart> describe_start(std::span<const std::string> arguments, Environment environment) {
-    if (flag_value("pool") == "true" || !exists(kOwnProgram)) return std::nullopt;
+std::optional<NodeStart> describe_start(StartCommand command) {
+    if (!exists(kOwnProgram)) return std::nullopt;
     NodeStart start;
-    start.arguments = {
-        "sandstore",           "node", std::string(kNextStartArgument), flag_value("node_id"), flag_value("cluster_id"),
-        flag_value("data_dir")};
-    start.arguments.insert(start.arguments.end(), arguments.begin(), arguments.end());
+    start.program = installed_program();
+    start.files = std::move(command.files);
+    start.files.push_back(start.program);
+    start.arguments = {"sandstore",
+                       command.name,
+                       std::string(kNextStartArgument),
+                       flag_value("node_id"),
+                       flag_value("cluster_id"),
+                       flag_value("data_dir")};
+    start.arguments.insert(start.arguments.end(), command.arguments.begin(), command.arguments.end());
     for (const char* flag : kEarlyFileFlags) start.files.push_back(flag_value(flag));
     for (const char* flag : kLateFileFlags) start.files.push_back(flag_value(flag));
     std::erase(start.files, "");
@@ -164,15 +187,19 @@ std::optional<NodeStart> describe_start(std::span<const std::string> arguments, 
             return std::nullopt;
     }
     std::string error;
-    const std::string service_file = plain_variable(environment, kServiceFileVariable);
+    const std::string service_file = plain_variable(command.environment, kServiceFileVariable);
     if (const auto text = service_file.empty() ? std::nullopt : read_settings_text(service_file, &error)) {
         start.files.push_back(start.service_file = service_file);
         start.service_variables = parse_settings(*text);
     }
     start.directories = {flag_value("data_dir"), flag_value("log_dir")};
-    start.environment = std::move(environment);
+    start.environment = std::move(command.environment);
     start.marks = marks_of_start(start);
     return start;
+}
+
+bool is_next_start_child(std::span<const std::string> arguments) {
+    return arguments.size() >= kNextStartArguments && arguments[0] == kNextStartArgument;
 }
 
 std::string problem_after_options(const NodeOptions& options, std::span<const std::string> running) {
@@ -197,6 +224,8 @@ std::string problem_after_options(const NodeOptions& options, std::span<const st
         if (!path.empty() && ::access(path.c_str(), R_OK) != 0)
             return str_cat("cannot read the key from ", path, ": ", text_of_errno(errno));
     }
+    problem = problem_with_master_key(options.data_directory);
+    if (!problem.empty()) return problem;
     // Open connections outlive a certificate, but peers refuse new ones. A node with the CA's key renews it first.
     if (options.single_node || !flag_value("tls_ca_key_file").empty()) return "";
     const auto now_s = static_cast<int64_t>(SystemClock().wall_us() / 1'000'000);
@@ -217,7 +246,8 @@ NextStartCheck::Outcome NextStartCheck::examine(const NodeStart& start, const st
     std::string error;
     const std::optional<std::string> text =
         start.service_file.empty() ? "" : read_settings_text(start.service_file, &error);
-    outcome.problem = text ? problem_of_child(start.arguments, next_environment(start, parse_settings(*text))) : error;
+    outcome.problem =
+        text ? problem_of_child(start.program, start.arguments, next_environment(start, parse_settings(*text))) : error;
     return outcome;
 }
 

@@ -1,8 +1,9 @@
 // Tests whether a running node could start again, for /health?maintenance (NodeStatus.start_problem).
 //
-// A child process reads the settings, keys and certificates with the code of a real start, and ends before it would
-// take the data directory or a port. It runs only if one of those files has changed, while a problem lasts, or for a
-// maintenance check that has no recent result. No file is touched on the event loop.
+// A child process of the program that is installed now reads the settings, keys and certificates with the code of a
+// real start, and ends before it would take the data directory or a port. It runs only if the program or one of those
+// files has changed, while a problem lasts, or for a maintenance check that has no recent result. No file is touched on
+// the event loop.
 #pragma once
 
 #include <cstdint>
@@ -22,12 +23,21 @@ namespace sandstore {
 class EventRuntime;
 
 // The child's arguments begin with this one and the running node's ID, cluster ID and data directory. It prints the
-// problem, if there is one. This is not a documented flag, because both sides are the same program.
+// problem, if there is one. This is not a documented flag, but a node sends it to later releases, which must keep it.
 inline constexpr std::string_view kNextStartArgument = "--next-start-of";
 inline constexpr size_t kNextStartArguments = 4;
 
+// The command line and the environment with which the process was started.
+struct StartCommand {
+    std::string name;  // "node" or "server".
+    std::vector<std::string> arguments;
+    Environment environment;
+    std::vector<std::string> files = {};  // That it reads besides those of the node's flags.
+};
+
 // How the running node was started.
 struct NodeStart {
+    std::string program;                 // The path by which it was run. An upgrade replaces that file.
     std::vector<std::string> arguments;  // Of the child.
     Environment environment;
     std::string service_file;                     // The service's EnvironmentFile. Empty: none that can be read.
@@ -36,8 +46,11 @@ struct NodeStart {
     std::string marks;                            // Of those, at the start.
 };
 
-// After parse_flags(). Returns nothing if the start cannot be repeated, as with --pool or a key from a pipe.
-std::optional<NodeStart> describe_start(std::span<const std::string> arguments, Environment environment);
+// Once the flags name the node and its directory. Returns nothing if the start cannot be repeated, as with a key from a
+// pipe.
+std::optional<NodeStart> describe_start(StartCommand command);
+
+bool is_next_start_child(std::span<const std::string> arguments);  // Those after the command's name.
 
 // In the child, for options that are valid: what would end the start later. `running` are its first arguments.
 std::string problem_after_options(const NodeOptions& options, std::span<const std::string> running);

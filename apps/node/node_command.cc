@@ -332,6 +332,17 @@ std::string read_peers(std::vector<pb::Member>* peers) {
     return "";
 }
 
+std::string problem_of_parsed_flags(std::span<const std::string> running) {
+    std::string problem = FLAGS_pool ? name_node_of_pool(running[1], &FLAGS_node_id, &FLAGS_data_dir) : "";
+    std::vector<pb::Member> peers;
+    if (problem.empty()) problem = read_peers(&peers);
+    if (!problem.empty()) return problem;
+    NodeOptions options = node_options(std::move(peers));
+    options.insecure = FLAGS_insecure;
+    const std::vector<std::string> problems = node_problems(options);
+    return problems.empty() ? problem_after_options(options, running) : problems.front();
+}
+
 // The child process of next_start.h. It takes the steps of a start that change nothing.
 std::string problem_of_next_start(std::span<const std::string> all_arguments) {
     const auto arguments = all_arguments.subspan(kNextStartArguments);
@@ -341,23 +352,19 @@ std::string problem_of_next_start(std::span<const std::string> all_arguments) {
         const ParsedCommandLine parsed = parse_flags(arguments, process_environment(), spec());
         if (parsed.exit_code) return parsed.error;
         apply_variable_aliases(spec());
-        std::vector<pb::Member> peers;
-        if (std::string problem = read_peers(&peers); !problem.empty()) return problem;
-        NodeOptions options = node_options(std::move(peers));
-        options.insecure = FLAGS_insecure;
-        const std::vector<std::string> problems = node_problems(options);
-        return problems.empty() ? problem_after_options(options, all_arguments) : problems.front();
+        return problem_of_parsed_flags(all_arguments);
     } catch (const std::runtime_error& problem) {
         return problem.what();
     }
 }
 
-int run_with_parsed_flags(SettingsReload settings, const std::optional<NodeStart>& start = std::nullopt) {
+int run_with_parsed_flags(SettingsReload settings, StartCommand command) {
     ServiceNotifier notifier;
     notifier.limit_start();
     if (const std::string problem = FLAGS_pool ? claim_node_of_pool(&FLAGS_node_id, &FLAGS_data_dir) : "";
         !problem.empty())
         return usage_error(spec(), problem);
+    const std::optional<NodeStart> start = describe_start(std::move(command));
     std::vector<pb::Member> peers;
     if (const std::string problem = read_peers(&peers); !problem.empty()) return usage_error(spec(), problem);
     NodeOptions options = node_options(std::move(peers));
@@ -412,8 +419,7 @@ int run_with_parsed_flags(SettingsReload settings, const std::optional<NodeStart
 int node_command(int argc, char** argv) {
     Node::defer_reloads();
     const std::vector<std::string> arguments(argv + 1, argv + argc);
-    if (arguments.size() >= kNextStartArguments && arguments[0] == kNextStartArgument)
-        return std::fputs(problem_of_next_start(arguments).c_str(), stdout) < 0 ? 1 : 0;
+    if (is_next_start_child(arguments)) return std::fputs(problem_of_next_start(arguments).c_str(), stdout) < 0 ? 1 : 0;
     const Environment inherited = process_environment();
     for (const auto& [name, value] : variables_of_settings_file(arguments, inherited, spec()))
         ::setenv(name.c_str(), value.c_str(), 1);
@@ -427,17 +433,22 @@ int node_command(int argc, char** argv) {
         if (!again.exit_code) apply_variable_aliases(environment);
         return again;
     };
-    return run_with_parsed_flags({inherited, parse_again}, describe_start(arguments, inherited));
+    return run_with_parsed_flags({inherited, parse_again}, {"node", arguments, inherited});
 }
 
-int run_node(const Environment& environment) {
+std::string problem_of_next_run(const Environment& environment, std::span<const std::string> running) {
+    const ParsedCommandLine parsed = parse_flags(std::span<const std::string>(), environment, spec());
+    return parsed.exit_code ? parsed.error : problem_of_parsed_flags(running);
+}
+
+int run_node(const Environment& environment, StartCommand command) {
     Node::defer_reloads();
     const auto parse = [](const Environment& variables) {
         return parse_flags(std::span<const std::string>(), variables, spec());
     };
     const ParsedCommandLine parsed = parse(environment);
     for (const std::string& warning : parsed.warnings) std::fprintf(stderr, "%s\n", warning.c_str());
-    return parsed.exit_code ? finish(parsed) : run_with_parsed_flags({environment, parse});
+    return parsed.exit_code ? finish(parsed) : run_with_parsed_flags({environment, parse}, std::move(command));
 }
 
 }  // namespace sandstore

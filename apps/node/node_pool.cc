@@ -13,14 +13,29 @@
 #include "runtime/text.h"
 
 namespace sandstore {
+namespace {
+
+std::string problem_with_pool(const std::string& directory, const std::string& id) {
+    if (exists(str_cat(directory, "/", kIdentityFile)))
+        return str_cat(directory, " holds the data of one node: start it without --pool");
+    return is_node_name(id) ? "" : str_cat("with --pool, the node ID ", id, " is too long");
+}
+
+}  // namespace
+
+std::string name_node_of_pool(const std::string& running_id, std::string* node_id, std::string* data_directory) {
+    const size_t dash = running_id.rfind('-');
+    *node_id += dash == std::string::npos ? "-1" : running_id.substr(dash);
+    std::string problem = problem_with_pool(*data_directory, *node_id);
+    str_append(data_directory, "/", *node_id);
+    return problem;
+}
 
 std::string claim_node_of_pool(std::string* node_id, std::string* data_directory) {
     constexpr int kPoolNodesMax = 1000;
-    if (exists(str_cat(*data_directory, "/", kIdentityFile)))
-        return str_cat(*data_directory, " holds the data of one node: start it without --pool");
     for (int number = 1; number <= kPoolNodesMax; ++number) {
         const std::string id = str_cat(*node_id, "-", number);
-        if (!is_node_name(id)) return str_cat("with --pool, the node ID ", id, " is too long");
+        if (std::string problem = problem_with_pool(*data_directory, id); !problem.empty()) return problem;
         const std::string path = str_cat(*data_directory, "/", id);
         int error = make_directories(path);
         if (error == 0) error = sync_directory_of(path);

@@ -43,7 +43,8 @@ Json::Value value_of(const Message& reply, bool was_change) {
     Json::Value value;  // A list may be longer than parse_json() takes.
     if (!Json::Reader().parse(reply->access_reply().json(), value))
         throw std::runtime_error("the response is not valid JSON");
-    if (reply->access_reply().code() / 100 != 2) throw std::runtime_error(one_line(value["error"].asString()));
+    if (reply->access_reply().code() / 100 != 2)
+        throw AccessRefused(reply->access_reply().code(), one_line(value["error"].asString()));
     if (const std::string& warning = reply->access_reply().warning(); !warning.empty())
         std::fprintf(stderr, "sandstore: warning: %s\n", one_line(warning).c_str());
     return value;

@@ -98,7 +98,7 @@ std::string ClusterOperator::look() {
     // servers and hide what the operation was waiting for. The callers check the deadline between requests.
     const uint64_t timeout_us = status_.nodes().empty() ? std::min(kStatusTimeoutUs, time_left_us()) : kStatusTimeoutUs;
     std::optional<pb::ClusterStatus> status = calls_.cluster_status(false, timeout_us, &error);
-    if (!status) return why_no_status(error);
+    if (!status) return calls_.why_no_status(error);
     status_ = std::move(*status);
     calls_.learn(status_);
     return "";
@@ -120,7 +120,7 @@ std::string ClusterOperator::look_with_leader() {
             calls_.use_next_server();  // This one may be partitioned, or not a member yet.
         }
         last_problem_ = problem;
-        if (time_is_over() || is_denied(problem)) return problem;
+        if (time_is_over() || was_denied()) return problem;
         calls_.pause(kPauseUs);
     }
 }

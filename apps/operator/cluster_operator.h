@@ -81,8 +81,9 @@ class ClusterOperator {
 
     // The last look at the cluster.
     const pb::ClusterStatus& status() const { return status_; }
-    [[nodiscard]] std::string look();              // Any node's view.
-    [[nodiscard]] std::string look_with_leader();  // Waits for a leader that answers.
+    [[nodiscard]] std::string look();                        // Any node's view.
+    [[nodiscard]] std::string look_with_leader();            // Waits for a leader that answers.
+    bool was_denied() const { return calls_.was_denied(); }  // Whether the last look failed for lack of permission.
 
  private:
     using Change = pb::ChangeMembership::Change;

@@ -31,10 +31,10 @@ bool ClusterOperator::announce(const std::string& node, Departure departure) {
 
 void ClusterOperator::warn_of_departure() {
     if (!plan_ || plan_->has_warned) return;
-    for (const std::string& warning : departure_warnings(status_, plan_->nodes, plan_->after)) {
-        const bool fails_health = warning.find("what is configured") != std::string::npos && !declared_ &&
-                                  leader().configuration().feature_level() >= kExpectedNodesLevel;
-        note(str_cat("warning: ", warning,
+    for (const DepartureWarning& warning : departure_warnings(status_, plan_->nodes, plan_->after)) {
+        const bool fails_health =
+            warning.lacks_redundancy && !declared_ && leader().configuration().feature_level() >= kExpectedNodesLevel;
+        note(str_cat("warning: ", warning.text,
                      fails_health ? "; /health fails until you add a node or run `sandstore cluster shrink`" : ""));
         plan_->has_warned = true;
     }

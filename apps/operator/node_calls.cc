@@ -12,7 +12,6 @@
 namespace sandstore {
 
 namespace {
-constexpr std::string_view kDenied = "Permission denied: ";
 constexpr uint64_t kStatusAttemptMinUs = 4'000'000;
 }  // namespace
 
@@ -96,6 +95,7 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStat
     const uint64_t attempt_us = std::max(
         kStatusAttemptMinUs, StatusTimeouts::of(request.node_timeout_ms(), request.state_hash()).response_us());
     error->clear();
+    was_denied_ = false;
     std::optional<pb::ClusterStatus> of_minority;  // Is returned unless another server reaches the majority.
     size_t minority_server = 0;
     for (size_t tried = 0; tried < servers_.size(); ++tried) {
@@ -113,7 +113,8 @@ std::optional<pb::ClusterStatus> NodeCalls::cluster_status(const pb::ClusterStat
             if (!of_minority) std::tie(of_minority, minority_server) = std::tie(found, current_);
         }
         if (status.code() == pb::STATUS_EACCES) {  // The others would say the same.
-            *error = str_cat(kDenied, status.message());
+            was_denied_ = true;
+            *error = str_cat("Permission denied: ", status.message());
             break;
         }
         str_append(error, error->empty() ? "" : "; ", server(), ": ", status.message());
@@ -132,12 +133,8 @@ void NodeCalls::learn(const pb::ClusterStatus& status) {
     }
 }
 
-bool is_denied(const std::string& error) {
-    return error.starts_with(kDenied);
-}
-
-std::string why_no_status(const std::string& error) {
-    return is_denied(error)
+std::string NodeCalls::why_no_status(const std::string& error) const {
+    return was_denied_
                ? error
                : str_cat("cannot get the cluster status from any node (", error, "); check --servers and --timeout");
 }

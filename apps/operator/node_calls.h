@@ -14,11 +14,6 @@
 
 namespace sandstore {
 
-// For a person, of the `error` of NodeCalls::cluster_status().
-std::string why_no_status(const std::string& error);
-// Whether either of these texts says that the cluster refused the caller, so that retrying is pointless.
-bool is_denied(const std::string& error);
-
 class NodeCalls {
  public:
     explicit NodeCalls(std::vector<std::string> servers);
@@ -33,6 +28,10 @@ class NodeCalls {
     // The server waits `node_timeout_ms` for each other node, but at most half of `timeout_us`.
     std::optional<pb::ClusterStatus> cluster_status(bool state_hash, uint64_t timeout_us, std::string* error,
                                                     uint32_t node_timeout_ms = kStatusNodeTimeoutDefaultMs);
+    // Whether the cluster refused the caller in the last cluster_status(), so that retrying is pointless.
+    bool was_denied() const { return was_denied_; }
+    // For a person, of the `error` of the last cluster_status().
+    std::string why_no_status(const std::string& error) const;
     // Of the server that answered last, or at first of the one that connects first: its reply, or RequestFailed.
     Message ask(Message request, uint64_t timeout_us);
     // Of actors of any nodes, all at once; the answers in the order of the questions.
@@ -56,6 +55,7 @@ class NodeCalls {
 
     std::vector<std::string> servers_;
     size_t current_ = 0;
+    bool was_denied_ = false;
     std::unique_ptr<Inside> inside_;
 };
 

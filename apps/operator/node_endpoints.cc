@@ -13,7 +13,7 @@ std::optional<pb::NodeStatus> ask_for_endpoints(NodeCalls& node, uint64_t timeou
     request.set_local(true);
     const std::optional<pb::ClusterStatus> status = node.cluster_status(request, timeout_us, error);
     if (status) return status->nodes().empty() ? pb::NodeStatus() : status->nodes(0);
-    if (!is_denied(*error)) return std::nullopt;
+    if (!node.was_denied()) return std::nullopt;
     pb::AccessCall call;
     call.set_method("GET");
     call.set_path("endpoints");
@@ -31,20 +31,12 @@ std::optional<pb::NodeStatus> ask_for_endpoints(NodeCalls& node, uint64_t timeou
 }  // namespace
 
 std::optional<pb::NodeStatus> endpoints_of(const std::vector<std::string>& servers, uint64_t timeout_us,
-                                           std::string* error) {
+                                           std::string* error, bool* is_denied) {
     NodeCalls calls(servers);
     std::optional<pb::NodeStatus> node = ask_for_endpoints(calls, timeout_us, error);
+    *is_denied = !node && calls.was_denied();
     if (node) node->set_address(calls.server());
     return node;
-}
-
-std::string reachable_address(std::string listener, const std::string& node_address) {
-    const size_t slashes = listener.find("//");
-    const size_t start = slashes == std::string::npos ? 0 : slashes + 2;
-    const std::string host = listener.substr(start, listener.rfind(':') - start);
-    if (!host.empty() && host != "0.0.0.0" && host != "[::]") return listener;
-    const std::string known = node_address.substr(0, node_address.rfind(':'));
-    return listener.replace(start, host.size(), known.empty() ? "127.0.0.1" : known);
 }
 
 }  // namespace sandstore

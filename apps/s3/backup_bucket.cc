@@ -31,7 +31,7 @@ auto naming_failures(const Place& place, const Work& work) {
     try {
         return work();
     } catch (const Refused& refused) {
-        throw Refused(refused.code, one_line(str_cat(place.text(), ": ", refused.what())));
+        throw Refused(refused.code, refused.name, one_line(str_cat(place.text(), ": ", refused.what())));
     } catch (const std::runtime_error& why) {
         throw std::runtime_error(one_line(str_cat(place.text(), ": ", why.what())));
     }
@@ -44,7 +44,7 @@ std::optional<BackupStorage::Range> read_object_range(const Place& object, uint6
         try {
             reply = object.call({"GET", {}, {{"range", str_cat("bytes=", offset, "-", offset + length - 1)}}});
         } catch (const Refused& refused) {
-            if (std::string_view(refused.what()).starts_with(kNoSuchKey.name)) return std::nullopt;
+            if (refused.name == kNoSuchKey.name) return std::nullopt;
             if (refused.code != kRangeNotSatisfiable) throw;
             return BackupStorage::Range{"", object.look().size};
         }

@@ -63,7 +63,7 @@ class BucketTree final : public Tree, Copier {
         if (entry.inode != 0) directories_[place(path).bucket] = headers[kDirectoryHeader];
         return entry;
     } catch (const Refused& refused) {
-        throw Refused(refused.code, str_cat(scheme(), path, ": ", refused.what()));
+        throw Refused(refused.code, refused.name, str_cat(scheme(), path, ": ", refused.what()));
     }
 
     void list(const std::string& directory, Depth depth, const Visitor& visit) override try {
@@ -79,7 +79,7 @@ class BucketTree final : public Tree, Copier {
             visit(key.substr(top.path.size(), key.size() - top.path.size() - entry.is_directory()), entry);
         });
     } catch (const Refused& refused) {
-        throw Refused(refused.code, str_cat("cannot list ", scheme(), directory, ": ", refused.what()));
+        throw Refused(refused.code, refused.name, str_cat("cannot list ", scheme(), directory, ": ", refused.what()));
     }
 
     StorageLocation locate(const std::string& directory, bool asks_cluster) override {

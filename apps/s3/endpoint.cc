@@ -161,7 +161,7 @@ Reply Endpoint::call(const std::string& bucket, const std::string& key, const As
             detours = 1;
             has_renewed = false;
         } else {
-            throw Refused(reply.code, why_of(reply));
+            throw Refused(reply.code, error_in(reply)["Code"].text, why_of(reply));
         }
     }
 }

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <stdexcept>
+#include <utility>
 
 #include "apps/s3/aws_credentials.h"
 #include "net/curl/retry_policy.h"
@@ -21,8 +22,10 @@ namespace sandstore::s3 {
 inline constexpr uint64_t kPartBytesMax = uint64_t{1} << 30;
 
 struct Refused : std::runtime_error {
-    Refused(int http, const std::string& why) : std::runtime_error(why), code(http) {}
+    Refused(int http, std::string s3_code, const std::string& why)
+        : std::runtime_error(why), code(http), name(std::move(s3_code)) {}
     int code;
+    std::string name;  // S3's error code, such as "NoSuchKey". Empty: the response has none.
 };
 
 struct Ask {

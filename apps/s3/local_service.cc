@@ -61,8 +61,9 @@ GatewaySearch find_gateway(std::vector<std::string> servers, uint64_t timeout_us
     std::vector<std::string> responding;
     std::string error;
     while (!servers.empty()) {
-        const std::optional<pb::NodeStatus> node = endpoints_of(servers, timeout_us, &error);
-        if (!node && is_denied(error)) throw std::runtime_error(error);
+        bool is_denied = false;
+        const std::optional<pb::NodeStatus> node = endpoints_of(servers, timeout_us, &error, &is_denied);
+        if (is_denied) throw std::runtime_error(error);
         if (!node) break;
         search.has_response = true;
         if (!node->s3_url().empty())
@@ -72,9 +73,10 @@ GatewaySearch find_gateway(std::vector<std::string> servers, uint64_t timeout_us
         std::erase(servers, node->address());
     }
     if (responding.empty()) return search;
-    const std::optional<pb::ClusterStatus> all = NodeCalls(responding).cluster_status(false, timeout_us, &error);
+    NodeCalls calls(responding);
+    const std::optional<pb::ClusterStatus> all = calls.cluster_status(false, timeout_us, &error);
     search.is_complete =
-        all ? std::ranges::all_of(all->nodes(), &pb::NodeStatus::up) : is_denied(error) && servers.empty();
+        all ? std::ranges::all_of(all->nodes(), &pb::NodeStatus::up) : calls.was_denied() && servers.empty();
     if (!all) return search;
     for (const pb::NodeStatus& node : all->nodes()) {
         if (!node.up() || node.s3_url().empty()) continue;

@@ -81,7 +81,7 @@ bool remove_if_empty(const Place& place) {
         place.call({"DELETE"});
         return true;
     } catch (const Refused& refused) {
-        if (std::string_view(refused.what()).starts_with("BucketIsReplicated")) throw;
+        if (refused.name == "BucketIsReplicated") throw;
     }
     return false;
 }
@@ -98,7 +98,7 @@ int remove_bucket(int argc, char** argv) {
         } catch (const Refused& refused) {
             // Some services keep a bucket that has uploads. These may belong to other clients, so they are aborted
             // only when nothing else keeps the bucket.
-            const bool is_not_empty = std::string_view(refused.what()).starts_with("BucketNotEmpty");
+            const bool is_not_empty = refused.name == "BucketNotEmpty";
             if (!FLAGS_s3_force || !is_not_empty || place.has_versions()) throw;
             place.abort_all_uploads();
             place.call({"DELETE"});

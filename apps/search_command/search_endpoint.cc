@@ -100,7 +100,7 @@ void SearchEndpoint::find_in_status() {
     NodeCalls calls(servers_from_flags());
     std::string error;
     const auto status = calls.cluster_status(false, client_options_from_flags().timeout_us, &error);
-    if (!status) throw std::runtime_error(why_no_status(error));
+    if (!status) throw std::runtime_error(calls.why_no_status(error));
     for (const pb::NodeStatus& node : status->nodes()) {
         if (!node.up() || node.node_profile().no_coordination()) continue;
         const std::string& address = status->nodes_size() == 1 ? calls.server() : node.address();

@@ -66,9 +66,9 @@ Json::Value call_pinned_node(const std::string& address, const std::string& ca, 
 Json::Value members_from_flags() {
     const ClientOptions cluster = client_options_from_flags();
     std::string error;
-    if (const auto status = NodeCalls(cluster.servers).cluster_status(false, cluster.timeout_us, &error))
-        return member_endpoints(*status);
-    if (!is_denied(error)) throw std::runtime_error(why_no_status(error));
+    NodeCalls calls(cluster.servers);
+    if (const auto status = calls.cluster_status(false, cluster.timeout_us, &error)) return member_endpoints(*status);
+    if (!calls.was_denied()) throw std::runtime_error(calls.why_no_status(error));
     return access_call(cluster.servers, cluster.timeout_us, "GET", "members");
 }
 

@@ -100,7 +100,7 @@ void hand_over_data(const NodeSettings& settings) {
     const uint64_t timeout_us = parse_duration_us(FLAGS_leave_timeout).value();
     ClusterOperator contact(servers, std::min(timeout_us, kLeaveContactUs), report_leaving);
     if (const std::string problem = contact.look_with_leader(); !problem.empty()) {
-        const char* remedy = is_denied(problem)
+        const char* remedy = contact.was_denied()
                                  ? "If this member has missed a key rotation, first run `sandstore join --refresh-keys`"
                                  : "Start the nodes that are down";
         throw std::runtime_error(str_cat(problem, ". Nothing was changed. ", remedy, ". Use --force only if this ",

@@ -206,6 +206,8 @@ Channel::Greeting TlsChannel::fail_greeting() {
     broken_ = true;
     const long verified = SSL_get_verify_result(ssl_.get());
     const int reason = ERR_GET_REASON(ERR_peek_error());
+    const bool is_plain = reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST;
+    is_mismatched_ = verified != X509_V_OK || (socket_errno_ == 0 && (is_plain || !ended_));
     if (verified != X509_V_OK) {
         problem_ = str_cat("cannot verify the peer's certificate: ", X509_verify_cert_error_string(verified));
         if (verified == X509_V_ERR_CERT_NOT_YET_VALID) {
@@ -215,7 +217,7 @@ Channel::Greeting TlsChannel::fail_greeting() {
         }
     } else if (socket_errno_ != 0) {
         problem_ = std::strerror(socket_errno_);
-    } else if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_HTTP_REQUEST) {
+    } else if (is_plain) {
         problem_ = "the peer does not use TLS";
     } else if (ended_) {
         problem_ = "the peer closed the connection during the TLS handshake";

@@ -40,6 +40,7 @@ class TlsChannel final : public Channel {
     std::string binding() const override;
     std::string problem() const override { return problem_; }
     bool was_refused() const override { return was_refused_; }
+    bool is_mismatched() const override { return is_mismatched_; }
 
  private:
     static const BIO_METHOD* bio_method();
@@ -67,6 +68,7 @@ class TlsChannel final : public Channel {
     bool ended_ = false;      // By the other side.
     bool broken_ = false;     // OpenSSL must not be asked again.
     bool was_refused_ = false;
+    bool is_mismatched_ = false;
     int socket_errno_ = 0;
     PeerIdentity peer_;
     std::string problem_;

@@ -135,7 +135,7 @@ JavaRegex JavaRegex::of_lucene_syntax(std::string_view pattern) {
     try {
         formula = queries::translate_regexp(pattern, queries::kRegexpAll, false);
     } catch (const Error& error) {
-        if (error.reason.starts_with("Sandstore does not support")) throw;
+        if (error.kind == Error::Kind::kUnsupported) throw;
         return JavaRegex(pattern, {}, AnalysisVersion::kOriginal);  // Stored templates may have escapes such as \t.
     }
     if (formula.kind != queries::PatternFormula::Kind::kPattern)

@@ -51,8 +51,10 @@ Error Error::decode(std::string_view bytes) {
     return error;
 }
 
-void throw_error(int status, std::string_view type, std::string reason) {
-    throw Error(status, std::string(type), std::move(reason));
+void throw_error(int status, std::string_view type, std::string reason, Error::Kind kind) {
+    Error error(status, std::string(type), std::move(reason));
+    error.kind = kind;
+    throw Error(std::move(error));
 }
 
 void ByteReader::truncated() {

@@ -2,6 +2,7 @@
 // an HTTP request ends, and never cross an actor boundary.
 #pragma once
 
+#include <cstdint>
 #include <exception>
 #include <string>
 #include <string_view>
@@ -14,6 +15,15 @@ namespace sandstore::search {
 
 // Clients match `type` and the wording of `reason`, so both follow OpenSearch where it has the same failure.
 struct Error : std::exception {
+    // What the code that catches an error must tell apart, where OpenSearch's types do not. encode() leaves it out.
+    enum class Kind : uint8_t {
+        kOther,
+        kUnsupported,   // From unsupported().
+        kMappingLimit,  // A mapping has too many fields or levels.
+        kWholeMapping,  // It wraps the failure to parse a part of a mapping.
+        kForeignFile,   // A file has valid pages, but is not the one that a commit names.
+    };
+
     Error(int http_status, std::string error_type, std::string error_reason);
 
     // Adds a member, such as "index" or "shard", after "type" and "reason".
@@ -31,12 +41,14 @@ struct Error : std::exception {
     std::string type;
     std::string reason;
     Json details = Json::object();
+    Kind kind = Kind::kOther;
 };
 
 inline constexpr std::string_view kCorruptIndex = "corrupt_index_exception";
 inline constexpr std::string_view kIoFailure = "i_o_exception";
 
-[[noreturn]] void throw_error(int status, std::string_view type, std::string reason);
+[[noreturn]] void throw_error(int status, std::string_view type, std::string reason,
+                              Error::Kind kind = Error::Kind::kOther);
 
 template <typename... Pieces>
 [[noreturn]] void fail(int status, std::string_view type, const Pieces&... reason) {
@@ -56,7 +68,13 @@ template <typename... Pieces>
 // For a feature of OpenSearch that Sandstore lacks. `feature` is a noun phrase, such as "the [script] query".
 template <typename... Pieces>
 [[noreturn]] void unsupported(const Pieces&... feature) {
-    illegal_argument("Sandstore does not support ", feature...);
+    throw_error(400, "illegal_argument_exception", str_cat("Sandstore does not support ", feature...),
+                Error::Kind::kUnsupported);
+}
+
+template <typename... Pieces>
+[[noreturn]] void exceeds_mapping_limit(const Pieces&... limit) {
+    throw_error(400, "illegal_argument_exception", str_cat("Limit of ", limit...), Error::Kind::kMappingLimit);
 }
 
 // For stored or received bytes that fail a checksum or a bounds check. A replica that meets this in its own files is

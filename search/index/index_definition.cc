@@ -95,7 +95,7 @@ std::shared_ptr<const Mapping> make_new_mapping(const Json& mappings, const Inde
         return Mapping::make(mappings, std::move(analyzers), mapping_settings_of(settings));
     } catch (const Error& cause) {
         constexpr std::string_view kFailed = "Failed to parse mapping [_doc]: ";
-        if (cause.type != "mapper_parsing_exception" || cause.reason.starts_with(kFailed)) throw;
+        if (cause.type != "mapper_parsing_exception" || cause.kind == Error::Kind::kWholeMapping) throw;
         Error error(400, cause.type, str_cat(kFailed, cause.reason));
         error.with("root_cause", Json::array({cause.to_json()})).caused_by(cause);
         throw Error(std::move(error));

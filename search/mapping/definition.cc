@@ -181,13 +181,13 @@ std::string child_path(std::string_view parent, std::string_view name) {
 }
 
 void refuse_field_count(const MappingSettings& settings) {
-    illegal_argument("Limit of total fields [", settings.total_fields_limit, "] has been exceeded");
+    exceeds_mapping_limit("total fields [", settings.total_fields_limit, "] has been exceeded");
 }
 
 void check_object_depth(std::string_view path, int64_t depth, const MappingSettings& settings) {
     const int64_t limit = std::min(settings.depth_limit, kMappingDepthMax);
     if (depth >= limit) {
-        illegal_argument("Limit of mapping depth [", limit, "] has been exceeded due to object field [", path, "]");
+        exceeds_mapping_limit("mapping depth [", limit, "] has been exceeded due to object field [", path, "]");
     }
 }
 

@@ -65,9 +65,10 @@ std::shared_ptr<const Mapping> Mapping::make(const Json& mappings, std::shared_p
     try {
         canonical = canonical_for(mappings, *analyzers, settings);
     } catch (const Error& cause) {
-        if (cause.reason.starts_with("Limit of ")) throw;
-        throw Error(Error(400, std::string(kMapperParsing), "Failed to parse mapping [_doc]: " + cause.reason)
-                        .caused_by(cause));
+        if (cause.kind == Error::Kind::kMappingLimit) throw;
+        Error error(400, std::string(kMapperParsing), "Failed to parse mapping [_doc]: " + cause.reason);
+        error.caused_by(cause).kind = Error::Kind::kWholeMapping;
+        throw Error(std::move(error));
     }
     return checked_mapping(std::move(canonical), std::move(analyzers), settings);
 }

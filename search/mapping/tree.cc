@@ -229,7 +229,7 @@ void MappingTree::check_limits() const {
     for (const auto& [path, node] : by_path) {
         if (node->is_object()) check_object_depth(path, node->depth, settings);
         if (node->type == FieldType::kNested && ++nested_count > settings.nested_fields_limit) {
-            illegal_argument("Limit of nested fields [", settings.nested_fields_limit, "] has been exceeded");
+            exceeds_mapping_limit("nested fields [", settings.nested_fields_limit, "] has been exceeded");
         }
         if (static_cast<int64_t>(utf16_length(node->name())) > settings.field_name_length_limit) {
             illegal_argument("Field name [", node->name(), "] is longer than the limit of [",

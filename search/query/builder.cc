@@ -203,8 +203,8 @@ QueryPtr QueryBuilder::leniently(bool is_lenient, const Field& field, const std:
         return build();
     } catch (const Error& error) {
         // Limits and missing features are not the fault of one field, and must not turn into an empty result.
-        const bool is_about_value = error.status == 400 && !error.type.starts_with("too_") &&
-                                    !error.reason.starts_with("Sandstore does not support");
+        const bool is_about_value =
+            error.status == 400 && !error.type.starts_with("too_") && error.kind != Error::Kind::kUnsupported;
         if (!is_lenient || !is_about_value) throw;
         return none(str_cat("failed [", field.path, "] query, caused by ", error.type, ":[",
                             std::string_view(error.reason).substr(0, kLenientReasonBytesMax), "]"));

@@ -51,7 +51,7 @@ void throw_failure(std::string_view type, std::string message, bool is_catchable
 }
 
 void throw_failure(const Error& error) {
-    throw_failure(kIllegalArgument, error.reason, !error.reason.starts_with("Sandstore does not support"));
+    throw_failure(kIllegalArgument, error.reason, error.kind != Error::Kind::kUnsupported);
 }
 
 Machine::~Machine() {

@@ -56,7 +56,9 @@ void verify_paged_file(StoreDirectory& directory, const FileRecord& record, std:
             if (content != nullptr) content->append(checked);
         }
     }
-    if (digest != record.digest) corrupt(directory.path_of(record.name()), " is not the file that the commit names");
+    if (digest == record.digest) return;
+    throw_error(500, kCorruptIndex, str_cat(directory.path_of(record.name()), " is not the file that the commit names"),
+                Error::Kind::kForeignFile);
 }
 
 PagedFile::PagedFile(BlockCache& cache, std::string content)

@@ -11,14 +11,14 @@
 namespace sandstore::search {
 namespace {
 
-// Returns the reason if `read` meets damage.
-std::optional<std::string> damage_in(const std::function<void()>& read) {
+// Returns the error if `read` meets damage.
+std::optional<Error> damage_in(const std::function<void()>& read) {
     try {
         read();
         return std::nullopt;
     } catch (const Error& error) {
         if (error.type != kCorruptIndex) throw;
-        return error.reason;
+        return error;
     }
 }
 
@@ -53,11 +53,11 @@ std::vector<SurvivingDocuments> SurvivingDocuments::open(FileSystem& files, Bloc
     std::set<uint64_t> used;
     uint64_t last_segment = 0;
     for (const FileRecord& record : commit.files) {
-        const std::optional<std::string> damage = damage_in([&] { verify_paged_file(*directory, record); });
+        const std::optional<Error> damage = damage_in([&] { verify_paged_file(*directory, record); });
         committed.is_intact_ = committed.is_intact_ && !damage;
         if (record.kind == FileRecord::Kind::kSegment) {
             // Another file of the same name has valid pages too.
-            const bool is_foreign = damage && damage->ends_with("is not the file that the commit names");
+            const bool is_foreign = damage && damage->kind == Error::Kind::kForeignFile;
             committed.segments_.push_back(
                 {is_foreign ? nullptr : open_surviving_segment(directory, cache, record), nullptr, 0});
             last_segment = record.number;

@@ -10,8 +10,6 @@
 
 namespace sandstore {
 
-inline constexpr std::string_view kTokenExpired = "the token has expired";
-
 // Whether a bearer credential is meant as a JSON Web Token, whose header starts with an encoded brace.
 inline bool looks_like_jwt(std::string_view text) {
     return text.starts_with("ey") || text.starts_with("ew");

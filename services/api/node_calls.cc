@@ -45,7 +45,7 @@ Json::Value warnings_of(const pb::ClusterStatus& status, const std::string& node
     const pb::NodeStatus* informed = best_informed(status);
     if (informed == nullptr || !members_of(informed->raft().configuration()).contains(node)) return json;
     const pb::RaftConfiguration after = after_departure(informed->raft().configuration(), {node}, departure);
-    for (const std::string& warning : departure_warnings(status, {node}, after)) json.append(warning);
+    for (const DepartureWarning& warning : departure_warnings(status, {node}, after)) json.append(warning.text);
     return json;
 }
 

@@ -58,8 +58,8 @@ std::string with_warnings(std::string advice, const pb::ClusterStatus& status, c
     const pb::NodeStatus* informed = best_informed(status);
     if (informed == nullptr) return advice;
     const pb::RaftConfiguration after = after_departure(informed->raft().configuration(), {node}, Departure::kRemove);
-    for (const std::string& warning : departure_warnings(status, {node}, after)) {
-        str_append(&advice, " Warning: ", warning, ".");
+    for (const DepartureWarning& warning : departure_warnings(status, {node}, after)) {
+        str_append(&advice, " Warning: ", warning.text, ".");
     }
     return advice;
 }

@@ -247,7 +247,7 @@ void decide_trial(Call& call, Trial* trial) {
     if (trial->bucket && trial->bucket->policy) {
         if (!trial->hides_bucket_policy || trial->bucket_draft) {
             list_condition_values(*trial->bucket->policy, request, &values);
-        } else if (verdict.why.ends_with(" of the bucket policy")) {
+        } else if (verdict.quotes_resource_policy) {
             verdict.why =
                 verdict.result == Decision::kAllow ? "allowed by the bucket policy" : "denied by the bucket policy";
         }

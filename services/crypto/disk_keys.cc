@@ -287,6 +287,18 @@ std::shared_ptr<DiskKeys> with_new_data_key(const std::string& directory, const 
     return error->empty() ? std::make_shared<KeyedCipher>(directory, master, std::move(keys)) : nullptr;
 }
 
+std::string problem_of_lost_keys(const std::string& directory) {
+    return str_cat(directory, " contains encrypted files, but ", kDiskKeysName,
+                   " is missing: restore it, or empty the directory");
+}
+
+std::string problem_with_wrong_master(const std::string& directory, const std::string& master) {
+    if (std::string problem = problem_with_master(directory, master); !problem.empty()) return problem;
+    return str_cat(directory,
+                   " was encrypted with a different key: check --encryption-key-file. Nothing was changed. "
+                   "To rotate the key, also pass the old one as --encryption-former-key-file");
+}
+
 }  // namespace
 
 std::vector<std::string> MasterKeys::candidates() const {
@@ -304,8 +316,7 @@ std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const Mas
     error->clear();
     if (!std::filesystem::exists(path)) {
         if (!has_sealed_files(directory)) return with_new_data_key(directory, master.current, {}, error);
-        *error = str_cat(directory, " contains encrypted files, but ", kDiskKeysName,
-                         " is missing: restore it, or empty the directory");
+        *error = problem_of_lost_keys(directory);
         return nullptr;
     }
     const std::optional<Json::Value> file = read_keys(path, error);
@@ -323,12 +334,24 @@ std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const Mas
             rewrites && !replace_file(path, text_of(*keys, master.current, is_legacy ? candidate : ""), 0600).empty();
         return std::make_shared<KeyedCipher>(directory, failed ? candidate : master.current, std::move(*keys));
     }
-    *error = problem_with_master(directory, master.current);
-    if (!error->empty()) return nullptr;
-    *error = str_cat(directory,
-                     " was encrypted with a different key: check --encryption-key-file. Nothing was changed. "
-                     "To rotate the key, also pass the old one as --encryption-former-key-file");
+    *error = problem_with_wrong_master(directory, master.current);
     return nullptr;
+}
+
+std::string problem_opening_disk_keys(const std::string& directory, const MasterKeys& master) {
+    const std::string path = str_cat(directory, "/", kDiskKeysName);
+    if (!std::filesystem::exists(path))
+        return has_sealed_files(directory) ? problem_of_lost_keys(directory)
+                                           : problem_with_master(directory, master.current);
+    std::string error;
+    const std::optional<Json::Value> file = read_keys(path, &error);
+    if (!file) return error;
+    for (const std::string& candidate : master.candidates()) {
+        if (!open_with(*file, candidate)) continue;
+        const bool is_current = candidate == master.current || std::ranges::count(master.legacy_current, candidate) > 0;
+        return is_current ? "" : problem_with_master(directory, master.current);
+    }
+    return problem_with_wrong_master(directory, master.current);
 }
 
 }  // namespace sandstore

@@ -36,4 +36,7 @@ class DiskKeys : public DiskCipher {
 // with the current key, so that both the earlier release and this one with a clean key file can open the directory.
 std::shared_ptr<DiskKeys> open_disk_keys(const std::string& directory, const MasterKeys& master, std::string* error);
 
+// Why open_disk_keys() would fail, or an empty string. It changes nothing.
+std::string problem_opening_disk_keys(const std::string& directory, const MasterKeys& master);
+
 }  // namespace sandstore

@@ -6,6 +6,7 @@
 #include "services/etcd/call.h"
 #include "services/etcd/operations.h"
 #include "services/etcd/token.h"
+#include "services/status/health.h"
 
 namespace sandstore::etcd {
 namespace {
@@ -24,19 +25,31 @@ Etcd::Header plain_header(const Call& call) {
     return header;
 }
 
-// Empty: the node serves.
+Task<Verdict> own_verdict(Call& call) {
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    const LocalAddress address{pb::ACTOR_STATUS};
+    const Message reply = co_await cluster::ask_once(call.shared.keyspace.world(), "", address, message_of(request),
+                                                     KeyspaceClient::kTimeoutUs);
+    co_return node_serves(reply->cluster_status(), NodeUse::kReads);
+}
+
+// Empty: the node serves. As in etcd, that includes a read of the keyspace. Liveness probes ask with
+// serializable=true, and must not restart a node that is only catching up or on probation.
 Task<std::string> serving_problem(Call& call) {
     if (call.shared.dispatcher.peers().view().condition().stopping()) co_return "the node is stopping";
     try {
         const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
         demand(result.refusal());
-        co_return "";
     } catch (const Error& error) {
         co_return *error.what() == '\0' ? "internal error" : error.what();
     }
+    if (call.head.query().find("serializable=true") != std::string_view::npos) co_return "";
+    const Verdict verdict = co_await own_verdict(call);
+    co_return verdict.yes ? "" : verdict.why;
 }
 
-Task<wire::HealthCheckResponse> health_of(Call& call, bool is_known_service) {
+Task<wire::HealthCheckResponse> grpc_health(Call& call, bool is_known_service) {
     using Response = wire::HealthCheckResponse;
     const std::string problem = co_await serving_problem(call);
     Response response;
@@ -135,7 +148,7 @@ Task<> liveness(Call& call) {
 
 Task<> health_check(Call& call) {
     if (!call.parse<wire::HealthCheckRequest>().service().empty()) fail(Code::kNotFound, "unknown service");
-    const wire::HealthCheckResponse response = co_await health_of(call, true);
+    const wire::HealthCheckResponse response = co_await grpc_health(call, true);
     co_await call.reply(response);
 }
 
@@ -148,7 +161,7 @@ Task<> health_watch(Call& call) {
     }
     call.welcome();
     for (auto sent = wire::HealthCheckResponse::UNKNOWN;;) {
-        const wire::HealthCheckResponse response = co_await health_of(call, is_known_service);
+        const wire::HealthCheckResponse response = co_await grpc_health(call, is_known_service);
         if (std::exchange(sent, response.status()) != response.status())
             co_await call.send(encode(call.encoding, response));
         co_await call.shared.clock.sleep(kHealthWatchEveryUs);

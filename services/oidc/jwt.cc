@@ -113,9 +113,13 @@ bool Jwt::has_audience(const Json::Value& audience) const {
     return names(audience) || ((named.isNull() || names("account")) && claims["azp"] == audience);
 }
 
+bool Jwt::has_expired(uint64_t wall_us) const {
+    return time_us_in(claims["exp"]) && wall_us >= expires_us();
+}
+
 std::string Jwt::problem_with_claims(uint64_t wall_us) const {
     if (!time_us_in(claims["exp"])) return "the token has no valid expiry (exp)";
-    if (wall_us >= expires_us()) return std::string(kTokenExpired);
+    if (has_expired(wall_us)) return "the token has expired";
     if (time_us_in(claims.get("nbf", 0)).value_or(UINT64_MAX) > wall_us + kClockSkewUs)
         return "the token is not valid yet (nbf): check the clocks";
     const std::string subject = text_claim("sub");

@@ -24,6 +24,7 @@ struct Jwt {
     bool has_audience(const Json::Value& audience) const;
     // Checks exp, nbf, sub and the kind of token. Returns an empty string, or what is wrong.
     std::string problem_with_claims(uint64_t wall_us) const;
+    bool has_expired(uint64_t wall_us) const;
     // Whether the provider has declared that it left out this claim, or an object that contains it. The value is then
     // unknown, not empty. Dots in `path` descend into objects.
     bool omits(std::string_view path) const;

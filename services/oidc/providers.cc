@@ -282,8 +282,12 @@ class Providers final : public IdentityProviders {
 
     // The token's signature and issuer are verified.
     WebIdentity identity_of(const std::string& name, const Directory::Record& record, const Jwt& token) const {
-        if (const std::string problem = token.problem_with_claims(wall_us()); !problem.empty())
-            return refused(pb::STATUS_EPERM, problem);
+        const uint64_t now_us = wall_us();
+        if (const std::string problem = token.problem_with_claims(now_us); !problem.empty()) {
+            WebIdentity refusal = refused(pb::STATUS_EPERM, problem);
+            if (token.has_expired(now_us)) refusal.status.set_reason(pb::Status::TOKEN_EXPIRED);
+            return refusal;
+        }
         WebIdentity identity;
         identity.issuer = token.text_claim("iss");
         identity.subject = token.text_claim("sub");

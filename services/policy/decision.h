@@ -46,6 +46,7 @@ struct Decision {
 struct PolicyVerdict {
     Decision::Result result = Decision::kDefaultDeny;
     std::string why;
+    bool quotes_resource_policy = false;  // `why` names a statement of the resource's own policy.
 };
 
 // Returns the condition keys, in lower case, of the statements that cover the request's action and resource.

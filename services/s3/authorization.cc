@@ -90,7 +90,8 @@ bool Authorization::allows(const Account& caller, const Permission& permission, 
         add_circumstances(guest_, gateway_.store().router().wall_us(), &asked.context);
     }
     const Decision decision = decide(asked, caller.policies, policy);
-    if (verdict != nullptr) *verdict = {decision.result, decision.why()};
+    if (verdict != nullptr)
+        *verdict = {decision.result, decision.why(), decision.statement != nullptr && decision.policy == policy};
     if (decision.result == Decision::kExplicitDeny || in == nullptr) return decision.is_allowed();
     if (decision.is_allowed() && !(user_.empty() && in->settings.restrict_public())) return true;
     if (!caller.ignores_acls &&

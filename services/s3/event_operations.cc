@@ -1,9 +1,11 @@
 // Bucket notifications, MinIO's listening for them, and the administration of webhooks and replication.
 #include "services/feed/jobs/events.h"
+#include "services/feed/jobs/known_target.h"
 #include "services/feed/jobs/notifications.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/service.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/cluster_header.h"
 #include "services/s3/setting_condition.h"
 
 namespace sandstore::s3 {
@@ -115,6 +117,9 @@ Task<> name_replication_places(Call& call) {
     const ServiceHeaders headers =
         co_await feed::places_of(call.options.feed->site(), call.bucket, prefix, call.request.headers);
     for (const auto& [name, value] : headers) call.add_header(name, value);
+    if (call.user().empty() || !call.request.headers.contains(kEndpointsHeader)) co_return;
+    const pb::ClusterStatus status = co_await call.store.router().status(false);
+    call.add_header(kEndpointsHeader, feed::endpoints_in(status));
 }
 
 Task<> demand_removable(Call& call) {

@@ -4,6 +4,7 @@
 #include "services/s3/directory_buckets.h"
 #include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/error_fields.h"
 #include "services/s3/protocol/redaction.h"
@@ -123,6 +124,12 @@ Task<> Gateway::dispatch(Call& call) {
     Request& request = call.request = Request::parse(head.method, head.target, std::move(head.headers), domain);
     if (options_.needs_tls && !call.exchange.is_secure())
         fail(kInvalidRequest, "This port accepts only HTTPS (--tls=required).");
+    if (const auto expected = request.headers.find(kExpectedClusterHeader); expected != request.headers.end()) {
+        const std::string incarnation = options_.incarnation ? options_.incarnation() : "";
+        if (incarnation.empty()) fail(cluster::kUnavailable, "This node has not joined a cluster yet.");
+        if (expected->second != cluster_header_value(incarnation))
+            fail({kWrongCluster, "WrongCluster"}, "This address belongs to another cluster than the request is for.");
+    }
     std::optional<Claim> claim;
     if (console != nullptr) {
         claim = console_claim(*console, dispatcher_.wall_us());

@@ -161,7 +161,7 @@ class StsCall {
         WebIdentity identity = co_await access_.keeper->providers()->verify(token);
         access_.guest.subject = identity.grant.subject;
         const pb::Status& status = identity.status;
-        if (status.message() == kTokenExpired) fail({400, "ExpiredTokenException"}, status.message());
+        if (status.reason() == pb::Status::TOKEN_EXPIRED) fail({400, "ExpiredTokenException"}, status.message());
         if (status.code() == pb::STATUS_EPERM) fail({400, "InvalidIdentityToken"}, status.message());
         if (status.code() == pb::STATUS_EACCES) fail(kAccessDenied, status.message());
         if (status.code() != pb::STATUS_OK) fail({503, "IDPCommunicationError"}, status.message());

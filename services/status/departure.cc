@@ -68,9 +68,9 @@ pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, cons
     return after;
 }
 
-std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
-                                            pb::RaftConfiguration after) {
-    std::vector<std::string> warnings;
+std::vector<DepartureWarning> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
+                                                 pb::RaftConfiguration after) {
+    std::vector<DepartureWarning> warnings;
     const pb::NodeStatus* leader = best_informed(status);
     if (leader == nullptr || leader->id() != status.leader_id()) return warnings;
     const pb::RaftConfiguration& before = leader->raft().configuration();
@@ -85,15 +85,16 @@ std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, con
     std::erase_if(found, [&now](const Shortfall& each) { return each.left >= pool_size(now, each.demand.pool()); });
     if (!found.empty()) {
         warnings.push_back(
-            str_cat("without ", names, ", redundancy falls below what is configured (", shortfalls_text(found), ")"));
+            {str_cat("without ", names, ", redundancy falls below what is configured (", shortfalls_text(found), ")"),
+             true});
     }
     if (std::string lost = lost_domain_warning(status, before, after); !lost.empty()) {
-        warnings.push_back(std::move(lost));
+        warnings.push_back({std::move(lost)});
     } else if (const std::string crowded =
                    weakened_by_votes({before.voters().begin(), before.voters().end()},
                                      {after.voters().begin(), after.voters().end()}, domains_of(status));
                !crowded.empty()) {
-        warnings.push_back(str_cat("without ", names, ", ", crowded, ", so losing it would stop the cluster"));
+        warnings.push_back({str_cat("without ", names, ", ", crowded, ", so losing it would stop the cluster")});
     }
     return warnings;
 }

@@ -15,11 +15,16 @@ enum class Departure { kDrain, kDemote, kRemove };
 pb::RaftConfiguration after_departure(const pb::RaftConfiguration& members, const std::vector<std::string>& nodes,
                                       Departure departure);
 
+struct DepartureWarning {
+    std::string text;
+    bool lacks_redundancy = false;  // Too few nodes would remain for the configured redundancy.
+};
+
 // One sentence for each way in which `after`, the members without `nodes`, would be less redundant than configured or
 // survive fewer failures of a zone or rack. Candidates take the votes that become free. Empty if nothing is lost, or
 // if the status has no leader.
-std::vector<std::string> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
-                                            pb::RaftConfiguration after);
+std::vector<DepartureWarning> departure_warnings(const pb::ClusterStatus& status, const std::vector<std::string>& nodes,
+                                                 pb::RaftConfiguration after);
 
 // Returns those of `nodes` that can take the free votes of `members` without weakening a zone or rack, in the order of
 // their promotion. Nodes that are down, draining or without the master role are left out.

@@ -11,7 +11,7 @@ constexpr std::string_view kRelayedKind = "relayed ";
 void add_problems_of_feed(const pb::FeedStatus& feed, std::vector<Problem>* problems) {
     constexpr uint64_t kMinuteUs = 60'000'000, kLagWarningUs = 15 * kMinuteUs;
     const bool is_webhook = feed.kind().ends_with("webhook");
-    const auto add = [&](std::string_view kind, const std::string& what, std::string advice) {
+    const auto add = [&](ProblemKind kind, const std::string& what, std::string advice) {
         problems->push_back({kind, false, "",
                              str_cat(is_webhook ? "the webhook " : "the replication rule ", feed.name(), what),
                              std::move(advice)});

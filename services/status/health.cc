@@ -6,6 +6,7 @@
 
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
+#include "services/status/readiness.h"
 
 namespace sandstore {
 namespace {
@@ -25,6 +26,24 @@ std::string_view ClusterHealth::name(bool is_read_only) const {
     if (is_read_only) return "read-only";
     if (state == State::kUnavailable) return "unavailable";
     return state == State::kDegraded ? "degraded" : "healthy";
+}
+
+bool ClusterHealth::has_table_quorum() const {
+    return std::ranges::none_of(problems, &Problem::stops_tables);
+}
+
+ClusterHealth::Color ClusterHealth::search_color() const {
+    if (std::ranges::any_of(problems, &Problem::stops_shards)) return Color::kRed;
+    return std::ranges::count(problems, "log_stuck", &Problem::kind) > 0 ? Color::kYellow : Color::kGreen;
+}
+
+Verdict node_serves(const pb::ClusterStatus& local_status, NodeUse use) {
+    if (local_status.nodes().empty()) return {false, "the node did not report its status"};
+    for (const ReadyCheck& check : ready_checks(local_status.nodes(0))) {
+        const bool is_needed = use == NodeUse::kWrites || (check.name != "disk" && check.name != "chunks");
+        if (is_needed && !check.passed) return {false, check.detail};
+    }
+    return {true, "the node is ready"};
 }
 
 ClusterHealth health_of(const pb::ClusterStatus& status) {

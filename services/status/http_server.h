@@ -69,6 +69,7 @@ class HttpServer {
     [[nodiscard]] std::string listen(std::string_view address) { return door_.listener().listen(address); }
     uint16_t port() { return door_.listener().port(); }
     const std::vector<std::string>& hosts() const { return options_.hosts; }
+    std::function<Task<>()> before_maintenance_check() const { return options_.before_maintenance_check; }
     void close_listener() { door_.drain(); }
 
     // For the shutdown: this port's door, then those of the other front ends, which live as long as the loop runs.

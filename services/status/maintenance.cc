@@ -177,7 +177,20 @@ std::vector<std::string> members_down(const pb::ClusterStatus& status) {
     return down;
 }
 
+std::string maintenance_warning(const pb::ClusterStatus& status) {
+    const auto is_in_maintenance = [](const pb::NodeStatus& node) { return node.copies_report().maintenance(); };
+    if (std::ranges::none_of(status.nodes(), is_in_maintenance)) return "";
+    return "maintenance mode is on: replicas on unreachable nodes are not replaced (end it with POST "
+           "/cluster/maintenance/disable)";
+}
+
 std::vector<std::string> warnings(const pb::ClusterStatus& status) {
+    std::vector<std::string> found = other_warnings(status);
+    if (std::string mode = maintenance_warning(status); !mode.empty()) found.insert(found.begin(), std::move(mode));
+    return found;
+}
+
+std::vector<std::string> other_warnings(const pb::ClusterStatus& status) {
     std::vector<std::string> found;
     std::set<std::pair<std::string_view, std::string_view>> failures;  // Several nodes may run the same job.
     for (const pb::NodeStatus& node : status.nodes()) {
@@ -186,11 +199,6 @@ std::vector<std::string> warnings(const pb::ClusterStatus& status) {
             found.push_back(str_cat("the background job ", job.job(), " is failing on ", node.id(), ": ", job.error()));
         }
         if (node.repair().deletions_stopped()) found.push_back(node.repair().problem());
-        if (node.copies_report().maintenance()) {
-            found.emplace_back(
-                "maintenance mode is on: replicas on unreachable nodes are not replaced (end it with POST "
-                "/cluster/maintenance/disable)");
-        }
     }
     if (const pb::NodeStatus* leader = leader_of(status)) {
         for (const ReplicatedData* kind : replicated_data()) {

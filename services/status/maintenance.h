@@ -52,6 +52,9 @@ std::vector<std::string> members_down(const pb::ClusterStatus& status);
 
 // What waits for an operator though the cluster serves.
 std::vector<std::string> warnings(const pb::ClusterStatus& status);
+// Its two parts. The first is empty unless maintenance mode is on.
+std::string maintenance_warning(const pb::ClusterStatus& status);
+std::vector<std::string> other_warnings(const pb::ClusterStatus& status);
 
 // Entries of the leader's log that this node has yet to acknowledge, both told by the leader at one moment, so that it
 // is right under load too; nothing when no leader tells. The leader's own: what it has yet to apply.

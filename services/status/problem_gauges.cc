@@ -1,6 +1,9 @@
 #include "services/status/problem_gauges.h"
 
+#include <algorithm>
 #include <set>
+#include <string>
+#include <utility>
 
 #include "net/sleep.h"
 #include "runtime/message_of.h"
@@ -13,7 +16,8 @@ namespace {
 
 constexpr uint64_t kProblemsEveryUs = 10'000'000;
 constexpr std::string_view kProblemsMetric = "sandstore_problems";
-constexpr std::string_view kProblemsHelp = "On the leader: the problems that /health lists.";
+constexpr std::string_view kProblemsHelp =
+    "On the leader, or on every node that has none: the problems that /health lists.";
 
 Task<Message> ask_own_status(Dispatcher& dispatcher, bool local) {
     constexpr uint64_t kStatusMaxUs = 30'000'000;
@@ -33,11 +37,17 @@ Task<> export_problems(event_base* base, Dispatcher& dispatcher) {
     while (true) {
         co_await sleep_on(base, kProblemsEveryUs);
         Message reply = co_await ask_own_status(dispatcher, true);
-        const bool leads = reply->cluster_status().leader_id() == dispatcher.node_id();
-        if (leads) reply = co_await ask_own_status(dispatcher, false);
+        if (reply->cluster_status().nodes().empty()) continue;
+        const std::string leader = reply->cluster_status().leader_id();
+        const bool follows = !leader.empty() && leader != dispatcher.node_id();
+        // If all nodes of a large cluster asked each other, they would slow down the election.
+        const bool votes =
+            std::ranges::count(reply->cluster_status().nodes(0).raft().voters(), dispatcher.node_id()) > 0;
+        const bool asks_all = leader.empty() ? votes : !follows;
+        if (asks_all) reply = co_await ask_own_status(dispatcher, false);
         if (reply->cluster_status().nodes().empty()) continue;
         for (Gauge* gauge : std::exchange(raised, {})) gauge->set(0);
-        if (!leads) continue;
+        if (follows) continue;
         const ClusterHealth health = health_of(reply->cluster_status());
         for (const Problem& problem : health.problems) {
             const MetricLabels labels = {

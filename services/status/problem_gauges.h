@@ -8,7 +8,8 @@ struct event_base;
 
 namespace sandstore {
 
-// Never ends. Only the root group's leader asks all nodes; the others export zeros.
+// Never ends. The root group's leader asks all nodes, and its followers export zeros. A node that knows no leader
+// exports what it sees itself.
 Task<> export_problems(event_base* base, Dispatcher& dispatcher);
 
 }  // namespace sandstore

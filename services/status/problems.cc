@@ -39,7 +39,7 @@ class NodeProblems {
     }
 
  private:
-    Problem& add(std::string_view kind, std::string message, std::string advice) {
+    Problem& add(ProblemKind kind, std::string message, std::string advice) {
         return found_.emplace_back(Problem{kind, false, id_, std::move(message), std::move(advice)});
     }
 
@@ -57,7 +57,7 @@ class NodeProblems {
         const uint64_t index_percent =
             chunks.chunk_count_max() == 0 ? 0 : chunks.chunk_count() * 100 / chunks.chunk_count_max();
         if (index_percent >= kIndexWarningPercent) {
-            add(index_percent < 100 ? "low_space" : "disk_full",
+            add(index_percent < 100 ? ProblemKind("low_space") : ProblemKind("disk_full"),
                 str_cat("the chunk index of ", id_, " is ", index_percent, "% full (", chunks.chunk_count(), " of ",
                         chunks.chunk_count_max(), " chunks)"),
                 "Add a node, delete data, or give this node more memory (--chunk-index-memory).");
@@ -190,6 +190,9 @@ class NodeProblems {
                             ", completes no writes"),
                     "Check the disks of its replicas, which `sandstore cluster groups` lists.")
                     .is_critical = true;
+                // The report does not say what the group holds, unless it is the root group.
+                found_.back().stops_tables = true;
+                found_.back().stops_shards = report.subject() == "0";
                 break;
             case pb::ReportedProblem::CERTIFICATE_EXPIRES:
                 add("certificate_expires", str_cat("the TLS certificate of ", id_, " ", report.detail()),
@@ -220,8 +223,13 @@ const char* advice_when_unavailable(const pb::ClusterStatus& status) {
 
 void add_problems_of_cluster(const pb::ClusterStatus& status, const pb::CopiesReport& copies,
                              std::vector<Problem>* all) {
-    if (const Verdict serves = cluster_serves(status); !serves.yes)
-        all->push_back({"unavailable", true, "", serves.why, advice_when_unavailable(status)});
+    if (const Verdict serves = cluster_serves(status); !serves.yes) {
+        Problem& problem =
+            all->emplace_back(Problem{"unavailable", true, "", serves.why, advice_when_unavailable(status)});
+        const pb::GroupsReport::Finding& groups = status.groups().unavailable();
+        problem.stops_tables = status.leader_id().empty() || groups.count() > groups.shards();
+        problem.stops_shards = status.leader_id().empty() || groups.shards() > 0;
+    }
     if (const std::string shortage = node_shortage(status); !shortage.empty()) {
         all->push_back({"under_replicated", false, "", shortage,
                         "Add a node or undo a drain. If you accept the smaller size instead, the data keeps its lower "
@@ -232,13 +240,10 @@ void add_problems_of_cluster(const pb::ClusterStatus& status, const pb::CopiesRe
                         "Missing replicas are rebuilt automatically if enough nodes are up. Start the nodes that are "
                         "down, or add one."});
     }
-    for (const std::string& warning : warnings(status)) {
-        if (warning.starts_with("maintenance mode")) {
-            all->push_back({"maintenance", false, "", warning, "End maintenance mode when the work is done."});
-        } else {
-            all->push_back({"warning", false, "", warning, "Run `sandstore doctor` for details."});
-        }
-    }
+    if (const std::string mode = maintenance_warning(status); !mode.empty())
+        all->push_back({"maintenance", false, "", mode, "End maintenance mode when the work is done."});
+    for (const std::string& warning : other_warnings(status))
+        all->push_back({"warning", false, "", warning, "Run `sandstore doctor` for details."});
 }
 
 // The node is not on probation only because no healthy majority would be left without it.

@@ -362,9 +362,8 @@ class RangeData final : public ReplicatedData {
         const pb::GroupsReport& report = cluster.status.groups();
         // A shard also needs a data replica with all documents.
         const bool has_shards = report.unavailable().shards() > 0;
-        const bool lacks_documents =
-            has_shards && (report.unavailable().examples(0).lacks_documents() ||
-                           report.unavailable().examples(0).why().starts_with(legacy_words::kLacksDocuments));
+        const bool lacks_documents = has_shards && (report.unavailable().examples(0).lacks_documents() ||
+                                                    says_documents_are_lacking(report.unavailable().examples(0).why()));
         const std::string dead =
             finding_text(report.unavailable(), lacks_documents ? "is unavailable" : "has no majority");
         if (dead.empty()) return finding_text(report.refusing_writes(), "refuses writes");

@@ -13,7 +13,7 @@
 namespace sandstore {
 namespace {
 
-constexpr std::string_view kRotationKind = "key_rotation";
+constexpr ProblemKind kRotationKind = "key_rotation";
 
 std::string rotation_names(const auto& ids) {
     std::string text;

@@ -1,8 +1,10 @@
 """What a host's files and addresses go through: its next start, the replacement of all hosts, the loss of all disks."""
+import json
+import pathlib
 import shutil
 
 import harness
-from harness import PATIENCE_S, SANDSTORE, clean_environment, free_port, run, wait_until
+from harness import PATIENCE_S, SANDSTORE, ClusterTest, clean_environment, free_port, http_get, run, wait_until
 from mount_test import can_mount
 from openssl_kit import intermediate_ca, issue
 from setup_kit import SetupTest, output_of
@@ -64,6 +66,65 @@ class NextStart(HostsTest):
         host.ok("health", "--maintenance", WAIT)
 
 
+class NextStartOfOneNode(ClusterTest):
+    def setUp(self):
+        self.nodes = self.cluster(size=1)
+        self.node, self.folder = self.nodes.nodes[0], pathlib.Path(self.nodes.folder)
+
+    def start_problem(self):
+        """A single node may never stop, but the check names a failing start first."""
+        text = http_get(f"http://127.0.0.1:{self.node.http_port}/health?maintenance", PATIENCE_S)[1].decode()
+        return text.splitlines()[0].partition("could not start again: ")[2]
+
+    def start(self, **flags):
+        self.node.flags.update(flags)
+        wait_until("the node is ready", self.node.start().ready)
+        self.assertEqual(self.start_problem(), "")
+
+    def write_private(self, name, text):
+        (self.folder / name).touch(0o700)
+        (self.folder / name).write_text(text)
+        return self.folder / name
+
+    def test_the_master_key_must_open_the_data_directory(self):
+        key, first = self.write_private("key", "a" * 32), self.write_private("first", "a" * 32)
+        config = self.write_private("node.yaml", f"encryption_key_file: {key}\n")
+        self.start(config=config)
+        keys = pathlib.Path(self.node.data_dir, "keys.json").read_bytes()
+        key.write_text("b" * 32)
+        self.assertIn("was encrypted with a different key", self.start_problem())
+        for settings, why in [(f"encryption_key_file: {key}\nencryption_former_key_file: {first}", "^$"),
+                              ("encryption_key_command: exit 3", "exited with status 3"),
+                              (f"encryption_key_command: cat {first}", "^$"),
+                              ("log_level: info", "no key is given")]:
+            config.write_text(settings + "\n")
+            self.assertRegex(self.start_problem(), why)
+        self.assertEqual(pathlib.Path(self.node.data_dir, "keys.json").read_bytes(), keys)
+
+    def test_the_program_that_is_installed_now_decides(self):
+        self.node.binary = installed = self.folder / "sandstore"
+        installed.symlink_to(pathlib.Path(SANDSTORE).resolve())
+        config = self.write_private("node.yaml", "log_level: info\n")
+        self.start(config=config)
+        installed.unlink()
+        self.assertIn(f"cannot run {installed}", self.start_problem())
+        for script, why in [("printf 'a flag was removed'", "a flag was removed"), ("exit 127", "wait status"),
+                            ("exit 2", "^$")]:
+            self.write_private("sandstore", f"#!/bin/sh\n{script}\n")
+            self.assertRegex(self.start_problem(), why)
+        # A release without the check ends with a usage error, and the running program stands in for it.
+        config.write_text("copies: many\n")
+        self.assertIn("copies", self.start_problem())
+
+    def test_a_node_of_a_pool_is_checked_under_its_own_name(self):
+        config = self.write_private("node.yaml", "log_level: info\n")
+        self.start(config=config, pool="true", **{"node-id": "node"})
+        config.write_text("copies: many\n")
+        self.assertIn("copies", self.start_problem())
+        config.write_text("log_level: debug\n")
+        self.assertEqual(self.start_problem(), "")
+
+
 class Replacement(HostsTest):
     def command_on(self, host):
         """Returns a function that runs commands as on that host. None: on a machine without a node."""
@@ -96,6 +157,12 @@ class Replacement(HostsTest):
             output_of(on_fourth("backup", "create", self.folder / "backups", "--strict", servers))
         output_of(client("fs", "mkdir", "/made"))
         self.assertIn("sixth", output_of(client("status")))
+        checked = output_of(client("health", WAIT))
+        for host in hosts:
+            self.assertIn(host.address(), checked)
+        output_of(client("health", "--fault-tolerant", WAIT))
+        checks = json.loads(client("doctor", "--json").stdout)["checks"]
+        self.assertEqual({line["health"] for line in checks if line["check"] == "cluster"}, {"ok"}, checks)
 
         # Another cluster at a former address gets neither the node's keys, nor is it mistaken for the node's cluster.
         stranger = self.host("stranger")

@@ -1,4 +1,6 @@
 """Holds one problem after another, and compares every route, command and metric that reports health."""
+import base64
+import itertools
 import json
 import os
 import re
@@ -12,6 +14,7 @@ from harness import PATIENCE_S, ClusterTest, http_get, wait_until
 from lasting_faults_test import inject
 
 sys.path += [os.path.join(harness.SOURCE_DIR, "tests", name) for name in ("s3", "search")]
+from feed_kit import Site  # noqa: E402
 from s3_kit import start_with_s3  # noqa: E402
 from search_kit import Search, serve_search  # noqa: E402
 
@@ -78,10 +81,9 @@ class OneVerdict(ClusterTest):
         for name, document in documents.items():
             rows.append((name, (document["health"]["status"], document["health"]["yes"],
                                 kinds_in(document["problems"])), (state, health["yes"], kinds)))
-        if status["leader"]:  # Only the leader exports the problems.
-            metrics = get(self.nodes.node(status["leader"]).http_port, "/metrics")[1]
-            raised = re.findall(r'(?m)^sandstore_problems\{kind="(\w+)",level="(\w+)",member="[^"]*"\} [1-9]', metrics)
-            rows.append(("sandstore_problems", sorted(set(raised)), kinds))
+        metrics = get(self.nodes.node(status["leader"] or node.node_id).http_port, "/metrics")[1]
+        raised = re.findall(r'(?m)^sandstore_problems\{kind="(\w+)",level="(\w+)",member="[^"]*"\} [1-9]', metrics)
+        rows.append(("sandstore_problems", sorted(set(raised)), kinds))
         return rows, {"/health": text, "/cluster/health": api, "/cluster/overview": json.dumps(overview),
                       "status": shown, "doctor": json.dumps(findings)}
 
@@ -90,9 +92,12 @@ class OneVerdict(ClusterTest):
         node = self.node
         line = next(one for one in status["nodes"] if one["id"] == node.node_id)
         own = f"--http=127.0.0.1:{node.http_port}"
-        probes = [(node.http_port, "/readyz"), (node.http_port, "/healthz"), (node.s3_port, "/minio/health/ready"),
-                  (node.s3_port, "/minio/health/cluster")]
+        probes = [(node.http_port, "/readyz"), (node.http_port, "/healthz"), (node.s3_port, "/minio/health/ready")]
         rows = [(path, get(port, path)[0], 200 if line["ready"] else 503) for port, path in probes]
+        has_quorum = line["ready"] and not {"log_stuck"} & {one["kind"] for one in status["problems"]}
+        rows += [("MinIO's cluster check", get(node.s3_port, "/minio/health/cluster")[0], 200 if has_quorum else 503),
+                 ("MinIO's liveness", get(node.s3_port, "/minio/health/live")[0], 200),
+                 ("etcd's liveness", get(node.etcd_port, "/livez")[0], 200)]
         may_stop = line["may_be_stopped"]["yes"]
         probes = [(node.http_port, "/health?maintenance"), (node.s3_port, "/minio/health/cluster?maintenance=true")]
         rows += [(path, get(port, path)[0], 200 if may_stop else 412) for port, path in probes]
@@ -115,8 +120,7 @@ class OneVerdict(ClusterTest):
         def agree():
             status = self.node.status()
             kinds = {one["kind"] for one in status["problems"]}
-            passed = None if passes is None else status["health"]["yes"]
-            verdict = (status["health"]["status"], passed, kind is None or kind in kinds)
+            verdict = (status["health"]["status"], status["health"]["yes"], kind is None or kind in kinds)
             differences[:] = [("/status", status["health"], status["problems"])]
             if verdict != (state, passes, True):
                 return False
@@ -146,12 +150,20 @@ class OneVerdict(ClusterTest):
     def test_a_full_disk_and_a_failed_one(self):
         cluster = self.start()
         other = cluster.nodes[2]
-        self.assertEqual(self.command("kv", "put", "key", "value")[0], 0)
+        put = json.dumps({"key": "a2V5", "value": base64.b64encode(os.urandom(1 << 20)).decode()}).encode()
+
+        def put_megabyte():
+            url = f"http://127.0.0.1:{self.node.etcd_port}/v3/kv/put"
+            return http_get(urllib.request.Request(url, put), PATIENCE_S)
+        self.assertEqual(put_megabyte()[0], 200)
+        wait_until("every replica of the table has started", lambda: self.node.status()["fault_tolerant"]["yes"])
         inject(other, disk_full=True)
-        self.assertEqual(self.command("kv", "put", "key", "later")[0], 0)
-        # Whether the check passes depends on the node's replica of the table. All reporters must agree either way.
-        self.assert_all_report("degraded", None, "disk_full", "node-3 has no disk space")
-        self.assert_all_report("degraded", None, "low_space", "node-3 has 0% free disk space")
+        # Its replicas have every write so far.
+        self.assert_all_report("degraded", True, "low_space", "node-3 has 0% free disk space")
+        # A log takes entries until its allocated space is used up. Then the replica does not count any more.
+        for _ in range(64):
+            self.assertEqual(put_megabyte()[0], 200)
+        self.assert_all_report("degraded", False, "disk_full", "node-3 has no disk space")
         other.terminate()
         disks = [f"{cluster.folder}/disk-{number}" for number in (1, 2)]
         for disk in disks:
@@ -171,6 +183,50 @@ class OneVerdict(ClusterTest):
         self.assert_all_report("degraded", True, "node_down", "node-3 is down")
         cluster.nodes[1].kill()
         self.assert_all_report("unavailable", False, "unavailable", "the cluster has no leader", can_read=False)
+
+    def test_a_stopped_rule_a_slow_scrub_and_then_the_memory_limit(self):
+        cluster = self.start(size=1, **{"scrub-rate": "1", "state-memory": "2MiB", "state-cache": "all"})
+        site = Site(self.node.s3_port)
+        site.s3.put("copy")
+        cluster.fs("mkdir", "/home")
+        site.do("replicate", "add", "offsite", ":/home", *site.as_target("copy"))
+        cluster.fs("mv", "/home", "/moved")
+        cluster.put("/large", bytes(6 << 20))
+        self.assert_all_report("degraded", True, "feed_stopped", "offsite has stopped")
+        self.assert_all_report("degraded", True, "slow_scrub", "scrubbing a disk of node-1")
+        keys = itertools.count()
+        wait_until("a put is refused", lambda: self.command("kv", "put", f"key{next(keys)}", "x" * 100_000)[0] != 0)
+        # Reads and deletes continue, so the checks that direct clients pass.
+        self.assert_all_report("unavailable", False, "memory_exhausted", "is at the memory limit")
+
+    def test_a_bucket_without_a_majority_fails_minios_cluster_check_but_no_node(self):
+        cluster = start_with_s3(self.cluster(size=5))
+        Site(cluster.nodes[0].s3_port).s3.put("photos")
+        cluster.await_balanced()
+        groups = json.loads(cluster.sandstore("cluster", "groups", "--json").stdout)
+        replicas = next(group["replicas"] for group in groups if "photos" in group["table"])
+        first, second, last = (cluster.node(replica["node"]) for replica in replicas)
+
+        def checks():
+            return [get(last.http_port, "/health")[0],
+                    *(get(last.s3_port, f"/minio/health/{name}")[0] for name in ("cluster", "ready", "live"))]
+        first.kill()
+        wait_until("one node may be lost", lambda: checks()[1:] == [200, 200, 200])
+        second.kill()
+        wait_until("the cluster's checks fail", lambda: checks() == [503, 503, 200, 200])
+        second.start()
+        wait_until("the check passes again", lambda: checks()[1] == 200)
+
+    def test_a_node_that_is_not_ready_fails_the_checks_of_every_protocol(self):
+        cluster = self.start()
+        self.node.terminate()
+        self.node.flags["roles"] = "data,coordination"
+        self.node.start()
+        cluster.await_leader()
+        self.assert_all_report("degraded", False, "node_not_ready", "without the master role", can_read=None)
+        wait_until("etcd is live", lambda: get(self.node.etcd_port, "/health?serializable=true")[0] == 200)
+        code, text = get(self.node.etcd_port, "/health")
+        self.assertEqual((code, "without the master role" in text), (503, True), text)
 
     def test_a_single_node_with_too_high_a_demand_and_then_a_hung_disk(self):
         cluster = self.start(size=1)

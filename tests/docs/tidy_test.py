@@ -44,6 +44,15 @@ class FeatureHeaders(unittest.TestCase):
         self.assertEqual(findings(tidy.folder_cycles, files), [])
 
 
+class MessageMatching(unittest.TestCase):
+    def test_searching_or_comparing_a_message_is_found(self):
+        for line in ['status.message().find("full")', "status.message == kOnThisMachine", "why.ends_with(kText)",
+                     'std::string_view(refused.what()).starts_with("NoSuchKey")', "problem.ends_with(strerror(2))"]:
+            self.assertEqual(len(findings(tidy.message_matching, {"apps/a.cc": line})), 1, line)
+        for line in ["problem.find('\\n')", "status.reason() == pb::Status::LOCAL_FILE", 'path.ends_with(".pack")']:
+            self.assertEqual(findings(tidy.message_matching, {"apps/a.cc": line}), [], line)
+
+
 class CachedResults(unittest.TestCase):
     def test_only_a_clean_file_with_the_same_content_and_rules_is_skipped(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

@@ -27,6 +27,18 @@ class Drives(DrivesTest):
         self.assertEqual((done.returncode, sorted(self.home.rglob("*"))), (1, before), done.stderr)
         return done.stderr
 
+    def test_each_node_checks_the_next_start_of_the_server(self):
+        settings = self.home / "config.env"
+        settings.write_text("")
+        self.use_drives(3)
+        self.start(MINIO_CONFIG_ENV_FILE=str(settings))
+        self.await_healthy()
+        url = f"http://127.0.0.1:{self.console}/health?maintenance"
+        settings.write_text("SANDSTORE_COPIES=many")
+        self.assertRegex(http_get(url, PATIENCE_S)[1].decode(), "could not start again: .*SANDSTORE_COPIES")
+        settings.write_text("SANDSTORE_LOG_LEVEL=info")
+        self.assertNotIn("could not start again", http_get(url, PATIENCE_S)[1].decode())
+
     def test_objects_outlast_a_lost_drive_a_killed_supervisor_and_swapped_mount_points(self):
         self.start(SANDSTORE_S3_CACHE="0")
         self.await_healthy()

@@ -87,6 +87,21 @@ class MinioTest(S3Test):
         hook.await_keys("photos/a.jpg")
         self.assertEqual(hook.authorization, "Basic abc")
 
+    def test_the_maintenance_check_reads_the_variables_again(self):
+        def check():
+            return http_get(f"http://127.0.0.1:{self.console}/health?maintenance", PATIENCE_S)[1].decode()
+        settings, root = self.home / "config.env", "MINIO_ROOT_USER=admin\nMINIO_ROOT_PASSWORD=password\n"
+        settings.write_text(root)
+        self.start(MINIO_CONFIG_ENV_FILE=str(settings))
+        self.client().put("photos")
+        for text, why in [("", "last served with its own credentials"),
+                          (root + "MINIO_KMS_SECRET_KEY=a:b", "MINIO_KMS"),
+                          (root + "SANDSTORE_COPIES=many", "SANDSTORE_COPIES")]:
+            settings.write_text(text)
+            self.assertRegex(check(), f"^node-1 could not start again: .*{why}")
+        settings.write_text(root)
+        self.assertNotIn("could not start again", check())
+
     def test_a_start_script_creates_buckets_and_passes_the_health_checks(self):
         # The last variables are an application's, from a shared env file.
         self.start("sh", "-c", f"mkdir -p {self.data}/photos {self.data}/log/a {self.data}/Not_A_Bucket && "
@@ -355,8 +370,8 @@ class MinioTest(S3Test):
             wait_until(f"{route} passes", lambda route=route: check(route) == 200)
         for node in others:
             node.kill()
-        wait_until("the node has lost its leader", lambda: check("cluster") == 503)
-        self.assertEqual([check(route) for route in ("live", "ready", "cluster/read", "cluster?maintenance=true")],
+        wait_until("the node has lost its leader", lambda: check("ready") == 503)
+        self.assertEqual([check(route) for route in ("live", "cluster", "cluster/read", "cluster?maintenance=true")],
                          [200, 503, 503, 412])
 
     def test_minio_data_is_refused_untouched(self):

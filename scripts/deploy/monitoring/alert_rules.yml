@@ -378,10 +378,11 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full"
           description: "There is no free space for the log. No data is lost, but this node cannot accept writes."
           runbook: docs/operations/troubleshooting.md#a-full-disk
+      # A node without a leader has an alert of its own, and may only be cut off.
       - alert: SandstoreProblem
         expr: >-
-          max by (kind, level, member) (sandstore_problems{job="sandstore"}) > 0 or
-          max by (kind, level, member) (max_over_time(sandstore_problems{job="sandstore"}[4m])) > 0
+          max by (kind, level, member) (sandstore_problems{job="sandstore"} unless on (instance) sandstore_raft_has_leader{job="sandstore"} == 0) > 0 or
+          max by (kind, level, member) (max_over_time(sandstore_problems{job="sandstore"}[4m]) unless on (instance) sandstore_raft_has_leader{job="sandstore"} == 0) > 0
           and on () sandstore:recounting:max == 1
         for: 5m
         labels:

@@ -1,5 +1,10 @@
 #include "services/feed/jobs/remote_bucket.h"
 
+#include <algorithm>
+#include <exception>
+#include <utility>
+#include <vector>
+
 #include "runtime/async/job_runner.h"
 #include "runtime/hex.h"
 #include "runtime/text/base64.h"
@@ -8,6 +13,7 @@
 #include "services/feed/jobs/sent_objects.h"
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/checksums.h"
+#include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::feed {
@@ -19,6 +25,9 @@ constexpr size_t kRemoteErrorBytesMax = 300;
 constexpr size_t kOvertakingBytesMax = 64 << 10;
 constexpr int kTargetIsFull = 507;
 constexpr uint64_t kFullRememberedUs = 60'000'000;
+constexpr uint64_t kTargetSearchEveryUs = 5'000'000;
+constexpr uint64_t kTargetReturnEveryUs = 300'000'000;
+constexpr uint64_t kTargetLookUs = 5'000'000;
 
 s3::Element remote_error_in(const ServiceResponse& response) {
     return s3::error_in({response.code, {}, response.body});
@@ -42,11 +51,16 @@ RemoteRefusal::RemoteRefusal(const ServiceResponse& response)
     if (region.empty()) region = remote_error_in(response)["Region"].text;
 }
 
-RemoteBucket::RemoteBucket(Site& site, const ReplicationRule& rule)
+RemoteSilence::RemoteSilence(const std::string& origin, const ServiceResponse& response)
+    : Outage(str_cat(origin, " is not responding: ", response.error)),
+      is_untrusted(response.failure == ServiceResponse::Failure::kUntrusted) {}
+
+RemoteBucket::RemoteBucket(Site& site, const ReplicationRule& rule, KnownTarget known)
     : site_(site),
       rule_(rule),
       prefix_(rule.target_prefix),
-      credential_{rule.access_key, site.decrypt(rule.secret, rule.url), rule.region} {}
+      credential_{rule.access_key, site.decrypt(rule.secret, rule.url), rule.region},
+      known_(std::move(known)) {}
 
 std::string RemoteBucket::path_of(const std::optional<std::string>& key) const {
     return str_cat("/", s3::url_encode(rule_.target_bucket), key ? "/" + s3::url_encode(prefix_ + *key, true) : "");
@@ -70,6 +84,7 @@ OutsideCall RemoteBucket::call_on(const s3::BucketRoute& route, const std::strin
     head.query = request->query;
     head.headers = request->headers;
     head.headers["host"] = route.host();
+    if (!known_.cluster.empty()) head.headers[s3::kExpectedClusterHeader] = known_.cluster;
     OutsideCall call{{.method = request->method,
                       .url = route.origin,
                       .response_bytes_max = kRemoteResponseBytesMax,
@@ -106,12 +121,17 @@ Task<ServiceResponse> RemoteBucket::send(RemoteRequest* request) {
         ServiceResponse response = co_await site_.send(call_on(route, path, request));
         if (response.code / 100 == 2) co_return response;
         const s3::Reply refusal{response.code, response.headers, response.body};
+        if (response.code == s3::kWrongCluster && !known_.cluster.empty()) {
+            has_failed_ = true;
+            throw Outage(str_cat(route.origin, " belongs to another cluster now"));
+        }
         if (s3::is_transient(refusal)) {
-            route_ = {rule_.url, rule_.region};  // A redirect may have been temporary.
+            has_failed_ = true;
+            route_ = {origin(), rule_.region};  // A redirect may have been temporary.
             paused_until_us_ =
                 std::max(paused_until_us_, site_.router.now_us() + s3::retry_after_s(refusal) * s3::kSecondUs);
         }
-        if (response.code == 0) throw Outage(str_cat(route.origin, " is not responding: ", response.error));
+        if (response.code == 0) throw RemoteSilence(route.origin, response);
         const std::optional<s3::BucketRoute> next = route.after(refusal, rule_.target_bucket, path);
         if (response.code / 100 != 3 || !next || detours == s3::kDetoursMax) co_return response;
         route_ = *next;
@@ -214,16 +234,100 @@ Task<> RemoteBucket::abort_uploads(std::string key) {
     }
 }
 
-Task<std::string> RemoteBucket::probe(bool asks_for_sent) {
-    RemoteRequest request{"GET",
-                          std::nullopt,
-                          {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix_}},
-                          {{kPlacesHeader, rule_.place}}};
+RemoteRequest RemoteBucket::probe_request() const {
+    return {
+        "GET", std::nullopt, {{"list-type", "2"}, {"max-keys", "1"}, {"prefix", prefix_}}, {{s3::kClusterHeader, "?"}}};
+}
+
+Task<std::string> RemoteBucket::probe_origin(bool asks_for_sent) {
+    RemoteRequest request = probe_request();
+    request.headers[kPlacesHeader] = rule_.place;
+    request.headers[s3::kEndpointsHeader] = "?";
     if (asks_for_sent) request.headers[kSentHeader] = "1";
     const ServiceResponse response = co_await call(request);
     if (response.body.find("ListBucketResult") == std::string::npos) throw Outage("the target is not an S3 service");
+    const std::string_view cluster = value_in(response.headers, s3::kClusterHeader);
+    // Other services, and release 0.6, ignore kExpectedClusterHeader.
+    if (!known_.cluster.empty() && cluster != known_.cluster)
+        throw Outage(str_cat(origin(), " belongs to another service now"));
+    known_.cluster = cluster;
+    if (!cluster.empty())
+        known_.learn(rule_.url, std::string(origin()), value_in(response.headers, s3::kEndpointsHeader),
+                     site_.router.wall_us());
+    has_failed_ = false;
+    absence_.clear();
     if (const std::string_view sent = value_in(response.headers, kSentHeader); !sent.empty()) sent_ = sent;
     co_return std::string(value_in(response.headers, kPlacesHeader));
+}
+
+Task<RemoteBucket::Presence> RemoteBucket::look_at(std::string origin) {
+    RemoteRequest request = probe_request();
+    const s3::BucketRoute route{std::move(origin), rule_.region};
+    OutsideCall look = call_on(route, route.path_of(rule_.target_bucket, ""), &request);
+    look.request.silence_ms = kTargetLookUs / 1000;
+    const ServiceResponse response = co_await site_.send(std::move(look));
+    if (response.code == s3::kWrongCluster) co_return Presence::kAnotherService;
+    if (response.code / 100 != 2) co_return Presence::kNone;
+    const bool is_known = value_in(response.headers, s3::kClusterHeader) == known_.cluster;
+    co_return is_known ? Presence::kKnownCluster : Presence::kAnotherService;
+}
+
+void RemoteBucket::move_to(const std::string& origin) {
+    known_.detour = origin == rule_.url ? "" : origin;
+    route_ = {origin, rule_.region};
+    next_search_us_ = 0;
+    next_return_us_ = site_.router.now_us() + kTargetReturnEveryUs;
+}
+
+Task<bool> RemoteBucket::relocate() {
+    if (known_.cluster.empty() || site_.router.now_us() < next_search_us_) co_return false;
+    next_search_us_ = site_.router.now_us() + kTargetSearchEveryUs;
+    absence_.clear();
+    std::vector<std::string> origins = {rule_.url};
+    for (const std::string& other : known_.origins) {
+        if (other != rule_.url && other != origin()) origins.push_back(other);
+    }
+    std::vector<Task<Presence>> looks;  // Concurrent, because an address that is gone takes a timeout.
+    looks.reserve(origins.size());
+    for (const std::string& other : origins) looks.push_back(look_at(other));
+    Presence at_url = Presence::kNone;
+    for (size_t i = 0; i < looks.size(); ++i) {
+        const Presence presence = co_await looks[i];
+        if (i == 0) at_url = presence;
+        if (presence != Presence::kKnownCluster) continue;
+        move_to(origins[i]);
+        co_return true;
+    }
+    if (at_url != Presence::kAnotherService) co_return false;
+    if (!known_.detour.empty() && !accepts_successor_) {
+        absence_ = str_cat(
+            "the target cluster responds at none of its addresses, and ", rule_.url,
+            " belongs to another one. Start the target, or run `sandstore s3 replicate resync` to use the other");
+        co_return false;
+    }
+    known_ = {.cluster = "", .learned_us = site_.router.wall_us()};
+    was_missing_ = true;  // The successor may lack any replica.
+    move_to(rule_.url);
+    co_return true;
+}
+
+Task<std::string> RemoteBucket::probe(bool asks_for_sent) {
+    // The URL may be a load balancer's, which was only down for a while.
+    if (!known_.detour.empty() && !has_failed_ && site_.router.now_us() >= next_return_us_) {
+        next_return_us_ = site_.router.now_us() + kTargetReturnEveryUs;
+        const Presence presence = co_await look_at(rule_.url);
+        if (presence == Presence::kKnownCluster) move_to(rule_.url);
+    }
+    std::exception_ptr failure;
+    try {
+        co_return co_await probe_origin(asks_for_sent);
+    } catch (const std::runtime_error&) {
+        failure = std::current_exception();
+    }
+    const bool has_moved = co_await relocate();
+    if (has_moved) co_return co_await probe_origin(asks_for_sent);
+    if (!absence_.empty()) throw Outage(absence_);
+    std::rethrow_exception(failure);
 }
 
 }  // namespace sandstore::feed

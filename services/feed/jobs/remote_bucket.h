@@ -1,7 +1,9 @@
 // The target of a replication rule: a prefix of a bucket in any S3 service, addressed by path. It does not retry,
-// but follows redirects, and sends nothing before the time that a Retry-After has named.
+// but follows redirects, and sends nothing before the time that a Retry-After has named. A Sandstore cluster is
+// known by its identity, and probe() finds it at another of its addresses if the one in use fails.
 #pragma once
 
+#include "runtime/async/job_runner.h"
 #include "services/feed/jobs/replica.h"
 #include "services/feed/jobs/replication_state.h"
 #include "services/feed/jobs/site.h"
@@ -16,6 +18,12 @@ struct RemoteRefusal : std::runtime_error {
 
     int code;
     std::string region;  // That the service expects. Empty: it names none.
+};
+
+struct RemoteSilence : Outage {
+    RemoteSilence(const std::string& origin, const ServiceResponse& response);
+
+    bool is_untrusted;  // The service's certificate did not verify.
 };
 
 inline constexpr const char* kCopySourceHeader = "x-amz-copy-source";
@@ -44,7 +52,8 @@ class RemoteBucket {
         std::optional<std::string> last;  // Nothing: no more follow.
     };
 
-    RemoteBucket(Site& site, const ReplicationRule& rule);  // Throws cluster::Error if the secret is unreadable.
+    // Throws cluster::Error if the secret is unreadable.
+    RemoteBucket(Site& site, const ReplicationRule& rule, KnownTarget known = {});
 
     // Within the rule's bandwidth. A 404 to HEAD or DELETE is no failure. Conditions are dropped for a service that
     // does not implement them.
@@ -57,12 +66,26 @@ class RemoteBucket {
     Task<> abort_uploads(std::string key);  // As far as the service allows it.
     // Checks that the bucket can be listed, and returns its kPlacesHeader (replication_rule.h).
     Task<std::string> probe(bool asks_for_sent = false);
+    const KnownTarget& known() const { return known_; }
+    // A request has failed since the last probe, and another address may serve it.
+    bool wants_probe() const { return has_failed_ && !known_.cluster.empty(); }
+    // If the known cluster responds nowhere, probe() takes whichever service is at the rule's URL for the target.
+    // Otherwise it does so only if that URL was the address in use, as after a restore or a recovery of the target.
+    void accept_successor() { accepts_successor_ = true; }
     const std::string& sent() const { return sent_; }  // See sent_objects.h.
     bool is_full() const { return site_.router.now_us() < full_until_us_; }
     // Whether the bucket was found missing since the last call. One that is created again has no replicas.
     bool take_was_missing() { return std::exchange(was_missing_, false); }
 
  private:
+    enum class Presence : uint8_t { kKnownCluster, kAnotherService, kNone };
+
+    const std::string& origin() const { return known_.detour.empty() ? rule_.url : known_.detour; }
+    RemoteRequest probe_request() const;
+    Task<std::string> probe_origin(bool asks_for_sent);
+    Task<Presence> look_at(std::string origin);
+    Task<bool> relocate();  // Returns whether there is a new address or target to try.
+    void move_to(const std::string& origin);
     Task<> wait_for_link(uint64_t bytes);
     Task<ServiceResponse> send(RemoteRequest* request);  // Takes the body, as does the next.
     OutsideCall call_on(const s3::BucketRoute& route, const std::string& path, RemoteRequest* request) const;
@@ -71,7 +94,13 @@ class RemoteBucket {
     const ReplicationRule rule_;
     const std::string prefix_;
     const s3::Credential credential_;
-    s3::BucketRoute route_{rule_.url, rule_.region};
+    KnownTarget known_;
+    s3::BucketRoute route_{origin(), rule_.region};
+    bool has_failed_ = false;
+    bool accepts_successor_ = false;
+    std::string absence_;          // Not empty: the last search found only another cluster, at the rule's URL.
+    uint64_t next_search_us_ = 0;  // No other address is tried before this time,
+    uint64_t next_return_us_ = 0;  // and during a detour the rule's URL not before this one.
     uint64_t paused_until_us_ = 0;
     uint64_t small_free_us_ = 0;
     bool was_missing_ = false;

@@ -71,7 +71,8 @@ class ReplicationJob final : public Job {
             co_await context_.lease.wait_until_held();
             try {
                 stop_reason_ = co_await why_source_is_unsafe();
-                if (stop_reason_.empty() && !target_) target_.emplace(site_, rule_);
+                if (stop_reason_.empty() && !target_)
+                    target_.emplace(site_, rule_, latest_known_target(rule_, progress_));
                 if (stop_reason_.empty()) co_await check_target();
                 const Task<> next = stop_reason_.empty() ? run(target_.value()) : stop();
                 co_await next;
@@ -96,13 +97,15 @@ class ReplicationJob final : public Job {
     }
 
     Task<> check_target() {
-        if (replicator_ && target_error_.empty() && site_.router.now_us() < probed_us_ + kProbeEveryUs) co_return;
+        const bool is_due = target_->wants_probe() || site_.router.now_us() >= probed_us_ + kProbeEveryUs;
+        if (replicator_ && target_error_.empty() && !is_due) co_return;
         try {
             const std::string places = co_await target_->probe();
             probed_us_ = site_.router.now_us();
             target_error_.clear();
             if (closes_loop(rule_, places)) stop_reason_ = kLoopRefusal;
             progress_.places = places;
+            if (target_->known().learned_us != 0) progress_.known_target = target_->known();
         } catch (const std::exception& error) {
             target_error_ = error.what();
         }

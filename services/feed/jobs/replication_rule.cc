@@ -115,6 +115,16 @@ RuleProgress progress_in(const Document& lease, const ReplicationRule& rule) {
                                                        : RuleProgress();
 }
 
+KnownTarget latest_known_target(const ReplicationRule& rule, const RuleProgress& progress) {
+    const bool is_newer = progress.known_target && progress.known_target->learned_us >= rule.known_target.learned_us;
+    return is_newer ? *progress.known_target : rule.known_target;
+}
+
+Task<KnownTarget> read_known_target(Site& site, std::string name, const ReplicationRule& rule) {
+    const Document lease = co_await site.get(str_cat(kLeaseRows, kReplication, "/", name));
+    co_return latest_known_target(rule, progress_in(lease, rule));
+}
+
 Task<bool> guard_source(Site& site, const ReplicationRule& rule, std::string name) {
     if (!rule.is_directory()) co_return true;
     const bool has_guards = co_await site.store.directories().has_level(feature::kSourceGuard);

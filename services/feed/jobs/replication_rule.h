@@ -28,6 +28,8 @@ bool is_replicated(const ReplicationRule& rule, std::string_view key);  // Not t
 std::string directory_of_key(const std::string& key);
 std::string request_row_of(const std::string& name, const ReplicationRule& rule);
 RuleProgress progress_in(const Document& lease, const ReplicationRule& rule);  // None if it is another generation's.
+KnownTarget latest_known_target(const ReplicationRule& rule, const RuleProgress& progress);
+Task<KnownTarget> read_known_target(Site& site, std::string name, const ReplicationRule& rule);  // The same, as stored.
 
 // Has the removal of a source directory refused in the name of that rule, or with an empty name allowed. Returns false
 // if the feature level is too low for that.

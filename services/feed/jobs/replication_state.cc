@@ -5,6 +5,13 @@
 namespace sandstore::feed {
 namespace {
 
+void visit_members(KnownTarget& state, const auto& visit) {
+    visit("cluster", state.cluster);
+    visit("origins", state.origins);
+    visit("detour", state.detour);
+    visit("learned_us", state.learned_us);
+}
+
 void visit_members(ReplicationRule& state, const auto& visit) {
     visit("source", state.source);
     visit("bucket", state.bucket);
@@ -21,6 +28,7 @@ void visit_members(ReplicationRule& state, const auto& visit) {
     visit("target_prefix", state.target_prefix);
     visit("places", state.places);
     visit("target_sent", state.target_sent);
+    visit("known_target", state.known_target);
     visit("access_key", state.access_key);
     visit("secret", state.secret);
     visit("region", state.region);
@@ -84,6 +92,7 @@ void visit_members(RuleProgress& state, const auto& visit) {
     visit("has_changes_aside", state.has_changes_aside);
     visit("failures", state.failures);
     visit("places", state.places);
+    visit("known_target", state.known_target);
     visit("renewed_ms", state.renewed_ms);
     visit("pauses", state.pauses);
     visit("deletes_since_us", state.deletes_since_us);

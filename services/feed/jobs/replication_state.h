@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "services/feed/jobs/known_target.h"
+
 namespace sandstore::feed {
 
 inline constexpr uint64_t kDefaultDeleteDelayUs = 10'000'000;
@@ -32,7 +34,8 @@ struct ReplicationRule {
     std::string target_bucket;
     std::string target_prefix;
     std::string places;
-    std::string target_sent;  // See sent_objects.h. As of before this rule filled the target's journal.
+    std::string target_sent;   // See sent_objects.h. As of before this rule filled the target's journal.
+    KnownTarget known_target;  // As of the last command that asked the target.
     std::string access_key;
     std::string secret;  // Encrypted.
     std::string region = "us-east-1";
@@ -106,7 +109,8 @@ struct RuleProgress {
     bool has_set_aside = false;
     bool has_changes_aside = false;               // Some of these keys came from the journal.
     std::map<std::string, std::string> failures;  // The first of them, with their errors.
-    std::optional<std::string> places;            // Of the last probe.
+    std::optional<std::string> places;            // Of the last probe,
+    std::optional<KnownTarget> known_target;      // and of the last one that a Sandstore cluster has answered.
 
     uint64_t renewed_ms = 0;  // See rule_history.h.
     std::vector<std::vector<uint64_t>> pauses;

@@ -159,15 +159,19 @@ class RuleCommand {
     }
 
     Task<> check_target() {
+        const KnownTarget known = co_await read_known_target(site_, name_, before_);
         for (bool may_change_region = !request_.isMember("region");; may_change_region = false) {
             try {
-                RemoteBucket target(site_, rule_);
+                RemoteBucket target(site_, rule_, known);
+                if (action_ == "resync") target.accept_successor();
                 rule_.places = co_await target.probe(true);
                 rule_.target_sent = target.sent();
+                rule_.known_target = target.known();
                 break;
             } catch (const std::runtime_error& error) {
                 const auto* refusal = dynamic_cast<const RemoteRefusal*>(&error);
-                const bool is_untrusted = std::string_view(error.what()).find("SSL certificate") != std::string::npos;
+                const auto* silence = dynamic_cast<const RemoteSilence*>(&error);
+                const bool is_untrusted = silence != nullptr && silence->is_untrusted;
                 require(may_change_region && refusal != nullptr && !refusal->region.empty(),
                         str_cat("cannot list ", rule_.target, ": ", error.what(),
                                 is_untrusted ? ". If a private CA has issued it, name that with --target-ca" : ""));

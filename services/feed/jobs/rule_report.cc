@@ -22,15 +22,16 @@ struct KeyDifference {
 
 class DiffPage {
  public:
-    DiffPage(Site& site, const std::string& name, const ReplicationRule& rule)
+    DiffPage(Site& site, const std::string& name, const ReplicationRule& rule, KnownTarget known)
         : site_(site),
           rule_(rule),
           rows_(delete_rows_of(name, rule)),
-          target_(site, rule),
+          target_(site, rule, std::move(known)),
           comparer_(site, name, rule, target_) {}
 
     Task<Json::Value> run(std::string after) {
         const Deadline deadline(site_.router, kDiffPageUs);
+        if (!target_.known().cluster.empty()) co_await target_.probe();  // A paused rule's address may be gone.
         ListedPage page = co_await comparer_.list_both(std::move(after));
         uint64_t equal = 0;
         for (auto next = page.keys.begin(); next != page.keys.end();) {
@@ -134,6 +135,8 @@ Task<Json::Value> rule_status(Site& site, std::string name, Document definition)
     }
     if (entry["state"] != "scanning") entry["backlog"] = summary.backlog;
     entry["source"] = rule.source;
+    const KnownTarget known = latest_known_target(rule, progress);
+    entry["target_address"] = known.detour.empty() ? rule.url : known.detour;
     entry["bandwidth"] = rule.bandwidth;
     entry["delete"] = rule.deletes;
     entry["delete_delay_ms"] = rule.delete_delay_us / 1000;
@@ -156,8 +159,9 @@ Task<Json::Value> rule_status(Site& site, std::string name, Document definition)
 Task<Json::Value> rule_differences(Site& site, std::string name, Document definition, std::string after) {
     auto rule = read_state<ReplicationRule>(definition.json);
     co_await bind_source(site, &rule);  // It may have been restored under its name.
+    const KnownTarget known = co_await read_known_target(site, name, rule);
     try {
-        DiffPage page(site, name, rule);
+        DiffPage page(site, name, rule, known);
         co_return co_await page.run(s3::url_decode(after));
     } catch (const cluster::Error&) {
         throw;

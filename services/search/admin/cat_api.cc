@@ -246,7 +246,7 @@ Task<> cat_health(Call& call) {
     const Indices indices = co_await all_indices(call);
     co_await add_indices(call, indices, &view);
     const ShardCounts& counts = view.counts;
-    table.add_row({cat_epoch(call), cat_time_of_day(call), view.status.cluster_id(), health_name(counts.health),
+    table.add_row({cat_epoch(call), cat_time_of_day(call), view.status.cluster_id(), health_name(view.overall_health()),
                    view.select_nodes().size(), view.data_nodes_up(), true, counts.active, counts.active_primaries,
                    counts.relocating, counts.initializing, counts.unassigned, 0, "-",
                    str_format("%.1f%%", counts.active_percent())});

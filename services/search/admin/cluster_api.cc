@@ -218,12 +218,11 @@ Task<> cluster_stats(Call& call) {
     const ClusterView view = co_await load_cluster_view(call, indices);
     const GatheredStats stats = co_await gather_stats(call, indices);
     const size_t nodes = view.select_nodes().size();
-    Json response =
-        Json::object({{"_nodes", Json::object({{"total", nodes}, {"successful", nodes}, {"failed", 0}})},
-                      {"cluster_name", view.status.cluster_id()},
-                      {"cluster_uuid", view.status.cluster_id()},
-                      {"timestamp", wall_ms(call)},
-                      {"status", health_name(view.status.leader_id().empty() ? Health::kRed : view.counts.health)}});
+    Json response = Json::object({{"_nodes", Json::object({{"total", nodes}, {"successful", nodes}, {"failed", 0}})},
+                                  {"cluster_name", view.status.cluster_id()},
+                                  {"cluster_uuid", view.status.cluster_id()},
+                                  {"timestamp", wall_ms(call)},
+                                  {"status", health_name(view.overall_health())}});
     const ShardCounts& counts = view.counts;
     const double replication = static_cast<double>(counts.active - counts.active_primaries) /
                                static_cast<double>(std::max<uint64_t>(counts.active_primaries, 1));

@@ -7,6 +7,8 @@
 #include "search/base/values.h"
 #include "search/index/records.h"
 #include "services/cluster/router.h"
+#include "services/status/health.h"
+#include "services/status/readiness.h"
 
 namespace sandstore::search::admin {
 namespace {
@@ -33,7 +35,7 @@ ReplicasByNode replicas_by_node(const pb::ClusterStatus& status) {
         const pb::ReplicasHere& reported = node.groups().replicas();
         NodeReplicas& replicas = nodes[node.id()];
         replicas.known_index = reported.known_index();
-        replicas.is_full = node.raft().disk_full() || !reported.disk_full().empty() || node.memory().full();
+        replicas.is_full = has_full_log(node) || node.memory().full();
         replicas.led.insert(node.groups().led().begin(), node.groups().led().end());
         replicas.not_started.insert(reported.incomplete().begin(), reported.incomplete().end());
         for (const auto& unsound : reported.unsound()) {
@@ -275,6 +277,12 @@ std::vector<const pb::NodeStatus*> ClusterView::select_nodes(std::string_view li
 
 size_t ClusterView::data_nodes_up() const {
     return select_nodes("data:true").size();
+}
+
+Health ClusterView::overall_health() const {
+    const ClusterHealth::Color best = health_of(status).search_color();
+    if (best == ClusterHealth::Color::kGreen) return counts.health;
+    return std::max(counts.health, best == ClusterHealth::Color::kRed ? Health::kRed : Health::kYellow);
 }
 
 void ClusterView::demand_manager() const {

@@ -64,6 +64,8 @@ struct ClusterView {
     std::vector<const pb::NodeStatus*> select_nodes(std::string_view list = "") const;
     size_t data_nodes_up() const;
     void demand_manager() const;  // Throws 503 if the root group has no leader.
+    // The colour of all indices together: that of the worst, or of the cluster's verdict (services/status/health.h).
+    Health overall_health() const;
 
     pb::ClusterStatus status;
     std::string self;

@@ -137,6 +137,7 @@ Task<ClusterView> load_health(Call& call, bool is_local, bool* has_all) {
         *has_all = false;
     }
     co_await add_indices(call, std::move(indices), &view);
+    if (call.path_value("index").empty()) view.counts.health = view.overall_health();
     if (!*has_all || view.status.leader_id().empty()) view.counts.health = Health::kRed;
     co_return view;
 }
