@@ -1,4 +1,4 @@
-// The flags that set a node's profile (roles, storage tier, shard limit, zone, rack and host), and how it joins a cluster.
+// The flags that set a node's profile (runtime/node_profile.h), and how it joins a cluster.
 #pragma once
 
 #include "apps/common/node_options.h"

@@ -1,6 +1,8 @@
 #include "services/status/problem_gauges.h"
 
 #include <algorithm>
+#include <limits>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -9,6 +11,7 @@
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
 #include "services/status/health.h"
+#include "services/status/host_checks.h"
 #include "services/status/problems.h"
 
 namespace sandstore {
@@ -28,11 +31,24 @@ Task<Message> ask_own_status(Dispatcher& dispatcher, bool local) {
     co_return co_await reply;
 }
 
+// NaN on all nodes but the leader, and while the margin is not known.
+void export_margin(const std::optional<pb::FailureMargin>& margin, MetricsRegistry& metrics) {
+    const auto set = [&](const char* domain, int32_t count) {
+        metrics
+            .gauge("sandstore_may_fail", "On the leader: how many more may fail before some data is unavailable.",
+                   {{"domain", domain}})
+            .set(margin ? count : std::numeric_limits<double>::quiet_NaN());
+    };
+    set("drive", margin ? margin->drives() : 0);
+    set("host", margin ? margin->hosts() : 0);
+}
+
 }  // namespace
 
 Task<> export_problems(event_base* base, Dispatcher& dispatcher) {
     dispatcher.metrics().gauge(kProblemsMetric, kProblemsHelp,
                                {{"kind", "unavailable"}, {"level", "critical"}, {"member", ""}});
+    export_margin(std::nullopt, dispatcher.metrics());
     std::multiset<Gauge*> raised;
     while (true) {
         co_await sleep_on(base, kProblemsEveryUs);
@@ -47,6 +63,7 @@ Task<> export_problems(event_base* base, Dispatcher& dispatcher) {
         if (asks_all) reply = co_await ask_own_status(dispatcher, false);
         if (reply->cluster_status().nodes().empty()) continue;
         for (Gauge* gauge : std::exchange(raised, {})) gauge->set(0);
+        export_margin(follows ? std::nullopt : failure_margin(reply->cluster_status()), dispatcher.metrics());
         if (follows) continue;
         const ClusterHealth health = health_of(reply->cluster_status());
         for (const Problem& problem : health.problems) {
