@@ -72,6 +72,7 @@ Travels between_nodes(Body body) {
         case Body::kGroupFigures:
         case Body::kHandRows:
         case Body::kRowsMoved:
+        case Body::kDroppedGroupsFenced:
         case Body::kGroupsCensus:
         case Body::kTableUsage:
         case Body::kShardCall:

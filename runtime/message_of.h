@@ -98,6 +98,7 @@ namespace sandstore {
     X(HandRows, hand_rows)                           \
     X(RowsTaken, rows_taken)                         \
     X(RowsMoved, rows_moved)                         \
+    X(DroppedGroupsFenced, dropped_groups_fenced)    \
     X(ReplicaState, replica_state)                   \
     X(GroupsCensus, groups_census)                   \
     X(ScrubRate, scrub_rate)                         \

@@ -14,5 +14,8 @@ inline constexpr Level kStandbyCopies = 16;      // A standby stores a copy of e
 inline constexpr Level kMemberDirectories = 16;  // The root group records each change of a member's data directory.
 inline constexpr Level kCensus = 16;             // The root group's checkpoints hold a census of the chunks.
 inline constexpr Level kRotationRecord = 16;     // The root group records the stage of a key rotation.
+inline constexpr Level kDroppedTables = 16;      // A dropped table's name is reserved until its replicas have stopped.
+inline constexpr Level kPendingRemovals = 16;    // The root group records which draining members are to be removed.
+inline constexpr Level kCommandRecords = 16;     // The root group records commands that have begun and not finished.
 
 }  // namespace sandstore::feature
