@@ -161,6 +161,8 @@ Travels between_nodes(Body body) {
         case Body::kStartMover:
         case Body::kStartStripes:
         case Body::kStartCoder:
+        case Body::kCodingPolicy:
+        case Body::kCodingReport:
         case Body::kCopiesReport:
         case Body::kEarlierChunks:
         case Body::kLeaderNotes:

@@ -80,6 +80,8 @@ namespace sandstore {
     X(StartStripes, start_stripes)                   \
     X(StripeWrite, stripe_write)                     \
     X(StartCoder, start_coder)                       \
+    X(CodingPolicy, coding_policy)                   \
+    X(CodingReport, coding_report)                   \
     X(StartMount, start_mount)                       \
     X(KernelCall, kernel_call)                       \
     X(KernelReply, kernel_reply)                     \
