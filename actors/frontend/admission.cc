@@ -174,9 +174,10 @@ Effect effect_of(const pb::Mutation& mutation, bool from_node) {
         case pb::Mutation::kCloseRows:
         case pb::Mutation::kTakeRows:
             return Effect::kFrees;
+        case pb::Mutation::kLeaderNotes:  // Further drops need the records of fenced tables to be removed.
+            return mutation.leader_notes().fenced().empty() ? Effect::kKeepsSize : Effect::kFrees;
         case pb::Mutation::kRename:
         case pb::Mutation::kPublishFile:
-        case pb::Mutation::kLeaderNotes:
         case pb::Mutation::kReplaceExtents:
             return Effect::kKeepsSize;
         case pb::Mutation::kChangeFileObject:

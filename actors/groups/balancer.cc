@@ -29,6 +29,7 @@ void Balancer::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
     if (recovery_ && recovery_->asked.contains(message->reply_to())) return on_recovery_answer(message, context);
+    if (fences_.on_answer(message, context)) return;
     if (storage_queries_.contains(message->reply_to())) return on_storage_answer(message, context);
     if (is_answer && step_ == Step::kHandOver) return on_hand_over_answer(message, context);
     switch (message->body_case()) {
@@ -42,6 +43,7 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kConfigurationChanged:
             members_ = message->configuration_changed().configuration();
             labels_.set_configuration(members_);
+            fences_.set_members(members_of(members_), context);
             tell_hosts(context);
             return go_on_soon(kSoonUs, context);
         case pb::Envelope::kClusterView:
@@ -50,6 +52,7 @@ void Balancer::receive(Message message, Context& context) {
             if (!message->from_node().empty()) return context.unexpected(message);
             return labels_.set_reported(message->chunk_stats());
         case pb::Envelope::kLeaderNotes:
+            fences_.set_dropped(message->leader_notes(), context);
             return down_.set_recorded(message->leader_notes().down(), context.now_us());
         case pb::Envelope::kSplitWanted:
             return on_split_wanted(message->split_wanted(), context);
@@ -75,6 +78,7 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kPeerDown:
             return on_peer(message->peer_down().node_id(), false, context);
         case pb::Envelope::kTimerFired:
+            if (message->timer_fired().tag() == TableFences::kTimerTag) return fences_.on_timer(context);
             timer_ = 0;
             return go_on(context);
         default:
@@ -108,6 +112,7 @@ void Balancer::on_start(const pb::StartBalancer& start, Context& context) {
     settings_ = start;  // Also after a reload of the delay.
     up_.insert(start.node_id());
     down_.note_working(start.node_id(), context);
+    if (leads_) fences_.set_leader(start.node_id(), context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -116,6 +121,7 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     if (leads == leads_) return;
     leads_ = leads;
     leads_since_us_ = context.now_us();
+    fences_.set_leader(leads && settings_ ? settings_->node_id() : "", context);
     tell_hosts(context);
     request_ = 0;
     step_ = Step::kIdle;

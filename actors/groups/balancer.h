@@ -16,6 +16,7 @@
 //       ShardCall (HAND_OVER) to the ShardServices of a shard's data replicas (balancer_hand_over.cc)
 //       GroupsChanged to the GroupHosts of members without the root group's log: what concerns them, or
 //       the differences (balancer_changes.cc)
+//       DroppedGroupsFenced to GroupHosts, and Mutation (LeaderNotes) to its FileService (table_fences.h)
 // Disk  nothing
 //
 // A move is written down first, in the first group's log: a replica comes, another one goes (group_plan.h says which).
@@ -38,6 +39,7 @@
 #include "actors/groups/merge_plan.h"
 #include "actors/groups/standby_plan.h"
 #include "actors/groups/standby_splits.h"
+#include "actors/groups/table_fences.h"
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/group_plan.h"
 #include "actors/placement/outages.h"
@@ -197,6 +199,7 @@ class Balancer final : public Actor {
     std::map<std::string, uint64_t> storages_;  // Of connected nodes that do not vote in the root group.
     std::map<RequestId, StorageQuery> storage_queries_;
 
+    TableFences fences_;
     StandbyProgress standby_progress_;
     StandbySplits standby_splits_;
 

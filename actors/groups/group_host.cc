@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <functional>
 #include <utility>
 
 #include "actors/fs/limits.h"
@@ -101,6 +102,8 @@ void GroupHost::receive(Message message, Context& context) {
             if (message->from_instance() == 0)
                 note_addresses(message->configuration_changed().configuration(), context);
             return note_level(message);
+        case pb::Envelope::kDroppedGroupsFenced:
+            return context.reply(reply_to(message), message_of(fenced_groups()));
         case pb::Envelope::kGroupsAlive:
             return on_groups_alive(message, context);
         case pb::Envelope::kShardCopyState:
@@ -221,11 +224,14 @@ void GroupHost::go_on(Context& context) {
         }
     }
     // Once begun, a removal is ended, whatever is known by then.
-    const auto goes = std::ranges::find_if(unsettled_, [this](uint32_t id) {
+    const auto is_to_go = [this](uint32_t id) {
         const auto mark = marks_.find(id);
         const auto group = wanted_.find(id);
         return mark != marks_.end() && (mark->second == 0 || group == wanted_.end() || is_of_before(group->second));
-    });
+    };
+    // All unwanted replicas are stopped before the files of any are deleted, because a table's name waits for that.
+    auto goes = std::ranges::find_if(unsettled_, std::bind_front(&GroupHost::is_left_over, this));
+    if (goes == unsettled_.end() || has_no_space_) goes = std::ranges::find_if(unsettled_, is_to_go);
     if (is_busy) return;
     if (needs_all_) return confirm(context);
     if (known_index_ == 0 || (comes == nullptr && goes == unsettled_.end() && !waits)) return tidy(context);
@@ -241,6 +247,23 @@ bool GroupHost::is_settled(uint32_t group) const {
     const auto mark = marks_.find(group);
     if (wanted == wanted_.end()) return mark == marks_.end();
     return mark != marks_.end() && mark->second != 0 && !is_of_before(wanted->second) && running_.contains(group);
+}
+
+// The root group no longer assigns the replica to this node, but after a restart an older list could start it.
+bool GroupHost::is_left_over(uint32_t group) const {
+    const auto mark = marks_.find(group);
+    return mark != marks_.end() && mark->second != 0 && !wanted_.contains(group);
+}
+
+// A replica runs only while it has a marker file, and gets one only from a list that the root leader has confirmed.
+pb::DroppedGroupsFenced GroupHost::fenced_groups() const {
+    pb::DroppedGroupsFenced fenced;
+    const bool is_marking = request_ != 0 && step_ == Step::kMark && !wanted_.contains(group_);
+    if (!has_looked_ || is_marking || std::ranges::any_of(unsettled_, std::bind_front(&GroupHost::is_left_over, this)))
+        return fenced;
+    fenced.set_index(known_index_);
+    if (settings_->raft().lease_reads()) fenced.set_lease_us(settings_->raft().election_timeout_min_ms() * 1000);
+    return fenced;
 }
 
 // Earlier releases left the directories of a removed group behind. A directory that holds a file is kept, so this
@@ -395,6 +418,8 @@ void GroupHost::on_disk_reply(const pb::DiskReply& reply, Context& context) {
             break;
         case Step::kForget:
             marks_[group_] = 0;
+            if (!has_no_space_ && std::ranges::any_of(unsettled_, std::bind_front(&GroupHost::is_left_over, this)))
+                break;
             return remove(group_, context);
         case Step::kConfirm:
         case Step::kReadMarks:

@@ -6,7 +6,7 @@
 //       ReplicaState (from RaftNodes), GroupShape and GroupFigures (from their StateMachines), HandRows (from the
 //       GroupHosts of other nodes, and as an answer of StateMachines), RowsTaken, ReadIndexReply, QueryResult,
 //       StatusReply, DiskReply, ProposeReply, MutationResult, RequestFailed, TimerFired, ConfigurationChanged (from all
-//       RaftNodes)
+//       RaftNodes), DroppedGroupsFenced (a request of the root leader's Balancer)
 // Out   HostGroup to PORT_GROUPS; DiskRequest to both disk ports; ReadIndex and Query to the root group
 //       OpenGroupLog, StartSnapshots, StartRaft, StartStateMachine, StartFiles and ClusterView to a group's actors
 //       PeerUp, PeerDown and TransferLeadership to its RaftNode; StartLog and CloseGroupLog to GroupLogs
@@ -102,6 +102,8 @@ class GroupHost final : public Actor {
     void on_disk_reply(const pb::DiskReply& reply, Context& context);
     void go_on(Context& context);
     bool is_settled(uint32_t group) const;
+    bool is_left_over(uint32_t group) const;
+    pb::DroppedGroupsFenced fenced_groups() const;
     void tidy(Context& context);
     void mark(const pb::Group& group, Context& context);
     void remove(uint32_t group, Context& context);

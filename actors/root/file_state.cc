@@ -1,5 +1,7 @@
 #include "actors/root/file_state.h"
 
+#include <set>
+
 #include "actors/directory_bucket/object_changes.h"
 #include "actors/directory_bucket/object_reads.h"
 #include "actors/fs/file_condition.h"
@@ -11,6 +13,7 @@
 #include "actors/journal/subscriptions.h"
 #include "actors/root/blob_registry.h"
 #include "actors/root/cluster_dialect.h"
+#include "actors/root/dropped_tables.h"
 #include "actors/root/file_journal.h"
 #include "actors/root/file_state_restorer.h"
 #include "actors/root/file_state_writer.h"
@@ -76,6 +79,10 @@ std::string updated_notes(const std::string& stored, const pb::LeaderNotes& chan
     if (without_disk.ByteSizeLong() > 0) *after.mutable_without_disk() = without_disk;
     if (repair.ByteSizeLong() > 0) *after.mutable_repair() = repair;
     if (coding.ByteSizeLong() > 0) *after.mutable_coding() = coding;
+    const std::set<uint64_t> fenced(change.fenced().begin(), change.fenced().end());
+    for (const pb::LeaderNotes::DroppedTable& table : before.dropped()) {
+        if (!fenced.contains(table.index())) *after.add_dropped() = table;
+    }
     return after.SerializeAsString();
 }
 
@@ -218,6 +225,16 @@ Outcome FileState::check(const pb::Mutation& mutation) const {
     const bool is_automatic = mutation.session_id() == 0 && mutation.start_job().kind() == pb::JOB_REBALANCE;
     if (is_automatic && entry_level_ >= feature::kCensus) return {};
     return check_mutation(mutation);
+}
+
+Outcome FileState::remove_table(const pb::RemoveTable& request, const Occasion& when) {
+    if (when.level >= feature::kDroppedTables && !request.name().empty()) {
+        pb::ListGroups query;
+        query.set_table(request.name());
+        pb::QueryResult table;
+        if (groups_.list(query, &table).ok()) note_dropped_table(table.groups(), when.index, &leader_notes_);
+    }
+    return groups_.remove_table(request, when.index);
 }
 
 bool FileState::perform_for_cluster(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result) {
@@ -370,7 +387,7 @@ Outcome FileState::perform_allowed(const pb::Mutation& mutation, const Occasion&
         case pb::Mutation::kMakeTable:
             return groups_.make_table(mutation.make_table(), when.index, result);
         case pb::Mutation::kRemoveTable:
-            return groups_.remove_table(mutation.remove_table(), when.index);
+            return remove_table(mutation.remove_table(), when);
         case pb::Mutation::kPlaceShards:
             return groups_.place_shards(mutation.place_shards(), when.index);
         case pb::Mutation::kRecoverGroup:
@@ -482,6 +499,8 @@ uint64_t FileState::answer(const pb::Query& query, pb::QueryResult* result) cons
                 break;
             case pb::Query::kListGroups:
                 outcome = groups_.list(query.list_groups(), result);
+                if (const uint64_t drop = outcome.ok() ? 0 : unfenced_drop(query.list_groups().table(), leader_notes_))
+                    result->set_groups_epoch(drop);
                 break;
             case pb::Query::kReadIdentities:
                 read_identities(query.read_identities(), result->mutable_identities());

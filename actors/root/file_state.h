@@ -97,6 +97,7 @@ class FileState final : public SessionedState {
 
     // file_state_delegations.cc
     Outcome check_turn(const pb::Mutation& mutation) override;
+    Outcome remove_table(const pb::RemoveTable& request, const Occasion& when);
     void recall(const pb::Recall& request);
     void fill_recalled(uint64_t holder, pb::Changes* changes) const;
     Outcome perform_for_mount(const pb::Mutation& mutation, const Occasion& when, pb::MutationResult* result);

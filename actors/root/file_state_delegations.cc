@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "actors/root/dropped_tables.h"
 #include "actors/root/file_state.h"
 #include "actors/root/grant_conflicts.h"
 #include "runtime/crc32c.h"
@@ -46,6 +47,7 @@ void end_with_lease(GrantTable* grants, uint64_t clock_us, const Selector& is_se
 }  // namespace
 
 Outcome FileState::check_turn(const pb::Mutation& mutation) {
+    if (Outcome outcome = check_dropped_tables(mutation, leader_notes_); !outcome.ok()) return outcome;
     const auto conflict = GrantConflicts(namespace_, grants_, mutation.delegation().holder()).of(mutation);
     if (!conflict) return {};
     if (conflict->has_recall()) recall(conflict->recall());

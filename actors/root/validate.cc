@@ -413,6 +413,7 @@ uint32_t level_needed(const pb::Mutation& mutation) {
     if (object.restores_ownership()) return feature::kFileOwnership;
     if (mutation.change_journal().has_guard() || !mutation.change_journal().subscribe().guard().empty())
         return feature::kSourceGuard;
+    if (!mutation.leader_notes().fenced().empty()) return feature::kDroppedTables;
     if (mutation.has_leader_notes()) return feature::kLeaderNotes;
     if (mutation.has_condition()) return feature::kFileConditions;
     if (std::ranges::any_of(mutation.commit_extents().extents(), &pb::Extent::has_new_stripe))

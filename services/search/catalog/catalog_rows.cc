@@ -54,6 +54,7 @@ std::string encode_task(const ShardTask& task) {
     out.boolean(task.kind == ShardTask::Kind::kRemove);
     out.varint(task.shards);
     out.varint(task.version);
+    if (!task.index_name.empty()) out.string(task.index_name);  // Earlier releases ignore it.
     return bytes;
 }
 
@@ -63,6 +64,7 @@ ShardTask decode_task(std::string_view key, std::string_view bytes) {
     task.kind = in.boolean() ? ShardTask::Kind::kRemove : ShardTask::Kind::kPlace;
     task.shards = static_cast<uint32_t>(in.varint());
     task.version = in.varint();
+    if (!in.at_end()) task.index_name = in.string();
     return task;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/table/search_tables.h"
+#include "runtime/async/deadline.h"
 #include "runtime/async/job_runner.h"
 #include "search/index/index_changes.h"
 #include "search/index/records.h"
@@ -15,6 +16,8 @@ namespace {
 // A task stays for so many of the Router's timeouts, because a slower node may still be creating a table, or sending an
 // older placement, on the strength of what it read before.
 constexpr uint64_t kTaskLifetimeInTimeouts = 4;
+constexpr uint64_t kFencePollMinUs = 5'000;
+constexpr uint64_t kFencePollMaxUs = 200'000;
 constexpr size_t kTasksEndedAtOnce = 500;
 constexpr uint64_t kRepairsPerUnload = 10;
 
@@ -55,12 +58,33 @@ IndexLifecycle::IndexLifecycle(cluster::Router& router, CatalogMirror& mirror, C
     repairer_.emplace(keep_repairing(repair_interval_us));
 }
 
+// A gateway that reaches no majority of the catalog still writes to the index that it knows under this name.
+Task<> IndexLifecycle::await_former_shards(CatalogPointer state, std::string name) {
+    Backoff backoff(Deadline(router_, router_.world().timeout_us), kFencePollMinUs, kFencePollMaxUs);
+    for (const auto& [uuid, task] : state->tasks) {
+        if (task.index_name != name) continue;
+        std::vector<std::string> tables;
+        for (uint32_t shard = 0; shard < task.shards; ++shard) tables.push_back(shard_table(uuid, shard));
+        co_await remove_shard_tables(router_, std::move(tables));  // The node that deleted the index may have died.
+        while (true) {
+            const bool is_fenced = co_await are_shards_fenced(router_, uuid);
+            if (is_fenced) break;
+            const bool is_in_time = co_await backoff.pause();
+            if (is_in_time) continue;
+            fail(503, "unavailable_shards_exception", "cannot create index [", name,
+                 "] yet: the shards of a deleted index with this name may still accept writes; start the nodes that "
+                 "are down, or remove those that are permanently lost with `sandstore cluster remove NODE --force`");
+        }
+    }
+}
+
 Task<CatalogPointer> IndexLifecycle::finish_creation(IndexPointer index) {
     const auto refusal = std::make_shared<std::optional<Error>>();
     for (uint32_t first = 0; first < index->settings().shards && !*refusal; first += kShardTablesAtOnce) {
         const CatalogPointer state = co_await mirror_.read(false);
         if (!is_being_created(*state, *index)) co_return state;
         try {
+            if (first == 0) co_await await_former_shards(state, index->name);
             co_await make_shard_tables(router_, index, first);
         } catch (const cluster::Error& error) {
             if (error.code == cluster::kUnavailable || error.code == cluster::kOverloaded) throw catalog_error(error);
@@ -100,6 +124,7 @@ void IndexLifecycle::add_tasks(const Metadata& before, CatalogState* draft) {
         if (!now) {
             draft->metadata.records.erase(index_record_key(*old));
             draft->tasks[old->uuid] = task_for(ShardTask::Kind::kRemove, *old);
+            draft->tasks[old->uuid].index_name = old->name;
         } else if (now != old && !is_same_placement(placement_of(old->settings()), placement_of(now->settings()))) {
             draft->tasks[old->uuid] = task_for(ShardTask::Kind::kPlace, *now);
         }
@@ -150,7 +175,15 @@ Task<> IndexLifecycle::repair() {
     const CatalogPointer state = co_await mirror_.read(false);
     std::erase_if(seen_, [&](const auto& seen) { return !state->tasks.contains(seen.first); });
     if (!state->tasks.empty()) co_await check_tasks();
-    for (const auto& entry : state->creating) co_await finish_creation(entry.second);
+    std::optional<Error> failure;  // An index whose name is reserved must not hold up the others.
+    for (const auto& entry : state->creating) {
+        try {
+            co_await finish_creation(entry.second);
+        } catch (const Error& error) {
+            failure = error;
+        }
+    }
+    if (failure) throw Error(*failure);
 }
 
 // Compares the tables with the tasks, and ends the tasks that are old enough and leave nothing to do.
@@ -178,7 +211,10 @@ Task<> IndexLifecycle::check_tasks() {
         if (unfinished.contains(uuid)) seen_.erase(uuid);
         note_task(uuid, task);
         const bool is_old = seen_[uuid].since_us + kTaskLifetimeInTimeouts * router_.world().timeout_us <= listed_us;
-        if (is_old && ended.size() < kTasksEndedAtOnce) ended.emplace(uuid, task);
+        if (!is_old || ended.size() >= kTasksEndedAtOnce) continue;
+        bool is_fenced = true;  // Until then the task reserves the index's name.
+        if (!task.index_name.empty()) is_fenced = co_await are_shards_fenced(router_, uuid);
+        if (is_fenced) ended.emplace(uuid, task);
     }
     std::vector<Task<>> steps;
     for (const std::string& uuid : unfinished) {

@@ -34,6 +34,7 @@ class IndexLifecycle {
         uint64_t since_us = 0;
     };
 
+    Task<> await_former_shards(CatalogPointer state, std::string name);
     Task<> keep_repairing(uint64_t interval_us);
     Task<> repair();
     Task<> check_tasks();

@@ -57,4 +57,11 @@ Task<> remove_shard_tables(cluster::Router& router, std::vector<std::string> tab
     }
 }
 
+Task<bool> are_shards_fenced(cluster::Router& router, std::string uuid) {
+    Message request;
+    request->mutable_query()->mutable_list_groups()->set_table(shard_table(uuid, 0));
+    const Message reply = co_await router.ask_root(std::move(request), pb::STATUS_ENOENT);
+    co_return reply->query_result().groups().empty() && reply->query_result().groups_epoch() == 0;
+}
+
 }  // namespace sandstore::search

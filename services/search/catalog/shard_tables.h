@@ -20,5 +20,7 @@ bool is_same_placement(const pb::ShardPlacement& a, const pb::ShardPlacement& b)
 Task<> make_shard_tables(cluster::Router& router, IndexPointer index, uint32_t first);
 Task<> place_shard_tables(cluster::Router& router, IndexPointer index);
 Task<> remove_shard_tables(cluster::Router& router, std::vector<std::string> tables);
+// Whether the removed shards of the index can no longer accept writes (actors/root/dropped_tables.h).
+Task<bool> are_shards_fenced(cluster::Router& router, std::string uuid);
 
 }  // namespace sandstore::search
