@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint64_t kFollowerPollMinUs = 20'000;
 constexpr uint64_t kFollowerPollMaxUs = 1'000'000;
+constexpr uint64_t kUnconfirmedPollUs = 100'000;
 constexpr uint64_t kFollowerTimeoutUs = 10'000'000;
 constexpr uint64_t kIdleGatheringUs = 5'000'000;  // While the rotation waits for an operator.
 constexpr uint64_t kTurnPatienceUs = 3'000'000;
@@ -66,7 +67,8 @@ void RotationFollower::ask_status(const std::string& node,
 }
 
 void RotationFollower::poll() {
-    interval_us_ = std::min(interval_us_ + interval_us_ / 4, kFollowerPollMaxUs);
+    const bool refuses_callers = keys_.state().unconfirmed() && keys_.state().problem().empty();
+    interval_us_ = std::min(interval_us_ + interval_us_ / 4, refuses_callers ? kUnconfirmedPollUs : kFollowerPollMaxUs);
     timer_.start_us(interval_us_);
     ask_status(node_id_, [this](const pb::NodeStatus& own, const pb::Status& /*failure*/) { on_own_status(own); });
 }
@@ -103,8 +105,9 @@ void RotationFollower::follow(const pb::KeyRotation& committed) {
 void RotationFollower::on_leader_status(const pb::RaftStatus& leader) {
     if (leader.role() != pb::RoleChanged::LEADER || leader.commit_index() < leader.configuration_index()) return;
     const pb::KeyRotation& record = leader.configuration().key_rotation();
-    if (next_key_step(record, keys_.state(), std::nullopt) == KeyStep::kRetire)
-        return keys_.take_step(KeyStep::kRetire);
+    const KeyStep step = next_key_step(record, keys_.state(), std::nullopt);
+    if (step == KeyStep::kSwitch || step == KeyStep::kRetire)
+        return keys_.take_step(step);  // The next poll asks again.
     keys_.confirm_overlap();
 }
 

@@ -149,8 +149,8 @@ class RotationService final : public FollowedKeys {
         // A key that comes through a pipe cannot be read again, or rotated.
         if (const std::string path = flag_value("cluster_key_file"); !key_file_mark(path).empty()) {
             const KeyRing ring = key_ring_at(path);
-            state_.set_unconfirmed(ring.is_overlapping);
-            ring.is_overlapping ? use_ring(ring) : describe(ring);
+            state_.set_unconfirmed(ring.stage != KeyRing::Stage::kStable);
+            state_.unconfirmed() ? use_ring(ring) : describe(ring);
         }
         follower_.on_keys_changed();
     }
@@ -249,7 +249,7 @@ class RotationService final : public FollowedKeys {
             throw std::runtime_error(
                 "the cluster key's file no longer has the key that the node runs with; restore it");
         if (step.name == "check") return;
-        if (!outcome.ring.is_overlapping) state_.set_unconfirmed(false);
+        if (outcome.ring.stage == KeyRing::Stage::kStable) state_.set_unconfirmed(false);
         state_.clear_problem();
         use_ring(outcome.ring);
         Dispatcher& dispatcher = keeper_->dispatcher();
@@ -280,14 +280,17 @@ class RotationService final : public FollowedKeys {
 
     void use_ring(const KeyRing& ring) {
         describe(ring);
-        keeper_->replace_key(state_.unconfirmed() ? ring.newest_key() : ring.cluster_key());
+        // Before the overlap, other members may still connect with the old key.
+        keeper_->replace_key(state_.unconfirmed() && ring.is_overlapping ? ring.newest_key() : ring.cluster_key());
         pass_on_doubt();
         ring_ = ring;
     }
 
     void pass_on_doubt() {
         using Doubt = Gatekeeper::KeyDoubt;
-        keeper_->set_key_doubt(is_shut_out_ ? Doubt::kAll : state_.unconfirmed() ? Doubt::kCertificates : Doubt::kNone);
+        const Doubt unconfirmed =
+            state_.stage() == pb::NodeKeyState::OVERLAP ? Doubt::kCertificates : Doubt::kRotatedKeys;
+        keeper_->set_key_doubt(is_shut_out_ ? Doubt::kAll : state_.unconfirmed() ? unconfirmed : Doubt::kNone);
     }
 
     pb::AccessReply reply_with(const KeyFiles::Outcome& outcome) const {

@@ -21,6 +21,9 @@ constexpr size_t kDueMax = 4096;
 constexpr size_t kResourceBytesMax = 512;  // Longer than any that is there; matching takes time by the byte.
 
 // The same for a key that is not there: a stranger learns nothing by trying.
+constexpr std::string_view kRotationUnknown =
+    "the node has restarted during a key rotation, and accepts root's key, temporary keys and certificates again when "
+    "it reaches a leader";
 constexpr std::string_view kWrongKey = "invalid access key or secret key";
 constexpr std::string_view kCutOff =
     "this node cannot reach a majority, so it cannot check permissions: try another node, or use the root key";
@@ -103,6 +106,11 @@ void Gatekeeper::note_proven_secret(const Guest& guest, const std::string& secre
     if (guest.access_key == cluster_root_.id) guest.key_stamp = std::hash<std::string>()(secret);
 }
 
+bool Gatekeeper::is_rotated(const Guest& guest) const {
+    if (guest.access_key.empty()) return !guest.certified.empty();
+    return guest.access_key == cluster_root_.id || is_session_token(guest.access_key);
+}
+
 bool Gatekeeper::has_retired_credentials(const Guest& guest) const {
     if (guest.access_key.empty()) return std::ranges::count(withdrawn_cas_, guest.certified_by) > 0;
     if (guest.key_stamp == 0 || guest.access_key != cluster_root_.id) return false;
@@ -147,6 +155,10 @@ const Account* Gatekeeper::account_of(const Guest& guest, std::string* why) cons
     }
     if (key_doubt_ == KeyDoubt::kCertificates && guest.access_key.empty() && !guest.certified.empty()) {
         *why = "the node has restarted during a key rotation, and accepts certificates again when it reaches a leader";
+        return nullptr;
+    }
+    if (key_doubt_ == KeyDoubt::kRotatedKeys && is_rotated(guest)) {
+        *why = kRotationUnknown;
         return nullptr;
     }
     if (has_retired_credentials(guest)) {
@@ -220,6 +232,8 @@ void Gatekeeper::log_in(const Guest& guest, Proof proof, uint64_t patience_us, s
     const auto decide = [this, guest, proof = std::move(proof), done = std::move(done)](bool known) {
         const std::string problem = problem_with_login(guest, proof);
         if (problem.empty()) return done({});
+        // The credentials may be valid, so the client tries another node.
+        if (problem == kRotationUnknown) return done(make_status(pb::STATUS_UNAVAILABLE, problem));
         const bool is_guess = known && problem == kWrongKey;
         const uint64_t delay_us = is_guess ? failures_.note(guest.source, dispatcher_.now_us()) : 0;
         const pb::Status status =

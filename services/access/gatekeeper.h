@@ -100,8 +100,9 @@ class Gatekeeper {
     void set_rotation_handler(RotationHandler handler) { rotation_handler_ = std::move(handler); }
     void replace_key(const ClusterKey& key);  // Also in every copy of GateOptions::key.
     void withdraw_ca(std::string fingerprint) { withdrawn_cas_.push_back(std::move(fingerprint)); }
-    // While the node cannot know whether its keys were retired, it refuses certificates, or every caller.
-    enum class KeyDoubt : uint8_t { kNone, kCertificates, kAll };
+    // While the node cannot know whether its keys were retired, it refuses certificates; or all credentials that come
+    // from the cluster key or the CA; or every caller.
+    enum class KeyDoubt : uint8_t { kNone, kCertificates, kRotatedKeys, kAll };
     void set_key_doubt(KeyDoubt doubt) { key_doubt_ = doubt; }
     // Notes which of accepted_secrets() the guest has proven, so that a request in progress ends when that is retired.
     void note_proven_secret(const Guest& guest, const std::string& secret) const;
@@ -151,6 +152,7 @@ class Gatekeeper {
     bool is_stranger(const Guest& guest) const;
     bool may_use_last_known(const Guest& guest, const Need& need) const;
     const AccessKey* root_key(const Guest& guest) const;
+    bool is_rotated(const Guest& guest) const;  // A key rotation ends its credentials.
     bool has_retired_credentials(const Guest& guest) const;
     const Account* unexpired(const Account& account, std::string* why) const;
     std::string problem_with_login(const Guest& guest, const Proof& proof) const;

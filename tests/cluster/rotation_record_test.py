@@ -12,10 +12,14 @@ ROTATE = ("cluster", "rotate-keys")
 DAY_S = 86_400
 
 
-def accepts(host, keys):
-    done = run([SANDSTORE, "whoami", "--profile=none", f"--servers={host.address()}", f"--tls-ca={keys}/ca.crt",
-                f"--cluster-key-file={keys}/cluster.key", f"--timeout={PATIENCE_S}"],
+def whoami(host, keys, timeout_s):
+    return run([SANDSTORE, "whoami", "--profile=none", f"--servers={host.address()}", f"--tls-ca={keys}/ca.crt",
+                f"--cluster-key-file={keys}/cluster.key", f"--timeout={timeout_s}"],
                text=True, env=clean_environment())
+
+
+def accepts(host, keys):
+    done = whoami(host, keys, PATIENCE_S)
     if done.returncode != 0:
         assert "invalid access key" in done.stderr or "--refresh-keys" in done.stderr, done.stderr
     return done.returncode == 0
@@ -82,6 +86,31 @@ class RotationRecord(SetupTest):
         first.kill()
         second.kill()
         self.assertFalse(accepts(third.start(), old), "it has nobody to ask")
+        first.start()
+        second.start()
+        third.ok("health", f"--wait={4 * PATIENCE_S}")
+        self.assertFalse(accepts(third, old))
+        self.await_end(first)
+
+    def test_a_member_that_went_down_before_the_overlap_accepts_no_old_key(self):
+        first, second, third = self.three_hosts()
+        old = self.copy_keys(first)
+        self.begin(first, "1h")
+        third.kill()
+        # As it was just before the overlap.
+        heading, text = (third.etc / "cluster.key").read_text().split("\n", 1)
+        ring = {name: value for name, value in json.loads(text).items() if name != "overlap"}
+        (third.etc / "cluster.key").write_text(f"{heading}\n{json.dumps(ring)}\n")
+        first.ok(*ROTATE, "--overlap=0s", "--skip-down")
+        first.kill()
+        second.kill()
+        third.start()
+
+        def is_refused():
+            done = whoami(third, old, 1)
+            self.assertNotEqual(done.returncode, 0)
+            return "has restarted during a key rotation" in done.stderr
+        wait_until("it refuses the old key", is_refused)
         first.start()
         second.start()
         third.ok("health", f"--wait={4 * PATIENCE_S}")
