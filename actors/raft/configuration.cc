@@ -10,6 +10,7 @@
 #include "runtime/members.h"
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
+#include "runtime/pending_removals.h"
 #include "runtime/planted.h"
 #include "runtime/redundancy.h"
 #include "runtime/rotation_record.h"
@@ -296,6 +297,7 @@ void carry_over(const pb::RaftConfiguration& now, pb::RaftConfiguration* planned
     *planned->mutable_recovered() = now.recovered();
     *planned->mutable_recovered_indexes() = now.recovered_indexes();
     *planned->mutable_expected_nodes() = now.expected_nodes();
+    *planned->mutable_unfinished_commands() = now.unfinished_commands();
     keep_rotation_record(now, planned);
 }
 
@@ -350,8 +352,9 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
                    now.feature_level() >= kCandidatesLevel,
                    standby_for(now.message(), request)};
     const NodeSet& voters = nodes.voters;
-    *problem =
-        request.changes().empty() && request.expected_nodes().empty() ? "no membership change was specified" : "";
+    const bool is_empty = request.changes().empty() && request.expected_nodes().empty() &&
+                          request.remove_when_drained().empty() && request.cancel_removals().empty();
+    *problem = is_empty ? "no membership change was specified" : "";
     for (const Change& change : request.changes()) {
         if (problem->empty()) *problem = apply_change(change, &nodes);
     }
@@ -371,6 +374,7 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     if (changed.size() > 1) fill(NodeSet(now.voters().begin(), now.voters().end()), planned->mutable_old_voters());
     carry_over(now.message(), planned);
     *problem = plan_profiles(now, request, planned);
+    if (problem->empty()) *problem = plan_pending_removals(now.message(), request, planned);
     if (!problem->empty()) return false;
     if (keeps_standing_by(nodes.standby, *planned)) planned->set_standby(nodes.standby);
     const Configuration next(*planned);

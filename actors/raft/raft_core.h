@@ -328,7 +328,7 @@ class RaftCore {
 
     // Membership (raft_membership.cc)
     std::string why_no_change_now() const;
-    RequestOutcome record_key_rotation(const pb::ChangeMembership& request, std::string* problem);
+    RequestOutcome record_progress(const pb::ChangeMembership& request, std::string* problem);
     RequestOutcome begin_change(const pb::ChangeMembership& request, std::string* problem);
     std::string why_not_caught_up(const pb::ChangeMembership& request) const;
     std::string why_not_committable(const Configuration& planned) const;

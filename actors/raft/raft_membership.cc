@@ -9,6 +9,7 @@
 #include "runtime/planted.h"
 #include "runtime/rotation_record.h"
 #include "runtime/text.h"
+#include "runtime/unfinished_commands.h"
 
 namespace sandstore {
 
@@ -119,8 +120,12 @@ RaftCore::RequestOutcome RaftCore::change_membership(RaftInput input, const pb::
 RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& request, std::string* problem) {
     *problem = why_no_change_now();
     if (!problem->empty()) return RequestOutcome::kNotNow;
+    if (request.if_configuration_index() != 0 && request.if_configuration_index() != configuration_index()) {
+        *problem = "the members have changed since this change was planned";
+        return RequestOutcome::kNotNow;
+    }
     if (request.raise_feature_level() != 0) return raise_features(request, problem);
-    if (request.has_key_rotation()) return record_key_rotation(request, problem);
+    if (request.has_key_rotation() || request.has_unfinished_command()) return record_progress(request, problem);
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
     bind_new_voters(&planned);
@@ -154,15 +159,22 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     return RequestOutcome::kAccepted;
 }
 
-RaftCore::RequestOutcome RaftCore::record_key_rotation(const pb::ChangeMembership& request, std::string* problem) {
-    *problem = options_.may_sleep || !request.changes().empty() || !request.expected_nodes().empty()
-                   ? "a key rotation is recorded in the root group, by a request of its own"
-                   : problem_with_rotation_record(configuration().message(), request.key_rotation());
+RaftCore::RequestOutcome RaftCore::record_progress(const pb::ChangeMembership& request, std::string* problem) {
+    const bool is_alone = request.changes().empty() && request.expected_nodes().empty() &&
+                          request.remove_when_drained().empty() && request.cancel_removals().empty() &&
+                          request.has_key_rotation() != request.has_unfinished_command();
+    pb::RaftConfiguration planned = configuration().message();
+    if (options_.may_sleep || !is_alone) {
+        *problem = "a key rotation or a command is recorded in the root group, by a request of its own";
+    } else if (request.has_key_rotation()) {
+        *problem = problem_with_rotation_record(planned, request.key_rotation());
+        *planned.mutable_key_rotation() = request.key_rotation();
+    } else {
+        *problem = plan_unfinished_command(request.unfinished_command(), &planned);
+    }
     if (!problem->empty()) return RequestOutcome::kImpossible;
     *problem = why_not_committable(configuration());
     if (!problem->empty()) return RequestOutcome::kNotNow;
-    pb::RaftConfiguration planned = configuration().message();
-    *planned.mutable_key_rotation() = request.key_rotation();
     append_configuration(planned);
     send_appends_to_all();
     advance_commit();

@@ -105,6 +105,7 @@ void RaftCore::go_on_alone() {
     *alone.mutable_recovered_indexes() = before.recovered_indexes();
     if (is_root && !before.founding().empty()) alone.add_recovered_indexes(held);
     if (is_root && before.feature_level() >= kExpectedNodesLevel) keep_expected_nodes(before, &alone);
+    *alone.mutable_unfinished_commands() = before.unfinished_commands();
     keep_rotation_record(before, &alone);
     set_term(first_term(options_.recover_founding, term_), "");
     append_configuration(alone);

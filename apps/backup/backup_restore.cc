@@ -23,8 +23,10 @@
 #include "apps/common/files.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/table_errors.h"
+#include "apps/operator/command_record.h"
 #include "apps/terminal/progress_bar.h"
 #include "apps/terminal/units.h"
+#include "runtime/crc32c.h"
 #include "runtime/event_runtime.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -136,11 +138,24 @@ int restore_exit_status(const RestoreJob& job) {
     return FLAGS_restore_strict && !job.omitted().empty() ? 1 : 0;
 }
 
-int finish_restore(RestoreJob& job, const RestoreSelection& selection, const pb::BackupHeader& header,
-                   const pb::BackupEntry& root, uint64_t began_us) {
-    if (const ClientStatus status = job.finish(header, root); !status.ok()) {
-        return failed_or_interrupted(status.message.empty() ? status.text() : status.message);
+// A run that resumes the restore has the same record.
+CommandRecord record_restore(const Client& client, const RestoreSelection& selection, const std::string& backup_id) {
+    std::string key = str_cat(backup_id, " ", selection.into, " ", selection.path, " ", selection.new_name, " ");
+    for (const bool all : {selection.files, selection.all_tables, selection.all_indices}) key += all ? '+' : '-';
+    for (const std::vector<std::string>* names : {&selection.tables, &selection.buckets, &selection.indices}) {
+        key += '/';
+        for (const std::string& name : std::set(names->begin(), names->end())) str_append(&key, " ", name);
     }
+    return {
+        client.options().servers, str_format("restore-%08x", crc32c(key)), "the restore of backup " + backup_id,
+        str_cat("If it is no longer running, run the same `sandstore backup restore` with --backup=", backup_id, ".")};
+}
+
+int finish_restore(RestoreJob& job, CommandRecord& record, const RestoreSelection& selection,
+                   const pb::BackupHeader& header, const pb::BackupEntry& root, uint64_t began_us) {
+    const ClientStatus status = job.finish(header, root);
+    if (!job.is_resumable()) record.finish();
+    if (!status.ok()) return failed_or_interrupted(status.message.empty() ? status.text() : status.message);
     if (selection.all_tables && header.identities().empty()) {
         backup_says("notice: the backup has no users, access keys, user policies or identity providers");
     } else if (selection.all_tables && !(selection.files && FLAGS_restore_identities)) {
@@ -255,10 +270,11 @@ int restore_from_directory(const std::string& path, Client& client, RestoreSelec
     RestoreJob job(client, selection, id);
     const ClientStatus planned = job.plan(backup.table_names());
     if (!planned.ok()) return refused_restore(planned);
+    CommandRecord record = record_restore(client, selection, id);
     const bool is_staged = backup.stage(job);
     directory->record_damage();
     if (!is_staged) return failed_or_interrupted(backup.error());
-    int status = finish_restore(job, selection, header, backup.root(), began_us);
+    int status = finish_restore(job, record, selection, header, backup.root(), began_us);
     if (with_identities) status = finish_identities(client, header, status);
     if (status == 0 && selection.files && selection.all_tables)
         hand_over_directory(*directory, id, backup.root(), backup.has_losses(), client);
@@ -427,15 +443,17 @@ int restore_from_stream(Client& client, const RestoreSelection& selection) {
     if (!tar.begin(&header, &names)) return backup_failed(tar.problem());
     RestoreJob job(client, selection, header.backup_id());
     if (const ClientStatus planned = job.plan(names); !planned.ok()) return refused_restore(planned);
+    CommandRecord record = record_restore(client, selection, header.backup_id());
     std::string error;
     pb::BackupEntry root;
     if (!restore_stream(tar, &header, job, &root, &error)) {
         // A damaged stream is of no use a second time either.
         if (!tar.problem().empty() && !interrupted()) job.abandon();
+        if (!job.is_resumable()) record.finish();
         return failed_or_interrupted(error);
     }
     header.mutable_omitted()->Add(tar.omissions().begin(), tar.omissions().end());
-    return finish_restore(job, selection, header, root, began_us);
+    return finish_restore(job, record, selection, header, root, began_us);
 }
 
 }  // namespace

@@ -368,6 +368,7 @@ Result<bool> RestoreJob::select(pb::BackupEntry* entry) {
 }
 
 void RestoreJob::abandon() {
+    has_ended_ = true;
     if (target_ != nullptr) target_->abandon();
     if (indices_ != nullptr) indices_->abandon();
     Client remover(unguarded_options(client_));
@@ -419,6 +420,7 @@ ClientStatus RestoreJob::finish(const pb::BackupHeader& header, const pb::Backup
         if (!status.ok()) return status;
     }
     if (target_ != nullptr && !target_->finish(root)) return ClientStatus(pb::STATUS_EIO, target_->error());
+    has_ended_ = true;
     if (status.ok()) report_settings(header);
     return status;
 }

@@ -71,6 +71,7 @@ class RestoreJob {
     const std::vector<std::string>& omitted() const { return omitted_; }  // After finish(): what the selection lacks.
     // Removes what this run has created, because the backup has turned out to be damaged.
     void abandon();
+    bool is_resumable() const { return !has_ended_; }  // False once it has finished its work, or abandoned it.
 
  private:
     enum class Action {
@@ -115,6 +116,7 @@ class RestoreJob {
     std::map<std::string, Item> items_;             // By the name of the table in the backup.
     std::map<std::string, std::string> conflicts_;  // "table NAME" and the like -> what the operator can do.
     bool is_resumed_ = false;
+    bool has_ended_ = false;
     std::unique_ptr<RestoreTarget> target_;
     std::optional<BlobSelector> selector_;
     std::optional<TableRestore> current_;  // Empty while the table of buckets or of rules is read.

@@ -35,6 +35,7 @@ constexpr Command kCommands[] = {
     {"snapshot", cluster_snapshot, "take a Raft snapshot on a node now", "snapshot [NODE]"},
     {"allow-deletions", cluster_allow_deletions, "approve a mass deletion of chunks that a node has paused",
      "allow-deletions NODE"},
+    {"dismiss", cluster_dismiss, "end the health warning about an interrupted command", "dismiss ID"},
     {"raise-features", cluster_raise_features, "finish an upgrade by enabling the new version's features",
      "raise-features"},
 };

@@ -357,6 +357,21 @@ int cluster_rejoin(int argc, char** argv) {
     });
 }
 
+int cluster_dismiss(int argc, char** argv) {
+    static const CommandSpec kSpec = spec_of(
+        "cluster dismiss",
+        "End the health warning about an interrupted restore or recovery that you do not want to resume. What the "
+        "command has written stays. `sandstore status` shows the ID.",
+        "sandstore cluster dismiss ID [flags]", 1, 1, "ID");
+    return run(argc, argv, kSpec, 1, [](ClusterOperator& cluster, const std::vector<std::string>& words) {
+        if (std::string problem = cluster.look_with_leader(); !problem.empty()) return problem;
+        const auto& records = best_informed(cluster.status())->raft().configuration().unfinished_commands();
+        if (std::ranges::count(records, words[0], &pb::UnfinishedCommand::id) == 0)
+            return str_cat("no unfinished command has the ID ", words[0], "; see `sandstore status`");
+        return cluster.dismiss_command(words[0]);
+    });
+}
+
 int cluster_raise_features(int argc, char** argv) {
     static const CommandSpec kSpec = spec_of(
         "cluster raise-features",

@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstdio>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -27,6 +28,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/search_tools.h"
 #include "apps/operator/cluster_operator.h"
+#include "apps/operator/command_record.h"
 #include "client/calls.h"
 #include "client/table.h"
 #include "runtime/flags.h"
@@ -581,7 +583,13 @@ int cluster_recover_tables(int argc, char** argv) {
     ClusterOperator cluster(servers_from_flags(), client_options_from_flags().timeout_us, [](const std::string&) {});
     if (const std::string problem = cluster.look_with_leader(); !problem.empty()) return fail(problem);
     TableRecovery recovery(cluster.status(), {parsed.positionals.begin(), parsed.positionals.end()});
+    std::optional<CommandRecord> record;
+    if (FLAGS_force_tables) {
+        record.emplace(servers_from_flags(), "recover-tables", "`sandstore cluster recover-tables --force`",
+                       "If it is no longer running, run it again.");
+    }
     const std::string problem = recovery.run();
+    if (record && (problem.empty() || recovery.outcomes().empty())) record->finish();
     const RangeOutcomes& outcomes = recovery.outcomes();
     if (!problem.empty() && outcomes.empty()) return fail(problem);
     if (FLAGS_json) {

@@ -21,6 +21,7 @@ int cluster_replace(int argc, char** argv);
 int cluster_transfer(int argc, char** argv);
 int cluster_snapshot(int argc, char** argv);
 int cluster_allow_deletions(int argc, char** argv);
+int cluster_dismiss(int argc, char** argv);
 int cluster_raise_features(int argc, char** argv);
 int cluster_drain(int argc, char** argv);
 int cluster_mounts(int argc, char** argv);  // cluster_mounts.cc, as the next

@@ -26,6 +26,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"cluster add", "node-4 host-4:8080"},
     {"cluster allow-deletions", "node-2"},
     {"cluster demote", "node-3"},
+    {"cluster dismiss", "restore-5d41402a"},
     {"cluster drain", "node-2"},
     {"cluster evict", "42"},
     {"cluster groups", "--json"},

@@ -66,6 +66,7 @@
 #include "runtime/version.h"
 #include "services/status/http_server.h"
 #include "services/status/problem_gauges.h"
+#include "services/status/removal_finisher.h"
 
 namespace sandstore {
 
@@ -140,6 +141,7 @@ struct Node::Parts {
     std::future<std::string> key_change;  // While one is under way.
     EventPtr on_look;                     // At the data directory, and at a change of the key.
     std::optional<Task<>> problem_gauges;
+    std::optional<Task<>> removal_finisher;
     std::optional<Task<>> readiness;
     std::optional<Task<>> shutdown;
     bool stopping = false;
@@ -478,6 +480,7 @@ std::string Node::start() {
     send_start(dispatcher, options_);
     dispatcher.send(pb::ACTOR_PEERS, message_of(peer_settings(options_)));
     parts_->problem_gauges.emplace(export_problems(runtime.base(), dispatcher));
+    parts_->removal_finisher.emplace(finish_removals(runtime.base(), dispatcher));
     for (const Module* module : modules()) {
         if (module->start) module->start(dispatcher, options_);
     }
@@ -614,7 +617,19 @@ void Node::change_disk_key() {
                   is_busy ? "Disk key rotation is still in progress; send the signal again when it has finished"
                           : "Reloading the disk encryption key",
                   {});
-    if (!is_busy) parts_->key_change = std::async(std::launch::async, take_new_disk_key);
+    if (is_busy) return;
+    parts_->key_change = std::async(std::launch::async, take_new_disk_key);
+    report_disk_key("is in progress");
+}
+
+// The report lasts until the next one. An empty `state` ends it.
+void Node::report_disk_key(const std::string& state) {
+    if (!parts_->cipher || *parts_->cipher == nullptr) return;  // The node has no key to keep.
+    pb::ReportedProblem report;
+    report.set_kind(pb::ReportedProblem::DISK_KEY_ROTATION);
+    report.set_detail(escape_invalid_utf8(state));
+    report.set_lifetime_us(state.empty() ? 0 : UINT64_MAX / 2);
+    parts_->runtime.dispatcher().send(pb::ACTOR_STATUS, message_of(std::move(report)));
 }
 
 void Node::look_at_disk_key() {
@@ -622,6 +637,7 @@ void Node::look_at_disk_key() {
     if (!change.valid() || change.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
     const uint64_t wall_us = parts_->runtime.dispatcher().wall_us();
     const std::string problem = change.get();
+    report_disk_key(problem.empty() ? "" : "has failed: " + problem);
     if (problem.empty())
         return logger_.write(LogLevel::kInfo, wall_us, "main", "Key rotation finished on all active disks", {});
     logger_.write(LogLevel::kError, wall_us, "main", "Key rotation failed on some disks; keep the previous key",

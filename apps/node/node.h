@@ -45,6 +45,7 @@ class Node {
     void reload();
     void change_disk_key();
     void look_at_disk_key();
+    void report_disk_key(const std::string& state);
     void look_at_directory();
     NodeOptions options_;
     Logger& logger_;

@@ -5,6 +5,7 @@
 #include "actors/raft/feature_level.h"
 #include "apps/terminal/units.h"
 #include "runtime/check.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
@@ -486,6 +487,22 @@ std::string ClusterOperator::snapshot(const std::string& node, pb::SnapshotSaved
         reply->has_snapshot_saved() ? reply->snapshot_saved().status() : reply->request_failed().status();
     if (status.code() == pb::STATUS_OK) return "";
     return status.message().empty() ? str_cat("failed with code ", status.code()) : status.message();
+}
+
+std::string ClusterOperator::record_command(const pb::UnfinishedCommand& command) {
+    pb::ChangeMembership request;
+    *request.mutable_unfinished_command() = command;
+    return change(request, [&command](const pb::RaftConfiguration& now) {
+        const bool is_recorded =
+            std::ranges::count(now.unfinished_commands(), command.id(), &pb::UnfinishedCommand::id) > 0;
+        return is_recorded != command.what().empty() || now.feature_level() < feature::kCommandRecords;
+    });
+}
+
+std::string ClusterOperator::dismiss_command(const std::string& id) {
+    pb::UnfinishedCommand command;
+    command.set_id(id);
+    return record_command(command);
 }
 
 std::string ClusterOperator::allow_deletions(const std::string& node) {

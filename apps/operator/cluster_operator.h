@@ -62,7 +62,8 @@ class ClusterOperator {
     [[nodiscard]] std::string drain(const std::string& node);
     [[nodiscard]] std::string undrain(const std::string& node);
     // Drains and removes the members of these sets that are beyond their sizes, then gives the free votes to non-voting
-    // masters. Refused if no voter or no data node would remain. After a failure the drains continue.
+    // masters. Refused if no voter or no data node would remain. After a failure the drains continue,
+    // and the leader removes the members when all are empty.
     [[nodiscard]] std::string scale_down(const std::vector<NodeSetSize>& sizes);
     // Declares the members that are not draining to be the cluster's intended size (runtime/node_pools.h).
     [[nodiscard]] std::string shrink();
@@ -78,6 +79,9 @@ class ClusterOperator {
     [[nodiscard]] std::string transfer(const std::string& node);  // Empty: to the best one.
     [[nodiscard]] std::string snapshot(const std::string& node, pb::SnapshotSaved* saved);
     [[nodiscard]] std::string allow_deletions(const std::string& node);
+    // Adds the record of a command to the root log, below feature level 16 does nothing (runtime/unfinished_commands.h).
+    [[nodiscard]] std::string record_command(const pb::UnfinishedCommand& command);
+    [[nodiscard]] std::string dismiss_command(const std::string& id);  // Removes that record, if there is one.
 
     // The last look at the cluster.
     const pb::ClusterStatus& status() const { return status_; }
@@ -127,6 +131,8 @@ class ClusterOperator {
     struct DrainProgress;
     // Carries out the planner's steps.
     std::string pursue(MembershipGoal goal, Until until = Until::kDone);
+    MembershipStep plan_step(const MembershipGoal& goal);  // For the last status.
+    std::string record_removals(const std::vector<std::string>& nodes);
     std::string carry_out(const MembershipStep& step, const MembershipGoal& goal);
     // Each shows the progress, and returns a problem if the time is over. It sets `stuck` if waiting cannot help.
     std::string watch_chunks(const std::string& node, bool is_counted, DrainProgress* progress);

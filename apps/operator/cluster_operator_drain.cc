@@ -3,10 +3,13 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "apps/operator/cluster_operator.h"
 #include "apps/terminal/progress_bar.h"
 #include "runtime/members.h"
+#include "runtime/message_of.h"
+#include "runtime/pending_removals.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/membership_plan.h"
@@ -18,6 +21,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kDrainPauseUs = 200'000;
+constexpr uint64_t kListGroupsTimeoutUs = 5'000'000;
 // In a row, of the leader's, in which no chunk left the node: those that are in danger come first, in rounds of their
 // own.
 constexpr uint64_t kStuckRounds = 8;
@@ -68,16 +72,34 @@ struct ClusterOperator::DrainProgress {
     std::string stuck;  // Why not all data can be moved.
 };
 
+MembershipStep ClusterOperator::plan_step(const MembershipGoal& goal) {
+    const MembershipStep step = next_step(status_, goal);
+    if (status_.has_groups() || step.kind != MembershipStep::Kind::kAwaitReplicas) return step;
+    pb::Query query;
+    query.mutable_list_groups();
+    std::vector<NodeCalls::Question> questions;
+    questions.push_back({best_informed(status_)->address(), pb::ACTOR_FILES, message_of(std::move(query))});
+    const Message reply = std::move(calls_.ask_all(std::move(questions), kListGroupsTimeoutUs).front());
+    const pb::QueryResult& listed = reply->query_result();
+    // A cluster that does not know the query has no tables.
+    const bool is_known =
+        listed.status().code() == pb::STATUS_OK || listed.status().code() == pb::STATUS_INVALID_ARGUMENT;
+    if (!reply->has_query_result() || !is_known) return step;
+    const std::vector<pb::Group> groups(listed.groups().begin(), listed.groups().end());
+    return next_step(status_, goal, &groups);
+}
+
 std::string ClusterOperator::pursue(MembershipGoal goal, Until until) {
     using Kind = MembershipStep::Kind;
     goal.declared_size = declared_;
+    goal.is_recorded = true;
     if (goal.force && until == Until::kDone) {
         if (std::string problem = say_what_is_lost(goal.node); !problem.empty()) return problem;
     }
     DrainProgress progress;
     while (true) {
         if (std::string problem = look_with_leader(); !problem.empty()) return problem;
-        const MembershipStep step = next_step(status_, goal);
+        const MembershipStep step = plan_step(goal);
         goal.stage = step.stage;
         if (step.kind == Kind::kAwaitLeader || step.kind == Kind::kAwaitChange) {
             if (until == Until::kStandbyVotes && departure_options_.dry_run) return "";
@@ -98,15 +120,17 @@ std::string ClusterOperator::pursue(MembershipGoal goal, Until until) {
         if (!step.awaits_data()) {
             if (std::string problem = carry_out(step, goal); !problem.empty()) return problem;
             // A further status could come from a node that was just removed, and knows no leader.
-            if (step.kind == Kind::kLeave && next_step(status_, goal).kind == Kind::kDone) return "";
+            if (step.kind == Kind::kLeave && plan_step(goal).kind == Kind::kDone) return "";
             continue;
         }
         std::string problem = awaits_chunks ? watch_chunks(goal.node, step.kind == Kind::kAwaitChunks, &progress)
                                             : watch_replicas(goal.node, step.why, &progress);
         if (!progress.stuck.empty()) return give_up_drain(goal, progress.stuck);
         if (!problem.empty()) {
-            return str_cat(problem, ". The drain continues; `sandstore cluster drain ", goal.node,
-                           " --undo` cancels it");
+            const bool is_recorded = pending_removal_of(leader().configuration(), goal.node) != nullptr;
+            return str_cat(problem, ". The drain continues",
+                           is_recorded ? ", and the leader then removes the node" : "", "; `sandstore cluster drain ",
+                           goal.node, " --undo` cancels it");
         }
         calls_.pause(kDrainPauseUs);
     }
@@ -122,7 +146,7 @@ std::string ClusterOperator::carry_out(const MembershipStep& step, const Members
         return transfer("");
     }
     std::string problem =
-        change(step.change, [&](const pb::RaftConfiguration&) { return next_step(status_, goal).kind != step.kind; });
+        change(step.change, [&](const pb::RaftConfiguration&) { return plan_step(goal).kind != step.kind; });
     if (!problem.empty()) return problem;
     if (step.kind == Kind::kBeginDrain)
         note(str_cat(goal.node, " receives no new chunks; its chunks are being moved to other nodes"));
@@ -132,9 +156,11 @@ std::string ClusterOperator::carry_out(const MembershipStep& step, const Members
 
 std::string ClusterOperator::give_up_drain(const MembershipGoal& goal, const std::string& stuck) {
     if (goal.kind == MembershipGoal::Kind::kDrain) {
+        const bool is_recorded = pending_removal_of(leader().configuration(), goal.node) != nullptr;
         return str_cat(goal.node, " is not empty: ", stuck,
-                       ". The drain continues once you start the nodes that are down or add a node; ",
-                       "`sandstore cluster drain ", goal.node, " --undo` cancels it");
+                       ". The drain continues once you start the nodes that are down or add a node",
+                       is_recorded ? ", and the leader then removes the node; " : "; ", "`sandstore cluster drain ",
+                       goal.node, " --undo` cancels it");
     }
     const std::string problem = take_back(goal.node);
     return str_cat(goal.node, " was not removed: ", stuck,
@@ -145,7 +171,7 @@ std::string ClusterOperator::give_up_drain(const MembershipGoal& goal, const std
 std::string ClusterOperator::drain(const std::string& node) {
     const MembershipGoal goal{.kind = MembershipGoal::Kind::kDrain, .node = node};
     if (std::string problem = pursue(goal, Until::kStandbyVotes); !problem.empty()) return problem;
-    if (const MembershipStep first = next_step(status_, goal); first.is_refusal()) return first.why;
+    if (const MembershipStep first = plan_step(goal); first.is_refusal()) return first.why;
     const bool is_whole_operation = !plan_;
     if (!announce(node, Departure::kDrain)) return "";
     // No change follows that could declare it.

@@ -3,8 +3,10 @@
 #include <charconv>
 
 #include "apps/operator/cluster_operator.h"
+#include "runtime/features/membership.h"
 #include "runtime/members.h"
 #include "runtime/node_profile.h"
+#include "runtime/pending_removals.h"
 #include "runtime/text.h"
 #include "services/status/readiness.h"
 
@@ -67,6 +69,7 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
         const MembershipGoal goal{.kind = MembershipGoal::Kind::kDrain, .node = node};
         if (std::string problem = pursue(goal, Until::kDrainBegun); !problem.empty()) return problem;
     }
+    if (std::string problem = record_removals(surplus); !problem.empty()) return problem;
     for (const std::string& node : surplus) {
         if (std::string problem = drain(node); !problem.empty()) return problem;
     }
@@ -74,6 +77,21 @@ std::string ClusterOperator::scale_down(const std::vector<NodeSetSize>& sizes) {
         if (std::string problem = remove(node, false); !problem.empty()) return problem;
     }
     return fill_voters();
+}
+
+std::string ClusterOperator::record_removals(const std::vector<std::string>& nodes) {
+    if (leader().configuration().feature_level() < feature::kPendingRemovals) return "";
+    pb::ChangeMembership request;
+    for (const std::string& node : nodes) {
+        pb::PendingRemoval& removal = *request.add_remove_when_drained();
+        removal.set_node_id(node);
+        removal.set_together(true);
+    }
+    return change(request, [&nodes](const pb::RaftConfiguration& now) {
+        return std::ranges::all_of(nodes, [&now](const std::string& node) {
+            return pending_removal_of(now, node) != nullptr || standing_of(now, node) == Standing::kNone;
+        });
+    });
 }
 
 // Nodes get their votes in the order in which they join, so the ones that left may have had votes that others lack.

@@ -13,12 +13,18 @@ constexpr size_t kSubjectBytesMax = 2048;
 std::string membership_subject(const pb::ChangeMembership& request) {
     if (request.raise_feature_level() != 0) return str_cat("feature level ", request.raise_feature_level());
     if (request.has_key_rotation()) return str_cat("key rotation ", request.key_rotation().attempt());
+    if (const pb::UnfinishedCommand& command = request.unfinished_command(); request.has_unfinished_command())
+        return str_cat(command.what().empty() ? "end of " : "begin of ", command.id());
     std::string text;
     for (int i = 0; i < std::min(request.changes_size(), kMembershipChangesNamedMax); ++i) {
         const pb::ChangeMembership::Change& change = request.changes(i);
         str_append(&text, i == 0 ? "" : ", ", pb::ChangeMembership::Change::Kind_Name(change.kind()), " ",
                    change.node_id());
     }
+    for (int i = 0; i < std::min(request.remove_when_drained_size(), kMembershipChangesNamedMax); ++i)
+        str_append(&text, text.empty() ? "" : ", ", "REMOVE_WHEN_DRAINED ", request.remove_when_drained(i).node_id());
+    for (int i = 0; i < std::min(request.cancel_removals_size(), kMembershipChangesNamedMax); ++i)
+        str_append(&text, text.empty() ? "" : ", ", "CANCEL_REMOVAL ", request.cancel_removals(i));
     return text;
 }
 

@@ -190,7 +190,9 @@ const char* action_of(pb::ChangeMembership::Change::Kind kind) {
 
 Need need_of(const pb::ChangeMembership& membership) {
     constexpr int kChangesMax = 64;
-    if (membership.changes_size() > kChangesMax || membership.has_key_rotation()) return unnamed();
+    const int named = membership.changes_size() + membership.cancel_removals_size();
+    if (named > kChangesMax || membership.has_key_rotation()) return unnamed();
+    if (membership.remove_when_drained_size() > kChangesMax) return unnamed();
     Need need{{}, true};
     const bool declares_size = !membership.expected_nodes().empty();
     for (const auto& change : membership.changes()) {
@@ -199,6 +201,13 @@ Need need_of(const pb::ChangeMembership& membership) {
         if (may_get_vote) need.rights.push_back({"cluster:PromoteNode", node_arn(change.node_id())});
         if (declares_size) need.rights.push_back({"cluster:RemoveNode", node_arn(change.node_id())});
     }
+    for (const pb::PendingRemoval& removal : membership.remove_when_drained()) {
+        need.rights.push_back({"cluster:RemoveNode", node_arn(removal.node_id())});
+        if (!removal.successor().empty()) need.rights.push_back({"cluster:PromoteNode", node_arn(removal.successor())});
+    }
+    for (const std::string& node : membership.cancel_removals())
+        need.rights.push_back({"cluster:RemoveNode", node_arn(node)});
+    if (membership.has_unfinished_command()) need.rights.push_back({"cluster:Repair"});
     if (declares_size && need.rights.empty()) need.rights.push_back({"cluster:RemoveNode"});
     if (membership.raise_feature_level() != 0 || need.rights.empty()) need.rights.push_back({"cluster:RaiseFeatures"});
     return need;

@@ -1,7 +1,9 @@
 // How the cluster is, and who belongs to it.
 #include <optional>
 
+#include "runtime/features/membership.h"
 #include "runtime/members.h"
+#include "runtime/pending_removals.h"
 #include "runtime/text.h"
 #include "services/api/calls.h"
 #include "services/status/departure.h"
@@ -60,20 +62,8 @@ Task<pb::ClusterStatus> look_at(s3::Router& router, std::string node) {
     co_return status;
 }
 
-// A leader of an earlier release has no report on ranges, and a node that is down reports no replicas. The root group
-// still knows them.
-Task<> demand_no_replicas(s3::Router& router, std::string node) {
-    const std::vector<pb::Group> groups = co_await router.groups("");
-    for (const pb::Group& group : groups) {
-        if (group.gone_at_us() == 0 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) > 0) {
-            s3::fail(s3::kUnavailable, str_cat("Raft group ", group.id(), " has not removed the node yet"));
-        }
-    }
-}
-
 // One attempt at a change, or at a transfer of leadership.
-Task<Message> send_step(s3::Router& router, Permit permit, const MembershipStep& step, std::string node) {
-    if (step.kind == StepKind::kLeave) co_await demand_no_replicas(router, node);
+Task<Message> send_step(s3::Router& router, Permit permit, const MembershipStep& step) {
     if (step.kind == StepKind::kPromoteStandby) {  // As for the command.
         permit.need.rights.push_back(
             {"cluster:PromoteNode", str_cat("arn:aws:cluster:::node/", step.change.changes(0).node_id())});
@@ -98,7 +88,10 @@ Task<MembershipStep> advance(s3::Router& router, const Permit& permit, Membershi
     bool is_outcome_unknown = false;
     for (bool is_first = true;; is_first = false) {
         const pb::ClusterStatus status = co_await router.status_with_leader();
-        MembershipStep step = next_step(status, *goal);
+        std::optional<std::vector<pb::Group>> groups;
+        if (!status.has_groups() && !status.leader_id().empty() && goal->kind == MembershipGoal::Kind::kRemove)
+            groups = co_await router.groups("");
+        MembershipStep step = next_step(status, *goal, groups ? &*groups : nullptr);
         goal->stage = step.stage;
         if (step.kind == StepKind::kDone || step.is_refusal() || step.awaits_data()) co_return step;
         if (refused == step.kind) s3::fail(kConflict, last_error);
@@ -109,13 +102,14 @@ Task<MembershipStep> advance(s3::Router& router, const Permit& permit, Membershi
                              last_error.empty() ? "the membership is still changing" : last_error));
         }
         if (step.kind != StepKind::kAwaitChange) {
-            const Message reply = co_await send_step(router, permit, step, goal->node);
+            const Message reply = co_await send_step(router, permit, step);
             const pb::Status& result = s3::status_of(reply);
             const bool is_preparation = step.kind == StepKind::kPromoteStandby || step.kind == StepKind::kHandOver;
             if (result.code() == pb::STATUS_OK && is_preparation) continue;
             // No further status is read, because a node that has removed itself gets none.
             if (result.code() == pb::STATUS_OK) {
-                step.kind = step.kind == StepKind::kBeginDrain ? StepKind::kAwaitCount : StepKind::kDone;
+                const bool drains = step.kind == StepKind::kBeginDrain || step.kind == StepKind::kRecordRemoval;
+                step.kind = drains ? StepKind::kAwaitCount : StepKind::kDone;
                 co_return step;
             }
             const bool is_unanswered = reply->has_request_failed() || result.code() == pb::STATUS_UNAVAILABLE ||
@@ -146,28 +140,58 @@ MembershipGoal removal_after_drain(const std::string& node) {
     return {.kind = MembershipGoal::Kind::kRemove, .node = node, .stage = DrainStage::kDraining};
 }
 
-// It ends, too, when anybody takes the draining back, or when its caller has lost the permission.
+// The node keeps draining. Returns false if the removal may still be recorded.
+Task<bool> cancel_removal(s3::Router& router, std::string node) {
+    const pb::ClusterStatus status = co_await router.status_with_leader();
+    const pb::NodeStatus* leader = best_informed(status);
+    if (leader == nullptr || leader->id() != status.leader_id()) co_return false;
+    if (pending_removal_of(leader->raft().configuration(), node) == nullptr) co_return true;
+    Message request;
+    request->mutable_change_membership()->add_cancel_removals(node);
+    const Message reply = co_await router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
+    co_return s3::status_of(reply).code() == pb::STATUS_OK;
+}
+
+// It ends, too, when anybody takes the draining back. It cancels the removal when its caller has lost the permission.
 Task<> remove_when_drained(s3::Router& router, Permit permit, std::string node) {
     MembershipGoal goal = removal_after_drain(node);
+    const auto warn = [&](std::string_view text, const std::string& reason) {
+        router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api", text,
+                                                 {{"of", node}, {"reason", reason}});
+    };
     std::string said;
+    std::string denial;
     while (true) {
         co_await router.world().sleep(kLookEveryUs);
         try {
+            if (!denial.empty()) {
+                const bool is_cancelled = co_await cancel_removal(router, node);
+                if (!is_cancelled) continue;
+                warn("Decommission was cancelled", denial);
+                co_return;
+            }
+            co_await permit.confirm();
             const MembershipStep step = co_await advance(router, permit, &goal);
             if (step.kind == StepKind::kDone || step.kind == StepKind::kNotDraining) co_return;
             if (step.is_refusal()) s3::fail(kConflict, step.why);
         } catch (const s3::Error& error) {
             if (error.code == s3::kAccessDenied) {
-                router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
-                                                         "Decommission was cancelled",
-                                                         {{"of", node}, {"reason", error.what()}});
-                co_return;
+                denial = error.what();
+            } else if (std::exchange(said, error.what()) != error.what()) {
+                warn("Decommission is waiting", said);
             }
-            if (std::exchange(said, error.what()) == error.what()) continue;
-            router.world().dispatcher.logger().write(LogLevel::kWarning, router.wall_us(), "api",
-                                                     "Decommission is waiting", {{"of", node}, {"reason", said}});
         }
     }
+}
+
+// From then on the leader finishes the removal, whatever becomes of this node. Returns whether it is done already.
+Task<bool> record_removal(Call& call) {
+    const pb::ClusterStatus status = co_await look_at(call.router, call.name);
+    if (best_informed(status)->raft().configuration().feature_level() < feature::kPendingRemovals) co_return false;
+    MembershipGoal goal = removal_after_drain(call.name);
+    goal.is_recorded = true;
+    const MembershipStep step = co_await advance(call.router, call.permit, &goal);
+    co_return step.kind == StepKind::kDone;
 }
 
 }  // namespace
@@ -267,8 +291,9 @@ Answer decommission(Call& call) {
     const pb::ClusterStatus status = co_await look_at(call.router, call.name);
     Json::Value node = co_await drain(call);
     node["warnings"] = warnings_of(status, call.name, Departure::kRemove);
+    const bool is_done = co_await record_removal(call);
     call.api.removals.erase(call.name);
-    call.api.removals.emplace(call.name, remove_when_drained(call.router, call.permit, call.name));
+    if (!is_done) call.api.removals.emplace(call.name, remove_when_drained(call.router, call.permit, call.name));
     co_return node;
 }
 

@@ -6,10 +6,14 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "runtime/check.h"
+#include "runtime/features/membership.h"
 #include "runtime/members.h"
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
+#include "runtime/pending_removals.h"
 #include "runtime/text.h"
 #include "services/status/maintenance.h"
 #include "services/status/replicated_data.h"
@@ -21,8 +25,13 @@ namespace {
 // For a cluster that has a leader and no membership change in progress.
 class MembershipPlanner {
  public:
-    MembershipPlanner(const LedCluster& cluster, const MembershipGoal& goal)
-        : cluster_(cluster), members_(cluster.members()), goal_(goal), node_(goal.node), stage_(goal.stage) {}
+    MembershipPlanner(const LedCluster& cluster, const MembershipGoal& goal, const std::vector<pb::Group>* groups)
+        : cluster_(cluster),
+          members_(cluster.members()),
+          goal_(goal),
+          node_(goal.node),
+          groups_(groups),
+          stage_(goal.stage) {}
 
     MembershipStep plan() {
         switch (goal_.kind) {
@@ -89,6 +98,31 @@ class MembershipPlanner {
 
     bool must_hand_over() const { return cluster_.leader.id() == node_ && members_.voters_size() > 1; }
 
+    // Returns what may still be on the node although the status does not show it, or "".
+    std::string unreported_replicas() const {
+        if (cluster_.status.has_groups()) return "";
+        if (groups_ == nullptr) return "the leader has not reported where the table replicas are";
+        for (const pb::Group& group : *groups_) {
+            if (group.gone_at_us() == 0 && std::ranges::count(group.replicas(), node_, &pb::GroupReplica::node) > 0)
+                return str_cat("Raft group ", group.id(), " has not removed the node yet");
+        }
+        return "";
+    }
+
+    // Adds the record of the removal to the step that begins the drain, or writes it before the first wait.
+    MembershipStep with_record(MembershipStep moving) const {
+        const pb::PendingRemoval* recorded = pending_removal_of(members_, node_);
+        const bool is_current =
+            recorded != nullptr && (recorded->successor() == goal_.successor || goal_.successor.empty());
+        if (!goal_.is_recorded || is_current || members_.feature_level() < feature::kPendingRemovals) return moving;
+        if (moving.kind != Kind::kBeginDrain) moving = step(Kind::kRecordRemoval);
+        pb::PendingRemoval& removal = *moving.change.add_remove_when_drained();
+        removal.set_node_id(node_);
+        removal.set_successor(goal_.successor);
+        if (goal_.declared_size) *moving.change.mutable_expected_nodes() = recorded_pools(*goal_.declared_size);
+        return moving;
+    }
+
     // Returns nothing once the node is empty.
     std::optional<MembershipStep> move_data() {
         if (!is_leaving(node_)) return change(Kind::kBeginDrain, Change::LEAVE, node_);
@@ -100,8 +134,10 @@ class MembershipPlanner {
         const bool is_seen_to_hold_data = has_chunks || ranges_on(cluster_.status, node_).replicas() > 0;
         const Verdict drained = is_drained(cluster_.status, node_);
         if (drained.yes || (stage_ == DrainStage::kDrained && !is_seen_to_hold_data)) {
-            stage_ = DrainStage::kDrained;
-            return std::nullopt;
+            std::string unreported = unreported_replicas();
+            stage_ = unreported.empty() ? DrainStage::kDrained : DrainStage::kDraining;
+            if (unreported.empty()) return std::nullopt;
+            return step(Kind::kAwaitReplicas, std::move(unreported));
         }
         stage_ = DrainStage::kDraining;
         if (!is_counted) return step(Kind::kAwaitCount, drained.why);
@@ -134,7 +170,7 @@ class MembershipPlanner {
                             str_cat("cannot remove ", node_, ": it is the last data node and holds search shards. ",
                                     "Add a data node, or use --force to accept the loss"));
             }
-            if (std::optional<MembershipStep> moving = move_data()) return moving;
+            if (std::optional<MembershipStep> moving = move_data()) return with_record(std::move(*moving));
         }
         if (must_hand_over()) return step(Kind::kHandOver);
         return std::nullopt;
@@ -176,12 +212,14 @@ class MembershipPlanner {
     const pb::RaftConfiguration& members_;
     const MembershipGoal& goal_;
     const std::string& node_;
+    const std::vector<pb::Group>* const groups_;
     DrainStage stage_;
 };
 
 }  // namespace
 
-MembershipStep next_step(const pb::ClusterStatus& status, const MembershipGoal& goal) {
+MembershipStep next_step(const pb::ClusterStatus& status, const MembershipGoal& goal,
+                         const std::vector<pb::Group>* groups) {
     const pb::NodeStatus* leader = best_informed(status);
     if (leader == nullptr || leader->id() != status.leader_id()) {
         return {.kind = MembershipStep::Kind::kAwaitLeader, .why = "the cluster has no leader", .stage = goal.stage};
@@ -193,7 +231,34 @@ MembershipStep next_step(const pb::ClusterStatus& status, const MembershipGoal& 
                 .why = "the membership change has not taken effect",
                 .stage = goal.stage};
     }
-    return MembershipPlanner({status, *leader}, goal).plan();
+    return MembershipPlanner({status, *leader}, goal, groups).plan();
+}
+
+MembershipStep next_step(const pb::ClusterStatus& status, const pb::PendingRemoval& removal) {
+    return next_step(status, MembershipGoal{.kind = MembershipGoal::Kind::kRemove,
+                                            .node = removal.node_id(),
+                                            .successor = removal.successor(),
+                                            .stage = DrainStage::kDraining});
+}
+
+std::optional<MembershipStep> next_recorded_step(const pb::ClusterStatus& status) {
+    const pb::NodeStatus* leader = best_informed(status);
+    if (leader == nullptr) return std::nullopt;
+    const auto& removals = leader->raft().configuration().pending_removals();
+    const bool awaits_others = std::ranges::any_of(removals, [&status](const pb::PendingRemoval& removal) {
+        return removal.together() && next_step(status, removal).stage != DrainStage::kDrained;
+    });
+    std::optional<MembershipStep> hand_over;  // Last, or two leaving nodes could pass the leadership back and forth.
+    for (const pb::PendingRemoval& removal : removals) {
+        if (removal.together() && awaits_others) continue;
+        MembershipStep step = next_step(status, removal);
+        if (step.kind == MembershipStep::Kind::kHandOver) hand_over = step;
+        if (step.kind != MembershipStep::Kind::kLeave) continue;
+        SANDSTORE_CHECK(step.stage == DrainStage::kDrained, "removing ", removal.node_id(), " before it is drained");
+        step.change.set_if_configuration_index(leader->raft().configuration_index());
+        return step;
+    }
+    return hand_over;
 }
 
 }  // namespace sandstore

@@ -1,15 +1,18 @@
 // The one procedure by which nodes leave a cluster: drain, remove, replace, demote and shrink. next_step() has no I/O
-// and no clock. The commands, the REST API and the simulator's operator each run the same loop around it: read the
-// status, ask for the next step, carry it out, and copy its `stage` into the goal. Timeouts, retries and the display of
-// progress are theirs. A lost response does no harm, because each step follows from the status.
+// and no clock. The commands, the REST API, the leader (removal_finisher.h) and the simulator's operator each run the
+// same loop around it: read the status, ask for the next step, carry it out, and copy its `stage` into the goal.
+// Timeouts, retries and the display of progress are theirs. A lost response does no harm, because each step follows
+// from the status.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "messages/cluster.pb.h"
 #include "messages/raft.pb.h"
+#include "messages/table.pb.h"
 #include "runtime/node_pools.h"
 
 namespace sandstore {
@@ -38,6 +41,8 @@ struct MembershipGoal {
     std::string successor = {};  // Of kRemove: a learner that gets its vote in the change that removes the node.
     std::optional<PoolSizes> declared_size = {};  // Recorded with each change by which the node leaves.
     DrainStage stage = DrainStage::kNotBegun;
+    // Of kRemove: while data has to move, the goal is in the root log, so the leader finishes it if the caller does not.
+    bool is_recorded = false;
 };
 
 struct MembershipStep {
@@ -46,6 +51,7 @@ struct MembershipStep {
         // Send `change`.
         kPromoteStandby,  // The only voter cannot leave until the standby, the node of that change, votes.
         kBeginDrain,
+        kRecordRemoval,  // Of a node that was draining already.
         kEndDrain,
         kLeave,  // The removal or demotion itself.
         kDeclareSize,
@@ -74,6 +80,17 @@ struct MembershipStep {
 };
 
 // The leader may still refuse a change, for example because it would leave no quorum or the standby has not caught up.
-MembershipStep next_step(const pb::ClusterStatus& status, const MembershipGoal& goal);
+//
+// A leader of an earlier release has no report on ranges (status.groups), and a node that is down reports no replicas.
+// No node then counts as drained unless the caller passes `groups`, the root group's list, read after the status.
+MembershipStep next_step(const pb::ClusterStatus& status, const MembershipGoal& goal,
+                         const std::vector<pb::Group>* groups = nullptr);
+
+// The next step of a removal that the root log records.
+MembershipStep next_step(const pb::ClusterStatus& status, const pb::PendingRemoval& removal);
+
+// What the leader can do now for any recorded removal: a step of the kind kLeave or kHandOver, or nothing. Raft refuses
+// the change if the configuration is no longer that of `status`, as after a cancellation.
+std::optional<MembershipStep> next_recorded_step(const pb::ClusterStatus& status);
 
 }  // namespace sandstore

@@ -10,6 +10,7 @@
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
 #include "services/status/maintenance.h"
+#include "services/status/procedure_problems.h"
 #include "services/status/readiness.h"
 #include "services/status/replicated_data.h"
 #include "services/status/rotation_problems.h"
@@ -184,6 +185,10 @@ class NodeProblems {
                 add("redundancy_unmet", report.detail(),
                     "Add nodes, or ask for less with `sandstore s3 redundancy`, `fs setcopies` or `fs setcoding`.");
                 break;
+            case pb::ReportedProblem::DISK_KEY_ROTATION:
+                add("key_rotation", str_cat("the rotation of the disk key of ", id_, " ", report.detail()),
+                    "Keep the previous master key. After a failure, fix the cause and send SIGUSR1 to the node again.");
+                break;
             case pb::ReportedProblem::LOG_STUCK:
                 add("log_stuck",
                     str_cat("the Raft log of group ", report.subject(), " is stuck: its leader, ", id_,
@@ -272,6 +277,7 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
     std::vector<Problem> all;
     add_problems_of_cluster(status, informed.copies_report(), &all);
     add_rotation_problems(status, informed.raft().configuration(), &all);
+    add_procedure_problems(status, informed.raft().configuration(), &all);
     for (const pb::NodeStatus& node : status.nodes()) {
         if (!members.empty() && !members.contains(node.id())) continue;
         if (!node.up()) {

@@ -151,6 +151,9 @@ class Encryption(ClusterTest):
             for node in cluster.nodes:
                 node.child.send_signal(signal.SIGUSR1)
             wait_until(said, lambda: all(said in node.log() for node in cluster.nodes))
+            warnings = len(cluster.nodes) if key == "short" else 0
+            wait_until(f"health has {warnings} warnings", lambda warnings=warnings: warnings == sum(
+                "disk key" in problem["message"] for problem in cluster.status()["problems"]))
         self.assertEqual(cluster.sandstore("cluster", "snapshot", "node-1").returncode, 0)  # Under the new data key.
         load.finish()
         for node in cluster.nodes:

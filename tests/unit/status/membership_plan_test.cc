@@ -2,10 +2,12 @@
 
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "runtime/features/membership.h"
 #include "runtime/node_pools.h"
 #include "runtime/text.h"
 
@@ -76,6 +78,20 @@ class PlannedCluster {
         pb::NodeProfile& profile = *members().add_profiles();
         profile.set_id(id);
         profile.set_no_data(true);
+        return *this;
+    }
+    PlannedCluster& recording() {
+        members().set_feature_level(feature::kPendingRemovals);
+        return *this;
+    }
+    PlannedCluster& removing(const std::string& id, bool together = false) {
+        pb::PendingRemoval& removal = *members().add_pending_removals();
+        removal.set_node_id(id);
+        removal.set_together(together);
+        return recording();
+    }
+    PlannedCluster& without_report_on_ranges() {
+        status_.clear_groups();
         return *this;
     }
     PlannedCluster& leaderless() {
@@ -177,6 +193,47 @@ TEST(MembershipPlan, a_node_is_removed_only_when_it_is_empty_and_does_not_lead) 
         {"the last shards", PlannedCluster("ab").without_data_role("a").with_shard_on("b"), remove,
          StepKind::kImpossible},
     });
+}
+
+TEST(MembershipPlan, without_a_report_on_ranges_the_list_of_groups_decides) {
+    const PlannedCluster cluster = PlannedCluster().drained("b").without_report_on_ranges();
+    const MembershipGoal remove = goal_of(GoalKind::kRemove, "b");
+    EXPECT_EQ(next_step(cluster.status(), remove).kind, StepKind::kAwaitReplicas);
+    std::vector<pb::Group> groups(1);
+    groups[0].add_replicas()->set_node("c");
+    EXPECT_EQ(next_step(cluster.status(), remove, &groups).kind, StepKind::kLeave);
+    groups[0].add_replicas()->set_node("b");
+    EXPECT_EQ(next_step(cluster.status(), remove, &groups).kind, StepKind::kAwaitReplicas);
+}
+
+TEST(MembershipPlan, a_removal_is_recorded_before_its_first_wait) {
+    const MembershipGoal remove{.kind = GoalKind::kRemove, .node = "b", .is_recorded = true};
+    expect_steps({
+        {"draining", PlannedCluster().recording().draining("b"), remove, StepKind::kRecordRemoval},
+        {"recorded", PlannedCluster().draining("b").removing("b"), remove, StepKind::kAwaitChunks},
+        {"empty", PlannedCluster().recording().drained("b"), remove, StepKind::kLeave, "REMOVE b"},
+        {"an earlier level", PlannedCluster().draining("b"), remove, StepKind::kAwaitChunks},
+    });
+    EXPECT_EQ(next_step(PlannedCluster().recording().status(), remove).change.remove_when_drained_size(), 1);
+    EXPECT_EQ(next_step(PlannedCluster().status(), remove).change.remove_when_drained_size(), 0);
+}
+
+TEST(MembershipPlan, the_leader_removes_only_empty_members_whose_removal_is_recorded) {
+    const auto planned = [](const PlannedCluster& cluster) -> std::string {
+        const std::optional<MembershipStep> step = next_recorded_step(cluster.status());
+        if (!step || step->kind == StepKind::kHandOver) return step ? "hand over" : "";
+        EXPECT_EQ(step->change.if_configuration_index(), 7U);
+        return step->change.changes(0).node_id();
+    };
+    EXPECT_EQ(planned(PlannedCluster().recording().drained("b")), "");
+    EXPECT_EQ(planned(PlannedCluster().draining("b").removing("b")), "");
+    EXPECT_EQ(planned(PlannedCluster().drained("b").removing("b").uncounted()), "");
+    EXPECT_EQ(planned(PlannedCluster().drained("b").removing("b").with_shard_on("b")), "");
+    EXPECT_EQ(planned(PlannedCluster().drained("b").removing("b")), "b");
+    EXPECT_EQ(planned(PlannedCluster().drained("a").removing("a")), "hand over");
+    EXPECT_EQ(planned(PlannedCluster().drained("a").removing("a").drained("b").removing("b")), "b");
+    EXPECT_EQ(planned(PlannedCluster().draining("b").removing("b").drained("c").removing("c")), "c");
+    EXPECT_EQ(planned(PlannedCluster().draining("b").removing("b", true).drained("c").removing("c", true)), "");
 }
 
 TEST(MembershipPlan, force_skips_only_the_drain) {
