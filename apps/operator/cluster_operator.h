@@ -79,7 +79,7 @@ class ClusterOperator {
     [[nodiscard]] std::string transfer(const std::string& node);  // Empty: to the best one.
     [[nodiscard]] std::string snapshot(const std::string& node, pb::SnapshotSaved* saved);
     [[nodiscard]] std::string allow_deletions(const std::string& node);
-    // Adds the record of a command to the root log, below feature level 16 does nothing (runtime/unfinished_commands.h).
+    // Records a command in the root log, from feature level 16 on (runtime/unfinished_commands.h).
     [[nodiscard]] std::string record_command(const pb::UnfinishedCommand& command);
     [[nodiscard]] std::string dismiss_command(const std::string& id);  // Removes that record, if there is one.
 

@@ -41,7 +41,7 @@ struct MembershipGoal {
     std::string successor = {};  // Of kRemove: a learner that gets its vote in the change that removes the node.
     std::optional<PoolSizes> declared_size = {};  // Recorded with each change by which the node leaves.
     DrainStage stage = DrainStage::kNotBegun;
-    // Of kRemove: while data has to move, the goal is in the root log, so the leader finishes it if the caller does not.
+    // Of kRemove: while data has to move, the goal is in the root log, so the leader can finish it.
     bool is_recorded = false;
 };
 

@@ -99,7 +99,8 @@ class Removals(ClusterTest):
         cluster.put("/file", b"x" * 100_000)
         new = cluster.join("node-4")
         new.start()
-        with begin(cluster, "cluster", "replace", old.node_id, "node-4", new.address, stderr=subprocess.PIPE) as command:
+        words = "cluster", "replace", old.node_id, "node-4", new.address
+        with begin(cluster, *words, stderr=subprocess.PIPE) as command:
             has_begun = any(b"receives no new chunks" in line for line in command.stderr)
             command.kill()
         self.assertTrue(has_begun)
@@ -116,13 +117,14 @@ class Restores(ClusterTest):
         cluster.put("/file", b"x" * 1_000_000)
         stream = ok(cluster, "backup", "create", "-")
         for into in "/resumed", "/dismissed":
-            with begin(cluster, "backup", "restore", "-", f"--into={into}", stdin=subprocess.PIPE, bufsize=0) as command:
+            restore = "backup", "restore", "-", f"--into={into}"
+            with begin(cluster, *restore, stdin=subprocess.PIPE, bufsize=0) as command:
                 command.stdin.write(stream[:len(stream) // 2])
                 warning, = wait_until("the restore is recorded", lambda: problems(cluster, "command_unfinished"))
                 command.kill()
             self.assertIn("the restore of backup", warning["message"])
             if into == "/resumed":
-                ok(cluster, "backup", "restore", "-", f"--into={into}", input=stream)
+                ok(cluster, *restore, input=stream)
             else:
                 self.assertEqual(cluster.sandstore("cluster", "dismiss", "another").returncode, 1)
                 ok(cluster, "cluster", "dismiss", warning["advice"].split("cluster dismiss ")[1].split("`")[0])
@@ -181,7 +183,7 @@ class DroppedTables(ClusterTest):
             for name in names:
                 self.assertIsNotNone(root.mutate(field(61, field(1, name))))
             acknowledged = []
-            for name, writer in reversed(list(zip(names, writers))):
+            for name, writer in reversed(list(zip(names, writers, strict=True))):
                 create(name)
                 acknowledged += [name] if writer.mutate(put) else []
             self.assertEqual(acknowledged, [])

@@ -33,7 +33,8 @@ struct ShardTask {
     Kind kind = Kind::kPlace;
     uint32_t shards = 0;
     uint64_t version = 0;  // Of the index's definition; it tells successive tasks apart.
-    std::string index_name = {};  // Of a deleted index that was visible. Empty if an earlier release stored the task.
+    // Of a deleted index that was visible. Empty if an earlier release stored the task.
+    std::string index_name = {};
 };
 
 // Immutable once it is shared.

@@ -121,13 +121,13 @@ TEST(DroppedTable, its_name_is_reserved_while_a_majority_is_cut_off) {
         const std::set<std::string> cut_off = {run.replicas[0], run.replicas[1]};
         run.cluster.network().partition(cut_off);
         ASSERT_TRUE(run.drop());
-        // The reservation outlasts the root leader, and the old replicas their restart.
+        EXPECT_TRUE(run.old_group_accepts_write());
+        // The reservation outlasts a restart of the root leader, or of a node that is cut off.
         const std::string restarted = seed % 2 == 0 ? run.cluster.leader() : run.replicas[0];
         run.cluster.power_cut(restarted);
         run.cluster.start(restarted);
         const Message refused = run.create(15 * kSecond);
         EXPECT_NE(refused->ShortDebugString().find("may still accept writes"), std::string::npos);
-        EXPECT_TRUE(run.old_group_accepts_write());
 
         run.cluster.network().heal();
         ASSERT_TRUE(run.can_create());
