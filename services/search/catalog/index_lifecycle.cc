@@ -64,6 +64,7 @@ Task<> IndexLifecycle::await_former_shards(CatalogPointer state, std::string nam
     for (const auto& [uuid, task] : state->tasks) {
         if (task.index_name != name) continue;
         std::vector<std::string> tables;
+        tables.reserve(task.shards);
         for (uint32_t shard = 0; shard < task.shards; ++shard) tables.push_back(shard_table(uuid, shard));
         co_await remove_shard_tables(router_, std::move(tables));  // The node that deleted the index may have died.
         while (true) {
