@@ -78,7 +78,8 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kPeerDown:
             return on_peer(message->peer_down().node_id(), false, context);
         case pb::Envelope::kTimerFired:
-            if (message->timer_fired().tag() == TableFences::kTimerTag) return fences_.on_timer(context);
+            if (message->timer_fired().tag() == TableFences::kTimerTag)
+                return fences_.on_timer(known_nodes(context), context);
             timer_ = 0;
             return go_on(context);
         default:

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/root/dropped_tables.h"
+#include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
 
 namespace sandstore {
@@ -33,8 +34,9 @@ void TableFences::poll_soon(Context& context) {
     timer_ = context.arm_timer(pause_us_, kTimerTag);
 }
 
-void TableFences::on_timer(Context& context) {
+void TableFences::on_timer(GroupNodes nodes, Context& context) {
     timer_ = 0;
+    nodes_ = std::move(nodes);
     if (!has_work()) return;
     record_fenced(context);
     ask_nodes(context);
@@ -71,8 +73,13 @@ bool TableFences::on_answer(const Message& message, Context& context) {
 }
 
 bool TableFences::is_fenced(const pb::LeaderNotes::DroppedTable& table, uint64_t now_us) const {
+    const auto is_lost = [&](const std::string& node) {
+        const auto known = nodes_.find(node);
+        return known != nodes_.end() && (is_shard_table(table.name()) ? !known->second.is_up : known->second.is_away);
+    };
     const auto has_stopped_by = [&](uint64_t time_us) {
         return [&, time_us](const std::string& node) {
+            if (is_lost(node)) return true;
             const auto promise = promises_.find(node);
             if (promise == promises_.end()) return !members_.contains(node);
             return promise->second.index >= table.index() && promise->second.lease_end_us <= time_us;

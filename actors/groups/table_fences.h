@@ -1,8 +1,11 @@
 // On the root group's leader, frees the names of dropped tables (actors/root/dropped_tables.h). A part of the Balancer.
 //
 // It asks the GroupHosts that had replicas whether they have stopped them permanently. When the remaining nodes are no
-// majority of any range, it removes the table's record through the root log. A node that is no member any more counts
-// as stopped: by removing it, an operator has declared it lost. A new leader asks again.
+// majority of any range, it removes the table's record through the root log. A new leader asks again.
+//
+// A lost node counts as stopped, because dropping and restoring is how its data is recovered. It is lost when it was
+// removed, or has been down for the repair delay. For a search index it need only be down: indices often have one
+// replica, and their programs delete and recreate a red index without an operator.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/placement/group_plan.h"
 #include "messages/fs.pb.h"
 #include "runtime/actor.h"
 
@@ -28,7 +32,7 @@ class TableFences {
     void set_leader(std::string self, Context& context);
     void set_members(std::set<std::string> members, Context& context);
 
-    void on_timer(Context& context);
+    void on_timer(GroupNodes nodes, Context& context);
     // Returns whether the message answered one of its requests.
     bool on_answer(const Message& message, Context& context);
 
@@ -46,6 +50,7 @@ class TableFences {
 
     std::string self_;
     std::set<std::string> members_;
+    GroupNodes nodes_;  // As of the last timer.
     std::vector<pb::LeaderNotes::DroppedTable> dropped_;
     std::map<std::string, Promise> promises_;  // By member.
     std::map<RequestId, std::string> asked_;   // At most one for each member.

@@ -96,7 +96,8 @@ Outcome check_dropped_tables(const pb::Mutation& mutation, const std::string& no
     if (!mutation.has_make_table() || is_shard_table(name) || unfenced_drop(name, notes) == 0) return {};
     return {pb::STATUS_RESOURCE_EXHAUSTED,
             "the replicas of a dropped table with this name may still accept writes; start the nodes that are down, "
-            "or remove those that are permanently lost with `sandstore cluster remove NODE --force`"};
+            "wait for --repair-delay, or remove those that are permanently lost with `sandstore cluster remove NODE "
+            "--force`"};
 }
 
 bool lacks_majority(const pb::LeaderNotes::DroppedTable& table,

@@ -118,7 +118,6 @@ class Recovery(ClusterTest):
         complete, partial = (backup["id"] for backup in json.loads(self.command("backup", "list", folder, "--json")))
         self.command("backup", "restore", folder, "--index=single", "--as=part", status=1, says=f"{partial} lacks 1")
         self.command("backup", "restore", folder, "--index=pair", "--as=whole")
-        self.command("cluster", "remove", lost.node_id, "--force")  # Until then it may still serve the deleted index.
         self.command("backup", "restore", folder, "--index=single", f"--backup={complete}")
         self.await_count(search, "single", 20)
 

@@ -73,8 +73,8 @@ Task<> IndexLifecycle::await_former_shards(CatalogPointer state, std::string nam
             const bool is_in_time = co_await backoff.pause();
             if (is_in_time) continue;
             fail(503, "unavailable_shards_exception", "cannot create index [", name,
-                 "] yet: the shards of a deleted index with this name may still accept writes; start the nodes that "
-                 "are down, or remove those that are permanently lost with `sandstore cluster remove NODE --force`");
+                 "] yet: the shards of a deleted index with this name may still accept writes; `sandstore status` "
+                 "shows which node is slow");
         }
     }
 }

@@ -17,6 +17,8 @@
 namespace sandstore {
 namespace {
 
+constexpr uint64_t kLostAfterUs = 120 * kSecond;
+
 // Five voters, so that the root group and the table can each keep a majority on one side of a partition.
 class DroppedTableRun {
  public:
@@ -89,6 +91,7 @@ class DroppedTableRun {
     static SimOptions options(bool lease_reads) {
         SimOptions options;
         options.lease_reads = lease_reads;
+        options.repair_delay_us = kLostAfterUs;
         return options;
     }
 
@@ -167,6 +170,15 @@ TEST(DroppedTable, without_a_majority_it_is_dropped_and_its_name_is_free_when_th
     EXPECT_FALSE(run.can_create(5 * kSecond));
     ASSERT_TRUE(run.remove_member(run.replicas[0]));
     EXPECT_TRUE(run.can_create());
+}
+
+TEST(DroppedTable, its_name_is_free_when_its_majority_has_been_down_for_the_repair_delay) {
+    DroppedTableRun run(1);
+    run.cluster.kill(run.replicas[0]);
+    run.cluster.kill(run.replicas[1]);
+    ASSERT_TRUE(run.drop());
+    EXPECT_FALSE(run.can_create(kLostAfterUs / 2));
+    EXPECT_TRUE(run.can_create(kLostAfterUs));
 }
 
 }  // namespace

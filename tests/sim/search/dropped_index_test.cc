@@ -24,17 +24,16 @@ class DroppedIndexRun {
         cluster.runtime().run_for(3'000'000);
     }
 
-    // Deletes the index while the only replica of its shard is cut off. Returns a node on the other side.
-    std::string delete_behind_partition() {
+    // Deletes the index while the only replica of its shard is down, or is up with a hanging disk. Returns another node.
+    std::string delete_beside_fault(bool is_down) {
         const std::string first = cluster.ids()[0];
         EXPECT_TRUE(can_create(first));
-        std::string holder;
         for (const pb::Group& group : gateways_.finish(nodes_.at(first).router.groups(""))) {
             if (!is_shard_table(group.name())) continue;
             EXPECT_EQ(group.replicas_size(), 1);
             holder = group.replicas(0).node();
         }
-        cluster.network().partition({holder});
+        is_down ? cluster.network().partition({holder}) : cluster.disk(holder).set_hung(true);
         cluster.runtime().run_for(3'000'000);
         const std::string other = cluster.ids()[holder == first ? 1 : 0];
         gateways_.finish(nodes_.at(other).catalog.change([](Metadata* draft) { draft->remove("logs"); }));
@@ -57,6 +56,7 @@ class DroppedIndexRun {
     }
 
     SimCluster cluster;
+    std::string holder;  // Of the shard.
 
  private:
     struct Node {
@@ -71,20 +71,25 @@ class DroppedIndexRun {
     std::map<std::string, Node> nodes_;
 };
 
-TEST(DroppedIndex, its_name_is_reserved_while_a_shard_is_cut_off) {
+TEST(DroppedIndex, its_name_is_reserved_while_a_node_cannot_stop_its_shard) {
     DroppedIndexRun run;
-    const std::string node = run.delete_behind_partition();
+    const std::string node = run.delete_beside_fault(false);
     EXPECT_FALSE(run.can_create(node));
     EXPECT_FALSE(run.exists(node));
-    run.cluster.network().heal();
+    run.cluster.disk(run.holder).set_hung(false);
     run.cluster.runtime().run_for(70'000'000);  // The catalog's repair finishes the creation.
     EXPECT_TRUE(run.exists(node));
+}
+
+TEST(DroppedIndex, a_red_index_can_be_created_again_at_once) {
+    DroppedIndexRun run;
+    EXPECT_TRUE(run.can_create(run.delete_beside_fault(true)));
 }
 
 TEST(DroppedIndex, without_the_reservation_it_is_created_beside_the_old_shard) {
     planted_fault = "dropped-table-not-fenced";
     DroppedIndexRun run;
-    EXPECT_TRUE(run.can_create(run.delete_behind_partition()));
+    EXPECT_TRUE(run.can_create(run.delete_beside_fault(false)));
     planted_fault.clear();
 }
 
