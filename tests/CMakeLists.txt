@@ -40,7 +40,7 @@ target_link_libraries(net_http_test PRIVATE sandstore_net_http sandstore_test_ki
 set(frame_tests *bears_our_own_name:*may_not_answer_anything:*more_clients_than_allowed*:*does_not_read*)
 string(APPEND frame_tests :*idle_for_longest*:*find_room_when_clients*)
 sandstore_suite(net_http_test unit COMMAND $<TARGET_FILE:net_http_test> --gtest_filter=-${frame_tests})
-sandstore_test(status_test unit/status unit LINK sandstore_services_status)
+sandstore_test(status_test unit/status unit LINK sandstore_services_status sandstore_runtime_json)
 target_sources(status_test PRIVATE unit/net/net_kit.cc)
 sandstore_test(log_test unit/log unit LINK sandstore_actors_log sandstore_sim_disk)
 sandstore_test(raft_test unit/raft unit LINK sandstore_actors_raft)
@@ -446,6 +446,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_cloud s3/cloud_test.py)
         sandstore_process_test(s3_notifications s3/notifications_test.py)
         sandstore_process_test(s3_replication s3/replication_test.py)
+        sandstore_process_test(s3_replication_hosts s3/replication_hosts_test.py)
         sandstore_process_test(s3_switch s3/switch_test.py)
         sandstore_process_test(s3_offsite s3/offsite_test.py)
         sandstore_process_test(s3_model s3/model_test.py)
@@ -456,7 +457,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
             reclaim recover recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve
-            client_failover mount_daily mount_leases successors
+            client_failover procedures mount_daily mount_leases successors
             timing mount_databases mount_delegation mount_sharing top transfer volumes invalid_utf8 held_faults
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)

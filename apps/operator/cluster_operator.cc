@@ -5,6 +5,7 @@
 #include "actors/raft/feature_level.h"
 #include "apps/terminal/units.h"
 #include "runtime/check.h"
+#include "runtime/features/membership.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
@@ -98,7 +99,7 @@ std::string ClusterOperator::look() {
     // servers and hide what the operation was waiting for. The callers check the deadline between requests.
     const uint64_t timeout_us = status_.nodes().empty() ? std::min(kStatusTimeoutUs, time_left_us()) : kStatusTimeoutUs;
     std::optional<pb::ClusterStatus> status = calls_.cluster_status(false, timeout_us, &error);
-    if (!status) return why_no_status(error);
+    if (!status) return calls_.why_no_status(error);
     status_ = std::move(*status);
     calls_.learn(status_);
     return "";
@@ -120,7 +121,7 @@ std::string ClusterOperator::look_with_leader() {
             calls_.use_next_server();  // This one may be partitioned, or not a member yet.
         }
         last_problem_ = problem;
-        if (time_is_over() || is_denied(problem)) return problem;
+        if (time_is_over() || was_denied()) return problem;
         calls_.pause(kPauseUs);
     }
 }
@@ -486,6 +487,22 @@ std::string ClusterOperator::snapshot(const std::string& node, pb::SnapshotSaved
         reply->has_snapshot_saved() ? reply->snapshot_saved().status() : reply->request_failed().status();
     if (status.code() == pb::STATUS_OK) return "";
     return status.message().empty() ? str_cat("failed with code ", status.code()) : status.message();
+}
+
+std::string ClusterOperator::record_command(const pb::UnfinishedCommand& command) {
+    pb::ChangeMembership request;
+    *request.mutable_unfinished_command() = command;
+    return change(request, [&command](const pb::RaftConfiguration& now) {
+        const bool is_recorded =
+            std::ranges::count(now.unfinished_commands(), command.id(), &pb::UnfinishedCommand::id) > 0;
+        return is_recorded != command.what().empty() || now.feature_level() < feature::kCommandRecords;
+    });
+}
+
+std::string ClusterOperator::dismiss_command(const std::string& id) {
+    pb::UnfinishedCommand command;
+    command.set_id(id);
+    return record_command(command);
 }
 
 std::string ClusterOperator::allow_deletions(const std::string& node) {
