@@ -1,5 +1,5 @@
 // Decides when the Coder recodes stripes: on command, or automatically after a while without membership changes.
-// Since when they are the same is recorded in the root log, so an election does not restart the wait.
+// The time of the last one is recorded in the root log, so an election does not restart the wait.
 #pragma once
 
 #include <cstdint>
