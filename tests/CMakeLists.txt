@@ -181,6 +181,9 @@ sandstore_test(sim_operator_test sim/careful sim LINK sandstore_planted)
 # The leader's count of replicas beside the disks, and the reference cluster's rebuild.
 sandstore_test(sim_census_test sim/census sim LINK sandstore_planted)
 
+# The replacement of the root group's voters, and the replicas of ranges under a promise.
+sandstore_test(sim_votes_test sim/votes sim LINK sandstore_planted)
+
 # The simulator's command, and the same that can plant faults.
 set(SIM_SOURCES sim/app/command_line.cc sim/app/many_seeds.cc sim/app/planted_list.cc sim/app/simulator.cc)
 sandstore_hot_objects(hot_objects sandstore_sim)
@@ -431,6 +434,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_people s3/people_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_drives s3/drives_test.py)
+        sandstore_process_test(s3_lost_drives s3/lost_drives_test.py)
         sandstore_process_test(s3_restored_settings s3/restored_settings_test.py)
         sandstore_process_test(s3_website s3/website_test.py)
         sandstore_process_test(s3_addresses s3/addresses_test.py)

@@ -98,8 +98,11 @@ void GroupHost::receive(Message message, Context& context) {
             see_to_splits(context);
             return see_to_merges(context);
         case pb::Envelope::kConfigurationChanged:
-            if (message->from_instance() == 0)
-                note_addresses(message->configuration_changed().configuration(), context);
+            if (message->from_instance() == 0) {
+                const pb::RaftConfiguration& root = message->configuration_changed().configuration();
+                is_host_ = settings_ && std::ranges::count(root.hosts(), settings_->node_id()) > 0;
+                note_addresses(root, context);
+            }
             return note_level(message);
         case pb::Envelope::kGroupsAlive:
             return on_groups_alive(message, context);
@@ -278,11 +281,12 @@ void GroupHost::confirm(Context& context) {
     step_ = Step::kConfirm;
     confirmed_index_ = known_index_;
     asked_for_all_ = needs_all_;
-    if (is_told_by_others_) {
+    // A former voter may have its list from its own state of the root group, which no longer advances.
+    if (is_told_by_others_ || is_host_) {
         if (first_leader_.empty()) return try_again_later("the root group has no known leader", context);
         pb::Query query;
         query.mutable_list_groups()->set_epoch_only(!asked_for_all_);
-        const Address leader(first_leader_, pb::ACTOR_FILES);
+        const Address leader(first_leader_ == settings_->node_id() ? "" : first_leader_, pb::ACTOR_FILES);
         request_ = context.ask(leader, message_of(std::move(query)), kConfirmTimeoutUs);
         return;
     }

@@ -249,6 +249,7 @@ class GroupHost final : public Actor {
     bool is_confirmed_ = false;                              // What is known was true after it was heard.
     uint64_t confirmed_index_ = 0;                           // That is being asked about.
     bool is_told_by_others_ = false;                         // This node has no state of the first group.
+    bool is_host_ = false;                                   // It is not sent the root group's log.
     std::map<uint32_t, pb::Group> wanted_;                   // On this node.
     std::map<uint32_t, uint64_t> marks_;    // Those that may have files, and since which entry. 0: they are removed.
     std::map<uint32_t, uint64_t> running_;  // And the entry by which they were recovered, or 0.

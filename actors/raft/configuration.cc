@@ -160,7 +160,7 @@ using Change = pb::ChangeMembership::Change;
 using NodeSet = std::set<std::string>;
 
 struct NodeSets {
-    NodeSet voters, learners, leaving, rejoining, hosts, candidates;
+    NodeSet voters, learners, leaving, rejoining, hosts, candidates, recruits;
     bool has_candidates_level = false;
     std::string standby;
 };
@@ -215,6 +215,7 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
     if (change.kind() != Change::LEAVE && change.kind() != Change::STAY && change.kind() != Change::SET_PROFILE) {
         nodes->rejoining.erase(node);
         nodes->candidates.erase(node);
+        nodes->recruits.erase(node);
     }
     if (change.profile().no_master()) nodes->candidates.erase(node);
     switch (change.kind()) {
@@ -248,6 +249,18 @@ std::string apply_change(const Change& change, NodeSets* nodes) {
             if (!votes) return str_cat(node, " is not a voter");
             nodes->voters.erase(node);
             nodes->learners.insert(node);
+            return "";
+        case Change::RECRUIT:
+            if (!hosts) return str_cat(node, " is not a non-voting data node");
+            nodes->hosts.erase(node);
+            nodes->learners.insert(node);
+            nodes->recruits.insert(node);
+            return "";
+        case Change::MAKE_HOST:
+            if (!votes && !learns) return str_cat(node, " is not a voter or learner");
+            nodes->voters.erase(node);
+            nodes->learners.erase(node);
+            nodes->hosts.insert(node);
             return "";
         case Change::REJOIN:
             if (!votes) return str_cat(node, " is not a voter");
@@ -305,7 +318,8 @@ std::string plan_profiles(const Configuration& now, const pb::ChangeMembership& 
     for (const pb::NodeProfile& profile : now.message().profiles()) profiles[profile.id()] = profile;
     for (const Change& change : request.changes()) {
         const std::string& node = change.node_id();
-        const bool gets_log = change.kind() == Change::ADD_LEARNER || change.kind() == Change::PROMOTE;
+        const bool gets_log = change.kind() == Change::ADD_LEARNER || change.kind() == Change::PROMOTE ||
+                              change.kind() == Change::RECRUIT;
         if (gets_log && profile_of(now.message(), node).no_master()) {
             return str_cat(node,
                            " does not have the master role, so it cannot vote in the root group; restart it with ",
@@ -345,12 +359,16 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
                    set_of(now.message().rejoining()),
                    set_of(now.hosts()),
                    set_of(now.message().candidates()),
+                   set_of(now.message().recruits()),
                    now.feature_level() >= kCandidatesLevel,
                    standby_for(now.message(), request)};
     const NodeSet& voters = nodes.voters;
     *problem =
         request.changes().empty() && request.expected_nodes().empty() ? "no membership change was specified" : "";
     for (const Change& change : request.changes()) {
+        const bool moves_vote = change.kind() == Change::RECRUIT || change.kind() == Change::MAKE_HOST;
+        if (moves_vote && now.feature_level() < feature::kVoterReplacement)
+            *problem = str_cat("this change requires feature level ", feature::kVoterReplacement);
         if (problem->empty()) *problem = apply_change(change, &nodes);
     }
     if (problem->empty() && voters.empty()) *problem = "cannot remove or demote the last voter";
@@ -363,6 +381,7 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     fill(nodes.rejoining, planned->mutable_rejoining());
     fill(nodes.hosts, planned->mutable_hosts());
     fill(nodes.candidates, planned->mutable_candidates());
+    fill(nodes.recruits, planned->mutable_recruits());
     NodeSet changed;
     std::set_symmetric_difference(voters.begin(), voters.end(), now.voters().begin(), now.voters().end(),
                                   std::inserter(changed, changed.begin()));

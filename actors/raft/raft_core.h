@@ -199,6 +199,7 @@ class RaftCore {
     // No change of membership is on its way (any more).
     bool is_change_done() const { return is_configuration_committed() && !configuration().is_joint(); }
     bool is_removed() const;
+    bool is_made_host() const;  // With is_removed(): it has left the group, but not the cluster.
     // This node votes by the log, but on another storage: it may have promised what it does not know.
     bool has_forgotten() const;
     // The same of another voter, as far as it was heard since this node leads.
@@ -329,6 +330,8 @@ class RaftCore {
     // Membership (raft_membership.cc)
     std::string why_no_change_now() const;
     RequestOutcome record_key_rotation(const pb::ChangeMembership& request, std::string* problem);
+    RequestOutcome record_tolerance(const pb::ChangeMembership& request, std::string* problem);
+    RequestOutcome record_setting(const pb::RaftConfiguration& planned, std::string* problem);
     RequestOutcome begin_change(const pb::ChangeMembership& request, std::string* problem);
     std::string why_not_caught_up(const pb::ChangeMembership& request) const;
     std::string why_not_committable(const Configuration& planned) const;
@@ -392,6 +395,7 @@ class RaftCore {
     uint64_t campaign_started_us_ = 0;
     uint64_t votes_cast_ = 0;       // In different terms, since there last was a leader.
     uint64_t told_removed_at_ = 0;  // A newer configuration, committed at this index, is without this node.
+    bool is_told_host_ = false;     // That configuration lists this node among its hosts.
     LogEnd owed_;                   // How far our log once reached, as a leader says who had it acknowledged.
     uint64_t repair_index_ = 0;
     bool is_reluctant_ = false;

@@ -247,6 +247,7 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
     pb::VoteReply reply;
     reply.set_pre_vote(request.pre_vote());
     reply.set_not_member_at(not_member_at(from));
+    reply.set_is_host(reply.not_member_at() != 0 && configurations_.at(commit_index_).configuration.is_host(from));
     if (from == leader_id_) woken_at_us_ = 0;  // The leader has restarted, so it is not merely asleep.
     const bool disturbs = has_live_leader() && !request.transfer();
     if (request.pre_vote()) {
@@ -283,8 +284,11 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
 }
 
 void RaftCore::on_vote_reply(std::string_view from, const pb::VoteReply& reply) {
-    // Somebody knows a newer configuration, committed and without us.
-    if (reply.not_member_at() > configuration_index() && !configuration().empty()) {
+    // Somebody knows a newer configuration, committed and without us. A former voter keeps running as a host, and after a
+    // restart it must also stop campaigning if it has that configuration already.
+    const bool is_confirmed_host = reply.is_host() && reply.not_member_at() == configuration_index();
+    if ((reply.not_member_at() > configuration_index() || is_confirmed_host) && !configuration().empty()) {
+        if (reply.not_member_at() >= told_removed_at_) is_told_host_ = reply.is_host();
         told_removed_at_ = std::max(told_removed_at_, reply.not_member_at());
         if (role_ != pb::RoleChanged::FOLLOWER && !is_leader()) become_follower(term_, "");
         effects_.role_changed = true;

@@ -9,6 +9,7 @@
 #include "runtime/planted.h"
 #include "runtime/rotation_record.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 
 namespace sandstore {
 
@@ -22,6 +23,10 @@ constexpr uint64_t kLeavingPatience = 10;
 bool RaftCore::is_removed() const {
     if (told_removed_at_ != 0) return true;
     return !configuration().empty() && is_configuration_committed() && !configuration().is_member(options_.node_id);
+}
+
+bool RaftCore::is_made_host() const {
+    return told_removed_at_ != 0 ? is_told_host_ : configuration().is_host(options_.node_id);
 }
 
 std::string RaftCore::why_no_change_now() const {
@@ -119,8 +124,13 @@ RaftCore::RequestOutcome RaftCore::change_membership(RaftInput input, const pb::
 RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& request, std::string* problem) {
     *problem = why_no_change_now();
     if (!problem->empty()) return RequestOutcome::kNotNow;
+    if (request.if_configuration_index() != 0 && request.if_configuration_index() != configuration_index()) {
+        *problem = "the members have changed since this change was planned";
+        return RequestOutcome::kNotNow;
+    }
     if (request.raise_feature_level() != 0) return raise_features(request, problem);
     if (request.has_key_rotation()) return record_key_rotation(request, problem);
+    if (request.tolerate() != 0) return record_tolerance(request, problem);
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
     bind_new_voters(&planned);
@@ -159,10 +169,25 @@ RaftCore::RequestOutcome RaftCore::record_key_rotation(const pb::ChangeMembershi
                    ? "a key rotation is recorded in the root group, by a request of its own"
                    : problem_with_rotation_record(configuration().message(), request.key_rotation());
     if (!problem->empty()) return RequestOutcome::kImpossible;
-    *problem = why_not_committable(configuration());
-    if (!problem->empty()) return RequestOutcome::kNotNow;
     pb::RaftConfiguration planned = configuration().message();
     *planned.mutable_key_rotation() = request.key_rotation();
+    return record_setting(planned, problem);
+}
+
+RaftCore::RequestOutcome RaftCore::record_tolerance(const pb::ChangeMembership& request, std::string* problem) {
+    *problem = options_.may_sleep || !request.changes().empty() || !request.expected_nodes().empty()
+                   ? "the failures to tolerate are recorded in the root group, by a request of their own"
+                   : problem_with_tolerance(configuration().message(), request.tolerate());
+    if (!problem->empty()) return RequestOutcome::kImpossible;
+    pb::RaftConfiguration planned = configuration().message();
+    planned.set_tolerate(request.tolerate());
+    return record_setting(planned, problem);
+}
+
+// `planned` has the present members.
+RaftCore::RequestOutcome RaftCore::record_setting(const pb::RaftConfiguration& planned, std::string* problem) {
+    *problem = why_not_committable(configuration());
+    if (!problem->empty()) return RequestOutcome::kNotNow;
     append_configuration(planned);
     send_appends_to_all();
     advance_commit();

@@ -9,6 +9,7 @@
 #include "actors/raft/raft_node.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
+#include "runtime/planted.h"
 
 namespace sandstore {
 
@@ -99,7 +100,7 @@ pb::ConfigurationChanged RaftNode::configuration_now() const {
 }
 
 bool RaftNode::is_removed() const {
-    if (!goes_by_facts()) return core_->is_removed();
+    if (!goes_by_facts()) return core_->is_removed() && (!core_->is_made_host() || planted("former-voter-is-removed"));
     return !members_of(facts_.configuration()).contains(core_->options().node_id);
 }
 

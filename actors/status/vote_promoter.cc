@@ -24,6 +24,7 @@ void VotePromoter::promote(const pb::RaftStatus& leader, const NodeDomains& doma
         if (has_caught_up && stays && (!needs_labels || domains.contains(node))) ready.push_back(node);
     }
     pb::ChangeMembership request;
+    request.set_if_configuration_index(leader.configuration_index());  // The VoteKeeper may add voters too.
     const std::vector<std::string> voters(members.voters().begin(), members.voters().end());
     std::vector<std::string> chosen = choose_new_voters(voters, ready, voters_max, domains);
     if (voters.size() == 1 && chosen.size() == 1) {  // Two voters fail if either does.

@@ -20,6 +20,7 @@ constexpr Command kCommands[] = {
     {"remove", cluster_remove, "remove a node; a leader transfers leadership first", "remove NODE"},
     {"scale-down", cluster_scale_down, "drain and remove the highest-numbered nodes", "scale-down NAME=REPLICAS..."},
     {"shrink", cluster_shrink, "accept the cluster's smaller size and lower redundancy", "shrink"},
+    {"tolerate", cluster_tolerate, "show or set how many drives may fail at once", "tolerate [1|2|3]"},
     {"replace", cluster_replace, "replace a node in one membership change", "replace OLD NEW [ADDRESS]"},
     {"promote", cluster_promote, "promote a learner to voter once it has caught up", "promote NODE"},
     {"demote", cluster_demote, "demote a voter to learner", "demote NODE"},

@@ -17,8 +17,10 @@
 #include "net/channel.h"
 #include "net/gate.h"
 #include "runtime/flags.h"
+#include "runtime/json/strict_json.h"
 #include "runtime/replica_condition.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 #include "services/status/readiness.h"
 #include "services/status/status_json.h"
 
@@ -180,12 +182,27 @@ std::string sizes_problem(const std::vector<std::string>& words) {
 
 // In place of a number of node names: all words are NAME=REPLICAS.
 constexpr size_t kSizesOnly = SIZE_MAX;
+constexpr size_t kFailuresOnly = SIZE_MAX - 1;  // Likewise: the word is a number of failures.
+
+std::string failures_problem(const std::vector<std::string>& words) {
+    if (words.empty() || parse_tolerance(words[0]) != 0) return "";
+    return str_cat("\"", words[0], "\" is not a number of failures from 1 to ", kPromisedFailuresMax);
+}
+
+void show_tolerance(const pb::RaftConfiguration& members) {
+    if (!FLAGS_json) {
+        std::printf("%s\n", tolerance_text(members).c_str());
+        return;
+    }
+    std::printf("%s\n", json_line(tolerance_json(members)).c_str());
+}
 
 int run(int argc, char** argv, const CommandSpec& spec, size_t names, const Operation& operation) {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
-    const std::string misuse =
-        names == kSizesOnly ? sizes_problem(parsed.positionals) : words_problem(parsed.positionals, names);
+    const std::string misuse = names == kSizesOnly      ? sizes_problem(parsed.positionals)
+                               : names == kFailuresOnly ? failures_problem(parsed.positionals)
+                                                        : words_problem(parsed.positionals, names);
     if (!misuse.empty()) return usage_error(spec, misuse);
     const std::string prefix = str_cat("sandstore ", spec.name);
     ClusterOperator cluster(servers_from_flags(), parse_duration_us(FLAGS_change_timeout).value(),
@@ -298,6 +315,21 @@ int cluster_shrink(int argc, char** argv) {
         "sandstore cluster shrink [flags]", 0, 0, "");
     return run_change(argc, argv, kSpec, 0,
                       [](ClusterOperator& cluster, const std::vector<std::string>&) { return cluster.shrink(); });
+}
+
+int cluster_tolerate(int argc, char** argv) {
+    static const CommandSpec kSpec = spec_of(
+        "cluster tolerate",
+        "Show or set how many drives (nodes) may fail at once. For 1, 2 or 3, the root group, tables and buckets get "
+        "3, 5 or 7 replicas. The command ends when they have them; if it is interrupted, the cluster continues.",
+        "sandstore cluster tolerate [1|2|3] [flags]", 0, 1, "[1|2|3]");
+    const auto tolerate = [](ClusterOperator& cluster, const std::vector<std::string>& words) {
+        const std::string problem =
+            words.empty() ? cluster.look_with_leader() : cluster.tolerate(parse_tolerance(words[0]));
+        if (problem.empty()) show_tolerance(best_informed(cluster.status())->raft().configuration());
+        return problem;
+    };
+    return run(argc, argv, kSpec, kFailuresOnly, tolerate);
 }
 
 int cluster_replace(int argc, char** argv) {

@@ -14,6 +14,7 @@ int cluster_add(int argc, char** argv);
 int cluster_remove(int argc, char** argv);
 int cluster_scale_down(int argc, char** argv);
 int cluster_shrink(int argc, char** argv);
+int cluster_tolerate(int argc, char** argv);
 int cluster_promote(int argc, char** argv);
 int cluster_demote(int argc, char** argv);
 int cluster_rejoin(int argc, char** argv);

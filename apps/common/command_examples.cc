@@ -44,6 +44,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"cluster scale-down", "store=3"},
     {"cluster shrink", ""},
     {"cluster snapshot", "node-1"},
+    {"cluster tolerate", "2"},
     {"cluster transfer", "node-2"},
     {"cp", "-r photos :/photos"},
     {"demo", "--secure"},

@@ -11,6 +11,7 @@
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
+#include "runtime/tolerance.h"
 #include "services/objects/router.h"
 #include "services/status/http_server.h"
 #include "services/status/readiness.h"
@@ -57,6 +58,39 @@ Task<> set_default_coding(cluster::Router& router, size_t drives) {
         }
         co_await router.sleep(kOfflineReportUs);
     }
+}
+
+// A number that the operator has chosen stays. Returns once this node knows that one is recorded.
+Task<> set_default_tolerance(cluster::Router& router, uint32_t tolerate) {
+    for (;; co_await router.sleep(kEagerHeartbeatUs)) {
+        const Message own = co_await router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
+        if (own->raft_status().configuration().tolerate() != 0) co_return;
+        if (own->raft_status().configuration_index() == 0) continue;
+        pb::ChangeMembership request;
+        request.set_tolerate(tolerate);
+        request.set_if_configuration_index(own->raft_status().configuration_index());
+        co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
+    }
+}
+
+// The default coding follows from the tolerance.
+Task<> set_defaults(cluster::Router& router) {
+    if (minio_mode().tolerate != 0) co_await set_default_tolerance(router, minio_mode().tolerate);
+    co_await set_default_coding(router, minio_mode().drives);
+}
+
+// A server of an earlier release makes no promise until its operator chooses one.
+void suggest_tolerance(cluster::Router& router, const pb::NodeStatus& self) {
+    constexpr size_t kDrivesForTwoFailures = 5;
+    if (promised_failures(self.raft().configuration()) != 0 || minio_mode().drives < kDrivesForTwoFailures ||
+        self.raft().role() != pb::RoleChanged::LEADER) {
+        return;
+    }
+    router.world().dispatcher.logger().write(
+        LogLevel::kWarning, router.wall_us(), "main",
+        "Metadata has three replicas, so the loss of two drives can stop a bucket. For five replicas, finish the "
+        "upgrade with `sandstore cluster raise-features`, and run `sandstore cluster tolerate 2`",
+        {{"drives", minio_mode().drives}});
 }
 
 void report_offline_drives(Dispatcher& dispatcher, const Json::Value& reasons) {
@@ -107,7 +141,10 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
         }
         const pb::NodeStatus self = co_await read_own_status(router);
         const bool is_ready = not_ready(self).empty();
-        if (is_ready && !coding) coding.emplace(set_default_coding(router, minio_mode().drives));
+        if (is_ready && !coding) {
+            suggest_tolerance(router, self);
+            coding.emplace(set_defaults(router));
+        }
         const bool is_preparing = is_starting() || (coding && !coding->is_done());
         Json::Value heartbeat;
         heartbeat["ready"] = is_ready && !is_preparing;

@@ -1,6 +1,7 @@
 // What `sandstore server` (apps/minio) asks of its node beyond the node's flags.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -20,6 +21,7 @@ struct MinioMode {
     std::map<std::string, std::string> bucket_policies = {};  // For those of `buckets` that are created.
     std::map<std::string, std::string> providers = {};        // Records in JSON, by name.
     size_t drives = 1;
+    uint32_t tolerate = 0;  // Recorded as `cluster tolerate` does, unless a number is recorded already. 0: none is.
     int supervisor = -1;  // With several drives, the socket of drive_link.h.
 };
 

@@ -30,13 +30,15 @@ Json::Value label_json(const DriveLabel& label) {
     json["server"] = label.server;
     json["number"] = label.number;
     json["drives"] = label.drives;
+    if (!label.host.empty()) json["host"] = label.host;
     return json;
 }
 
 DriveLabel label_in(const Json::Value& json) {
     if (!json.isObject() || json["format"] != kDriveLabelFormat || !json["number"].isUInt() || !json["drives"].isUInt())
         return {};
-    return {json_string(json, "server").value_or(""), json["number"].asUInt(), json["drives"].asUInt()};
+    return {json_string(json, "server").value_or(""), json["number"].asUInt(), json["drives"].asUInt(),
+            json_string(json, "host").value_or("")};
 }
 
 // A file that cannot be examined must not count as absent.

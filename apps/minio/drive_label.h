@@ -12,6 +12,7 @@ struct DriveLabel {
     std::string server;   // A random ID that all drives of one server share. Empty: the drive has no label.
     uint32_t number = 0;  // From 1.
     uint32_t drives = 0;
+    std::string host = {};  // The --host of its node. Empty: the server was created by a release without hosts.
 
     bool operator==(const DriveLabel&) const = default;
 };

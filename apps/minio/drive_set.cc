@@ -28,6 +28,7 @@ bool DriveSet::is_new() const {
 void DriveSet::create() {
     SANDSTORE_CHECK(is_new(), "creating a server on drives that are not empty");
     server_ = to_hex(random_bytes(8));
+    host_ = str_cat("host-", server_.substr(0, 8));  // Not the host name, which changes with each container.
     cluster_key_ = to_hex(random_bytes(kKeyBytes)) + "\n";
     for (Drive& drive : drives_) {
         if (drive.contents) drive.contents->is_marked_new = true;
@@ -72,6 +73,7 @@ bool DriveSet::identify() {
                                              "now; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD"));
         }
         if (cluster_key_.empty()) cluster_key_ = found->cluster_key;
+        if (host_.empty()) host_ = found->label.host;
     }
     return !server_.empty();
 }
@@ -97,7 +99,7 @@ std::optional<DriveContents> DriveSet::admit(size_t drive, std::string* reason) 
     if (found->is_marked_new) {
         const uint32_t number = free_number(reason);
         if (number == 0) return std::nullopt;
-        found->label = {server_, number, static_cast<uint32_t>(drives_.size())};
+        found->label = {server_, number, static_cast<uint32_t>(drives_.size()), host_};
         found->cluster_key = cluster_key_;
         found->is_marked_new = false;
     }

@@ -44,6 +44,7 @@ class DriveSet {
     std::vector<Drive> drives_;
     std::string server_;
     std::string cluster_key_;
+    std::string host_;  // As in DriveLabel.
 };
 
 }  // namespace sandstore

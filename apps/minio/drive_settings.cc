@@ -29,8 +29,8 @@ uint64_t memory_per_drive(const std::string& limit, size_t drives) {
 
 }  // namespace
 
-DriveSettings::DriveSettings(Environment server, std::vector<std::string> peers)
-    : common_(std::move(server)), peers_(std::move(peers)) {
+DriveSettings::DriveSettings(Environment server, std::vector<std::string> peers, uint32_t tolerate)
+    : common_(std::move(server)), peers_(std::move(peers)), tolerate_(tolerate) {
     for (const char* name : {"SANDSTORE_NODE_ID", "SANDSTORE_PEERS", "SANDSTORE_ADVERTISE", "SANDSTORE_CHUNK_DIRS"}) {
         if (common_.contains(name)) throw std::invalid_argument(str_cat(name, " cannot be set with several drives"));
     }
@@ -63,6 +63,10 @@ Environment DriveSettings::of_node(const DriveLabel& label) const {
     const std::string id = node["SANDSTORE_NODE_ID"] = node_of_drive(label.number);
     node["SANDSTORE_LISTEN"] = peers_.at(label.number - 1);
     node.emplace("SANDSTORE_CLUSTER_ID", str_cat(kDrivesClusterPrefix, label.server));
+    if (!label.host.empty()) {
+        node.emplace("SANDSTORE_HOST", label.host);
+        if (tolerate_ != 0) node.emplace("SANDSTORE_VOTERS", str_cat(2 * tolerate_ + 1));
+    }
     for (const char* file : {"SANDSTORE_ACCESS_LOG", "SANDSTORE_AUDIT_FILE", "SANDSTORE_TRACE_FILE"}) {
         if (node.contains(file) && !node[file].starts_with("/dev/std")) node[file] += "-" + id;
     }

@@ -1,5 +1,6 @@
 #include "apps/minio/minio_variables.h"
 
+#include <charconv>
 #include <stdexcept>
 
 #include <algorithm>
@@ -180,6 +181,11 @@ MinioVariables::MinioVariables(Environment environment) {
     for (const std::string_view path : s3::list_in(paths, " ")) volumes.emplace_back(path);
     const std::string origins = take_variable(&environment, "MINIO_API_CORS_ALLOW_ORIGIN");
     for (const std::string_view origin : s3::list_in(origins, ",")) cors_origins.emplace_back(origin);
+    // It stays among the unused variables unless the server makes use of it.
+    if (const auto found = environment.find(kMinioParityVariable);
+        found != environment.end() && found->second.starts_with("EC:")) {
+        std::from_chars(found->second.data() + 3, found->second.data() + found->second.size(), parity);
+    }
     take_variable(&environment, "MINIO_UPDATE");  // Sandstore never checks for updates.
 
     for (const auto& [name, value] : environment) {

@@ -1,6 +1,7 @@
 // Translates MinIO's environment variables into those of a Sandstore node.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,8 @@
 #include "runtime/flags.h"
 
 namespace sandstore {
+
+inline constexpr char kMinioParityVariable[] = "MINIO_STORAGE_CLASS_STANDARD";
 
 struct MinioVariables {
     // Reads the MINIO_ variables and the files that they name. Throws std::invalid_argument for a value that cannot be
@@ -21,6 +24,7 @@ struct MinioVariables {
     std::string console_address;  // Likewise.
     bool has_console = true;
     bool has_default_credentials = false;
+    uint32_t parity = 0;  // Of MINIO_STORAGE_CLASS_STANDARD=EC:N. 0: not set.
     std::vector<std::string> volumes;
     std::vector<std::string> cors_origins;
     std::map<std::string, std::string> buckets;    // Of MINIO_DEFAULT_BUCKETS, each with its policy or an empty string.

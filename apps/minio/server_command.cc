@@ -25,6 +25,7 @@
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 
 DEFINE_string(minio_address, "", "listen address for S3; empty: MINIO_ADDRESS, or :9000");
 DEFINE_string(minio_console_address, "",
@@ -59,7 +60,7 @@ const CommandSpec& server_spec() {
         .notes =
             "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD set root's access key. Set the flags of `sandstore node` as\n"
             "SANDSTORE_ variables. One directory has no redundancy. Three or more, as in /data{1...4}, survive the\n"
-            "loss of any one drive.",
+            "loss of any one drive, and five or more that of any two.",
         .absent = {{"ftp", "is not supported: Sandstore has no FTP server"},
                    {"sftp", "is not supported: Sandstore has no SFTP server"}},
         .command_line_only = {"address", "console_address", "certs_dir", "config_dir", "quiet", "json", "anonymous",
@@ -190,9 +191,10 @@ int serve_one_drive(const std::string& path, const std::string& listen, const Mi
 
 int serve_drives(const std::vector<std::string>& drives, const std::vector<std::string>& peers,
                  const MinioVariables& variables) {
-    const DriveSettings settings(variables.node, peers);
+    const DriveSettings settings(variables.node, peers, minio_mode().tolerate);
     const auto run = [&](const std::string& path, const DriveLabel& label) {
         const ServerDirectory directory(path);
+        if (label.host.empty()) minio_mode().tolerate = 0;  // An older server keeps its settings.
         prepare_directory(directory, variables);
         return serve_directory(directory, settings.of_node(label));
     };
@@ -219,6 +221,10 @@ int run_server(const std::vector<std::string>& directories) {
     if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
     minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), {}, variables.cors_origins};
     minio_mode().drives = drives.size();
+    if (variables.parity >= kPromisedFailuresMax && drives.size() > 2 * kPromisedFailuresMax) {
+        minio_mode().tolerate = kPromisedFailuresMax;
+        std::erase(variables.unused, kMinioParityVariable);
+    }
     minio_mode().providers = variables.providers;
     for (const auto& [name, policy] : variables.buckets) {
         minio_mode().buckets.push_back(name);

@@ -66,6 +66,8 @@ class ClusterOperator {
     [[nodiscard]] std::string scale_down(const std::vector<NodeSetSize>& sizes);
     // Declares the members that are not draining to be the cluster's intended size (runtime/node_pools.h).
     [[nodiscard]] std::string shrink();
+    // Records the promise (runtime/tolerance.h), and waits until all metadata has the replicas for it.
+    [[nodiscard]] std::string tolerate(uint32_t failures);
     [[nodiscard]] std::string promote(const std::string& node);
     [[nodiscard]] std::string demote(const std::string& node);
     [[nodiscard]] std::string rejoin(const std::string& node);

@@ -6,7 +6,9 @@
 #include "runtime/members.h"
 #include "runtime/node_pools.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 #include "services/status/departure.h"
+#include "services/status/replicated_data.h"
 
 namespace sandstore {
 
@@ -80,6 +82,28 @@ std::string ClusterOperator::promote_if_safe(const std::string& node) {
                  can_wait ? "It gets a vote together with a node elsewhere, or with" : "To give it a vote, run",
                  " `sandstore cluster promote ", node, "`"));
     return "";
+}
+
+std::string ClusterOperator::tolerate(uint32_t failures) {
+    constexpr uint64_t kGrowthPollUs = 300'000;
+    pb::ChangeMembership request;
+    request.set_tolerate(failures);
+    std::string problem = change(request, [&](const pb::RaftConfiguration& now) { return now.tolerate() == failures; });
+    for (uint64_t fewest = UINT64_MAX; problem.empty(); problem = look_with_leader()) {
+        const pb::RaftConfiguration& now = leader().configuration();
+        const pb::GroupsReport& groups = status_.groups();
+        const uint64_t ranges = groups.under_replicated().count() - groups.under_replicated().shards();
+        const bool has_report = status_.has_groups() && groups.problem().empty();
+        const bool has_voters = now.old_voters().empty() && std::cmp_greater_equal(now.voters_size(), root_voters(now));
+        if (has_report && has_voters && ranges == 0) return "";
+        const std::string waiting = str_cat("the root group has ", now.voters_size(), " of ", root_voters(now),
+                                            " voters, and ", ranges, " ranges lack replicas");
+        if (has_report && ranges < std::exchange(fewest, std::min(fewest, ranges))) deadline_.note_progress();
+        if (time_is_over()) return out_of_time(waiting);
+        note(waiting);
+        calls_.pause(kGrowthPollUs);
+    }
+    return problem;
 }
 
 std::string ClusterOperator::shrink() {

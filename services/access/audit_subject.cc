@@ -13,6 +13,7 @@ constexpr size_t kSubjectBytesMax = 2048;
 std::string membership_subject(const pb::ChangeMembership& request) {
     if (request.raise_feature_level() != 0) return str_cat("feature level ", request.raise_feature_level());
     if (request.has_key_rotation()) return str_cat("key rotation ", request.key_rotation().attempt());
+    if (request.tolerate() != 0) return str_cat("tolerate ", request.tolerate());
     std::string text;
     for (int i = 0; i < std::min(request.changes_size(), kMembershipChangesNamedMax); ++i) {
         const pb::ChangeMembership::Change& change = request.changes(i);

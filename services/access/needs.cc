@@ -175,8 +175,10 @@ const char* action_of(pb::ChangeMembership::Change::Kind kind) {
             return "cluster:AddNode";
         case Change::PROMOTE:
         case Change::NOMINATE:
+        case Change::RECRUIT:
             return "cluster:PromoteNode";
         case Change::DEMOTE:
+        case Change::MAKE_HOST:
             return "cluster:DemoteNode";
         case Change::LEAVE:
         case Change::STAY:
@@ -199,7 +201,9 @@ Need need_of(const pb::ChangeMembership& membership) {
         if (may_get_vote) need.rights.push_back({"cluster:PromoteNode", node_arn(change.node_id())});
         if (declares_size) need.rights.push_back({"cluster:RemoveNode", node_arn(change.node_id())});
     }
-    if (declares_size && need.rights.empty()) need.rights.push_back({"cluster:RemoveNode"});
+    // Like a smaller size, a lower tolerance gives up redundancy.
+    if ((declares_size && need.rights.empty()) || membership.tolerate() != 0)
+        need.rights.push_back({"cluster:RemoveNode"});
     if (membership.raise_feature_level() != 0 || need.rights.empty()) need.rights.push_back({"cluster:RaiseFeatures"});
     return need;
 }

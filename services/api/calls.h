@@ -53,6 +53,8 @@ Answer undrain(Call& call);
 Answer decommission(Call& call);
 Answer remove_node(Call& call);
 Answer shrink(Call& call);
+Answer get_tolerance(Call& call);
+Answer set_tolerance(Call& call);
 Answer get_groups(Call& call);
 
 // job_calls.cc; the last three are about the kind that the path names.

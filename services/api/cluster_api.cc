@@ -29,6 +29,8 @@ constexpr Route kRoutes[] = {
     {"DELETE", "/cluster/nodes/{}/drain", undrain, "cluster:DrainNode"},
     {"POST", "/cluster/nodes/{}/decommission", decommission, "cluster:RemoveNode"},
     {"POST", "/cluster/shrink", shrink, "cluster:RemoveNode"},
+    {"GET", "/cluster/tolerate", get_tolerance},
+    {"POST", "/cluster/tolerate/{}", set_tolerance, "cluster:RemoveNode"},
     {"GET", "/cluster/groups", get_groups, "cluster:GetGroups"},
     {"GET", "/cluster/jobs", get_jobs},
     {"DELETE", "/cluster/jobs/{}", cancel_job, "cluster:Rebalance"},

@@ -3,6 +3,7 @@
 
 #include "runtime/members.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 #include "services/api/calls.h"
 #include "services/status/departure.h"
 #include "services/status/health.h"
@@ -290,6 +291,27 @@ Answer remove_node(Call& call) {
 Answer shrink(Call& call) {
     co_await begin_goal(call, MembershipGoal::Kind::kShrink);
     co_return Json::objectValue;
+}
+
+Answer get_tolerance(Call& call) {
+    const pb::ClusterStatus status = co_await call.router.status_with_leader();
+    const pb::NodeStatus* leader = best_informed(status);
+    if (leader == nullptr || leader->id() != status.leader_id())
+        s3::fail(s3::kUnavailable, "the cluster has no leader");
+    co_return tolerance_json(leader->raft().configuration());
+}
+
+Answer set_tolerance(Call& call) {
+    const uint32_t failures = parse_tolerance(call.name);
+    if (failures == 0) s3::fail(kNotFound, str_cat("the number of failures must be from 1 to ", kPromisedFailuresMax));
+    Message request;
+    request->mutable_change_membership()->set_tolerate(failures);
+    const Message reply = co_await call.router.ask_node("", pb::ACTOR_STATUS, 0, std::move(request));
+    const pb::Status& result = s3::status_of(reply);
+    if (result.code() != pb::STATUS_OK)
+        s3::fail(result.code() == pb::STATUS_INVALID_ARGUMENT ? kConflict : s3::kUnavailable, result.message());
+    call.code = kAccepted;
+    co_return tolerance_json(reply->membership_changed().configuration());
 }
 
 }  // namespace sandstore::api

@@ -130,15 +130,16 @@ class Pair {
     const Difference who_;
 };
 
-// Empty unless the third pair was found the same, in all that was compared.
+// Empty unless one replica differs from both of its neighbours in the ring, and all other pairs were found the same.
 std::string outvoted(const pb::Group& group, const Comparison& found) {
     const auto stays = [](const pb::GroupReplica& replica) { return replica.phase() == pb::GroupReplica::STAYS; };
     const bool is_settled =
-        group.replicas_size() == 3 && std::ranges::all_of(group.replicas(), stays) && !group.begins();
+        group.replicas_size() >= 3 && std::ranges::all_of(group.replicas(), stays) && !group.begins();
     if (!is_settled || found.differences.size() != 2 || found.undecided != 0) return "";
     const Difference& first = found.differences[0];
     const Difference& second = found.differences[1];
-    return first.other_node == second.node ? second.node : first.node;
+    if (first.other_node == second.node) return second.node;
+    return second.other_node == first.node ? first.node : "";
 }
 
 // The first page of `rest`, which is left with the keys behind it.
@@ -248,7 +249,7 @@ Task<uint64_t> put_own_rows_aside(Router& router, const pb::Group& group, std::s
 
 Task<> give_up(Router& router, pb::Group group, std::string node, std::set<std::string> damaged) {
     SANDSTORE_CHECK(
-        group.replicas_size() == 3 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) == 1,
+        group.replicas_size() >= 3 && std::ranges::count(group.replicas(), node, &pb::GroupReplica::node) == 1,
         "dropping the replica of group ", group.id(), " on ", node, " without two others");
     const std::string other = group.replicas(group.replicas(0).node() == node ? 1 : 0).node();
     const uint64_t aside = co_await put_own_rows_aside(router, group, node, other, damaged);
@@ -287,7 +288,7 @@ void RehashSchedule::advance_to(uint64_t wall_us) {
     next = std::clamp(next, end - std::min(end, kSlices), end);
 }
 
-// In a ring: of three, the one that is wrong is named twice.
+// In a ring: of three or more, the one that is wrong is named twice.
 Task<> compare_replicas(Router& router, pb::Group group, pb::KeyRange keys, Comparison* found, uint64_t rehash_pages,
                         RehashSchedule* schedule) {
     std::vector<std::string> nodes;

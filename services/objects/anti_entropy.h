@@ -1,8 +1,8 @@
 // Whether the replicas of a range have the same rows. Raft promises it; this looks, for the day when a program or a
 // machine breaks the promise. The tree of a table's rows has the sum of their hashes in each node: so one question to
 // each replica compares any keys, and a difference is found by halving. Writes go on meanwhile. A replica that
-// differs from two others, which agree, is given up: the Balancer makes a new one from theirs. The two may be
-// wrong all the same, when one was made from the other: so rows that only the third has are first put aside.
+// differs from all others, two or more that agree, is given up: the Balancer makes a new one from theirs. They may be
+// wrong all the same, when one was made from another: so rows that only the outvoted one has are first put aside.
 //
 // The tree's hashes date from when the rows were written. So each replica first rehashes the rows, and one with a row
 // that has changed in memory differs from all others. The hourly comparison rehashes one page and a slice.

@@ -8,6 +8,7 @@
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 #include "services/status/feed_status.h"
 #include "services/status/health.h"
 #include "services/status/last_backup.h"
@@ -397,6 +398,15 @@ static Json::Value standby_json(const StandbyStatus& standby) {
     json["shards_behind"] = number(standby.shards_behind);
     json["gaps"] = Json::Value(Json::arrayValue);
     for (const std::string& gap : standby.gaps) json["gaps"].append(gap);
+    return json;
+}
+
+Json::Value tolerance_json(const pb::RaftConfiguration& members) {
+    Json::Value json(Json::objectValue);
+    json["tolerate"] = promised_failures(members);
+    json["chosen"] = members.tolerate() != 0;
+    json["metadata_replicas"] = number(metadata_replicas(members));
+    json["voters"] = members.voters_size();
     return json;
 }
 

@@ -33,6 +33,14 @@ class DrivesTest(S3Test):
     def use_drives(self, count):
         self.drives = [self.home / f"data{number:02}" for number in range(1, count + 1)]
 
+    def label(self, drive, number, server="0123456789abcdef", drives=4):
+        """Writes format 1, which every later release must read."""
+        (drive / ".sandstore").mkdir(parents=True)
+        (drive / ".sandstore/cluster.key").write_text(server * 4 + "\n")
+        (drive / ".sandstore/cluster.key").chmod(0o600)
+        (drive / ".sandstore/drive.json").write_text(
+            f'{{"drives":{drives},"format":1,"number":{number},"server":"{server}"}}\n')
+
     def command(self, *directories):
         return [SANDSTORE, "server", *(directories or [f"{self.home}/data{{01...{len(self.drives):02}}}"]), "--json",
                 f"--address=127.0.0.1:{self.port}", f"--console-address=127.0.0.1:{self.console}",

@@ -13,14 +13,6 @@ from harness import PATIENCE_S, clean_environment, http_get, run, wait_until
 
 
 class Drives(DrivesTest):
-    def label(self, drive, number, server="0123456789abcdef", drives=4):
-        """Writes format 1, which every later release must read."""
-        (drive / ".sandstore").mkdir(parents=True)
-        (drive / ".sandstore/cluster.key").write_text(server * 4 + "\n")
-        (drive / ".sandstore/cluster.key").chmod(0o600)
-        (drive / ".sandstore/drive.json").write_text(
-            f'{{"drives":{drives},"format":1,"number":{number},"server":"{server}"}}\n')
-
     def refusal(self, *directories, variables=ROOT):
         before = sorted(self.home.rglob("*"))
         done = run(self.command(*directories), env=clean_environment(**variables), text=True)
