@@ -65,11 +65,11 @@ class DrivesTest(S3Test):
     def pid_of(self, drive):
         return int([event["pid"] for event in self.events("Starting a node") if event["drive"] == str(drive)][-1])
 
-    def sandstore(self, *words):
+    def sandstore(self, *words, status=(0,)):
         servers = ",".join({event["listen"] for event in self.events("Starting")})
         done = run([SANDSTORE, *words, f"--servers={servers}"], text=True,
                    env=clean_environment(SANDSTORE_ACCESS_KEY=KEY, SANDSTORE_SECRET_KEY=SECRET))
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertIn(done.returncode, status, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
     def await_health(self, wanted, pattern):

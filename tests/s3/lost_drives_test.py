@@ -39,6 +39,10 @@ class LostDrives(DrivesTest):
         groups = json.loads(self.sandstore("cluster", "groups", "--json"))
         return {group["table"]: [replica["node"] for replica in group["replicas"]] for group in groups}
 
+    def have_no_chunks(self, nodes):
+        copies = json.loads(self.sandstore("repair", "status", "--json", status=(0, 1)))["copies"]
+        return copies["current"] and not any(node["places"] for node in copies["nodes"] if node["id"] in nodes)
+
     def tolerance(self, *number):
         return json.loads(self.sandstore("cluster", "tolerate", "--json", *number).partition("\n")[0])
 
@@ -55,11 +59,11 @@ class LostDrives(DrivesTest):
         self.serve(9, SANDSTORE_REPAIR_DELAY="1s")
         lost = []
         for _ in range(4):
+            wait_until("the lost drives' chunks are rebuilt", lambda: self.have_no_chunks(lost), RECOVERY_S)
             lost.append(next(iter(self.replicas().values()))[0])
             self.lose(lost[-1])
             wait_until(f"{lost[-1]} has no replica of any group", lambda: not any(
                 lost[-1] in nodes for nodes in self.replicas().values()), RECOVERY_S)
-            wait_until("the chunks are repaired", lambda: self.is_repaired(lost), RECOVERY_S)
             self.check_service()
 
         # Two former voters return, and two are replaced by empty drives.
@@ -72,9 +76,6 @@ class LostDrives(DrivesTest):
         members = json.loads(self.sandstore("cluster", "members", "--json"))["members"]
         self.assertEqual({member["member"] for member in members if member["id"] in lost}, {"host"})
         self.check_service()
-
-    def is_repaired(self, lost):
-        return True
 
     def test_an_older_server_keeps_its_settings_until_its_operator_chooses(self):
         self.use_drives(7)
