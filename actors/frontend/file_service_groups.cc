@@ -11,6 +11,7 @@
 #include "actors/table/search_tables.h"
 #include "runtime/message_of.h"
 #include "runtime/node_profile.h"
+#include "runtime/tolerance.h"
 
 namespace sandstore {
 
@@ -23,8 +24,8 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
         if (std::ranges::count(configuration_.leaving(), storage.id()) == 0) voters.push_back(&storage);
     }
     const uint64_t drawn = StateHasher(StateHasher::Kind::kGroup).add(table->name()).value();
-    const SpreadRule rule = nodes_.domains().rule_for_voters(kGroupReplicas);
-    if (rule.by_zone || rule.by_rack) {
+    const SpreadRule rule = nodes_.domains().rule_for_voters(kGroupReplicasMin);
+    if (rule.has_domains()) {
         // In a mere rotation, the first node of each zone would be chosen far more often than its neighbors.
         std::ranges::sort(voters, {}, [drawn](const pb::RaftStorage* storage) {
             return StateHasher(StateHasher::Kind::kGroup).add(drawn).add(storage->id()).value();
@@ -39,7 +40,7 @@ void FileService::choose_replicas(pb::MakeTable* table) const {
         const bool is_down = node == nodes_.all().end() || !node->second.is_up;
         return std::pair(is_down, rule.crowding(nodes_.location_of(storage->id()), locations));
     };
-    while (found.size() < kGroupReplicas && !voters.empty()) {
+    while (found.size() < kGroupReplicasMin && !voters.empty()) {
         const auto best = std::ranges::min_element(voters, {}, rank);
         found.push_back(*best);
         locations.push_back(nodes_.location_of((*best)->id()));
@@ -81,6 +82,7 @@ bool FileService::is_guarded(const Message& request) const {
 
 // Other tables begin on the root group's voters. Those are masters, which is where the search catalog belongs.
 bool FileService::is_placed_by_balancer(const pb::MakeTable& table) const {
+    if (promised_failures(configuration_) != 0) return true;
     if (is_search_table(table.name())) return is_shard_table(table.name());
     return std::ranges::any_of(configuration_.profiles(), &pb::NodeProfile::no_data);
 }

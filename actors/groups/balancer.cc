@@ -28,6 +28,7 @@ constexpr uint64_t kShedUs = 5'000'000;
 void Balancer::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
+    if (votes_.request != 0 && message->reply_to() == votes_.request) return on_vote_answer(message, context);
     if (recovery_ && recovery_->asked.contains(message->reply_to())) return on_recovery_answer(message, context);
     if (storage_queries_.contains(message->reply_to())) return on_storage_answer(message, context);
     if (is_answer && step_ == Step::kHandOver) return on_hand_over_answer(message, context);
@@ -41,7 +42,13 @@ void Balancer::receive(Message message, Context& context) {
             return on_role_changed(message->role_changed(), context);
         case pb::Envelope::kConfigurationChanged:
             members_ = message->configuration_changed().configuration();
+            members_index_ = message->configuration_changed().index();
+            if (RangePolicy policy = range_policy(members_); policy != policy_) {
+                policy_ = std::move(policy);
+                plan_rests_until_us_ = 0;
+            }
             labels_.set_configuration(members_);
+            review_votes_soon(kSoonUs, context);
             tell_hosts(context);
             return go_on_soon(kSoonUs, context);
         case pb::Envelope::kClusterView:
@@ -75,6 +82,7 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kPeerDown:
             return on_peer(message->peer_down().node_id(), false, context);
         case pb::Envelope::kTimerFired:
+            if (message->timer_fired().tag() == kVotesTimer) return review_votes(context);
             timer_ = 0;
             return go_on(context);
         default:
@@ -107,6 +115,7 @@ void Balancer::receive(Message message, Context& context) {
 void Balancer::on_start(const pb::StartBalancer& start, Context& context) {
     settings_ = start;  // Also after a reload of the delay.
     up_.insert(start.node_id());
+    down_.note_working(start.node_id(), context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -125,6 +134,9 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     moved_.clear();
     chosen_.clear();
     down_.forget_observations();
+    context.cancel_timer(votes_.timer);
+    votes_ = {};
+    review_votes_soon(kSoonUs, context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -132,12 +144,13 @@ void Balancer::on_peer(const std::string& node, bool up, Context& context) {
     storages_.erase(node);  // It may have a new disk.
     if (up) {
         up_.insert(node);
-        down_.note_working(node);
+        down_.note_working(node, context);
         tell_hosts(context);
     } else {
         up_.erase(node);
         down_.note_failing(node, context);
     }
+    review_votes_soon(kSoonUs, context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -156,7 +169,8 @@ GroupNodes Balancer::known_nodes(Context& context) {
         node.rack = std::move(labels.rack);
         if (node.is_up) continue;
         down_.note_failing(name, context);
-        node.is_away = !maintenance_ && down_.has_lasted(name, settings_->replace_delay_us(), context.now_us());
+        const RepairDelays delays{settings_->replace_delay_us(), settings_->host_replace_delay_us()};
+        node.is_away = !maintenance_ && down_.judge(name, members_, delays, context.now_us()) != Outages::Loss::kNone;
     }
     for (const std::string& name : members_.leaving()) nodes[name].is_leaving = true;
     return nodes;
@@ -172,7 +186,7 @@ void Balancer::on_census(const Message& message, Context& context) {
     }
     if (inputs != judged_) {
         judged_ = std::move(inputs);
-        report_ = judge_groups(groups_, nodes, message->groups_census());
+        report_ = judge_groups(groups_, nodes, message->groups_census(), policy_);
         report_.set_voters_exposure(voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes));
     }
     pb::GroupsReport report = report_;

@@ -13,6 +13,7 @@
 //       ClusterStatus, to its own request: has a node room for a replica?
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
+//       ChangeMembership to the root group's RaftNode, to replace its voters (balancer_votes.cc)
 //       ShardCall (HAND_OVER) to the ShardServices of a shard's data replicas (balancer_hand_over.cc)
 //       GroupsChanged to the GroupHosts of members without the root group's log: what concerns them, or
 //       the differences (balancer_changes.cc)
@@ -69,6 +70,8 @@ class Balancer final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
+    static constexpr uint32_t kVotesTimer = 1;  // The other timer's tag is 0.
+
     enum class Step {
         kIdle,
         kLeader,      // Who leads the group?
@@ -134,7 +137,25 @@ class Balancer final : public Actor {
 
     void on_census(const Message& message, Context& context);
     void begin_move(GroupMove move, Context& context);  // balancer_room.cc
+    void check_next_target(Context& context);
     void on_target_status(const pb::ClusterStatus& status, Context& context);
+    RequestId ask_for_status(const std::string& node, Context& context) const;
+    // If not, the node gets no new replica for a while.
+    bool has_room(const pb::NodeStatus& node, uint32_t group, Context& context);
+
+    // For the voters of the root group: balancer_votes.cc. It runs independently of the steps for other groups.
+    struct VoteChange {
+        TimerId timer = 0;
+        uint64_t due_us = 0;
+        RequestId request = 0;
+        pb::ChangeMembership change;
+        std::string why;
+        std::vector<std::string> unchecked;  // Nodes that are yet to be asked for room; the last one is being asked.
+    };
+    void review_votes_soon(uint64_t delay_us, Context& context);
+    void review_votes(Context& context);
+    void continue_vote_step(Context& context);
+    void on_vote_answer(const Message& message, Context& context);
 
     // What the root group says: balancer_changes.cc. Every change passes through note_group() or forget_group().
     void on_groups_changed(const pb::GroupsChanged& changed, Context& context);
@@ -168,6 +189,9 @@ class Balancer final : public Actor {
     GroupNodes planned_nodes_;              // As the last plan saw them.
     uint64_t plan_rests_until_us_ = 0;      // The last plan found no move. 0: a group has changed since.
     pb::RaftConfiguration members_;
+    uint64_t members_index_ = 0;  // The entry that holds them.
+    RangePolicy policy_;          // Follows from them.
+    VoteChange votes_;
     NodeLabels labels_;
     std::set<std::string> up_;
     Outages down_;
@@ -180,7 +204,8 @@ class Balancer final : public Actor {
     std::string why_;                                // Its move was begun; empty: it goes on.
     std::set<std::string> asked_;                    // Who does not lead it,
     std::string asked_last_;                         // or who does.
-    pb::ChangeGroup planned_;                        // While its new node is asked for room.
+    pb::ChangeGroup planned_;                        // While its new nodes are asked for room:
+    std::vector<std::string> unchecked_;             // those that have not been asked yet.
     std::map<std::string, uint64_t> full_until_us_;  // Nodes that get no new replicas.
     std::set<uint32_t> leaderless_;                  // Moving groups whose leader was not found at the last attempt.
     uint64_t plan_after_us_ = 0;                     // After the root group has refused a change.

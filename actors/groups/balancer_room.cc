@@ -34,32 +34,46 @@ std::string_view shortage_of(const pb::NodeStatus& node, uint64_t replica_bytes)
 void Balancer::begin_move(GroupMove move, Context& context) {
     why_ = std::move(move.why);
     const pb::Group& before = groups_.at(move.change.id());
-    const auto added = std::ranges::find_if(move.change.replicas(), [&before](const pb::GroupReplica& replica) {
-        return copy_on(before, replica.node()) == nullptr;
-    });
-    // Nodes of earlier releases have no memory limit.
-    if (added == move.change.replicas().end() || members_.feature_level() < kAdmissionLevel) {
-        return change(std::move(move.change), context);
-    }
-    const Address target(added->node() == settings_->node_id() ? "" : added->node(), pb::ACTOR_STATUS);
     group_ = move.change.id();
     planned_ = std::move(move.change);
-    pb::ClusterStatusRequest request;
-    request.set_local(true);
-    ask(Step::kRoom, target, message_of(request), context);
+    unchecked_.clear();
+    for (const pb::GroupReplica& replica : planned_.replicas()) {
+        // Nodes of earlier releases have no memory limit.
+        if (copy_on(before, replica.node()) == nullptr && members_.feature_level() >= kAdmissionLevel)
+            unchecked_.push_back(replica.node());
+    }
+    check_next_target(context);
+}
+
+void Balancer::check_next_target(Context& context) {
+    if (unchecked_.empty()) return change(std::move(planned_), context);
+    step_ = Step::kRoom;
+    request_ = ask_for_status(unchecked_.back(), context);
+    unchecked_.pop_back();
 }
 
 void Balancer::on_target_status(const pb::ClusterStatus& status, Context& context) {
     if (status.nodes().empty()) return put_off(status.status().message(), context);
-    const pb::NodeStatus& node = status.nodes(0);
-    const std::string_view shortage = shortage_of(node, merges_.replica_bytes(group_));
-    if (shortage.empty()) return change(std::move(planned_), context);
-    context.warn("A node has no room for a table replica",
-                 {{"node", node.id()}, {"group", group_}, {"lacks", shortage}});
-    std::erase_if(full_until_us_, [&](const auto& entry) { return entry.second <= context.now_us(); });
-    full_until_us_[node.id()] = context.now_us() + kFullForUs;
+    if (has_room(status.nodes(0), group_, context)) return check_next_target(context);
     why_.clear();
     go_on_soon(0, context);
+}
+
+RequestId Balancer::ask_for_status(const std::string& node, Context& context) const {
+    pb::ClusterStatusRequest request;
+    request.set_local(true);
+    const Address status(node == settings_->node_id() ? "" : node, pb::ACTOR_STATUS);
+    return context.ask(status, message_of(request), kAskTimeoutUs);
+}
+
+bool Balancer::has_room(const pb::NodeStatus& node, uint32_t group, Context& context) {
+    const std::string_view shortage = shortage_of(node, group == 0 ? 0 : merges_.replica_bytes(group));
+    if (shortage.empty()) return true;
+    context.warn(group == 0 ? "A node has no room for the root group" : "A node has no room for a table replica",
+                 {{"node", node.id()}, {"group", group}, {"lacks", shortage}});
+    std::erase_if(full_until_us_, [&](const auto& entry) { return entry.second <= context.now_us(); });
+    full_until_us_[node.id()] = context.now_us() + kFullForUs;
+    return false;
 }
 
 }  // namespace sandstore

@@ -15,6 +15,6 @@ inline constexpr int kFindingExamplesMax = 5;
 
 // A node that is missing from `census` is down. Ranges that have been merged away hold no rows and are left out.
 pb::GroupsReport judge_groups(const std::map<uint32_t, pb::Group>& groups, const GroupNodes& members,
-                              const pb::GroupsCensus& census);
+                              const pb::GroupsCensus& census, const RangePolicy& policy = {});
 
 }  // namespace sandstore

@@ -8,9 +8,13 @@
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/shard_plan.h"
 #include "actors/table/search_tables.h"
+#include "runtime/members.h"
 #include "runtime/message.h"
+#include "runtime/node_profile.h"
+#include "runtime/planted.h"
 #include "runtime/status_reason.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 
 namespace sandstore {
 
@@ -47,14 +51,14 @@ constexpr size_t kTargetsPerDomainMax = 8;
 Location location_of_node(const GroupNodes& nodes, const std::string& node) {
     const auto found = nodes.find(node);
     if (found == nodes.end()) return {node, "", ""};
-    return {node, found->second.zone, found->second.rack};
+    return {node, found->second.zone, found->second.rack, found->second.host};
 }
 
 Locations staying_members(const GroupNodes& nodes) {
     Locations members;
     members.reserve(nodes.size());
     for (const auto& [id, node] : nodes) {
-        if (node.is_member && !node.is_leaving) members.push_back({id, node.zone, node.rack});
+        if (node.is_member && !node.is_leaving) members.push_back({id, node.zone, node.rack, node.host});
     }
     return members;
 }
@@ -71,23 +75,43 @@ struct Layout {
         size_t load = 0;
     };
 
+    // Crowding, and then whether the location is on the host that is not to have the majority.
+    using Cost = std::pair<Crowding, bool>;
+    Cost cost(const Location& location, const Locations& others) const {
+        return {rule.crowding(location, others), !policy.majority_host.empty() && location.host != policy.majority_host};
+    }
+
+    const RangePolicy& policy;
     Loads loads;
     SpreadRule rule;
-    std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each zone and rack.
+    std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each domain.
+    size_t hosts = 0;             // Of the targets.
 };
 
-Layout layout_of(GroupList groups, const GroupNodes& nodes) {
-    Layout layout{loads_of(groups, nodes), FailureDomains(staying_members(nodes)).rule_for_voters(kGroupReplicas), {}};
+size_t count_hosts(const Locations& locations) {
+    std::set<std::pair<std::string_view, std::string_view>> hosts;
+    for (const Location& at : locations) hosts.emplace(at.host, at.host.empty() ? at.node : "");
+    return hosts.size();
+}
+
+Layout layout_of(GroupList groups, const GroupNodes& nodes, const RangePolicy& policy) {
+    const Locations members = staying_members(nodes);
+    const size_t voters = std::max(policy.replicas_on(members.size()), kGroupReplicasMin);
+    Layout layout{policy, loads_of(groups, nodes), FailureDomains(members).rule_for_voters(voters), {}};
     std::vector<Layout::Target> homes;
     for (const auto& [id, node] : nodes) {
         if (node.is_home() && node.is_up && !node.is_full)
-            homes.push_back({{id, node.zone, node.rack}, layout.loads.at(id)});
+            homes.push_back({{id, node.zone, node.rack, node.host}, layout.loads.at(id)});
     }
     std::ranges::stable_sort(homes, {}, &Layout::Target::load);
-    std::map<std::pair<std::string_view, std::string_view>, size_t> seen;
+    std::map<std::tuple<std::string_view, std::string_view, std::string_view>, size_t> seen;
     for (const Layout::Target& home : homes) {
-        if (++seen[{home.location.zone, home.location.rack}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
+        const Location& at = home.location;
+        if (++seen[{at.zone, at.rack, at.host}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
     }
+    Locations targets;
+    for (const Layout::Target& target : layout.targets) targets.push_back(target.location);
+    layout.hosts = count_hosts(targets);
     return layout;
 }
 
@@ -103,22 +127,25 @@ bool holds_piece(const Locations& pieces, const Location& location) {
     return std::ranges::count(pieces, location.node, &Location::node) > 0;
 }
 
-// For one more replica: in a zone and rack of its own if that can be, then where there are fewest.
-std::string best_home(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
+// For one more replica: in a zone, rack and host of its own if that can be, then where there are fewest. With `absent`,
+// it is one of those nodes instead of one that is up.
+std::string best_home(const pb::Group& group, const GroupNodes& nodes, const Layout& layout,
+                      const std::set<std::string>* absent = nullptr) {
     Locations staying;
     for (const pb::GroupReplica& replica : group.replicas()) {
         const bool stays = replica.phase() != Phase::GOES && is_home(nodes, replica.node());
         if (stays) staying.push_back(location_of_node(nodes, replica.node()));
     }
     std::string best;
-    std::tuple<Crowding, size_t> best_rank;
+    std::tuple<Layout::Cost, size_t> best_rank;
     for (const auto& [node, load] : layout.loads) {
         const auto own = std::ranges::find(group.replicas(), node, &pb::GroupReplica::node);
         const bool has_one = own != group.replicas().end();
-        if ((has_one && own->phase() != Phase::GOES) || !nodes.at(node).is_up) continue;
+        const bool is_eligible = absent == nullptr ? nodes.at(node).is_up : absent->contains(node);
+        if ((has_one && own->phase() != Phase::GOES) || !is_eligible) continue;
         if (!has_one && nodes.at(node).is_full) continue;
         // One that is on its way out has everything still.
-        const std::tuple rank(layout.rule.crowding(location_of_node(nodes, node), staying), has_one ? 0 : load + 1);
+        const std::tuple rank(layout.cost(location_of_node(nodes, node), staying), has_one ? 0 : load + 1);
         if (!best.empty() && rank >= best_rank) continue;
         best = node;
         best_rank = rank;
@@ -146,6 +173,51 @@ GroupMove move_of(const pb::Group& group, const std::string& from, const std::st
     return move;
 }
 
+// From three replicas on, all that are missing come in one change of the group's voters (RangePolicy::replicas_on).
+std::optional<GroupMove> grow_range(const pb::Group& group, size_t well, const GroupNodes& nodes,
+                                    const Layout& layout) {
+    pb::Group grown = group;
+    std::vector<std::string> homes;
+    while (well + homes.size() < layout.policy.replicas) {
+        const std::string home = best_home(grown, nodes, layout);
+        if (home.empty()) break;
+        *grown.mutable_replicas() = move_of(grown, "", home, "").change.replicas();
+        homes.push_back(home);
+    }
+    const size_t wanted = planted("range-grows-by-one") ? std::min(well + 1, well + homes.size())
+                                                        : layout.policy.replicas_on(well + homes.size());
+    if (wanted <= well) return std::nullopt;
+    GroupMove move;
+    grown = group;
+    for (size_t i = 0; i < wanted - well; ++i) {
+        move = move_of(grown, "", homes[i], str_cat("it needs ", wanted, " replicas"));
+        *grown.mutable_replicas() = move.change.replicas();
+    }
+    return move;
+}
+
+// After the cluster has lowered its promise or its size. The replicas that are down go first, and then the most crowded.
+std::optional<GroupMove> trim_range(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
+    if (std::cmp_less_equal(group.replicas_size(), layout.policy.replicas)) return std::nullopt;
+    Locations kept = replica_locations(group, nodes);
+    const auto is_unwell = [&nodes](const Location& at) {
+        const std::string node(at.node);
+        return !is_home(nodes, node) || !nodes.at(node).is_up;
+    };
+    GroupMove move = move_of(group, "", "", str_cat("it needs only ", layout.policy.replicas, " replicas"));
+    while (kept.size() > layout.policy.replicas) {
+        const auto worst = std::ranges::max_element(kept, {}, [&](const Location& at) {
+            const auto load = layout.loads.find(std::string(at.node));
+            const Locations others = without_piece(kept, static_cast<size_t>(&at - kept.data()));
+            return std::tuple(is_unwell(at), layout.cost(at, others), load == layout.loads.end() ? 0 : load->second);
+        });
+        std::ranges::find(*move.change.mutable_replicas(), worst->node, &pb::GroupReplica::node)->set_phase(Phase::GOES);
+        kept.erase(worst);
+    }
+    if (std::ranges::any_of(kept, is_unwell)) return std::nullopt;
+    return move;
+}
+
 // What the group lacks on the nodes that it has.
 std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
     size_t well = 0;
@@ -158,7 +230,8 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
             lost = replica.node();
         }
     }
-    const size_t wanted = std::min(kGroupReplicas, layout.loads.size());
+    const size_t wanted = std::min(layout.policy.replicas, layout.loads.size());
+    if (well < wanted && well >= kGroupReplicasMin && lost.empty()) return grow_range(group, well, nodes, layout);
     if (well < wanted) {
         const std::string home = best_home(group, nodes, layout);
         if (!home.empty()) {
@@ -174,6 +247,15 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
     return move_of(group, lost, "", str_cat(lost, " is leaving"));
 }
 
+// A quick test that spares most groups the search for a better location.
+bool may_spread_better(const Locations& replicas, bool is_overloaded, const Layout& layout) {
+    const std::string& majority_host = layout.policy.majority_host;
+    if (majority_host.empty() || layout.rule.by_zone || layout.rule.by_rack) {
+        return is_overloaded || (layout.rule.by_host && count_hosts(replicas) < std::min(replicas.size(), layout.hosts));
+    }
+    return std::cmp_not_equal(std::ranges::count(replicas, majority_host, &Location::host), (replicas.size() + 1) / 2);
+}
+
 // Moves the most crowded replica to the least crowded location, if that is an improvement. All replicas must be up: a
 // group that is short of one is not burdened with a move as well.
 std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
@@ -183,19 +265,20 @@ std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& no
     const auto is_well = [&](const pb::GroupReplica& replica) {
         return is_home(nodes, replica.node()) && nodes.at(replica.node()).is_up;
     };
-    if (where.empty() || !std::ranges::all_of(group.replicas(), is_well)) return std::nullopt;
+    if (!may_spread_better(replicas, !where.empty(), layout) || !std::ranges::all_of(group.replicas(), is_well))
+        return std::nullopt;
     const Location* from = nullptr;
     const Location* to = nullptr;
-    std::tuple<Crowding, size_t> from_rank;
+    std::tuple<Layout::Cost, size_t> from_rank;
     for (size_t i = 0; i < replicas.size(); ++i) {
         const Locations others = without_piece(replicas, i);
-        Crowding least = layout.rule.crowding(replicas[i], others);
+        Layout::Cost least = layout.cost(replicas[i], others);
         const std::tuple rank(least, layout.loads.at(std::string(replicas[i].node)));
-        if (least == Crowding{} || (from != nullptr && rank <= from_rank)) continue;
+        if (least == Layout::Cost{} || (from != nullptr && rank <= from_rank)) continue;
         for (const Layout::Target& target : layout.targets) {
-            const Crowding crowding = layout.rule.crowding(target.location, others);
-            if (crowding >= least || holds_piece(replicas, target.location)) continue;
-            least = crowding;
+            const Layout::Cost cost = layout.cost(target.location, others);
+            if (cost >= least || holds_piece(replicas, target.location)) continue;
+            least = cost;
             from = &replicas[i];
             from_rank = rank;
             to = &target.location;
@@ -203,7 +286,8 @@ std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& no
     }
     if (from == nullptr) return std::nullopt;
     return move_of(group, std::string(from->node), std::string(to->node),
-                   str_cat(count, " of its ", replicas.size(), " replicas are ", where));
+                   where.empty() ? std::string("two of its replicas share a host")
+                                 : str_cat(count, " of its ", replicas.size(), " replicas are ", where));
 }
 
 // From a node with many replicas to the one with fewest, when that makes a difference and the group stays as spread.
@@ -218,11 +302,10 @@ std::optional<GroupMove> even_out(GroupList groups, const GroupNodes& nodes, con
             const auto load = layout.loads.find(from);
             if (load == layout.loads.end() || load->second <= most) continue;
             const Locations others = without_piece(replica_locations(group, nodes), static_cast<size_t>(i));
-            const Crowding now = layout.rule.crowding(location_of_node(nodes, from), others);
+            const Layout::Cost now = layout.cost(location_of_node(nodes, from), others);
             for (const Layout::Target& target : layout.targets) {
                 if (target.load + 2 > load->second) break;
-                if (holds_piece(others, target.location) || layout.rule.crowding(target.location, others) > now)
-                    continue;
+                if (holds_piece(others, target.location) || layout.cost(target.location, others) > now) continue;
                 most = load->second;
                 const std::string home(target.location.node);
                 found = move_of(group, from, home, str_cat("rebalancing from ", from, " to ", home));
@@ -275,9 +358,9 @@ void settle(google::protobuf::RepeatedPtrField<pb::GroupReplica>* replicas) {
 enum class Aim { kRepair, kImprove };
 
 std::optional<GroupMove> plan_table_move(GroupList groups, const GroupNodes& nodes, const std::set<uint32_t>& blocked,
-                                         Aim aim) {
+                                         Aim aim, const RangePolicy& policy) {
     if (groups.empty()) return std::nullopt;
-    const Layout layout = layout_of(groups, nodes);
+    const Layout layout = layout_of(groups, nodes, policy);
     std::set<uint32_t> splitting;  // Or merging. Both stay where they are.
     std::set<uint32_t> immovable;
     for (const pb::Group* group : groups) {
@@ -293,10 +376,12 @@ std::optional<GroupMove> plan_table_move(GroupList groups, const GroupNodes& nod
         if (std::optional<GroupMove> move = mend(*group, nodes, layout)) return move;
     }
     if (aim == Aim::kRepair) return std::nullopt;
-    if (unsettled < kSpreadMovesMax && (layout.rule.by_zone || layout.rule.by_rack)) {
+    if (unsettled < kSpreadMovesMax) {
         for (const pb::Group* group : groups) {
             if (splitting.contains(group->id()) || is_moving(*group) || group->gone_at_us() != 0) continue;
             if (immovable.contains(group->id())) continue;
+            if (std::optional<GroupMove> move = trim_range(*group, nodes, layout)) return move;
+            if (!layout.rule.has_domains()) continue;
             if (std::optional<GroupMove> move = spread_out(*group, nodes, layout)) return move;
         }
     }
@@ -330,6 +415,29 @@ void GroupNode::set_profile(const pb::NodeProfile& profile) {
     has_search = !profile.no_search();
     tier = profile.tier();
     max_shards = profile.max_shards();
+    host = profile.host();
+}
+
+size_t RangePolicy::replicas_on(size_t nodes) const {
+    const size_t most = std::min(replicas, nodes);
+    return most > kGroupReplicasMin && most % 2 == 0 ? most - 1 : most;
+}
+
+RangePolicy range_policy(const pb::RaftConfiguration& members) {
+    RangePolicy policy{.replicas = planted("ranges-keep-three-replicas") ? kGroupReplicasMin : metadata_replicas(members)};
+    if (!has_host_labels(members)) return policy;
+    const std::set<std::string> ids = members_of(members);
+    Locations staying;
+    for (const std::string& id : ids) {
+        if (std::ranges::count(members.leaving(), id) == 0) staying.push_back({id, "", "", profile_of(members, id).host()});
+    }
+    if (count_hosts(staying) != 2) return policy;
+    std::map<std::string, int> votes;
+    for (const std::string& voter : members.voters()) {
+        const std::string& host = profile_of(members, voter).host();
+        if (2 * ++votes[host] > members.voters_size()) policy.majority_host = host;
+    }
+    return policy;
 }
 
 GroupNodes nodes_for_tables(GroupNodes nodes) {
@@ -342,13 +450,25 @@ GroupNodes nodes_for_catalog(GroupNodes nodes) {
     return nodes;
 }
 
-pb::Status place_table(const std::string& name, GroupList others, const GroupNodes& nodes, pb::Group* group) {
-    const GroupNodes data_nodes = nodes_for_tables(nodes);
-    const Layout layout = layout_of(others, data_nodes);
+pb::Status place_table(const std::string& name, GroupList others, const GroupNodes& nodes, pb::Group* group,
+                       const RangePolicy& policy, const std::set<std::string>& absent) {
+    const GroupNodes data_nodes = is_search_table(name) ? nodes_for_catalog(nodes) : nodes_for_tables(nodes);
+    const Layout layout = layout_of(others, data_nodes, policy);
     group->set_name(name);
-    for (size_t i = 0; i < kGroupReplicas; ++i) {
-        const std::string home = best_home(*group, data_nodes, layout);
-        if (!home.empty()) group->add_replicas()->set_node(home);
+    const auto overloads = [&](const std::string& home) {
+        Locations after = replica_locations(*group, data_nodes);
+        after.push_back(location_of_node(data_nodes, home));
+        return layout.rule.capacity(after, after.size()) < after.size();
+    };
+    const size_t wanted = policy.replicas_on(layout.loads.size());
+    for (size_t i = 0, up = 0, down = 0; i < wanted; ++i) {
+        std::string home = best_home(*group, data_nodes, layout);
+        const std::string stand_in = down + 1 < up ? best_home(*group, data_nodes, layout, &absent) : "";
+        const bool takes_absent = !stand_in.empty() && (home.empty() || (overloads(home) && !overloads(stand_in)));
+        if (takes_absent) home = stand_in;
+        if (home.empty()) break;
+        ++(takes_absent ? down : up);
+        group->add_replicas()->set_node(home);
     }
     if (!group->replicas().empty()) return {};
     if (!staying_members(data_nodes).empty()) {
@@ -388,12 +508,12 @@ std::string group_exposure(const pb::Group& group, const GroupNodes& nodes) {
     }
     size_t count = 0;
     // Most groups are settled here, without a look at the other nodes.
-    if (SpreadRule{.by_zone = true, .by_rack = true}.overloaded_domain(voters, &count).empty()) return "";
+    if (kNoSharedDomain.overloaded_domain(voters, &count).empty()) return "";
     const Locations members = staying_members(nodes);
-    const SpreadRule rule = FailureDomains(members).rule_for_voters(kGroupReplicas);
+    const SpreadRule rule = FailureDomains(members).rule_for_voters(std::max(voters.size(), kGroupReplicasMin));
     if (!better_exchange(voters, members, rule)) return "";
     const std::string where = rule.overloaded_domain(voters, &count);
-    return str_cat(count, " of its ", voters.size(), " replicas are ", where);
+    return where.empty() ? "" : str_cat(count, " of its ", voters.size(), " replicas are ", where);
 }
 
 std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes) {
@@ -419,7 +539,7 @@ std::string voters_exposure(const std::vector<std::string>& voters, const GroupN
 }
 
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
-                                         const std::set<uint32_t>& blocked) {
+                                         const std::set<uint32_t>& blocked, const RangePolicy& policy) {
     std::vector<const pb::Group*> catalog;
     std::vector<const pb::Group*> tables;
     std::vector<const pb::Group*> shards;
@@ -430,22 +550,23 @@ std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, c
     const GroupNodes data_nodes = nodes_for_tables(nodes);
     // No kind of group waits for a repair while another is merely being balanced.
     for (const Aim aim : {Aim::kRepair, Aim::kImprove}) {
-        std::optional<GroupMove> move = plan_table_move(catalog, masters, blocked, aim);
-        if (!move) move = plan_table_move(tables, data_nodes, blocked, aim);
+        std::optional<GroupMove> move = plan_table_move(catalog, masters, blocked, aim, policy);
+        if (!move) move = plan_table_move(tables, data_nodes, blocked, aim, policy);
         if (!move) move = plan_shard_move(shards, nodes, blocked, aim);
         if (move) return move;
     }
     return std::nullopt;
 }
 
-std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max) {
+std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max,
+                                        const RangePolicy& policy) {
     for (pb::Group& group : groups) {
         settle(group.mutable_replicas());
         group.set_begins(false);
     }
     std::vector<GroupMove> moves;
     while (moves.size() < moves_max) {
-        std::optional<GroupMove> move = plan_group_move(groups, nodes);
+        std::optional<GroupMove> move = plan_group_move(groups, nodes, {}, policy);
         if (!move) break;
         pb::Group& moved = *std::ranges::find(groups, move->change.id(), &pb::Group::id);
         *moved.mutable_replicas() = move->change.replicas();

@@ -106,6 +106,7 @@ void RaftCore::go_on_alone() {
     if (is_root && !before.founding().empty()) alone.add_recovered_indexes(held);
     if (is_root && before.feature_level() >= kExpectedNodesLevel) keep_expected_nodes(before, &alone);
     keep_rotation_record(before, &alone);
+    alone.set_tolerate(before.tolerate());
     set_term(first_term(options_.recover_founding, term_), "");
     append_configuration(alone);
     uncommitted_.clear();

@@ -8,7 +8,6 @@
 #include "runtime/text.h"
 #include "runtime/tolerance.h"
 #include "services/status/departure.h"
-#include "services/status/replicated_data.h"
 
 namespace sandstore {
 
@@ -89,7 +88,7 @@ std::string ClusterOperator::tolerate(uint32_t failures) {
     pb::ChangeMembership request;
     request.set_tolerate(failures);
     std::string problem = change(request, [&](const pb::RaftConfiguration& now) { return now.tolerate() == failures; });
-    for (uint64_t fewest = UINT64_MAX; problem.empty(); problem = look_with_leader()) {
+    for (; problem.empty(); problem = look_with_leader()) {
         const pb::RaftConfiguration& now = leader().configuration();
         const pb::GroupsReport& groups = status_.groups();
         const uint64_t ranges = groups.under_replicated().count() - groups.under_replicated().shards();
@@ -98,7 +97,7 @@ std::string ClusterOperator::tolerate(uint32_t failures) {
         if (has_report && has_voters && ranges == 0) return "";
         const std::string waiting = str_cat("the root group has ", now.voters_size(), " of ", root_voters(now),
                                             " voters, and ", ranges, " ranges lack replicas");
-        if (has_report && ranges < std::exchange(fewest, std::min(fewest, ranges))) deadline_.note_progress();
+        if (has_report) deadline_.note_remaining("ranges", ranges, calls_.now_us());
         if (time_is_over()) return out_of_time(waiting);
         note(waiting);
         calls_.pause(kGrowthPollUs);
