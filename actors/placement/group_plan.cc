@@ -78,7 +78,8 @@ struct Layout {
     // Crowding, and then whether the location is on the host that is not to have the majority.
     using Cost = std::pair<Crowding, bool>;
     Cost cost(const Location& location, const Locations& others) const {
-        return {rule.crowding(location, others), !policy.majority_host.empty() && location.host != policy.majority_host};
+        return {rule.crowding(location, others),
+                !policy.majority_host.empty() && location.host != policy.majority_host};
     }
 
     const RangePolicy& policy;
@@ -211,7 +212,8 @@ std::optional<GroupMove> trim_range(const pb::Group& group, const GroupNodes& no
             const Locations others = without_piece(kept, static_cast<size_t>(&at - kept.data()));
             return std::tuple(is_unwell(at), layout.cost(at, others), load == layout.loads.end() ? 0 : load->second);
         });
-        std::ranges::find(*move.change.mutable_replicas(), worst->node, &pb::GroupReplica::node)->set_phase(Phase::GOES);
+        std::ranges::find(*move.change.mutable_replicas(), worst->node, &pb::GroupReplica::node)
+            ->set_phase(Phase::GOES);
         kept.erase(worst);
     }
     if (std::ranges::any_of(kept, is_unwell)) return std::nullopt;
@@ -251,7 +253,8 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
 bool may_spread_better(const Locations& replicas, bool is_overloaded, const Layout& layout) {
     const std::string& majority_host = layout.policy.majority_host;
     if (majority_host.empty() || layout.rule.by_zone || layout.rule.by_rack) {
-        return is_overloaded || (layout.rule.by_host && count_hosts(replicas) < std::min(replicas.size(), layout.hosts));
+        return is_overloaded ||
+               (layout.rule.by_host && count_hosts(replicas) < std::min(replicas.size(), layout.hosts));
     }
     return std::cmp_not_equal(std::ranges::count(replicas, majority_host, &Location::host), (replicas.size() + 1) / 2);
 }
@@ -424,12 +427,14 @@ size_t RangePolicy::replicas_on(size_t nodes) const {
 }
 
 RangePolicy range_policy(const pb::RaftConfiguration& members) {
-    RangePolicy policy{.replicas = planted("ranges-keep-three-replicas") ? kGroupReplicasMin : metadata_replicas(members)};
+    RangePolicy policy{.replicas =
+                           planted("ranges-keep-three-replicas") ? kGroupReplicasMin : metadata_replicas(members)};
     if (!has_host_labels(members)) return policy;
     const std::set<std::string> ids = members_of(members);
     Locations staying;
     for (const std::string& id : ids) {
-        if (std::ranges::count(members.leaving(), id) == 0) staying.push_back({id, "", "", profile_of(members, id).host()});
+        if (std::ranges::count(members.leaving(), id) == 0)
+            staying.push_back({id, "", "", profile_of(members, id).host()});
     }
     if (count_hosts(staying) != 2) return policy;
     std::map<std::string, int> votes;

@@ -92,7 +92,7 @@ class VotePlanner {
     // Whether there is a kind of domain of which `after` needs one for a majority, and the present voters do not.
     bool weakens(const SpreadRule& rule, const Locations& after) const {
         if (planted("vote-crowds-a-host")) return false;
-        const auto is_weakened = [&](bool SpreadRule::* kind) {
+        const auto is_weakened = [&](bool SpreadRule::*kind) {
             SpreadRule one_kind{.per_domain_max = rule.per_domain_max};
             one_kind.*kind = rule.*kind;
             size_t count = 0;
@@ -192,7 +192,8 @@ class VotePlanner {
         }
         if (goal.gain.empty()) return std::nullopt;
         for (const std::string& id : goal.gain) add(Change::PROMOTE, id);
-        if (!goal.loses.empty()) add(planted("former-voter-keeps-log") ? Change::DEMOTE : Change::MAKE_HOST, goal.loses);
+        if (!goal.loses.empty())
+            add(planted("former-voter-keeps-log") ? Change::DEMOTE : Change::MAKE_HOST, goal.loses);
         return step;
     }
 

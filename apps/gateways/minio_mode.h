@@ -22,7 +22,7 @@ struct MinioMode {
     std::map<std::string, std::string> providers = {};        // Records in JSON, by name.
     size_t drives = 1;
     uint32_t tolerate = 0;  // Recorded as `cluster tolerate` does, unless a number is recorded already. 0: none is.
-    int supervisor = -1;  // With several drives, the socket of drive_link.h.
+    int supervisor = -1;    // With several drives, the socket of drive_link.h.
 };
 
 // The setting of this process. Like a flag, it changes only before the node starts.

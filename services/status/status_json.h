@@ -15,7 +15,7 @@ Json::Value status_json(const pb::ClusterStatus& status);
 // The first group and these, each with its leader.
 Json::Value groups_json(const pb::ClusterStatus& status, const std::vector<pb::Group>& tables);
 Json::Value tolerance_json(const pb::RaftConfiguration& members);  // Of runtime/tolerance.h.
-std::string status_json_text(const pb::ClusterStatus& status);  // Indented, with a newline at the end.
+std::string status_json_text(const pb::ClusterStatus& status);     // Indented, with a newline at the end.
 // What of it is about the copies of chunks.
 std::string repair_json_text(const pb::ClusterStatus& status);
 

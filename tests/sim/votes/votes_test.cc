@@ -211,7 +211,8 @@ class VoteSite {
     void check_members() {
         const RaftCore* leader = cluster_.core_of(leader_);
         if (leader == nullptr || !leader->is_leader()) leader = cluster_.core_of(leader_ = cluster_.leader());
-        if (leader == nullptr || !leader->is_configuration_committed() || leader->configuration_index() <= index_) return;
+        if (leader == nullptr || !leader->is_configuration_committed() || leader->configuration_index() <= index_)
+            return;
         index_ = leader->configuration_index();
         const Members before = std::exchange(members_, leader->configuration().message());
         note_wrong(members_.voters_size() < before.voters_size(), "a change has reduced the voters");
@@ -225,7 +226,8 @@ class VoteSite {
 
     void check_delivery(const std::string& id, const Message& message) {
         if (message->has_raft_status() && message->from_instance() == 0 && message->from_node().empty())
-            note_wrong(message->raft_status().removed() && !lists(members_.learners(), id), id + " reports its removal");
+            note_wrong(message->raft_status().removed() && !lists(members_.learners(), id),
+                       id + " reports its removal");
         if (!message->has_groups_changed()) return;
         for (const pb::Group& group : message->groups_changed().changes().groups()) {
             const auto staying = group.replicas_size() -
@@ -410,7 +412,8 @@ INSTANTIATE_TEST_SUITE_P(
         Story{"four_of_nine",
               four_of_nine_drives_are_lost_in_turn,
               {"lost-voter-stays", "vote-taken-first", "former-voter-keeps-log", "former-voter-is-removed"}},
-        Story{"crowded", crowded_voters_are_spread_and_survive_each_host, {"crowded-voters-stay", "vote-crowds-a-host"}},
+        Story{
+            "crowded", crowded_voters_are_spread_and_survive_each_host, {"crowded-voters-stay", "vote-crowds-a-host"}},
         Story{"same_host", a_vote_stays_on_its_host, {"vote-leaves-its-host"}},
         Story{"short_outage", a_short_outage_or_maintenance_moves_no_vote, {"vote-moves-without-delay"}},
         Story{"no_promise", without_a_promise_only_a_spare_data_node_replaces_a_voter, {"demoted-learner-gets-vote"}},

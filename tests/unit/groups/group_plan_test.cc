@@ -192,7 +192,8 @@ TEST(GroupPlan, from_any_placement_the_moves_end_with_no_group_exposed) {
         std::vector<pb::Group> groups;
         for (uint32_t id = 1; id <= 8; ++id) {
             std::set<std::string> chosen;
-            while (chosen.size() < kGroupReplicasMin) chosen.insert("n" + std::to_string(1 + random.next() % some.size()));
+            while (chosen.size() < kGroupReplicasMin)
+                chosen.insert("n" + std::to_string(1 + random.next() % some.size()));
             groups.push_back(group(id, {chosen.begin(), chosen.end()}));
         }
         const std::vector<GroupMove> moves = plan_group_moves(groups, some, 100);
