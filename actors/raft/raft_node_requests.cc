@@ -250,7 +250,9 @@ void RaftNode::on_status_request(const Message& message, Context& context) {
     }
     status.set_ask_to_rejoin(core_->options().ask_to_rejoin);
     status.set_feature_level(core_->options().feature_level);
-    status.set_awaited_level(core_->awaited_level());
+    // A former voter never learns what its own log has committed, but the leader's list is committed.
+    const bool is_told_of_level = goes_by_facts() && members.configuration().feature_level() >= core_->awaited_level();
+    status.set_awaited_level(is_told_of_level ? 0 : core_->awaited_level());
     if (core_->follows()) {
         if (core_->standing().ByteSizeLong() > 0) *status.mutable_standing() = core_->standing();
         status.set_leader_silent_us(core_->leader_silent_us(context.now_us()));

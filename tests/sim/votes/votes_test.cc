@@ -88,13 +88,16 @@ class VoteSite {
 
     void await(const std::string& what, const std::function<bool()>& holds) {
         for (const uint64_t end_us = cluster_.runtime().now_us() + kPatienceUs; !holds(); run_for(kSecond / 5))
-            require(cluster_.runtime().now_us() < end_us, str_cat("never: ", what, "\n", members_.ShortDebugString()));
+            require(cluster_.runtime().now_us() < end_us, str_cat("never: ", what));
     }
 
     void await_health() {
-        await("the cluster is healthy", [this] {
+        std::string what;
+        await(what, [&] {
             const Message reply = ask_leader(pb::ACTOR_STATUS, message_of(pb::ClusterStatusRequest()));
-            return cluster_health(reply->cluster_status()).yes;
+            const Verdict health = cluster_health(reply->cluster_status());
+            what = "health, because " + health.why;
+            return health.yes;
         });
     }
 
