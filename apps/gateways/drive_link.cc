@@ -60,22 +60,9 @@ Task<> set_default_coding(cluster::Router& router, size_t drives) {
     }
 }
 
-// A number that the operator has chosen stays. Returns once this node knows that one is recorded.
-Task<> set_default_tolerance(cluster::Router& router, uint32_t tolerate) {
-    for (;; co_await router.sleep(kEagerHeartbeatUs)) {
-        const Message own = co_await router.ask_node("", pb::ACTOR_RAFT, 0, message_of(pb::RaftStatusRequest()));
-        if (own->raft_status().configuration().tolerate() != 0) co_return;
-        if (own->raft_status().configuration_index() == 0) continue;
-        pb::ChangeMembership request;
-        request.set_tolerate(tolerate);
-        request.set_if_configuration_index(own->raft_status().configuration_index());
-        co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
-    }
-}
-
 // The default coding follows from the tolerance.
 Task<> set_defaults(cluster::Router& router) {
-    if (minio_mode().tolerate != 0) co_await set_default_tolerance(router, minio_mode().tolerate);
+    co_await settle_tolerance(router, UINT64_MAX);
     co_await set_default_coding(router, minio_mode().drives);
 }
 
@@ -125,6 +112,23 @@ std::optional<Json::Value> receive_drive_message(int link) {
     const ssize_t bytes = ::recv(link, buffer, sizeof(buffer), MSG_DONTWAIT);
     std::string ignored;
     return bytes > 0 ? parse_json(std::string_view(buffer, bytes), &ignored) : std::nullopt;
+}
+
+// A number that the operator has chosen stays.
+Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
+    while (router.now_us() < until_us) {
+        const pb::NodeStatus self = co_await read_own_status(router);
+        const pb::RaftConfiguration& members = self.raft().configuration();
+        const bool is_labeled = !members.voters().empty() && unrecorded_roles(self, members).empty();
+        if (is_labeled && (minio_mode().tolerate == 0 || members.tolerate() != 0)) co_return;
+        if (is_labeled) {
+            pb::ChangeMembership request;
+            request.set_tolerate(minio_mode().tolerate);
+            request.set_if_configuration_index(self.raft().configuration_index());
+            co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
+        }
+        co_await router.sleep(kEagerHeartbeatUs);
+    }
 }
 
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting) {

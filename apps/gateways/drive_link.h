@@ -7,6 +7,7 @@
 
 #include <json/value.h>
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 
@@ -23,6 +24,10 @@ class Router;
 // Neither waits. A message that does not fit into the socket is dropped.
 void send_drive_message(int link, const Json::Value& message);
 std::optional<Json::Value> receive_drive_message(int link);
+
+// Waits, at most until `until_us`, for the log to have this node's --host and MinioMode::tolerate, which it records.
+// Tables that are created earlier begin with fewer replicas than the server promises.
+Task<> settle_tolerance(cluster::Router& router, uint64_t until_us);
 
 // Serves MinioMode::supervisor until the task is destroyed, and sets the server's default erasure coding.
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "apps/gateways/drive_link.h"
 #include "apps/gateways/minio_identities.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_webhooks.h"
@@ -60,6 +61,7 @@ Task<> MinioRoutes::start() {
         co_await router.world().sleep(kMinioStartPollUs);
         is_ready = co_await passes(Check::kWrite);
     }
+    if (minio_mode().drives > 1) co_await settle_tolerance(router, until_us);
     co_await buckets_.start();
     if (gateway_.options().keeper) co_await store_minio_providers(*gateway_.options().keeper);
     if (gateway_.options().feed) co_await define_minio_webhooks(*gateway_.options().feed);

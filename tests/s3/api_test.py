@@ -42,12 +42,19 @@ class Api(WithApi):
         self.look_around()
         self.begin_and_end_jobs()
         self.keep_records()
+        self.choose_tolerance()
         self.take_nodes_out()
         self.assertTrue(all(self.s3.get(f"photos/{number}").body == bytes([number]) * MIB for number in range(8)))
         self.assertEqual(self.api.unseen, {("post", "/access/temporary-keys")})  # See people_test.py.
         with open(f"{harness.SOURCE_DIR}/services/api/cluster_api.cc") as file:
             for method, path in re.findall(r'\{"([A-Z]+)", "(/\S+)",', file.read()):
                 self.api.check(method, path, 400, {"error": ""})
+
+    def choose_tolerance(self):
+        self.assertEqual(self.call("GET /cluster/tolerate")["tolerate"], 0)
+        self.call("POST /cluster/tolerate/4", 404)
+        self.assertEqual(self.call("POST /cluster/tolerate/1", 202, again=(503,)),
+                         {"tolerate": 1, "chosen": True, "metadata_replicas": 3, "voters": 4})
 
     def look_around(self):
         wait_until("all is well", lambda: self.call("GET /cluster/health")["status"] == "healthy")

@@ -51,6 +51,7 @@ class LostDrives(DrivesTest):
         self.assertEqual(self.tolerance(), {"tolerate": 2, "chosen": False, "metadata_replicas": 5, "voters": 5})
         root, *tables = self.replicas().values()
         self.assertEqual({len(nodes) for nodes in tables}, {5})
+        self.assertNotIn("it needs 5 replicas", self.log())  # No write was acknowledged by fewer.
         for node in sorted(root, key=lambda node: -sum(node in nodes for nodes in tables))[:2]:
             self.lose(node)
         self.check_service()
@@ -76,6 +77,11 @@ class LostDrives(DrivesTest):
         members = json.loads(self.sandstore("cluster", "members", "--json"))["members"]
         self.assertEqual({member["member"] for member in members if member["id"] in lost}, {"host"})
         self.check_service()
+
+    def test_minios_storage_class_chooses_three_drives(self):
+        self.serve(7, MINIO_STORAGE_CLASS_STANDARD="EC:3")
+        self.assertEqual({len(nodes) for nodes in self.replicas().values()}, {7})
+        self.assertNotRegex(self.log(), "it needs . replicas|MINIO_STORAGE_CLASS_STANDARD")
 
     def test_an_older_server_keeps_its_settings_until_its_operator_chooses(self):
         self.use_drives(7)

@@ -41,7 +41,7 @@ pb::ChangeObject put_of(uint64_t number) {
 
 class ObjectsRun {
  public:
-    explicit ObjectsRun(uint64_t seed) : dice_(seed, 15), cluster_(3, seed, options()) {
+    explicit ObjectsRun(uint64_t seed, int nodes = 3) : dice_(seed, 15), cluster_(nodes, seed, options(nodes)) {
         for (const std::string& id : cluster_.ids()) addresses_[id] = SimNetwork::address_of(id);
         for (const std::string& id : cluster_.ids()) start(id);
     }
@@ -98,8 +98,9 @@ class ObjectsRun {
         std::vector<Task<>> clients;
     };
 
-    static SimOptions options() {
+    static SimOptions options(int nodes) {
         SimOptions options;
+        for (int i = 1; nodes > 3 && i <= nodes; ++i) options.host_labels[str_cat("node-", i)] = "a";  // Five replicas.
         options.range_rows_max = 24;
         options.snapshot_log_bytes = 20'000;
         return options;
@@ -527,6 +528,11 @@ TEST(SimObjects, a_replica_that_differs_is_made_anew_whether_it_leads_or_not) {
         for (const char* node : {"node-1", "node-2", "node-3"})
             EXPECT_EQ(ObjectsRun(seed).run_with_a_wrong_row_on(node), "") << node << ", seed " << seed;
     }
+}
+
+TEST(SimObjects, one_of_five_replicas_that_differs_is_rebuilt) {
+    for (const char* node : {"node-1", "node-3", "node-5"})
+        EXPECT_EQ(ObjectsRun(1, 5).run_with_a_wrong_row_on(node), "") << node;
 }
 
 TEST(SimObjects, rows_that_only_the_outvoted_replica_has_are_put_aside) {
