@@ -28,7 +28,7 @@ constexpr uint64_t kShedUs = 5'000'000;
 void Balancer::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
-    if (votes_.request != 0 && message->reply_to() == votes_.request) return on_vote_answer(message, context);
+    if (const auto delay_us = votes_.on_answer(message, &room_, context)) return review_votes_soon(*delay_us, context);
     if (recovery_ && recovery_->asked.contains(message->reply_to())) return on_recovery_answer(message, context);
     if (storage_queries_.contains(message->reply_to())) return on_storage_answer(message, context);
     if (is_answer && step_ == Step::kHandOver) return on_hand_over_answer(message, context);
@@ -82,7 +82,12 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kPeerDown:
             return on_peer(message->peer_down().node_id(), false, context);
         case pb::Envelope::kTimerFired:
-            if (message->timer_fired().tag() == kVotesTimer) return review_votes(context);
+            if (message->timer_fired().tag() == VoteKeeper::kTimerTag) {
+                if (!leads_) return;
+                const uint64_t delay_us =
+                    votes_.review(members_, members_index_, known_nodes(context), settings_->node_id(), context);
+                return review_votes_soon(delay_us, context);
+            }
             timer_ = 0;
             return go_on(context);
         default:
@@ -134,8 +139,7 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     moved_.clear();
     chosen_.clear();
     down_.forget_observations();
-    context.cancel_timer(votes_.timer);
-    votes_ = {};
+    votes_.stop(context);
     review_votes_soon(kSoonUs, context);
     go_on_soon(kSoonUs, context);
 }
@@ -162,8 +166,7 @@ GroupNodes Balancer::known_nodes(Context& context) {
         node.is_up = up_.contains(name);
         node.set_profile(profile_of(members_, name));
         if (name == members_.standby()) node.is_master = node.is_data = false;
-        const auto full = full_until_us_.find(name);
-        node.is_full = full != full_until_us_.end() && full->second > context.now_us();
+        node.is_full = room_.is_full(name, context.now_us());
         NodeLabels::Labels labels = labels_.of(name);
         node.zone = std::move(labels.zone);
         node.rack = std::move(labels.rack);
@@ -208,6 +211,12 @@ void Balancer::go_on_soon(uint64_t delay_us, Context& context) {
     context.cancel_timer(timer_);
     timer_ = context.arm_timer(delay_us, 0);
     timer_due_us_ = due_us;
+}
+
+void Balancer::review_votes_soon(uint64_t delay_us, Context& context) {
+    if (!settings_ || !leads_) return;
+    const uint64_t due_us = std::max(context.now_us() + delay_us, leads_since_us_ + kClusterSettlesUs);
+    votes_.schedule(members_, up_, due_us - context.now_us(), context);
 }
 
 void Balancer::go_on(Context& context) {

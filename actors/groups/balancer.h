@@ -13,7 +13,7 @@
 //       ClusterStatus, to its own request: has a node room for a replica?
 // Out   Propose (ChangeGroup, SplitGroup) to the first group's RaftNode, Mutation (MergeGroup) to its FileService
 //       RaftStatusRequest and ChangeMembership to the RaftNodes of other groups, on any node
-//       ChangeMembership to the root group's RaftNode, to replace its voters (balancer_votes.cc)
+//       ChangeMembership to the root group's RaftNode, to replace its voters (vote_keeper.h)
 //       ShardCall (HAND_OVER) to the ShardServices of a shard's data replicas (balancer_hand_over.cc)
 //       GroupsChanged to the GroupHosts of members without the root group's log: what concerns them, or
 //       the differences (balancer_changes.cc)
@@ -37,8 +37,10 @@
 #include <vector>
 
 #include "actors/groups/merge_plan.h"
+#include "actors/groups/node_room.h"
 #include "actors/groups/standby_plan.h"
 #include "actors/groups/standby_splits.h"
+#include "actors/groups/vote_keeper.h"
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/group_plan.h"
 #include "actors/placement/outages.h"
@@ -54,7 +56,6 @@ class Balancer final : public Actor {
     static constexpr uint64_t kRestUs = 2'000'000;  // While nothing is on its way; somebody may be away for too long.
     static constexpr uint64_t kRetryUs = 500'000;   // Of a group that could not go on.
     static constexpr uint64_t kRetryPerLeaderlessUs = 20'000;  // Added, so that many of them leave time for the others.
-    static constexpr uint64_t kFullForUs = 30'000'000;         // A node without room is asked again after this.
     static constexpr uint64_t kAskTimeoutUs = 3'000'000;
     static constexpr uint64_t kChosenForUs = 10'000'000;      // A new table counts as load before it is in the log.
     static constexpr size_t kMovesAtOnce = 4;                 // More are begun when these are done.
@@ -70,8 +71,6 @@ class Balancer final : public Actor {
     void receive(Message message, Context& context) override;
 
  private:
-    static constexpr uint32_t kVotesTimer = 1;  // The other timer's tag is 0.
-
     enum class Step {
         kIdle,
         kLeader,      // Who leads the group?
@@ -139,23 +138,7 @@ class Balancer final : public Actor {
     void begin_move(GroupMove move, Context& context);  // balancer_room.cc
     void check_next_target(Context& context);
     void on_target_status(const pb::ClusterStatus& status, Context& context);
-    RequestId ask_for_status(const std::string& node, Context& context) const;
-    // If not, the node gets no new replica for a while.
-    bool has_room(const pb::NodeStatus& node, uint32_t group, Context& context);
-
-    // For the voters of the root group: balancer_votes.cc. It runs independently of the steps for other groups.
-    struct VoteChange {
-        TimerId timer = 0;
-        uint64_t due_us = 0;
-        RequestId request = 0;
-        pb::ChangeMembership change;
-        std::string why;
-        std::vector<std::string> unchecked;  // Nodes that are yet to be asked for room; the last one is being asked.
-    };
     void review_votes_soon(uint64_t delay_us, Context& context);
-    void review_votes(Context& context);
-    void continue_vote_step(Context& context);
-    void on_vote_answer(const Message& message, Context& context);
 
     // What the root group says: balancer_changes.cc. Every change passes through note_group() or forget_group().
     void on_groups_changed(const pb::GroupsChanged& changed, Context& context);
@@ -191,7 +174,8 @@ class Balancer final : public Actor {
     pb::RaftConfiguration members_;
     uint64_t members_index_ = 0;  // The entry that holds them.
     RangePolicy policy_;          // Follows from them.
-    VoteChange votes_;
+    VoteKeeper votes_;
+    NodeRoom room_;
     NodeLabels labels_;
     std::set<std::string> up_;
     Outages down_;
@@ -200,19 +184,18 @@ class Balancer final : public Actor {
     uint64_t timer_due_us_ = 0;
     Step step_ = Step::kIdle;
     RequestId request_ = 0;
-    uint32_t group_ = 0;                             // Which is being seen to.
-    std::string why_;                                // Its move was begun; empty: it goes on.
-    std::set<std::string> asked_;                    // Who does not lead it,
-    std::string asked_last_;                         // or who does.
-    pb::ChangeGroup planned_;                        // While its new nodes are asked for room:
-    std::vector<std::string> unchecked_;             // those that have not been asked yet.
-    std::map<std::string, uint64_t> full_until_us_;  // Nodes that get no new replicas.
-    std::set<uint32_t> leaderless_;                  // Moving groups whose leader was not found at the last attempt.
-    uint64_t plan_after_us_ = 0;                     // After the root group has refused a change.
-    std::map<uint32_t, uint64_t> put_off_us_;        // Groups that cannot go on before.
-    std::map<uint32_t, std::string> splits_;         // That are wanted, and where.
-    bool splits_now_ = false;                        // This is what the group is being seen to for,
-    std::optional<GroupMerge> merge_;                // or this.
+    uint32_t group_ = 0;                       // Which is being seen to.
+    std::string why_;                          // Its move was begun; empty: it goes on.
+    std::set<std::string> asked_;              // Who does not lead it,
+    std::string asked_last_;                   // or who does.
+    pb::ChangeGroup planned_;                  // While its new nodes are asked for room:
+    std::vector<std::string> unchecked_;       // those that have not been asked yet.
+    std::set<uint32_t> leaderless_;            // Moving groups whose leader was not found at the last attempt.
+    uint64_t plan_after_us_ = 0;               // After the root group has refused a change.
+    std::map<uint32_t, uint64_t> put_off_us_;  // Groups that cannot go on before.
+    std::map<uint32_t, std::string> splits_;   // That are wanted, and where.
+    bool splits_now_ = false;                  // This is what the group is being seen to for,
+    std::optional<GroupMerge> merge_;          // or this.
     MergePlan merges_;
     std::set<uint32_t> moved_;  // Groups whose rows are all where they belong.
     bool maintenance_ = false;

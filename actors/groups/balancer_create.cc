@@ -1,5 +1,6 @@
 // Balancer: chooses the first replicas of a new search shard, and of a new table if the cluster has a promise
-// (runtime/tolerance.h) or not every member is a data node. The FileService asks, and then proposes the table with that choice.
+// (runtime/tolerance.h) or not every member is a data node. The FileService asks, and then proposes the table with
+// that choice.
 //
 // The votes of a new group are bound to the storage of its first replicas. The root configuration has the storage ids
 // of its voters; other nodes are asked for theirs, once for each connection.
@@ -81,7 +82,8 @@ void Balancer::wait_for_storage(const std::string& node, Creation creation, Cont
     const auto is_asked = [&node](const auto& entry) { return entry.second.node == node; };
     auto query = std::ranges::find_if(storage_queries_, is_asked);
     if (query == storage_queries_.end()) {
-        query = storage_queries_.emplace(ask_for_status(node, context), StorageQuery{node, {}}).first;
+        query =
+            storage_queries_.emplace(NodeRoom::ask(node, settings_->node_id(), context), StorageQuery{node, {}}).first;
     }
     query->second.waiting.push_back(std::move(creation));
 }

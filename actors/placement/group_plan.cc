@@ -197,7 +197,7 @@ std::optional<GroupMove> grow_range(const pb::Group& group, size_t well, const G
     return move;
 }
 
-// After the cluster has lowered its promise or its size. The replicas that are down go first, and then the most crowded.
+// After the cluster has lowered its promise or its size. Replicas that are down go first, then the most crowded.
 std::optional<GroupMove> trim_range(const pb::Group& group, const GroupNodes& nodes, const Layout& layout) {
     if (std::cmp_less_equal(group.replicas_size(), layout.policy.replicas)) return std::nullopt;
     Locations kept = replica_locations(group, nodes);

@@ -136,7 +136,7 @@ class VotePlanner {
         return std::nullopt;
     }
 
-    // All at once, and only to an odd number: a fourth voter tolerates nothing more, and may give a host half the votes.
+    // All at once, and only to an odd number: a fourth voter tolerates no more, and may give a host half the votes.
     std::optional<VoteGoal> grow() const {
         size_t wanted = std::min(metadata_replicas(members_), seats_.size() + spares_.size());
         wanted -= wanted % 2 == 0 && wanted > 0 ? 1 : 0;

@@ -284,8 +284,8 @@ void RaftCore::on_request_vote(std::string_view from, const pb::RequestVote& req
 }
 
 void RaftCore::on_vote_reply(std::string_view from, const pb::VoteReply& reply) {
-    // Somebody knows a newer configuration, committed and without us. A former voter keeps running as a host, and after a
-    // restart it must also stop campaigning if it has that configuration already.
+    // Somebody knows a newer configuration, committed and without us. A former voter keeps running as a host. After
+    // a restart it must also stop campaigning if it has that configuration already.
     const bool is_confirmed_host = reply.is_host() && reply.not_member_at() == configuration_index();
     if ((reply.not_member_at() > configuration_index() || is_confirmed_host) && !configuration().empty()) {
         if (reply.not_member_at() >= told_removed_at_) is_told_host_ = reply.is_host();
