@@ -28,6 +28,7 @@ constexpr uint64_t kShedUs = 5'000'000;
 void Balancer::receive(Message message, Context& context) {
     const bool is_answer = message->reply_to() != 0 && message->reply_to() == request_;
     if (is_answer) request_ = 0;
+    if (const auto delay_us = votes_.on_answer(message, &room_, context)) return review_votes_soon(*delay_us, context);
     if (recovery_ && recovery_->asked.contains(message->reply_to())) return on_recovery_answer(message, context);
     if (fences_.on_answer(message, context)) return;
     if (storage_queries_.contains(message->reply_to())) return on_storage_answer(message, context);
@@ -42,8 +43,14 @@ void Balancer::receive(Message message, Context& context) {
             return on_role_changed(message->role_changed(), context);
         case pb::Envelope::kConfigurationChanged:
             members_ = message->configuration_changed().configuration();
+            members_index_ = message->configuration_changed().index();
+            if (RangePolicy policy = range_policy(members_); policy != policy_) {
+                policy_ = std::move(policy);
+                plan_rests_until_us_ = 0;
+            }
             labels_.set_configuration(members_);
             fences_.set_members(members_of(members_), context);
+            review_votes_soon(kSoonUs, context);
             tell_hosts(context);
             return go_on_soon(kSoonUs, context);
         case pb::Envelope::kClusterView:
@@ -80,6 +87,12 @@ void Balancer::receive(Message message, Context& context) {
         case pb::Envelope::kTimerFired:
             if (message->timer_fired().tag() == TableFences::kTimerTag)
                 return fences_.on_timer(known_nodes(context), context);
+            if (message->timer_fired().tag() == VoteKeeper::kTimerTag) {
+                if (!leads_) return;
+                const uint64_t delay_us =
+                    votes_.review(members_, members_index_, known_nodes(context), settings_->node_id(), context);
+                return review_votes_soon(delay_us, context);
+            }
             timer_ = 0;
             return go_on(context);
         default:
@@ -133,6 +146,8 @@ void Balancer::on_role_changed(const pb::RoleChanged& role, Context& context) {
     moved_.clear();
     chosen_.clear();
     down_.forget_observations();
+    votes_.stop(context);
+    review_votes_soon(kSoonUs, context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -146,6 +161,7 @@ void Balancer::on_peer(const std::string& node, bool up, Context& context) {
         up_.erase(node);
         down_.note_failing(node, context);
     }
+    review_votes_soon(kSoonUs, context);
     go_on_soon(kSoonUs, context);
 }
 
@@ -157,8 +173,7 @@ GroupNodes Balancer::known_nodes(Context& context) {
         node.is_up = up_.contains(name);
         node.set_profile(profile_of(members_, name));
         if (name == members_.standby()) node.is_master = node.is_data = false;
-        const auto full = full_until_us_.find(name);
-        node.is_full = full != full_until_us_.end() && full->second > context.now_us();
+        node.is_full = room_.is_full(name, context.now_us());
         NodeLabels::Labels labels = labels_.of(name);
         node.zone = std::move(labels.zone);
         node.rack = std::move(labels.rack);
@@ -181,7 +196,7 @@ void Balancer::on_census(const Message& message, Context& context) {
     }
     if (inputs != judged_) {
         judged_ = std::move(inputs);
-        report_ = judge_groups(groups_, nodes, message->groups_census());
+        report_ = judge_groups(groups_, nodes, message->groups_census(), policy_);
         report_.set_voters_exposure(voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes));
     }
     pb::GroupsReport report = report_;
@@ -203,6 +218,12 @@ void Balancer::go_on_soon(uint64_t delay_us, Context& context) {
     context.cancel_timer(timer_);
     timer_ = context.arm_timer(delay_us, 0);
     timer_due_us_ = due_us;
+}
+
+void Balancer::review_votes_soon(uint64_t delay_us, Context& context) {
+    if (!settings_ || !leads_) return;
+    const uint64_t due_us = std::max(context.now_us() + delay_us, leads_since_us_ + kClusterSettlesUs);
+    votes_.schedule(members_, up_, due_us - context.now_us(), context);
 }
 
 void Balancer::go_on(Context& context) {

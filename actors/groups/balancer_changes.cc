@@ -45,7 +45,7 @@ void Balancer::note_group(const pb::Group& group, Context& context) {
     if (!group.range().from().empty() || !group.range().to().empty()) ranges_.emplace(id, group);
     // A new group that is well placed can only make the load uneven, and that can wait for the next plan.
     if (plan_rests_until_us_ != 0 && leads_ && is_new && members_.standby().empty() &&
-        !plan_group_move({group}, known_nodes(context))) {
+        !plan_group_move({group}, known_nodes(context), {}, policy_)) {
         return;
     }
     plan_rests_until_us_ = 0;
@@ -80,7 +80,7 @@ std::optional<GroupMove> Balancer::plan_move(Context& context) {
     std::vector<pb::Group> groups;
     groups.reserve(groups_.size());
     for (auto& [id, group] : groups_) groups.push_back(std::move(group));
-    std::optional<GroupMove> move = plan_group_move(groups, nodes, blocked);
+    std::optional<GroupMove> move = plan_group_move(groups, nodes, blocked, policy_);
     auto lent = groups.begin();
     for (auto& [id, group] : groups_) group = std::move(*lent++);
     planned_nodes_ = std::move(nodes);

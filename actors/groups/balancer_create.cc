@@ -1,16 +1,20 @@
-// Balancer: chooses the first replicas of a new search shard, and of a new table where not every member is a data node.
-// The FileService asks, and then proposes the table with that choice.
+// Balancer: chooses the first replicas of a new search shard, and of a new table if the cluster has a promise
+// (runtime/tolerance.h) or not every member is a data node. The FileService asks, and then proposes the table with
+// that choice.
 //
 // The votes of a new group are bound to the storage of its first replicas. The root configuration has the storage ids
 // of its voters; other nodes are asked for theirs, once for each connection.
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "actors/groups/balancer.h"
 #include "actors/placement/shard_plan.h"
 #include "actors/table/search_tables.h"
+#include "runtime/member_directories.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 
 namespace sandstore {
 
@@ -57,10 +61,17 @@ pb::Status Balancer::choose_first_replicas(const pb::MakeTable& table, pb::Group
     }
     const GroupNodes nodes = known_nodes(context);
     if (is_shard) return ShardPlanner(others, nodes).place(table.name(), table.shard(), group);
-    return place_table(table.name(), others, nodes, group);
+    std::set<std::string> absent;
+    for (const auto& [id, node] : nodes) {
+        if (!node.is_up && promised_failures(members_) != 0 && storage_of(id) != 0) absent.insert(id);
+    }
+    return place_table(table.name(), others, nodes, group, policy_, absent);
 }
 
 uint64_t Balancer::storage_of(const std::string& node) const {
+    // With a promise the feature level is one at which each member records its directory.
+    if (const uint64_t recorded = directory_of(members_, node); recorded != 0 && promised_failures(members_) != 0)
+        return recorded;
     const auto voter = std::ranges::find(members_.storages(), node, &pb::RaftStorage::id);
     if (voter != members_.storages().end()) return voter->storage();
     const auto known = storages_.find(node);
@@ -71,11 +82,8 @@ void Balancer::wait_for_storage(const std::string& node, Creation creation, Cont
     const auto is_asked = [&node](const auto& entry) { return entry.second.node == node; };
     auto query = std::ranges::find_if(storage_queries_, is_asked);
     if (query == storage_queries_.end()) {
-        pb::ClusterStatusRequest request;
-        request.set_local(true);
-        const Address status(node == settings_->node_id() ? "" : node, pb::ACTOR_STATUS);
-        const RequestId id = context.ask(status, message_of(request), kAskTimeoutUs);
-        query = storage_queries_.emplace(id, StorageQuery{node, {}}).first;
+        query =
+            storage_queries_.emplace(NodeRoom::ask(node, settings_->node_id(), context), StorageQuery{node, {}}).first;
     }
     query->second.waiting.push_back(std::move(creation));
 }

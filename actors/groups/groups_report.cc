@@ -56,8 +56,11 @@ struct JudgedReplica {
 
 class GroupsJudge {
  public:
-    GroupsJudge(const GroupNodes& members, const pb::GroupsCensus& census)
-        : members_(members), data_nodes_(nodes_for_tables(members)), masters_(nodes_for_catalog(members)) {
+    GroupsJudge(const GroupNodes& members, const pb::GroupsCensus& census, const RangePolicy& policy)
+        : members_(members),
+          data_nodes_(nodes_for_tables(members)),
+          masters_(nodes_for_catalog(members)),
+          demanded_(policy.replicas) {
         for (const pb::GroupsCensus::Node& line : census.nodes()) {
             CensusNode& node = census_[line.node_id()];
             node.line = &line;
@@ -69,8 +72,8 @@ class GroupsJudge {
             }
         }
         const auto stays = [](const auto& member) { return member.second.is_member && !member.second.is_leaving; };
-        wanted_ = std::min(kGroupReplicas, static_cast<size_t>(std::ranges::count_if(data_nodes_, stays)));
-        wanted_of_catalog_ = std::min(kGroupReplicas, static_cast<size_t>(std::ranges::count_if(masters_, stays)));
+        wanted_ = policy.replicas_on(static_cast<size_t>(std::ranges::count_if(data_nodes_, stays)));
+        wanted_of_catalog_ = policy.replicas_on(static_cast<size_t>(std::ranges::count_if(masters_, stays)));
     }
 
     void add(const pb::Group& group) {
@@ -98,7 +101,8 @@ class GroupsJudge {
             count_shard_replicas(group);
         } else {
             count_replicas(group, is_catalog ? wanted_of_catalog_ : wanted_);
-            add_demand(group, pb::NodeDemand::RANGES, is_catalog ? kMasterPool : kDataPool, kGroupReplicas);
+            add_demand(group, pb::NodeDemand::RANGES, is_catalog ? kMasterPool : kDataPool,
+                       is_catalog ? std::max(wanted_of_catalog_, kGroupReplicasMin) : demanded_);
         }
         for (const JudgedReplica& judged : replicas_) add_to_node(group, *judged.replica, serves && !lacks_documents);
         add_to_hosts(group);
@@ -388,6 +392,7 @@ class GroupsJudge {
     const GroupNodes& members_;
     const GroupNodes data_nodes_;
     const GroupNodes masters_;
+    const size_t demanded_;
     std::map<std::string, CensusNode> census_;
     size_t wanted_ = 0;
     size_t wanted_of_catalog_ = 0;
@@ -400,8 +405,8 @@ class GroupsJudge {
 }  // namespace
 
 pb::GroupsReport judge_groups(const std::map<uint32_t, pb::Group>& groups, const GroupNodes& members,
-                              const pb::GroupsCensus& census) {
-    GroupsJudge judge(members, census);
+                              const pb::GroupsCensus& census, const RangePolicy& policy) {
+    GroupsJudge judge(members, census, policy);
     for (const auto& [id, group] : groups) {
         if (group.gone_at_us() == 0) judge.add(group);
     }

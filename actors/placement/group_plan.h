@@ -7,8 +7,10 @@
 #include <set>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "actors/placement/failure_domains.h"
 #include "messages/raft.pb.h"
 #include "messages/table.pb.h"
 
@@ -29,22 +31,40 @@ struct GroupNode {
     uint32_t max_shards = 0;  // 0: no limit.
     std::string host = {};    // Empty: the node has a host to itself.
     void set_profile(const pb::NodeProfile& profile);
+    Location location(std::string_view id) const { return {id, zone, rack, host}; }
     bool is_home() const { return is_member && !is_leaving && !is_away; }
     bool operator==(const GroupNode&) const = default;
 };
 using GroupNodes = std::map<std::string, GroupNode>;
 
-inline constexpr size_t kGroupReplicas = 3;
+// Of a range in a cluster without a promise (runtime/tolerance.h).
+inline constexpr size_t kGroupReplicasMin = 3;
+
+// What the cluster asks of each range that is no search shard.
+struct RangePolicy {
+    size_t replicas = kGroupReplicasMin;
+    // Of exactly two hosts, the one with a majority of the root group. It gets the majority of each range too, so
+    // that the other one may fail. Empty: there is none.
+    std::string majority_host = {};
+
+    // The replicas that a range grows to on so many nodes. Beyond three that is an odd number: one more would tolerate
+    // no further failure, and could give one host half of the votes.
+    size_t replicas_on(size_t nodes) const;
+    bool operator==(const RangePolicy&) const = default;
+};
+RangePolicy range_policy(const pb::RaftConfiguration& members);
 
 // The nodes as a table that is no shard sees them: those whose roles do not allow its replicas are leaving. The search
 // catalog belongs on masters, and every other table on data nodes.
 GroupNodes nodes_for_tables(GroupNodes nodes);
 GroupNodes nodes_for_catalog(GroupNodes nodes);
 
-// Chooses the replicas of a new table among the data nodes that are up, given the groups of all other tables. Fails
-// with ENOSPC if the cluster has no data node, and with UNAVAILABLE if none is available.
+// Chooses the replicas of a new table among the data nodes that are up (the search catalog: the masters), given the
+// groups of all other tables. A minority may be among `absent`, which are down, if the table would otherwise lack
+// replicas or depend on one failure domain when they return. Fails with ENOSPC if the cluster has no data node, and
+// with UNAVAILABLE if none is available.
 pb::Status place_table(const std::string& name, std::span<const pb::Group* const> others, const GroupNodes& nodes,
-                       pb::Group* group);
+                       pb::Group* group, const RangePolicy& policy = {}, const std::set<std::string>& absent = {});
 
 // Its replicas are on their way to other nodes, or it has yet to begin.
 bool is_moving(const pb::Group& group);
@@ -72,8 +92,8 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
 // A move in progress counts when it is complete.
 std::string group_exposure(const pb::Group& group, const GroupNodes& nodes);
 
-// The same for the root group, whose voters only an operator changes. The clause ends with the remedy: "2 of its 3
-// voters are in zone a; promote node-5 and demote node-1".
+// The same for the root group. The clause ends with the operator's remedy: "2 of its 3 voters are in zone a; promote
+// node-5 and demote node-1". In a cluster with a promise, vote_plan.h applies it automatically.
 std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes);
 
 // The next change: a successor for a replica whose node is no home any more, another one where there are too few, a
@@ -86,9 +106,10 @@ struct GroupMove {
 // Search shards follow their own placement (shard_plan.h).
 // Groups in `blocked`, and those whose majority is down, cannot move. They are left alone and delay no others.
 std::optional<GroupMove> plan_group_move(const std::vector<pb::Group>& groups, const GroupNodes& nodes,
-                                         const std::set<uint32_t>& blocked = {});
+                                         const std::set<uint32_t>& blocked = {}, const RangePolicy& policy = {});
 
 // One after the other, each planned as if those before it were done, as what is on its way already. At most so many.
-std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max);
+std::vector<GroupMove> plan_group_moves(std::vector<pb::Group> groups, const GroupNodes& nodes, size_t moves_max,
+                                        const RangePolicy& policy = {});
 
 }  // namespace sandstore

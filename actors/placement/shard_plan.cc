@@ -78,7 +78,7 @@ class ShardPlanner::Draft {
           tier_(tier_of(shard.shard(), nodes_)),
           replicas_(shard.replicas().begin(), shard.replicas().end()) {
         const size_t voters = voters_for(data_replicas_of(shard.shard()));
-        rule_ = planner.domains_.rule_for_voters(std::max(voters, kGroupReplicas));
+        rule_ = planner.domains_.rule_for_voters(std::max(voters, kGroupReplicasMin));
     }
 
     const pb::Group& shard() const { return shard_; }
@@ -162,7 +162,7 @@ std::string shard_exposure(const pb::Group& shard, const GroupNodes& nodes) {
     }
     size_t count = 0;
     if (kNoSharedDomain.overloaded_domain(voters, &count).empty()) return "";
-    const SpreadRule rule = shard_domains(nodes).rule_for_voters(std::max(voters.size(), kGroupReplicas));
+    const SpreadRule rule = shard_domains(nodes).rule_for_voters(std::max(voters.size(), kGroupReplicasMin));
     const std::string where = rule.overloaded_domain(voters, &count);
     const std::string_view tier = tier_of(shard.shard(), nodes);
     for (size_t i = 0; i < voters.size() && !where.empty(); ++i) {

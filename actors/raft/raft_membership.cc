@@ -9,6 +9,7 @@
 #include "runtime/planted.h"
 #include "runtime/rotation_record.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 #include "runtime/unfinished_commands.h"
 
 namespace sandstore {
@@ -23,6 +24,10 @@ constexpr uint64_t kLeavingPatience = 10;
 bool RaftCore::is_removed() const {
     if (told_removed_at_ != 0) return true;
     return !configuration().empty() && is_configuration_committed() && !configuration().is_member(options_.node_id);
+}
+
+bool RaftCore::is_made_host() const {
+    return told_removed_at_ != 0 ? is_told_host_ : configuration().is_host(options_.node_id);
 }
 
 std::string RaftCore::why_no_change_now() const {
@@ -126,6 +131,7 @@ RaftCore::RequestOutcome RaftCore::begin_change(const pb::ChangeMembership& requ
     }
     if (request.raise_feature_level() != 0) return raise_features(request, problem);
     if (request.has_key_rotation() || request.has_unfinished_command()) return record_progress(request, problem);
+    if (request.tolerate() != 0) return record_tolerance(request, problem);
     pb::RaftConfiguration planned;
     if (!plan_change(configuration(), request, &planned, problem)) return RequestOutcome::kImpossible;
     bind_new_voters(&planned);
@@ -173,6 +179,21 @@ RaftCore::RequestOutcome RaftCore::record_progress(const pb::ChangeMembership& r
         *problem = plan_unfinished_command(request.unfinished_command(), &planned);
     }
     if (!problem->empty()) return RequestOutcome::kImpossible;
+    return record_setting(planned, problem);
+}
+
+RaftCore::RequestOutcome RaftCore::record_tolerance(const pb::ChangeMembership& request, std::string* problem) {
+    *problem = options_.may_sleep || !request.changes().empty() || !request.expected_nodes().empty()
+                   ? "the failures to tolerate are recorded in the root group, by a request of their own"
+                   : problem_with_tolerance(configuration().message(), request.tolerate());
+    if (!problem->empty()) return RequestOutcome::kImpossible;
+    pb::RaftConfiguration planned = configuration().message();
+    planned.set_tolerate(request.tolerate());
+    return record_setting(planned, problem);
+}
+
+// `planned` has the present members.
+RaftCore::RequestOutcome RaftCore::record_setting(const pb::RaftConfiguration& planned, std::string* problem) {
     *problem = why_not_committable(configuration());
     if (!problem->empty()) return RequestOutcome::kNotNow;
     append_configuration(planned);

@@ -107,6 +107,7 @@ void RaftCore::go_on_alone() {
     if (is_root && before.feature_level() >= kExpectedNodesLevel) keep_expected_nodes(before, &alone);
     *alone.mutable_unfinished_commands() = before.unfinished_commands();
     keep_rotation_record(before, &alone);
+    alone.set_tolerate(before.tolerate());
     set_term(first_term(options_.recover_founding, term_), "");
     append_configuration(alone);
     uncommitted_.clear();

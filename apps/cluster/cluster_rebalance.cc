@@ -96,7 +96,7 @@ GroupPlan plan_groups(const std::vector<pb::Group>& groups, const pb::ClusterSta
         if (node.is_member && !node.is_up) str_append(&plan.down, plan.down.empty() ? "" : ", ", line.id());
     }
     for (const pb::Group& group : groups) plan.tables[group.id()] = group.name();
-    plan.moves = plan_group_moves(groups, nodes, kGroupMovesMax);
+    plan.moves = plan_group_moves(groups, nodes, kGroupMovesMax, range_policy(members));
     return plan;
 }
 

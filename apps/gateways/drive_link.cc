@@ -6,7 +6,6 @@
 
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
-#include "runtime/features/coding.h"
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
@@ -22,11 +21,18 @@ constexpr uint64_t kDriveHeartbeatUs = 500'000;
 constexpr uint64_t kEagerHeartbeatUs = 50'000;  // While the supervisor waits for a start or a drain.
 constexpr uint64_t kOfflineReportUs = 4 * kDriveHeartbeatUs;
 
-// Until then the cluster may make no promise, and would store replicas instead of stripes.
-bool waits_for_host_label(const pb::NodeStatus& self) {
-    const pb::RaftConfiguration& members = self.raft().configuration();
-    return !self.node_profile().host().empty() && members.feature_level() >= feature::kAutoCoding &&
-           !has_host_labels(members);
+// A server of an earlier release makes no promise until its operator chooses one.
+void suggest_tolerance(cluster::Router& router, const pb::NodeStatus& self) {
+    constexpr size_t kDrivesForTwoFailures = 5;
+    if (promised_failures(self.raft().configuration()) != 0 || minio_mode().drives < kDrivesForTwoFailures ||
+        self.raft().role() != pb::RoleChanged::LEADER) {
+        return;
+    }
+    router.world().dispatcher.logger().write(
+        LogLevel::kWarning, router.wall_us(), "main",
+        "Metadata has three replicas, so the loss of two drives can stop a bucket. For five replicas, finish the "
+        "upgrade with `sandstore cluster raise-features`, and run `sandstore cluster tolerate 2`",
+        {{"drives", minio_mode().drives}});
 }
 
 void report_offline_drives(Dispatcher& dispatcher, const Json::Value& reasons) {
@@ -63,8 +69,26 @@ std::optional<Json::Value> receive_drive_message(int link) {
     return bytes > 0 ? parse_json(std::string_view(buffer, bytes), &ignored) : std::nullopt;
 }
 
+// A number that the operator has chosen stays.
+Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
+    while (router.now_us() < until_us) {
+        const pb::NodeStatus self = co_await read_own_status(router);
+        const pb::RaftConfiguration& members = self.raft().configuration();
+        const bool is_labeled = !members.voters().empty() && unrecorded_roles(self, members).empty();
+        if (is_labeled && (minio_mode().tolerate == 0 || members.tolerate() != 0)) co_return;
+        if (is_labeled) {
+            pb::ChangeMembership request;
+            request.set_tolerate(minio_mode().tolerate);
+            request.set_if_configuration_index(self.raft().configuration_index());
+            co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
+        }
+        co_await router.sleep(kEagerHeartbeatUs);
+    }
+}
+
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting) {
     const int link = minio_mode().supervisor;
+    std::optional<Task<>> settling;  // Until it is done, the cluster may store less than the server promises.
     bool is_draining = false;
     for (bool is_eager = true;;) {
         const uint64_t pause_us = is_eager ? kEagerHeartbeatUs : kDriveHeartbeatUs;
@@ -76,7 +100,11 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
         }
         const pb::NodeStatus self = co_await read_own_status(router);
         const bool is_ready = not_ready(self).empty();
-        const bool is_preparing = is_starting() || (is_ready && waits_for_host_label(self));
+        if (is_ready && !settling) {
+            suggest_tolerance(router, self);
+            settling.emplace(settle_tolerance(router, UINT64_MAX));
+        }
+        const bool is_preparing = is_starting() || (settling && !settling->is_done());
         Json::Value heartbeat;
         heartbeat["ready"] = is_ready && !is_preparing;
         heartbeat["hung"] = has_hung_disk(self);

@@ -15,6 +15,7 @@ std::string membership_subject(const pb::ChangeMembership& request) {
     if (request.has_key_rotation()) return str_cat("key rotation ", request.key_rotation().attempt());
     if (const pb::UnfinishedCommand& command = request.unfinished_command(); request.has_unfinished_command())
         return str_cat(command.what().empty() ? "end of " : "begin of ", command.id());
+    if (request.tolerate() != 0) return str_cat("tolerate ", request.tolerate());
     std::string text;
     for (int i = 0; i < std::min(request.changes_size(), kMembershipChangesNamedMax); ++i) {
         const pb::ChangeMembership::Change& change = request.changes(i);

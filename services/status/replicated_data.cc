@@ -14,6 +14,7 @@
 #include "runtime/replica_condition.h"
 #include "runtime/status_reason.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 #include "services/status/readiness.h"
 #include "services/status/standby_status.h"
 
@@ -243,8 +244,11 @@ class RootGroupData final : public ReplicatedData {
             str_append(&lost, lost.empty() ? "" : ", ", id);
             --left;
         }
-        if (left >= std::min<int>(kRootVotersWanted, members.voters_size())) return "";
-        return str_cat("the root group has ", left, " of ", members.voters_size(), " voters; start or replace ", lost);
+        const int wanted = promised_failures(members) == 0 ? std::min<int>(kRootVotersWanted, members.voters_size())
+                                                           : static_cast<int>(root_voters(members));
+        if (left >= wanted) return "";
+        return str_cat("the root group has ", left, " of ", std::max(wanted, members.voters_size()), " voters",
+                       lost.empty() ? "" : "; start or replace ", lost);
     }
 
     std::string needs(const LedCluster& cluster, const Stop& stop) const override {

@@ -33,6 +33,14 @@ class DrivesTest(S3Test):
     def use_drives(self, count):
         self.drives = [self.home / f"data{number:02}" for number in range(1, count + 1)]
 
+    def label(self, drive, number, server="0123456789abcdef", drives=4):
+        """Writes format 1, which every later release must read."""
+        (drive / ".sandstore").mkdir(parents=True)
+        (drive / ".sandstore/cluster.key").write_text(server * 4 + "\n")
+        (drive / ".sandstore/cluster.key").chmod(0o600)
+        (drive / ".sandstore/drive.json").write_text(
+            f'{{"drives":{drives},"format":1,"number":{number},"server":"{server}"}}\n')
+
     def command(self, *directories):
         return [SANDSTORE, "server", *(directories or [f"{self.home}/data{{01...{len(self.drives):02}}}"]), "--json",
                 f"--address=127.0.0.1:{self.port}", f"--console-address=127.0.0.1:{self.console}",
@@ -57,11 +65,11 @@ class DrivesTest(S3Test):
     def pid_of(self, drive):
         return int([event["pid"] for event in self.events("Starting a node") if event["drive"] == str(drive)][-1])
 
-    def sandstore(self, *words):
+    def sandstore(self, *words, status=(0,)):
         servers = ",".join({event["listen"] for event in self.events("Starting")})
         done = run([SANDSTORE, *words, f"--servers={servers}"], text=True,
                    env=clean_environment(SANDSTORE_ACCESS_KEY=KEY, SANDSTORE_SECRET_KEY=SECRET))
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertIn(done.returncode, status, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
     def await_health(self, wanted, pattern):
