@@ -19,7 +19,7 @@ namespace sandstore {
 
 class VoteKeeper {
  public:
-    static constexpr uint32_t kTimerTag = 1;
+    static constexpr uint32_t kTimerTag = 2;  // The Balancer and its other parts have the lower tags.
 
     // Arms the timer unless it is due earlier, a step is in flight, or no step can be needed. Without a promise,
     // nothing is polled while all voters are up.
