@@ -24,7 +24,8 @@ CommandRecord::CommandRecord(std::vector<std::string> servers, std::string id, c
     command.set_id(id_);
     command.set_what(what);
     command.set_remedy(remedy);
-    is_denied_ = is_denied(quiet_operator(servers_).record_command(command));
+    ClusterOperator cluster = quiet_operator(servers_);
+    is_denied_ = !cluster.record_command(command).empty() && cluster.was_denied();
 }
 
 void CommandRecord::finish() {

@@ -4,6 +4,7 @@
 
 #include "runtime/failure_margin.h"
 #include "runtime/members.h"
+#include "runtime/node_addresses.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
 #include "runtime/tolerance.h"
@@ -17,7 +18,15 @@ std::string count_of(int32_t count, std::string_view noun) {
     return count == 0 ? str_cat("no ", noun) : str_cat("any ", count, " ", noun, count == 1 ? "" : "s");
 }
 
-size_t host_count(const pb::RaftConfiguration& members) {
+// Without labels each node counts as a host, unless the addresses show otherwise, as with a server of release 0.6.
+bool is_on_one_machine(const LedCluster& cluster) {
+    const auto is_local = [](const pb::NodeStatus& node) { return is_machine_local(node.address()); };
+    return !has_host_labels(cluster.members()) && std::ranges::all_of(cluster.status.nodes(), is_local);
+}
+
+size_t host_count(const LedCluster& cluster) {
+    if (is_on_one_machine(cluster)) return 1;
+    const pb::RaftConfiguration& members = cluster.members();
     std::set<std::string> hosts;
     for (const std::string& node : data_nodes_of(members))
         hosts.emplace(host_or_node(profile_of(members, node).host(), node));
@@ -78,6 +87,7 @@ std::optional<pb::FailureMargin> failure_margin(const pb::ClusterStatus& status)
         if (!own) return std::nullopt;
         lower_margin(*own, &margin);
     }
+    if (is_on_one_machine(*cluster)) margin.set_hosts(std::min(margin.hosts(), 0));
     return margin;
 }
 
@@ -89,9 +99,10 @@ std::string margin_text(const pb::ClusterStatus& status) {
     if (margin->drives() < 0) return "";
     std::string text = count_of(margin->drives(), "drive");
     if (margin->hosts() > 0) str_append(&text, " or ", count_of(margin->hosts(), "host"));
-    if (margin->hosts() == 0) str_append(&text, margin->drives() > 0 ? ", but not every host," : "");
+    const bool has_hosts = host_count(*cluster) > 1;
+    if (has_hosts && margin->hosts() == 0 && margin->drives() > 0) text += ", but not every host,";
     str_append(&text, " may still fail; the weakest is ", margin->weakest_by_drives());
-    if (margin->weakest_by_hosts() != margin->weakest_by_drives())
+    if (has_hosts && margin->weakest_by_hosts() != margin->weakest_by_drives())
         str_append(&text, ", and for hosts ", margin->weakest_by_hosts());
     return text;
 }
@@ -111,7 +122,7 @@ std::string broken_promise(const pb::ClusterStatus& status) {
                        ", where the cluster promises ", promised, kRemedy);
     }
     constexpr size_t kHostsForMajority = 3;
-    if (margin->hosts() > 0 || host_count(cluster->members()) < kHostsForMajority) return "";
+    if (margin->hosts() > 0 || host_count(*cluster) < kHostsForMajority) return "";
     return str_cat(margin->weakest_by_hosts(), " does not survive the loss of every host", kRemedy);
 }
 

@@ -14,11 +14,14 @@ namespace sandstore {
 
 // tests/unit/status/health_test.cc holds each of them, and fails if one has no row there.
 inline constexpr std::string_view kProblemKinds[] = {
-    "broken_link", "certificate_expires",  "clock_offset",     "disk_failed",    "disk_full",      "drive_offline",
-    "feed_behind", "feed_deletes_held",    "feed_gap",         "feed_stopped",   "key_rotation",   "log_stuck",
-    "low_space",   "maintenance",          "memory_exhausted", "node_down",      "node_not_ready", "node_unreliable",
-    "poor_link",   "provider_unreachable", "redundancy_unmet", "service_errors", "slow_disk",      "slow_scrub",
-    "unavailable", "under_replicated",     "warning",
+    "broken_link",      "certificate_expires", "clock_offset",     "disk_failed",
+    "disk_full",        "drive_offline",       "feed_behind",      "feed_deletes_held",
+    "feed_gap",         "feed_stopped",        "key_rotation",     "log_stuck",
+    "low_space",        "maintenance",         "memory_exhausted", "node_down",
+    "node_not_ready",   "node_unreliable",     "poor_link",        "provider_unreachable",
+    "redundancy_unmet", "service_errors",      "slow_disk",        "slow_scrub",
+    "unavailable",      "under_replicated",    "warning",          "command_unfinished",
+    "removal_pending",
 };
 
 // One of kProblemKinds. Any other name does not compile.

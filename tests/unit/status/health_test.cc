@@ -72,6 +72,9 @@ std::vector<HeldProblem> held_warnings() {
     using Report = pb::ReportedProblem;
     const auto measures = [](Cluster& status) { return second(status).mutable_view()->mutable_measures(); };
     const auto condition = [](Cluster& status) { return second(status).mutable_view()->mutable_condition(); };
+    const auto members = [](Cluster& status) {
+        return status.mutable_nodes(0)->mutable_raft()->mutable_configuration();
+    };
     return {
         {"broken_link", [](Cluster& status) { link_to_third(status).set_route(pb::PeerView::RELAYED); }},
         {"poor_link", [](Cluster& status) { link_to_third(status).set_poor_link(true); }},
@@ -90,6 +93,8 @@ std::vector<HeldProblem> held_warnings() {
         {"feed_gap", [](Cluster& status) { second(status).add_feeds()->set_gaps(1); }},
         {"feed_deletes_held", [](Cluster& status) { second(status).add_feeds()->set_held_deletes(1); }},
         {"key_rotation", [](Cluster& status) { second(status).mutable_keys()->set_problem("no such file"); }},
+        {"command_unfinished", [=](Cluster& status) { members(status)->add_unfinished_commands()->set_id("restore"); }},
+        {"removal_pending", [=](Cluster& status) { members(status)->add_pending_removals()->set_node_id("node-3"); }},
         {"maintenance", [](Cluster& status) { status_kit::report_of(status).set_maintenance(true); }},
         {"warning", [](Cluster& status) { second(status).add_failing_jobs()->set_job("maintenance mode"); }},
         {"node_down", [](Cluster& status) { status_kit::take_down(status, 2); }, HeldEffect::kWarns,
