@@ -66,6 +66,8 @@ std::vector<std::string> surplus_places(const ChunkCopies& chunk, const CopyHome
     std::vector<std::string> empty;
     for (const std::string& node : chunk.places) {
         if (!nodes.stays(node)) continue;
+        // A node that has returned with its host answers only once it has started. Its substitute is the last place.
+        if (nodes.has_hosts && !nodes.answers(node) && node != chunk.places.back()) return {};
         const bool is_intact = chunk.holders.contains(node) || planted("surplus-goes-unseen");
         (is_intact ? intact : empty).push_back(node);
     }

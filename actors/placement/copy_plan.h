@@ -33,6 +33,7 @@ struct CopyHomes {
     // Those of `gone` that went down with their whole host. They keep their places beside the new ones, so that nothing
     // has to be copied back if the host returns.
     std::set<std::string> may_return = {};
+    bool has_hosts = false;  // Some members have a host label.
 
     bool stays(const std::string& node) const { return homes.contains(node) && !gone.contains(node); }
     bool answers(const std::string& node) const { return answering.contains(node); }

@@ -13,6 +13,7 @@
 #include "runtime/redundancy.h"
 #include "runtime/standby.h"
 #include "runtime/text.h"
+#include "runtime/tolerance.h"
 
 namespace sandstore {
 
@@ -329,6 +330,7 @@ void Mover::know_nodes(Round& round, Context& context) {
         if (loss == Outages::Loss::kWithHost && !lacks_disk) nodes.may_return.insert(node);
     }
     for (const std::string& node : members.leaving()) nodes.homes.erase(node);
+    nodes.has_hosts = has_host_labels(members);
     nodes.answering = up_;
     for (const auto& [node, stats] : stats_) {
         if (disks_out(stats) > 0 && stats.problem().empty()) round.relieved.insert(node);

@@ -164,7 +164,7 @@ std::vector<std::string> Mover::places_for(const ChunkKey& key, PageChunk& chunk
         if (std::ranges::count(surplus, chunk.giver) > 0) return chunk.giver;
         const std::vector<std::string> places = review(round_->page).most_crowded(key, chunk, surplus);
         // The last place is the substitute. A host that has returned keeps its own, or a rebalance would copy it back.
-        if (nodes_.domains().rule_for_replicas(places.size()).by_host && !job_) return places.back();
+        if (round_->nodes.has_hosts && !job_) return places.back();
         const std::vector<std::string> kept = placement_.choose_kept(key, places, places.size() - 1, random);
         if (kept.size() != places.size() - 1) return std::nullopt;  // Some of the nodes are not known yet.
         return *std::ranges::find_if(places, [&](const auto& node) { return std::ranges::count(kept, node) == 0; });

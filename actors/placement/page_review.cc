@@ -110,8 +110,17 @@ std::optional<PageReview::Crowded> PageReview::crowded_place(const ChunkKey& key
     if (now == Crowding{}) return std::nullopt;
     Crowded crowded{giver, {key, chunk.bytes, places, homes_.gone, rule, std::move(neighbors)}};
     const std::optional<Crowding> least = placement_.least_crowding(crowded.vacancy);
-    if (!least || *least >= now) return std::nullopt;
+    if (!least || *least >= now || is_host_booting()) return std::nullopt;
     return crowded;
+}
+
+// The first node that is up would get pieces which the other nodes of its host are about to bring back.
+bool PageReview::is_host_booting() const {
+    return std::ranges::any_of(homes_.may_return, [this](const std::string& awaited) {
+        const std::string_view host = nodes_.location_of(awaited).host;
+        return std::ranges::any_of(homes_.answering,
+                                   [&](const auto& up) { return nodes_.location_of(up).host == host; });
+    });
 }
 
 std::string PageReview::exposure(const ChunkKey& key, const PageChunk& chunk) const {

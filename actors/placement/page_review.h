@@ -66,6 +66,7 @@ class PageReview {
     std::string why_no_node(const PageChunk& chunk) const;
 
  private:
+    bool is_host_booting() const;
     SpreadRule spread_rule(const PageChunk& chunk) const;
     // Returns the locations of `places` except `without`; for a fragment, those of the stripe's other fragments.
     Locations neighbors_of(const ChunkKey& key, const PageChunk& chunk, const std::vector<std::string>& places,

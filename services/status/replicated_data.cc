@@ -326,7 +326,15 @@ class ChunkData final : public ReplicatedData {
         const pb::CopiesReport& report = cluster.leader.copies_report();
         if (!report.has_margin() || !report.current() || report.outdated() || !lost_since_count(cluster).empty())
             return std::nullopt;
-        return report.margin();
+        pb::FailureMargin margin = report.margin();
+        // What was written since the count survives only what a write is promised.
+        const uint32_t promised = promised_failures(cluster.members());
+        const auto drives = static_cast<int32_t>(promised != 0 ? promised : cluster.leader.copies() / 2);
+        const int32_t hosts = has_host_labels(cluster.members()) ? std::min(drives, 1) : drives;
+        if (promised != 0 || cluster.leader.copies() != 0)
+            lower_margin(
+                drives, hosts, [] { return std::string("new file data"); }, &margin);
+        return margin;
     }
 
     std::string remains_on(const LedCluster& cluster, const std::string& node_id) const override {

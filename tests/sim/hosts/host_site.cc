@@ -124,7 +124,7 @@ void HostSite::make_table() {
     write_rows();
 }
 
-void HostSite::write_file(uint64_t bytes) {
+void HostSite::write_file(uint64_t bytes, bool is_upload) {
     const std::map<ChunkKey, pb::ChunkPlace> before = places();
     newest_after_ = before.empty() ? ChunkKey{} : before.rbegin()->first;
     std::string content(bytes, '\0');
@@ -134,6 +134,7 @@ void HostSite::write_file(uint64_t bytes) {
     pb::ClientWrite write;
     write.mutable_at()->set_path(path);
     write.set_create(true);
+    write.set_truncate(is_upload);
     const Message reply = cluster_.call("client-1", message_of(std::move(write), Payload(content)), kCallTimeoutUs);
     require(reply->has_client_write_reply() && reply->client_write_reply().status().code() == pb::STATUS_OK,
             str_cat("a file is not written: ", reply->ShortDebugString()));

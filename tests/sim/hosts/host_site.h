@@ -52,7 +52,8 @@ class HostSite {
 
     void set_coding(uint32_t data, uint32_t parity);  // Of the root directory.
     void make_table();
-    void write_file(uint64_t bytes);
+    // An upload is erasure-coded at once. Other writes are replicated until the Coder's next round.
+    void write_file(uint64_t bytes, bool is_upload = true);
     void write_rows();  // One in each table.
     void read_everything();
 

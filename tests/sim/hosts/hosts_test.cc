@@ -110,9 +110,9 @@ class HostsRun {
     }
 
     void write_something() {
-        const uint64_t kind = random_.below(3);
+        const uint64_t kind = random_.below(4);
         if (kind == 0) return site_.write_rows();
-        site_.write_file(kind == 1 ? HostSite::kSmallBytes : HostSite::kLargeBytes);
+        site_.write_file(kind == 1 ? HostSite::kSmallBytes : HostSite::kLargeBytes, kind == 2);
     }
 
     void write_and_check() {
@@ -137,10 +137,9 @@ class HostsRun {
         serve();
         if (random_.below(2) == 0) {
             watch(kShortHostDelayUs + 2 * kSiteSecondUs);
-            // The widest stripe has eight fragments.
-            if (site_.running().size() >= 8) {
-                site_.await_margin(2, 0);
-                site_.require_promise(site_.view_disks(), false);
+            if (can_heal()) {
+                site_.await_margin(2, 1);
+                site_.require_promise(site_.view_disks(), true);
             }
             serve();
         }
@@ -149,6 +148,18 @@ class HostsRun {
             site_.run_for(random_.below(kSiteSecondUs));
         }
         watch(2 * kSiteSecondUs);
+    }
+
+    // Whether the running drives can hold the cluster's scheme, 4+2 or 6+2, with at most two fragments on each host.
+    bool can_heal() {
+        const Drives running = site_.running();
+        size_t fragments = 0;
+        for (const auto& [host, drives] : site_.hosts()) {
+            const auto up =
+                std::ranges::count_if(drives, [&running](const auto& one) { return running.contains(one); });
+            fragments += std::min<size_t>(static_cast<size_t>(up), 2);
+        }
+        return fragments >= (site_.hosts().size() >= 5 ? 8U : 6U);
     }
 
     // The operator trusts the maintenance check.
@@ -210,7 +221,7 @@ TEST(SimHosts, four_hosts_of_four_drives_serve_without_any_pair_or_host) {
         fill_site(site, 3);
         const DiskView disks = site.view_disks();
         site.require_promise(disks, true);
-        constexpr uint64_t kUserBytes = 2 * HostSite::kLargeBytes + 2 * HostSite::kSmallBytes;
+        constexpr uint64_t kUserBytes = 2 * HostSite::kLargeBytes + 2 * HostSite::kSmallBytes;  // One is replicated.
         require(disks.stored_bytes <= kUserBytes * 3 / 2, str_cat("the data takes ", disks.stored_bytes, " bytes"));
         std::vector<Drives> faults;
         for (const auto& [host, drives] : site.hosts()) faults.push_back(drives);
@@ -315,7 +326,9 @@ void return_after_a_rebuild(uint32_t data) {
     HostSite site({3, 3, 3, 3}, {}, data, site_options(kDriveDelayUs, kHostWaitUs));
     site.set_coding(data, 2);
     site.await_margin(2, 1);
-    fill_site(site, 24);
+    site.make_table();
+    for (int i = 0; i < 16; ++i) site.write_file(HostSite::kLargeBytes, false);  // Too short for an upload with 6+2.
+    site.run_for(3 * kDriveDelayUs);
     site.await_margin(2, 1);
     const Drives drives = site.hosts().at("h4");
     const uint64_t held = site.bytes_on(drives);
