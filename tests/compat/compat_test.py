@@ -14,6 +14,7 @@ import make_backup_lineages
 import make_census
 import make_grants
 import make_held_deletes
+import make_hosts
 import make_identities
 import make_journals
 import make_mirror
@@ -319,6 +320,24 @@ class StoredData(CompatTest):
             self.assertEqual(cli("fs", "cat", path), content)
             cli("fs", "rm", path)
         wait_until("no chunk is left", lambda: cli.json("status")["copies"]["chunks"] == 0)
+
+    def test_recorded_hosts_keep_their_settings_and_a_dropped_name(self):
+        cluster = make_hosts.label(self.cluster_from(make_hosts.NAME, "pages", len(make_hosts.HOSTS), **make_hosts.FLAGS))
+        down = json.loads(pathlib.Path(cluster.folder, "down.json").read_text())
+        for node in cluster.nodes:
+            if node.node_id not in down:
+                node.start()
+        cli = Cli(SANDSTORE, cluster)
+        cluster.await_ready()
+        self.assertEqual(cli("fs", "cat", make_hosts.PATH), make_hosts.CONTENT)
+        self.assertIn(b"auto", cli("fs", "getcoding", "/auto"))
+        self.assertEqual([host["name"] for host in cli.json("status")["hosts"]], ["a", "b", "c"])
+        self.assertIn(b"may still accept writes", cluster.sandstore("kv", "create", "dropped", "--timeout=3s").stderr)
+        for node_id in down:
+            cluster.node(node_id).start()
+        cli("kv", "create", "dropped")
+        group = next(group for group in cli.json("cluster", "groups") if group.get("table") == "dropped")
+        self.assertEqual(sum(replica.get("phase") != "comes" for replica in group["replicas"]), 3)
 
     def test_a_recorded_outage_continues(self):
         for variant in make_grants.VARIANTS:

@@ -15,7 +15,7 @@ constexpr uint64_t kClockRoundingUs = 1'000;
 bool has_current_clock(const pb::Command& command) {
     const pb::Mutation& mutation = command.mutation();
     return command.clock_us() > 1 && !mutation.has_move_chunks() && !mutation.has_code_range() &&
-           !mutation.has_end_job();
+           !mutation.has_start_job() && !mutation.has_end_job();
 }
 
 }  // namespace
