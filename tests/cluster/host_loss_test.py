@@ -152,7 +152,7 @@ class HostLoss(MountTest):
             refusal = self.may_stop(other, "--whole-host")
             self.assertEqual(refusal.returncode, 1, refusal.stdout)
             self.replace(nodes)
-            wait_until("the next host may stop", lambda other=other: self.may_stop(other, "--whole-host").returncode == 0)
+            self.assertEqual(self.may_stop(other, "--whole-host", f"--wait={PATIENCE_S}").returncode, 0)
         for _ in range(12 if IS_LONG else 2):
             status = self.nodes.running()[0].status()
             voter = self.nodes.node(random.choice(status["configuration"]["voters"]))

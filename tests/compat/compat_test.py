@@ -322,7 +322,7 @@ class StoredData(CompatTest):
         wait_until("no chunk is left", lambda: cli.json("status")["copies"]["chunks"] == 0)
 
     def test_recorded_hosts_keep_their_settings_and_a_dropped_name(self):
-        cluster = make_hosts.label(self.cluster_from(make_hosts.NAME, "pages", len(make_hosts.HOSTS), **make_hosts.FLAGS))
+        cluster = make_hosts.label(self.cluster_from(make_hosts.NAME, "pages", 6, **make_hosts.FLAGS))
         down = json.loads(pathlib.Path(cluster.folder, "down.json").read_text())
         for node in cluster.nodes:
             if node.node_id not in down:
@@ -330,12 +330,13 @@ class StoredData(CompatTest):
         cli = Cli(SANDSTORE, cluster)
         cluster.await_ready()
         self.assertEqual(cli("fs", "cat", make_hosts.PATH), make_hosts.CONTENT)
-        self.assertIn(b"auto", cli("fs", "getcoding", "/auto"))
+        self.assertIn(b"Coding: auto (set here)", cli("fs", "stat", "/auto"))
         self.assertEqual([host["name"] for host in cli.json("status")["hosts"]], ["a", "b", "c"])
-        self.assertIn(b"may still accept writes", cluster.sandstore("kv", "create", "dropped", "--timeout=3s").stderr)
+        refused = cluster.sandstore("kv", "put", "dropped", "key", "value", "--timeout=3s")
+        self.assertIn(b"may still accept writes", refused.stderr)
         for node_id in down:
             cluster.node(node_id).start()
-        cli("kv", "create", "dropped")
+        cli("kv", "put", "dropped", "key", "value")
         group = next(group for group in cli.json("cluster", "groups") if group.get("table") == "dropped")
         self.assertEqual(sum(replica.get("phase") != "comes" for replica in group["replicas"]), 3)
 

@@ -34,7 +34,7 @@ def main():
         cli("fs", "mkdir", "/auto")
         cli("fs", "setcoding", "auto", "/auto")
         cli.put(PATH, CONTENT)
-        cli("kv", "create", "dropped")
+        cli("kv", "put", "dropped", "key", "value")
         cluster.await_balanced()
         voters = set(cli.json("status")["configuration"]["voters"])
         group = next(group for group in cli.json("cluster", "groups") if group.get("table") == "dropped")

@@ -24,7 +24,7 @@ class DroppedIndexRun {
         cluster.runtime().run_for(3'000'000);
     }
 
-    // Deletes the index while the only replica of its shard is down, or is up with a hanging disk. Returns another node.
+    // Deletes the index while the only replica of its shard is down, or has a hanging disk. Returns another node.
     std::string delete_beside_fault(bool is_down) {
         const std::string first = cluster.ids()[0];
         EXPECT_TRUE(can_create(first));
