@@ -332,11 +332,11 @@ class StoredData(CompatTest):
         self.assertEqual(cli("fs", "cat", make_hosts.PATH), make_hosts.CONTENT)
         self.assertIn(b"Coding: auto (set here)", cli("fs", "stat", "/auto"))
         self.assertEqual([host["name"] for host in cli.json("status")["hosts"]], ["a", "b", "c"])
-        refused = cluster.sandstore("kv", "put", "dropped", "key", "value", "--timeout=3s")
+        refused = cluster.sandstore("kv", "put", "--table=dropped", "key", "value", "--timeout=3s")
         self.assertIn(b"may still accept writes", refused.stderr)
         for node_id in down:
             cluster.node(node_id).start()
-        cli("kv", "put", "dropped", "key", "value")
+        cli("kv", "put", "--table=dropped", "key", "value")
         group = next(group for group in cli.json("cluster", "groups") if group.get("table") == "dropped")
         self.assertEqual(sum(replica.get("phase") != "comes" for replica in group["replicas"]), 3)
 

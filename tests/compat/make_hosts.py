@@ -34,7 +34,8 @@ def main():
         cli("fs", "mkdir", "/auto")
         cli("fs", "setcoding", "auto", "/auto")
         cli.put(PATH, CONTENT)
-        cli("kv", "put", "dropped", "key", "value")
+        for table in "kept", "dropped":  # The first one takes the voters.
+            cli("kv", "put", f"--table={table}", "key", "value")
         cluster.await_balanced()
         voters = set(cli.json("status")["configuration"]["voters"])
         group = next(group for group in cli.json("cluster", "groups") if group.get("table") == "dropped")
