@@ -33,13 +33,14 @@ class DrivesTest(S3Test):
     def use_drives(self, count):
         self.drives = [self.home / f"data{number:02}" for number in range(1, count + 1)]
 
-    def label(self, drive, number, server="0123456789abcdef", drives=4):
-        """Writes format 1, which every later release must read."""
+    def label(self, drive, number, server="0123456789abcdef", drives=4, host=None):
+        """Writes format 1, which every later release must read. Release 0.6 wrote no host."""
         (drive / ".sandstore").mkdir(parents=True)
         (drive / ".sandstore/cluster.key").write_text(server * 4 + "\n")
         (drive / ".sandstore/cluster.key").chmod(0o600)
+        named = f'"host":"{host}",' if host else ""
         (drive / ".sandstore/drive.json").write_text(
-            f'{{"drives":{drives},"format":1,"number":{number},"server":"{server}"}}\n')
+            f'{{"drives":{drives},"format":1,{named}"number":{number},"server":"{server}"}}\n')
 
     def command(self, *directories):
         return [SANDSTORE, "server", *(directories or [f"{self.home}/data{{01...{len(self.drives):02}}}"]), "--json",

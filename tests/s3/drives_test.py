@@ -65,7 +65,7 @@ class Drives(DrivesTest):
 
     def test_an_interrupted_creation_resumes_and_a_stop_finishes_uploads(self):
         self.use_drives(3)
-        self.label(self.drives[0], 2, drives=3)
+        self.label(self.drives[0], 2, drives=3, host="host-01234567")
         for drive in self.drives[1:]:
             drive.mkdir()
             (drive / "new-disk").touch()
