@@ -4,6 +4,7 @@
 
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -11,6 +12,7 @@
 #include <mutex>
 #include <stdexcept>
 
+#include "apps/common/next_start_keys.h"
 #include "runtime/flag_environment.h"
 #include "runtime/text.h"
 
@@ -183,6 +185,21 @@ std::shared_ptr<const Credentials> program_credentials() {
         }
     }();
     return kCredentials;
+}
+
+std::string problem_with_next_cluster_key(const pb::NodeKeyState& running) {
+    if (FLAGS_cluster_key_file.empty() || running.key_id().empty()) return "";
+    const KeyRing ring = key_ring_at(FLAGS_cluster_key_file);
+    // A later attempt at a rotation replaces a key that no member uses yet.
+    if (running.stage() == pb::NodeKeyState::DISTRIBUTED && ring.attempt > running.attempt()) return "";
+    const auto is_running = [&](const KeyRing::Key& key) {
+        return KeyRing::single(key.bytes).id() == running.key_id();
+    };
+    const bool signs_with_retired_key = running.stage() == pb::NodeKeyState::STABLE &&
+                                        ring.stage == KeyRing::Stage::kDistributed && is_running(ring.keys.back());
+    if (std::ranges::any_of(ring.keys, is_running) && !signs_with_retired_key) return "";
+    return str_cat(FLAGS_cluster_key_file, " is of another cluster, or older than the last key rotation; ",
+                   "copy it from another node");
 }
 
 }  // namespace sandstore

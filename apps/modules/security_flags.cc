@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "apps/common/next_start_keys.h"
 #include "net/tls/tls.h"
 #include "runtime/flags.h"
 #include "runtime/input_text.h"
@@ -108,6 +109,15 @@ void use_certificates(const std::string& directory, const std::string& name) {
     FLAGS_tls_ca = str_cat(directory, "/ca.crt");
     FLAGS_tls_cert = str_cat(directory, "/", name, ".crt");
     FLAGS_tls_key = str_cat(directory, "/", name, ".key");
+}
+
+std::string problem_with_next_issuer() {
+    if (!wanted() || FLAGS_tls_cert.empty()) return "";
+    std::string error;
+    const std::string chain = read_pem_file(FLAGS_tls_cert, &error).value_or("");
+    const std::string ca_file = read_pem_file(FLAGS_tls_ca, &error).value_or("");
+    if (error.empty()) error = verify_certificate(chain, ca_file, CertificateUse::kAny, std::nullopt);
+    return error.empty() ? "" : str_cat(FLAGS_tls_ca, " does not accept ", FLAGS_tls_cert, ": ", error);
 }
 
 }  // namespace sandstore

@@ -4,6 +4,9 @@
 // real start, and ends before it would take the data directory or a port. It runs only if the program or one of those
 // files has changed, while a problem lasts, or for a maintenance check that has no recent result. No file is touched on
 // the event loop.
+//
+// The child's environment describes the running node (NEXT_START_...): the addresses and disks that it holds, and the
+// cluster key that it uses. A check that lacks its variable is left out.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +18,7 @@
 #include <vector>
 
 #include "apps/common/node_options.h"
+#include "messages/cluster.pb.h"
 #include "runtime/flags.h"
 #include "runtime/task.h"
 
@@ -71,7 +75,8 @@ class NextStartCheck {
         std::optional<std::string> problem;  // Nothing: the child did not have to run.
     };
 
-    static Outcome examine(const NodeStart& start, const std::string& known_marks);
+    static Outcome examine(const NodeStart& start, const std::string& known_marks, const pb::NodeKeyState& keys);
+    Task<> learn_keys();
     Task<> watch();
     void report(std::string problem);
 
@@ -79,6 +84,7 @@ class NextStartCheck {
     const NodeStart start_;
     std::string marks_;  // Of the files at the last check.
     std::string problem_;
+    pb::NodeKeyState keys_;  // The last with which the node knew a leader. Others may be what a restart is to replace.
     uint64_t checked_us_;
     uint64_t rounds_started_ = 0;
     uint64_t rounds_finished_ = 0;

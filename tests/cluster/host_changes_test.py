@@ -1,4 +1,5 @@
 """What a host's files and addresses go through: its next start, the replacement of all hosts, the loss of all disks."""
+import concurrent.futures
 import json
 import pathlib
 import shutil
@@ -45,25 +46,57 @@ class NextStart(HostsTest):
     def test_the_maintenance_check_refuses_what_a_start_would(self):
         first, _, host = self.three_hosts()
         settings, key = host.settings.read_text(), host.etc / "node/third.key"
+        taken = first.address("s3-listen")
         for file, text, why in [
                 (host.settings, settings + "SANDSTORE_COPIES=many\n", "SANDSTORE_COPIES"),
                 (host.settings, settings + "SANDSTORE_ELECTION_TIMEOUT=1\n", "election-timeout"),
                 (host.settings, settings + "SANDSTORE_CLUSTER_ID=other\n", "--cluster-id is now other"),
                 (host.settings, settings + f"SANDSTORE_LOG_DIR={key}/logs\n", "cannot write to the log directory"),
                 (host.settings, settings + "SANDSTORE_S3_LISTEN=192.0.2.1:9000\n", "192.0.2.1"),
+                (host.settings, settings + f"SANDSTORE_S3_LISTEN={taken}\n", "already in use"),
+                (host.settings, settings + f"SANDSTORE_S3_LISTEN={host.address()}\n", "another listener"),
+                (host.settings, settings + f"SANDSTORE_AUDIT_FILE={host.etc}\n", "Is a directory"),
+                (host.settings, settings + f"SANDSTORE_AUDIT_FILE={host.etc}/none/audit\n", "No such file"),
+                (host.settings, settings + f"SANDSTORE_ACCESS_LOG={key}/x/y\n", "Not a directory"),
+                (host.settings, settings + f"SANDSTORE_CHUNK_DIRS={key}\n", "chunk-dirs: Not a directory"),
+                (host.settings, settings + f"SANDSTORE_CHUNK_DIRS={first.data}\n", "in use by another"),
+                (host.settings, settings + f"SANDSTORE_DATA_DIR={host.data}x\n", "--data-dir is now"),
+                (host.etc / "cluster.key", "the key of another cluster, of 32 bytes", "of another cluster"),
                 (key, (first.etc / "node/first.key").read_text(), "third.key")]:
             with self.subTest(why):
                 host.ok("health", "--maintenance", WAIT)
-                before = file.read_text()
+                before = file.read_bytes()
                 file.write_text(text)
                 done = first.ask("health", "--maintenance", f"--http={host.address('http-listen')}")
                 if file is key:
                     wait_until("status warns", lambda: "next_start is failing on third" in first.ok("status"))
                     self.assertIn("survives the loss of any one node", first.ok("status"))
-                file.write_text(before)
+                file.write_bytes(before)
                 self.assertEqual(done.returncode, 1)
                 self.assertRegex(done.stdout + done.stderr, f"third could not start again: .*{why}")
         host.ok("health", "--maintenance", WAIT)
+        self.check_keys_around_a_rotation(first, host)
+
+    def check_keys_around_a_rotation(self, first, host):
+        def verdict():
+            url = f"https://{host.address('http-listen')}/health?maintenance"
+            return run(["curl", "-sSk", "--noproxy", "*", url], text=True).stdout
+
+        # The CA from before a rotation would still do, because it has cross-signed the new one.
+        old = {"cluster.key": (host.etc / "cluster.key").read_bytes(),
+               "ca.crt": pathlib.Path(f"{intermediate_ca(self.folder / 'other')}.crt").read_bytes()}
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            rotation = pool.submit(first.ok, "cluster", "rotate-keys", "--overlap=0s")
+            while not rotation.done():
+                self.assertNotIn("could not start again", verdict())
+            rotation.result()
+        host.ok("health", "--maintenance", WAIT)
+        for name, why in ("cluster.key", "older than the last key rotation"), ("ca.crt", "ca.crt does not accept"):
+            current = (host.etc / name).read_bytes()
+            (host.etc / name).write_bytes(old[name])
+            self.assertRegex(verdict(), f"could not start again: .*{why}")
+            (host.etc / name).write_bytes(current)
+        self.assertNotIn("could not start again", verdict())
 
 
 class NextStartOfOneNode(ClusterTest):
@@ -115,6 +148,16 @@ class NextStartOfOneNode(ClusterTest):
         # A release without the check ends with a usage error, and the running program stands in for it.
         config.write_text("copies: many\n")
         self.assertIn("copies", self.start_problem())
+
+    def test_a_failed_disk_and_harmless_changes_pass_and_nothing_is_created(self):
+        (self.folder / "disk").mkdir()
+        (self.folder / "added").mkdir()
+        disks = f"chunk_dirs: {self.folder}/disk,{self.folder}/failed/"
+        config = self.write_private("node.yaml", f"{disks}\n")
+        self.start(config=config)
+        config.write_text(f"{disks},{self.folder}/added\naccess_log: {self.folder}/new/access\n")
+        self.assertEqual(self.start_problem(), "")
+        self.assertEqual([*self.folder.glob("new"), *self.folder.glob("failed"), *self.folder.glob("added/*")], [])
 
     def test_a_node_of_a_pool_is_checked_under_its_own_name(self):
         config = self.write_private("node.yaml", "log_level: info\n")
