@@ -414,6 +414,26 @@ bool plan_change(const Configuration& now, const pb::ChangeMembership& request, 
     return true;
 }
 
+namespace {
+
+// A draining node keeps its vote, so a smaller declared number of voters takes effect only with the removal, which the
+// leader may have to finish alone. A record that the cluster has outgrown is raised before the first removal is
+// recorded. While one is pending, a lower record is therefore a declaration.
+void keep_declared_voters(const pb::RaftConfiguration& before, const pb::ChangeMembership& request,
+                          pb::RaftConfiguration* planned) {
+    const auto recorded = std::ranges::find(before.expected_nodes(), kVoterPool, &pb::NodePool::name);
+    const auto next = std::ranges::find(*planned->mutable_expected_nodes(), kVoterPool, &pb::NodePool::name);
+    if (recorded == before.expected_nodes().end() || next == planned->mutable_expected_nodes()->end()) return;
+    const auto finishes_removal = [&before](const Change& change) {
+        return change.kind() == Change::REMOVE && pending_removal_of(before, change.node_id()) != nullptr;
+    };
+    if (before.pending_removals().empty() && !request.remove_when_drained().empty())
+        next->set_nodes(pool_size(expected_nodes(before), kVoterPool));
+    if (std::ranges::any_of(request.changes(), finishes_removal)) next->set_nodes(recorded->nodes());
+}
+
+}  // namespace
+
 std::string plan_expected_nodes(const Configuration& now, const pb::ChangeMembership& request,
                                 pb::RaftConfiguration* planned) {
     const bool declares = !request.expected_nodes().empty();
@@ -437,10 +457,12 @@ std::string plan_expected_nodes(const Configuration& now, const pb::ChangeMember
         return change.kind() == Change::SET_PROFILE && !change.restarted() &&
                profile_of(now.message(), change.node_id()).id().empty();
     };
-    if (std::ranges::all_of(request.changes(), is_first_profile)) return "";
-    pb::RaftConfiguration last = Configuration(*planned).without_old_voters();
-    keep_expected_nodes(now.message(), &last);
-    *planned->mutable_expected_nodes() = last.expected_nodes();
+    if (!std::ranges::all_of(request.changes(), is_first_profile)) {
+        pb::RaftConfiguration last = Configuration(*planned).without_old_voters();
+        keep_expected_nodes(now.message(), &last);
+        *planned->mutable_expected_nodes() = last.expected_nodes();
+    }
+    keep_declared_voters(now.message(), request, planned);
     return "";
 }
 

@@ -5,6 +5,7 @@
 #include "apps/operator/cluster_operator.h"
 #include "runtime/features/membership.h"
 #include "runtime/members.h"
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/pending_removals.h"
 #include "runtime/text.h"
@@ -87,6 +88,7 @@ std::string ClusterOperator::record_removals(const std::vector<std::string>& nod
         removal.set_node_id(node);
         removal.set_together(true);
     }
+    if (declared_) *request.mutable_expected_nodes() = recorded_pools(*declared_);
     return change(request, [&nodes](const pb::RaftConfiguration& now) {
         return std::ranges::all_of(nodes, [&now](const std::string& node) {
             return pending_removal_of(now, node) != nullptr || standing_of(now, node) == Standing::kNone;

@@ -109,16 +109,29 @@ class MembershipPlanner {
         return "";
     }
 
+    // As when an interrupted removal is run again with --shrink. Two commands with sizes that contradict each other do
+    // not take turns, because the record only falls.
+    bool lowers_recorded_size() const {
+        if (!goal_.declared_size) return false;
+        PoolSizes recorded = expected_nodes(members_);
+        for (const pb::NodePool& pool : members_.expected_nodes()) recorded[pool.name()] = pool.nodes();
+        const auto is_lower = [&recorded](const auto& pool) { return pool.second < pool_size(recorded, pool.first); };
+        const auto is_higher = [&recorded](const auto& pool) { return pool.second > pool_size(recorded, pool.first); };
+        return std::ranges::any_of(*goal_.declared_size, is_lower) &&
+               std::ranges::none_of(*goal_.declared_size, is_higher);
+    }
+
     // Adds the record of the removal to the step that begins the drain, or writes it before the first wait.
     MembershipStep with_record(MembershipStep moving) const {
         const pb::PendingRemoval* recorded = pending_removal_of(members_, node_);
-        const bool is_current =
-            recorded != nullptr && (recorded->successor() == goal_.successor || goal_.successor.empty());
+        const bool is_current = recorded != nullptr && !lowers_recorded_size() &&
+                                (recorded->successor() == goal_.successor || goal_.successor.empty());
         if (!goal_.is_recorded || is_current || members_.feature_level() < feature::kPendingRemovals) return moving;
         if (moving.kind != Kind::kBeginDrain) moving = step(Kind::kRecordRemoval);
         pb::PendingRemoval& removal = *moving.change.add_remove_when_drained();
         removal.set_node_id(node_);
-        removal.set_successor(goal_.successor);
+        if (recorded != nullptr && goal_.successor.empty()) removal = *recorded;
+        if (!goal_.successor.empty()) removal.set_successor(goal_.successor);
         if (goal_.declared_size) *moving.change.mutable_expected_nodes() = recorded_pools(*goal_.declared_size);
         return moving;
     }

@@ -1,6 +1,7 @@
 """Procedures outlast their commands: the leader finishes a removal, and health shows an interrupted restore."""
 import contextlib
 import json
+import re
 import socket
 import struct
 import subprocess
@@ -27,6 +28,12 @@ def problems(cluster, kind):
 def members(cluster):
     lines = json.loads(cluster.sandstore("cluster", "members", "--json").stdout or '{"members": []}')["members"]
     return {line["id"]: line["member"] for line in lines if line["member"] != "none"}
+
+
+def expected_voters(cluster):
+    text = wait_until("the status has the size", lambda: re.search(
+        rb'"expected_voters" *: *(\d+)', cluster.sandstore("status", "--json").stdout))
+    return int(text[1])
 
 
 def begin(cluster, *words, **options):
@@ -71,16 +78,30 @@ class Removals(ClusterTest):
         self.assertIn("cluster drain node-4 --undo", self.interrupt(cluster, "remove", "node-4")["advice"])
         ok(cluster, "cluster", "drain", "node-4", "--undo")
         self.assertEqual(problems(cluster, "removal_pending"), [])
-        self.interrupt(cluster, "remove", "node-4")
+        self.interrupt(cluster, "remove", "node-4", "--shrink")
         for node in cluster.running():
             node.kill()
             node.start()
         self.assert_finishes(cluster)
+        self.assertEqual(expected_voters(cluster), 3)
 
     def test_a_scale_down_finishes_without_its_command(self):
         cluster = self.held_cluster()
-        self.interrupt(cluster, "scale-down", "node=4")
+        self.interrupt(cluster, "scale-down", "node=4", "--shrink")
         self.assert_finishes(cluster)
+        self.assertEqual(expected_voters(cluster), 3)
+
+    def test_an_earlier_shrink_does_not_excuse_a_later_removal(self):
+        cluster = self.cluster().start()
+        cluster.await_ready()
+        ok(cluster, "cluster", "demote", "node-3", "--shrink")
+        ok(cluster, "cluster", "promote", "node-3")
+        with begin(cluster, "cluster", "remove", "node-3", stderr=subprocess.PIPE) as command:
+            self.assertTrue(any(b"receives no new chunks" in line for line in command.stderr))
+            command.kill()
+        wait_until("node-3 is removed", lambda: set(members(cluster)) == {"node-1", "node-2"}, 3 * PATIENCE_S)
+        cluster.node("node-3").kill()
+        self.assertEqual(expected_voters(cluster), 3)
 
     def test_a_decommission_finishes_although_the_node_that_accepted_it_restarts(self):
         cluster = self.held_cluster()
