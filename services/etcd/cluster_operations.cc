@@ -34,30 +34,6 @@ Task<Verdict> own_verdict(Call& call) {
     co_return node_serves(reply->cluster_status(), NodeUse::kReads);
 }
 
-// Empty: the node serves. As in etcd, that includes a read of the keyspace. Liveness probes ask with
-// serializable=true, and must not restart a node that is only catching up or on probation.
-Task<std::string> serving_problem(Call& call) {
-    if (call.shared.dispatcher.peers().view().condition().stopping()) co_return "the node is stopping";
-    try {
-        const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
-        demand(result.refusal());
-    } catch (const Error& error) {
-        co_return *error.what() == '\0' ? "internal error" : error.what();
-    }
-    if (call.head.query().find("serializable=true") != std::string_view::npos) co_return "";
-    const Verdict verdict = co_await own_verdict(call);
-    co_return verdict.yes ? "" : verdict.why;
-}
-
-Task<wire::HealthCheckResponse> grpc_health(Call& call, bool is_known_service) {
-    using Response = wire::HealthCheckResponse;
-    const std::string problem = co_await serving_problem(call);
-    Response response;
-    response.set_status(problem.empty() ? Response::SERVING : Response::NOT_SERVING);
-    if (!is_known_service) response.set_status(Response::SERVICE_UNKNOWN);
-    co_return response;
-}
-
 // The nodes for whose lack of disk space or memory the leader refuses puts. A full minority refuses nothing, and an
 // alarm would make `etcdctl endpoint health` fail.
 Task<std::set<std::string>> nodes_refusing_puts(Call& call) {
@@ -96,6 +72,39 @@ Task<std::set<uint64_t>> members_out_of_space(Call& call, const pb::KeyspaceResu
     if (result.indexed() && result.size_bytes() >= call.shared.options.limits.quota_bytes())
         members.insert(call.shared.keyspace.header(0).member_id());
     co_return members;
+}
+
+bool has_health_parameter(const Call& call, std::string_view parameter) {
+    return str_cat("&", call.head.query(), "&").find(str_cat("&", parameter, "&")) != std::string::npos;
+}
+
+// Empty: the node serves. As in etcd, that includes a read of the keyspace. Liveness probes ask with
+// serializable=true, and must not restart a node that is only catching up or on probation. Also as in etcd,
+// only /health counts the alarm, with or without serializable=true.
+Task<std::string> serving_problem(Call& call) {
+    if (call.shared.dispatcher.peers().view().condition().stopping()) co_return "the node is stopping";
+    try {
+        const pb::KeyspaceResult result = co_await call.read(pb::ReadKeyspace());
+        demand(result.refusal());
+        if (call.head.path() == "/health" && !has_health_parameter(call, "exclude=NOSPACE")) {
+            const std::set<uint64_t> alarmed = co_await members_out_of_space(call, result);
+            if (!alarmed.empty()) co_return "ALARM NOSPACE";
+        }
+    } catch (const Error& error) {
+        co_return *error.what() == '\0' ? "internal error" : error.what();
+    }
+    if (has_health_parameter(call, "serializable=true")) co_return "";
+    const Verdict verdict = co_await own_verdict(call);
+    co_return verdict.yes ? "" : verdict.why;
+}
+
+Task<wire::HealthCheckResponse> grpc_health(Call& call, bool is_known_service) {
+    using Response = wire::HealthCheckResponse;
+    const std::string problem = co_await serving_problem(call);
+    Response response;
+    response.set_status(problem.empty() ? Response::SERVING : Response::NOT_SERVING);
+    if (!is_known_service) response.set_status(Response::SERVICE_UNKNOWN);
+    co_return response;
 }
 
 // A node without a replica describes the leader's. The revision never falls, also across a restart, because clients

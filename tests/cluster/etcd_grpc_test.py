@@ -104,8 +104,13 @@ class Etcdctl(EtcdctlTest):
         self.assertTrue(self.ctl("get", "full/1") == ["full/1", value])
         self.ctl("put", "more", "v", error="database space exceeded")
         self.assertIn("alarm:NOSPACE", self.ctl("alarm", "list"))
+        for path in "/health", "/health?serializable=true", "/health?exclude=CORRUPT":
+            self.assertEqual(gateway.request("GET", path), (503, {"health": "false", "reason": "ALARM NOSPACE"}))
+        for path in "/health?exclude=NOSPACE", "/health?exclude=CORRUPT&exclude=NOSPACE&serializable=true", "/readyz":
+            self.assertEqual(gateway.request("GET", path), (200, {"health": "true"}))
         self.ctl("del", "--prefix", "full/")
         wait_until("the alarm ends", lambda: not self.ctl("alarm", "list"))
+        self.assertEqual(gateway.request("GET", "/health")[0], 200)
         self.ctl("put", "more", "v")
 
     def test_a_user_is_confined_to_a_prefix(self):

@@ -106,7 +106,7 @@ class OneVerdict(ClusterTest):
         if can_read is None:
             return rows
         color = json.loads(get(node.search_port, "/_cluster/health?local")[1]).get("status")
-        return [*rows, ("etcd's /health", get(node.etcd_port, "/health")[0], 200 if can_read else 503),
+        return [*rows, ("etcd's /health", get(node.etcd_port, "/health?exclude=NOSPACE")[0], 200 if can_read else 503),
                 ("MinIO's read check", get(node.s3_port, "/minio/health/cluster/read")[0], 200 if can_read else 503),
                 ("search is red", color == "red", not can_read),
                 ("search is worse than the cluster", color != "green" and status["health"]["status"] == "healthy",
