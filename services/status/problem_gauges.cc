@@ -55,16 +55,18 @@ Task<> export_problems(event_base* base, Dispatcher& dispatcher) {
         Message reply = co_await ask_own_status(dispatcher, true);
         if (reply->cluster_status().nodes().empty()) continue;
         const std::string leader = reply->cluster_status().leader_id();
-        const bool follows = !leader.empty() && leader != dispatcher.node_id();
+        // A removed node knows no leader, but that says nothing about the cluster.
+        const bool is_removed = reply->cluster_status().nodes(0).raft().removed();
+        const bool is_silent = is_removed || (!leader.empty() && leader != dispatcher.node_id());
         // If all nodes of a large cluster asked each other, they would slow down the election.
         const bool votes =
             std::ranges::count(reply->cluster_status().nodes(0).raft().voters(), dispatcher.node_id()) > 0;
-        const bool asks_all = leader.empty() ? votes : !follows;
+        const bool asks_all = !is_silent && (votes || !leader.empty());
         if (asks_all) reply = co_await ask_own_status(dispatcher, false);
         if (reply->cluster_status().nodes().empty()) continue;
         for (Gauge* gauge : std::exchange(raised, {})) gauge->set(0);
-        export_margin(follows ? std::nullopt : failure_margin(reply->cluster_status()), dispatcher.metrics());
-        if (follows) continue;
+        export_margin(is_silent ? std::nullopt : failure_margin(reply->cluster_status()), dispatcher.metrics());
+        if (is_silent) continue;
         const ClusterHealth health = health_of(reply->cluster_status());
         for (const Problem& problem : health.problems) {
             const MetricLabels labels = {

@@ -131,6 +131,20 @@ class Removals(ClusterTest):
         self.assertEqual(cluster.cat("/file"), b"x" * 100_000)
 
 
+class RemovedNodes(ClusterTest):
+    def test_a_removed_node_exports_no_problem(self):
+        cluster = self.cluster().start()
+        old = cluster.await_ready()
+
+        def raised():
+            metrics = harness.http_get(f"http://127.0.0.1:{old.http_port}/metrics")[1]
+            return re.findall(rb"(?m)^sandstore_problems.* [1-9]", metrics)
+        ok(cluster, "cluster", "drain", old.node_id)
+        wait_until("the leader exports the lack of a node", raised, 3 * PATIENCE_S)
+        ok(cluster, "cluster", "remove", old.node_id, "--shrink")
+        wait_until("the removed node exports nothing", lambda: not raised(), 3 * PATIENCE_S)
+
+
 class Restores(ClusterTest):
     def test_an_interrupted_restore_is_a_warning_until_it_is_resumed_or_dismissed(self):
         cluster = self.cluster(size=1).start()
