@@ -146,8 +146,15 @@ CommandRecord record_restore(const Client& client, const RestoreSelection& selec
         key += '/';
         for (const std::string& name : std::set(names->begin(), names->end())) str_append(&key, " ", name);
     }
+    // The record is short and printable ASCII (runtime/unfinished_commands.h).
+    constexpr size_t kDestinationBytesShown = 400;
+    std::string into = selection.into.substr(0, kDestinationBytesShown);
+    std::ranges::replace_if(
+        into, [](char letter) { return letter < ' ' || letter > '~'; }, '?');
+    if (into.size() < selection.into.size()) into += "...";
     return {
-        client.options().servers, str_format("restore-%08x", crc32c(key)), "the restore of backup " + backup_id,
+        client.options().servers, str_format("restore-%08x", crc32c(key)),
+        str_cat("the restore of backup ", backup_id, selection.files && !into.empty() ? " into " + into : ""),
         str_cat("If it is no longer running, run the same `sandstore backup restore` with --backup=", backup_id, ".")};
 }
 

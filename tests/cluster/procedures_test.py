@@ -157,7 +157,7 @@ class Restores(ClusterTest):
                 command.stdin.write(stream[:len(stream) // 2])
                 warning, = wait_until("the restore is recorded", lambda: problems(cluster, "command_unfinished"))
                 command.kill()
-            self.assertIn("the restore of backup", warning["message"])
+            self.assertRegex(warning["message"], f"the restore of backup .* into {into} has begun")
             if into == "/resumed":
                 ok(cluster, *restore, input=stream)
             else:
