@@ -1,6 +1,7 @@
 #include "actors/placement/copy_plan.h"
 
 #include <algorithm>
+#include <span>
 
 #include "actors/chunk/chunk_file.h"
 #include "runtime/planted.h"
@@ -39,6 +40,7 @@ namespace {
 // Which of the places may go: those that are there to stay have intact copies, as many as promised. Where that cannot
 // be, because nodes are away, those who leave may still go when every node that could have a copy has one, and they are
 // at least as many as acknowledge a write. The place of a member that is away is kept until it has been filled.
+// A leaver that has a copy also waits for a substitute that is away, because that one may not have its own yet.
 std::vector<std::string> places_left(const ChunkCopies& chunk, const CopyHomes& nodes) {
     const auto stays = [&](const std::string& node) { return nodes.stays(node); };
     const auto intact = [&](const std::string& node) { return stays(node) && chunk.holders.contains(node); };
@@ -47,12 +49,19 @@ std::vector<std::string> places_left(const ChunkCopies& chunk, const CopyHomes& 
     const size_t possible = std::min(wanted, nodes.answering_homes());
     const bool all = verified >= wanted;
     const bool leavers = verified >= wanted / 2 + 1 && verified >= possible;
+    const auto first_places = std::span(chunk.places).first(std::min(wanted, chunk.places.size()));
+    const auto is_away = [&](const std::string& node) { return stays(node) && !nodes.answers(node); };
+    const auto away = static_cast<size_t>(std::ranges::count_if(first_places, is_away));
+    const bool lacks_substitute =
+        verified + away < std::min(wanted, static_cast<size_t>(std::ranges::count_if(nodes.homes, stays)));
     const bool has_room = chunk.places.size() <= std::min(2 * wanted, kChunkReplicasMax - 2);  // For two more repairs.
     std::vector<std::string> left;
     for (const std::string& node : chunk.places) {
         const bool is_awaited = has_room && nodes.may_return.contains(node) && nodes.homes.contains(node) &&
                                 !planted("silent-host-loses-its-places");
-        const bool may_go = !stays(node) && !is_awaited && (all || (leavers && !nodes.homes.contains(node)));
+        const bool may_leave =
+            leavers && !nodes.homes.contains(node) && !(lacks_substitute && chunk.holders.contains(node));
+        const bool may_go = !stays(node) && !is_awaited && (all || may_leave);
         if (!may_go) left.push_back(node);
     }
     return left;

@@ -128,6 +128,31 @@ TEST_F(CopyPlanTest, a_leaver_may_go_while_another_is_away_when_a_majority_has_i
     EXPECT_EQ(next({"a", "b", "c", "d"}, {"a", "c"}), (Names{"a", "b", "c", "d"})) << "d can still get one";
 }
 
+TEST_F(CopyPlanTest, a_leaver_keeps_its_copy_while_its_only_successor_is_down) {
+    nodes.homes = nodes.answering = {"a", "b", "c", "d"};
+    another.reset();
+    leave("a");
+    take_down("d", false);
+    EXPECT_EQ(next({"a", "b", "c"}, {"a", "b", "c"}), (Names{"a", "b", "c"}));
+    EXPECT_EQ(next({"a", "b", "c", "d"}, {"a", "b", "c"}), (Names{"a", "b", "c", "d"}));
+    EXPECT_EQ(next({"a", "b", "c", "d"}, {"b", "c"}), (Names{"b", "c", "d"})) << "without a copy it is of no use";
+    take_down("d", true);
+    EXPECT_EQ(next({"a", "b", "c"}, {"a", "b", "c"}), (Names{"b", "c"})) << "no node is left to wait for";
+}
+
+TEST_F(CopyPlanTest, a_host_that_is_silent_or_starting_keeps_its_place_beside_the_substitute) {
+    nodes.has_hosts = true;
+    take_down("a", true);
+    nodes.may_return = {"a"};
+    EXPECT_EQ(next({"a", "b", "c", "e"}, {"b", "c", "e"}), (Names{"a", "b", "c", "e"}));
+    nodes.gone.clear();
+    nodes.may_return.clear();
+    EXPECT_EQ(next({"a", "b", "c", "e"}, {"b", "c", "e"}), (Names{"a", "b", "c", "e"})) << "it does not answer yet";
+    leave("a");
+    nodes.gone = nodes.may_return = {"a"};
+    EXPECT_EQ(next({"a", "b", "c", "e"}, {"b", "c", "e"}), (Names{"b", "c", "e"}));
+}
+
 TEST_F(CopyPlanTest, a_leaver_does_not_wait_for_the_repair_delay_of_another_node_that_is_down) {
     leave("a");
     take_down("a", false);
