@@ -54,8 +54,15 @@ pb::CodingPolicy derive_coding_policy(const ChunkNodes& nodes, const pb::RaftCon
     for (uint32_t parity = 1; parity <= kCodedParityMax; ++parity)
         policy.add_data_max(data_that_fits(nodes.domains(), locations, parity));
     uint32_t parity = policy.promised() == 0 ? kUsualParity : policy.promised();
-    // The metadata of three drives survives one failure. A number that an operator has chosen is never lowered.
-    if (members.tolerate() == 0 && locations.size() == kCodedDataMin + 1) parity = 1;
+    // While hosts are being labeled, a stripe could be one that the final layout cannot spread.
+    const auto is_unlabeled = [](const Location& node) { return node.host.empty(); };
+    if (has_host_labels(members) && std::ranges::any_of(locations, is_unlabeled)) return policy;
+    // A machine with three drives trades the second failure, which its metadata does not survive, for space. Three
+    // hosts keep their replicas, and a number that an operator has chosen is never lowered.
+    constexpr size_t kDrivesForOneParity = kCodedDataMin + 1;
+    const bool is_small_machine =
+        locations.size() == kDrivesForOneParity && drives_of_largest_host(locations) == kDrivesForOneParity;
+    if (members.tolerate() == 0 && is_small_machine) parity = 1;
     if (const uint32_t data = choose_data(nodes.domains(), locations, parity); data != 0) {
         policy.mutable_automatic()->set_data(data);
         policy.mutable_automatic()->set_parity(parity);

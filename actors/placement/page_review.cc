@@ -148,7 +148,8 @@ std::string PageReview::exposure(const ChunkKey& key, const PageChunk& chunk) co
     const std::string remedy =
         obstacle.empty()
             ? std::string(kWaits)
-            : str_cat(obstacle, ": add nodes, or choose another scheme with `fs setcoding` and rewrite the files");
+            : str_cat(obstacle, ": add nodes, or choose another scheme with `fs setcoding` and rewrite the files",
+                      rule.by_host ? " with `sandstore cluster recode start`" : "");
     return str_cat("(erasure coding ", chunk.data, "+", parity, ") has ", count, " of its ", chunk.parts, " fragments ",
                    where, "; ", remedy);
 }

@@ -62,6 +62,22 @@ void exclude_crowded(const SpreadRule& rule, const Locations& chosen, std::vecto
     }
 }
 
+bool are_on_one_host(const Locations& nodes) {
+    return !nodes.empty() && !nodes.front().host.empty() &&
+           std::ranges::all_of(nodes, [&nodes](const Location& node) { return node.host == nodes.front().host; });
+}
+
+// Even a nearly full node is better than all replicas on one host.
+void exclude_host(std::string_view host, std::vector<Home>* homes) {
+    const auto is_elsewhere = [host](const Home& home) {
+        return home.state == Home::State::kFree && home.host != host;
+    };
+    if (std::ranges::none_of(*homes, is_elsewhere)) return;
+    for (Home& home : *homes) {
+        if (home.state == Home::State::kFree && home.host == host) home.state = Home::State::kOut;
+    }
+}
+
 void exclude_avoided(const ChunkNodes& nodes, std::vector<Home>* homes) {
     const auto is_better = [&nodes](const Home& home) {
         return home.state == Home::State::kFree && !nodes.is_avoided(home.id);
@@ -125,6 +141,8 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
     size_t up_with_room = 0;
     bool has_full_index = false;
     std::string full;
+    Locations serving;
+    Locations roomy;
     std::vector<std::tuple<bool, bool, int>> shortcomings;  // Of each home: down, full, unwanted.
     for (const Home& home : homes) {
         const ChunkNodes::Node& node = nodes_.all().find(home.id)->second;
@@ -136,6 +154,8 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         if (!node.serves()) continue;
         ++up;
         up_with_room += !node.full();
+        serving.push_back(location_of_home(home));
+        if (!node.full()) roomy.push_back(serving.back());
         if (node.full()) str_append(&full, full.empty() ? "" : ", ", home.id);
         has_full_index = has_full_index || (node.full() && node.has_full_index);
     }
@@ -147,7 +167,10 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
         if (homes.empty()) *why = "no node accepts file data; start a node with the data role";
         return Choice::kTooFewUp;
     }
-    if (up_with_room < needed) {
+    // A promise outranks the write. Only a failure may leave new data with fewer replicas, or on one host.
+    const size_t promised = waits_for_all ? std::min({wanted, up, (homes.size() + 1) / 2}) : 0;
+    const bool lacks_host = waits_for_all && wanted > 1 && are_on_one_host(roomy) && !are_on_one_host(serving);
+    if (up_with_room < std::max<size_t>(needed, promised) || lacks_host) {
         *why = has_full_index ? str_cat("no more chunks fit on ", full,
                                         ": a chunk index is full; delete files or raise --chunk-index-memory")
                               : str_cat("the disks of ", full, " are full; delete files or add space");
@@ -170,6 +193,7 @@ Placement::Choice Placement::choose(const Wish& wish, const Random& random, pb::
             if (homes[at].state == Home::State::kTaken) continue;
             homes[at].state = shortcomings[at] == best ? Home::State::kFree : Home::State::kOut;
         }
+        if (waits_for_all && i + 1 == wanted && are_on_one_host(locations)) exclude_host(locations[0].host, &homes);
         exclude_crowded(rule, locations, &homes);
         exclude_avoided(nodes_, &homes);
         Home& chosen = homes[strategy_->choose(chunk, homes)];

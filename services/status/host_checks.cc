@@ -24,6 +24,16 @@ bool is_on_one_machine(const LedCluster& cluster) {
     return !has_host_labels(cluster.members()) && std::ranges::all_of(cluster.status.nodes(), is_local);
 }
 
+// In a cluster with labels, a node without one may share its machine with any other.
+std::string missing_label(const pb::RaftConfiguration& members) {
+    if (!has_host_labels(members)) return "";
+    for (const std::string& id : data_nodes_of(members)) {
+        if (profile_of(members, id).host().empty())
+            return str_cat(id, " has no --host, so it is not known which nodes stop with it; label every data node");
+    }
+    return "";
+}
+
 size_t host_count(const LedCluster& cluster) {
     if (is_on_one_machine(cluster)) return 1;
     const pb::RaftConfiguration& members = cluster.members();
@@ -66,6 +76,7 @@ Verdict host_may_be_stopped(const pb::ClusterStatus& status, const std::string& 
         serves = serves || node.up();
     }
     if (!serves) return {true, str_cat(stop.name, " is not serving, so it may be stopped")};
+    if (std::string problem = missing_label(cluster->members()); !problem.empty()) return {false, problem};
     if (std::string problem = why_needed(*cluster, stop); !problem.empty()) return {false, problem};
     return {true, str_cat(stop.name, " may be stopped")};
 }
@@ -87,7 +98,8 @@ std::optional<pb::FailureMargin> failure_margin(const pb::ClusterStatus& status)
         if (!own) return std::nullopt;
         lower_margin(*own, &margin);
     }
-    if (is_on_one_machine(*cluster)) margin.set_hosts(std::min(margin.hosts(), 0));
+    if (is_on_one_machine(*cluster) || !missing_label(cluster->members()).empty())
+        margin.set_hosts(std::min(margin.hosts(), 0));
     return margin;
 }
 
@@ -110,13 +122,16 @@ std::string margin_text(const pb::ClusterStatus& status) {
 std::string broken_promise(const pb::ClusterStatus& status) {
     const std::optional<LedCluster> cluster = led_cluster(status);
     if (!cluster || promised_failures(cluster->members()) == 0) return "";
+    if (std::string problem = missing_label(cluster->members()); !problem.empty()) return problem;
     const std::optional<pb::FailureMargin> margin = failure_margin(status);
     if (!margin || margin->drives() < 0 || !members_down(status).empty() || !awaited_repairs(status).empty()) return "";
     // A small cluster promises only what a majority of its nodes allows.
     const size_t nodes = std::max<size_t>(data_nodes_of(cluster->members()).size(), 1);
     const auto promised =
         static_cast<int32_t>(std::min<size_t>(promised_failures(cluster->members()), (nodes - 1) / 2));
-    constexpr std::string_view kRemedy = "; if this lasts, give it more replicas or parity";
+    constexpr std::string_view kRemedy =
+        "; if this lasts, give it more replicas or parity (a search index needs twice as many replicas as drives may "
+        "fail)";
     if (margin->drives() < promised) {
         return str_cat(margin->weakest_by_drives(), " survives the loss of ", count_of(margin->drives(), "drive"),
                        ", where the cluster promises ", promised, kRemedy);

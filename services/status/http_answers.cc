@@ -100,7 +100,9 @@ HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& q
 // People stop hosts, so a node that may be stopped also says if its host may not.
 Verdict maintenance_verdict(const pb::ClusterStatus& status, const std::string& self, bool of_host) {
     const std::string host = host_label_of(status, self);
-    if (of_host && !host.empty()) return host_may_be_restarted(status, host);
+    if (of_host && host.empty())
+        return {false, str_cat(self, " has no --host, so it is not known which nodes stop with it")};
+    if (of_host) return host_may_be_restarted(status, host);
     Verdict verdict = may_be_restarted(status, self);
     if (!verdict.yes || host.empty()) return verdict;
     const Verdict whole = host_may_be_restarted(status, host);

@@ -94,7 +94,17 @@ Verdict copies_are_intact(const pb::ClusterStatus& status) {
                    ". Add a node or undo a drain, or run `sandstore cluster shrink` if the smaller size is intended");
     }
     if (!problem.empty()) return {false, problem};
-    return {true, str_cat("all ", leader->copies_report().chunks(), " chunks are fully replicated")};
+    const uint64_t chunks = leader->copies_report().chunks();
+    std::string awaited;  // A host is waited for so long that its absence must not read as full redundancy.
+    for (const pb::CopiesReport::Node& node : leader->copies_report().nodes()) {
+        const bool is_awaited = !node.counted() && node.places() > 0 &&
+                                !host_label_of(status, node.node_id()).empty() &&
+                                std::ranges::count(status.groups().lost_nodes(), node.node_id()) == 0;
+        if (is_awaited) str_append(&awaited, awaited.empty() ? "" : ", ", node.node_id());
+    }
+    if (awaited.empty()) return {true, str_cat("all ", chunks, " chunks are fully replicated")};
+    return {true, str_cat("none of the ", chunks, " chunks is being rebuilt yet, but the replicas and fragments on ",
+                          awaited, " are unreachable until those nodes return or their repair delay has passed")};
 }
 
 // Of all kinds, because their repairs run independently.

@@ -198,6 +198,34 @@ std::string no_room_for_copies(const LedCluster& cluster, const Stop& stop) {
                    " nodes could store new file data, and ", needed, needed == 1 ? " is needed" : " are needed", full);
 }
 
+// A cluster that makes a promise refuses a write that full disks would leave with less (Placement::choose).
+std::string no_room_for_promise(const LedCluster& cluster) {
+    const pb::RaftConfiguration& members = cluster.members();
+    if (promised_failures(members) == 0) return "";
+    size_t nodes = 0;
+    size_t up = 0;
+    size_t roomy = 0;
+    std::set<std::string_view> hosts_up;
+    std::set<std::string_view> hosts_with_room;
+    for (const std::string& id : data_nodes_of(members)) {
+        if (std::ranges::count(members.leaving(), id) > 0) continue;
+        ++nodes;
+        const pb::NodeStatus* node = cluster.find(id);
+        if (node == nullptr || !node->up() || !node->chunks().problem().empty()) continue;
+        ++up;
+        hosts_up.insert(host_or_node(node->host(), node->id()));
+        if (has_full_chunk_store(*node)) continue;
+        ++roomy;
+        hosts_with_room.insert(host_or_node(node->host(), node->id()));
+    }
+    const size_t copies = cluster.leader.copies();
+    if (const size_t needed = std::min({copies, up, (nodes + 1) / 2}); roomy < needed)
+        return str_cat("only ", roomy, " of ", nodes, " nodes have free space for file data, and ", needed,
+                       " are needed");
+    if (copies <= 1 || hosts_with_room.size() != 1 || hosts_up.size() == 1) return "";
+    return str_cat("only host ", *hosts_with_room.begin(), " has free space for file data, and two hosts are needed");
+}
+
 // Without a report, in a cluster that is partly on an earlier release: judged only by which nodes are up.
 std::string ranges_need_by_nodes(const LedCluster& cluster, const pb::NodeStatus& leaving) {
     const auto goes_on = [&](const std::string& id) {
@@ -291,7 +319,10 @@ class RootGroupData final : public ReplicatedData {
 // Replicated chunks and the fragments of stripes, as the leader's Mover has counted them.
 class ChunkData final : public ReplicatedData {
  public:
-    std::string unavailable(const LedCluster& cluster) const override { return no_room_for_copies(cluster, {}); }
+    std::string unavailable(const LedCluster& cluster) const override {
+        const std::string problem = no_room_for_copies(cluster, {});
+        return problem.empty() ? no_room_for_promise(cluster) : problem;
+    }
 
     NodeDemands demands(const LedCluster& cluster) const override {
         NodeDemands demands = cluster.leader.copies_report().demands();

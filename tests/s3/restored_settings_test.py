@@ -59,10 +59,7 @@ class RestoredSettings(S3Test):
         wait_until("the server is healthy", lambda: http_get(f"http://127.0.0.1:{console}/health", 5)[0] == 200,
                    4 * PATIENCE_S)
         starts = [json.loads(line) for line in log.read_text().split("\n")[:-1] if '"Starting"' in line]
-        site = Site(",".join({start["listen"] for start in starts}), port)
-        if drives > 1:
-            wait_until("it has set its erasure coding", lambda: b"2+" in site.ask("fs", "stat", "/").stdout)
-        return site
+        return Site(",".join({start["listen"] for start in starts}), port)
 
     def plain_cluster(self):
         """Without authentication, so a restore cannot import identities."""

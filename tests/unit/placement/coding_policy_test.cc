@@ -72,6 +72,43 @@ TEST_F(CodingPolicyTest, no_host_gets_more_fragments_than_the_parity) {
     EXPECT_EQ(scheme({2, 2, 2, 2, 2}), "6+2");
 }
 
+TEST_F(CodingPolicyTest, labels_alone_do_not_weaken_three_replicas) {
+    EXPECT_EQ(scheme({1, 1, 1}), "none");
+    ASSERT_EQ(scheme({3, 3, 3}), "4+2");
+    members_.mutable_profiles(0)->clear_host();
+    nodes_.set_configuration(members_);
+    EXPECT_FALSE(derive_coding_policy(nodes_, members_, kUsualCopies).has_automatic()) << "the layout is not known";
+}
+
+TEST_F(CodingPolicyTest, full_drives_do_not_break_the_promise_of_a_small_chunk) {
+    const auto fill = [this](const std::vector<std::string>& nodes, uint64_t free_bytes) {
+        for (const std::string& node : nodes) {
+            pb::ChunkStats stats;
+            stats.set_node_id(node);
+            stats.set_disk_total_bytes(1'000'000);
+            stats.set_disk_free_bytes(free_bytes);
+            nodes_.set_stats(stats);
+        }
+    };
+    const auto choose = [this] {
+        pb::ChunkPlace place;
+        std::string why;
+        return placement_.choose(
+            {.copies = 3, .chunk_bytes = 1, .avoid = {}, .waits_for_all_healthy = true},
+            [this] { return random_.next(); }, &place, &why);
+    };
+    set_hosts({2, 2, 3}, 0);
+    fill({"a1", "a2", "b1", "b2"}, 10'000);
+    const pb::ChunkPlace place = place_replicas();
+    EXPECT_FALSE(std::ranges::all_of(place.replicas(), [](const std::string& node) { return node[0] == 'c'; }));
+    fill({"a1", "a2", "b1", "b2"}, 0);
+    EXPECT_EQ(choose(), Placement::Choice::kNoRoom) << "one host";
+    fill({"a1"}, 500'000);
+    EXPECT_EQ(choose(), Placement::Choice::kMade);
+    fill({"c1", "c2"}, 0);
+    EXPECT_EQ(choose(), Placement::Choice::kNoRoom) << "two drives";
+}
+
 TEST_F(CodingPolicyTest, a_chosen_tolerance_is_the_parity) {
     EXPECT_EQ(scheme({4, 4, 4}, 3), "4+3");
     EXPECT_EQ(default_copies_for(kUsualCopies, members_), 4U);
