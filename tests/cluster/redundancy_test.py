@@ -44,6 +44,7 @@ class Redundancy(ClusterTest):
         for node in (first, second):
             node.kill()
             node.start()
+        cluster.await_ready()
         self.await_health(first, 503, b"chunks of files and objects: 2 of 3 replicas")
         self.assertEqual(json.loads(first.get("/cluster/overview")[1])["status"], "degraded")
         wait_until("a shortage does not hold a rollout", lambda: second.get("/readyz?rollout")[0] == 200)

@@ -329,7 +329,6 @@ class StoredData(CompatTest):
                 node.start()
         cli = Cli(SANDSTORE, cluster)
         cluster.await_ready()
-        self.assertEqual(cli("fs", "cat", make_hosts.PATH), make_hosts.CONTENT)
         self.assertIn(b"Coding: auto (set here)", cli("fs", "stat", "/auto"))
         self.assertEqual([host["name"] for host in cli.json("status")["hosts"]], ["a", "b", "c"])
         refused = cluster.sandstore("kv", "put", "--table=dropped", "key", "value", "--timeout=3s")
@@ -337,6 +336,7 @@ class StoredData(CompatTest):
         for node_id in down:
             cluster.node(node_id).start()
         cli("kv", "put", "--table=dropped", "key", "value")
+        self.assertEqual(cli("fs", "cat", make_hosts.PATH), make_hosts.CONTENT)
         group = next(group for group in cli.json("cluster", "groups") if group.get("table") == "dropped")
         self.assertEqual(sum(replica.get("phase") != "comes" for replica in group["replicas"]), 3)
 

@@ -102,6 +102,7 @@ class RestoredSettings(S3Test):
 
     def test_more_drives_keep_their_own_erasure_coding_unless_one_was_chosen(self):
         old = self.server(3)
+        old.ask("fs", "setcoding", "2+1", "/")  # A server of release 0.6 stores its default like this.
         old.publishes("photos")
         self.assertEqual(old.coding_of("photos"), "2+1")
         old.ask("backup", "create", self.backup)
