@@ -73,7 +73,9 @@ std::vector<HeldProblem> held_warnings() {
     const auto measures = [](Cluster& status) { return second(status).mutable_view()->mutable_measures(); };
     const auto condition = [](Cluster& status) { return second(status).mutable_view()->mutable_condition(); };
     const auto members = [](Cluster& status) {
-        return status.mutable_nodes(0)->mutable_raft()->mutable_configuration();
+        pb::RaftStatus& raft = *status.mutable_nodes(0)->mutable_raft();
+        *raft.mutable_voters() = raft.configuration().voters();  // best_informed() skips a node that lists none.
+        return raft.mutable_configuration();
     };
     return {
         {"broken_link", [](Cluster& status) { link_to_third(status).set_route(pb::PeerView::RELAYED); }},
