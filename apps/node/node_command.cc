@@ -91,7 +91,7 @@ DEFINE_string(state_memory, "auto",
               "memory limit for replicated state (metadata, rows, inline content); auto: derive it from "
               "--memory-limit; 0: no limit");
 DEFINE_string(recode_after, "1d",
-              "how long the data nodes must stay the same before stripes are recoded automatically");
+              "how long the data nodes must stay the same before stripes are recoded automatically; 0: no delay");
 DEFINE_string(code_after, "1h",
               "how long a file must be unmodified before erasure coding is applied (see `fs setcoding`); 0: no delay");
 DEFINE_string(range_size, "512MiB", "split a table's key range when its rows exceed this size; 0: no size limit");

@@ -42,8 +42,8 @@ constexpr int64_t kNotableLagMs = 10'000;
 constexpr std::string_view kMatchStart = "\uFDD0";
 constexpr std::string_view kMatchEnd = "\uFDD1";
 
-using StatusReason = std::pair<std::string_view, std::string_view>;
-constexpr StatusReason kUnreadReasons[] = {
+using ExplainedStatus = std::pair<std::string_view, std::string_view>;
+constexpr ExplainedStatus kUnreadReasons[] = {
     {"binary", "binary (on the nodes, PDF needs pdftotext, and .doc, .xls and .ppt need --search-tika-url)"},
     {"truncated", "too long, so only the beginning is indexed"},
     {"undecodable", "in an undeclared or unsupported encoding, or with invalid bytes; convert to UTF-8"},
@@ -57,7 +57,7 @@ constexpr StatusReason kUnreadReasons[] = {
     {"rejected", "rejected by the index's analyzer"},
     {"withheld", "withheld from the Tika server as possible secrets"},
 };
-constexpr StatusReason kUnembeddedReasons[] = {
+constexpr ExplainedStatus kUnembeddedReasons[] = {
     {"pending", "waiting for the embeddings server"},
     {"truncated", "too long, so only the beginning is embedded"},
     {"partial", "the embeddings server refuses some passages"},
@@ -68,8 +68,8 @@ void print_search_notice(const std::string& text) {
     std::fprintf(stderr, "sandstore search: %s\n", one_line(text).c_str());
 }
 
-std::string_view reason_for(std::string_view status, std::span<const StatusReason> reasons) {
-    const auto found = std::ranges::find(reasons, status, &StatusReason::first);
+std::string_view reason_for(std::string_view status, std::span<const ExplainedStatus> reasons) {
+    const auto found = std::ranges::find(reasons, status, &ExplainedStatus::first);
     return found == reasons.end() ? status : found->second;
 }
 

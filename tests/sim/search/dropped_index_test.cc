@@ -7,6 +7,7 @@
 #include <string>
 
 #include "actors/table/search_tables.h"
+#include "runtime/message_of.h"
 #include "runtime/planted.h"
 #include "search/base/error.h"
 #include "services/cluster/router.h"
@@ -34,6 +35,12 @@ class DroppedIndexRun {
             holder = group.replicas(0).node();
         }
         is_down ? cluster.network().partition({holder}) : cluster.disk(holder).set_hung(true);
+        // A real transport reports a silent peer after its keepalive, but the simulated network does not.
+        for (const std::string& node : cluster.ids()) {
+            pb::PeerDown down;
+            down.set_node_id(holder);
+            if (is_down && node != holder) cluster.runtime().node(node)->send(pb::ACTOR_BALANCER, message_of(down));
+        }
         cluster.runtime().run_for(3'000'000);
         const std::string other = cluster.ids()[holder == first ? 1 : 0];
         gateways_.finish(nodes_.at(other).catalog.change([](Metadata* draft) { draft->remove("logs"); }));
