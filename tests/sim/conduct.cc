@@ -123,7 +123,9 @@ void Conduct::check_vote_request(const std::string& from, const Message& message
     const RaftCore& core = *core_of_(from);
     Node& node = nodes_[from];
     const pb::RequestVote& request = message->request_vote();
-    if (!core.configuration().empty() && core.is_change_done() && !core.configuration().is_voter(from)) {
+    // A request waits for the disk. Meanwhile a leader may end the campaign, and commit the candidate's demotion.
+    const bool stands = core.role() != pb::RoleChanged::FOLLOWER;
+    if (stands && !core.configuration().empty() && core.is_change_done() && !core.configuration().is_voter(from)) {
         violated("only_voters_stand", str_cat(from, " stands, which is no voter since ", core.configuration_index()));
     }
     if (node.told_removed) violated("only_members_stand", str_cat(from, " stands, and was told that it has left"));
