@@ -40,7 +40,7 @@ namespace {
 // Which of the places may go: those that are there to stay have intact copies, as many as promised. Where that cannot
 // be, because nodes are away, those who leave may still go when every node that could have a copy has one, and they are
 // at least as many as acknowledge a write. The place of a member that is away is kept until it has been filled.
-// A leaver that has a copy also waits for a substitute that is away, because that one may not have its own yet.
+// A draining node keeps its replica while its substitute is down, because the substitute may not have one yet.
 std::vector<std::string> places_left(const ChunkCopies& chunk, const CopyHomes& nodes) {
     const auto stays = [&](const std::string& node) { return nodes.stays(node); };
     const auto intact = [&](const std::string& node) { return stays(node) && chunk.holders.contains(node); };

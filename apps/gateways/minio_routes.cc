@@ -127,7 +127,7 @@ Task<bool> MinioRoutes::passes(Check check) {
 }
 
 // Load balancers poll this too. One slow node must not make the checks of all others time out, so the last verdict
-// stands in for one that is late.
+// is used while the next one is late.
 Task<bool> MinioRoutes::has_quorum() {
     cluster::Router& router = gateway_.store().router();
     if (router.now_us() >= quorum_known_until_us_ && (!quorum_look_ || quorum_look_->is_done()))

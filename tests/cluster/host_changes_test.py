@@ -145,7 +145,7 @@ class NextStartOfOneNode(ClusterTest):
                             ("exit 2", "^$")]:
             self.write_private("sandstore", f"#!/bin/sh\n{script}\n")
             self.assertRegex(self.start_problem(), why)
-        # A release without the check ends with a usage error, and the running program stands in for it.
+        # A release without the check ends with a usage error, and the running program is checked instead.
         config.write_text("copies: many\n")
         self.assertIn("copies", self.start_problem())
 
