@@ -21,6 +21,13 @@ inline constexpr size_t kTimeUses = static_cast<size_t>(TimeUse::kNode) + 1;
 
 inline constexpr uint64_t kSlowRequestUs = 1'000'000;
 
+// A part of a batch or stream that was refused, although the request as a whole may succeed.
+struct RefusedItem {
+    std::string path, bucket;  // As in RequestRecord.
+    std::string error, message;
+    int status = 0;  // Of HTTP. 0: there is none.
+};
+
 // Its texts may be any bytes of any length. Never put a header, a body or a whole query string into them.
 struct RequestRecord {
     std::string_view api;  // A constant: "s3", "search", "etcd", "http" or "native".
@@ -28,14 +35,20 @@ struct RequestRecord {
     std::string address, user, access_key;
     std::string error, message;  // A code, such as "AccessDenied", and a sentence. Without a code, `status` decides.
     std::string missing_permission, resource;
-    std::string traceparent;  // The W3C header.
-    int status = 0;           // Of HTTP. 0: there is none.
+    std::string traceparent, tracestate;  // The W3C headers.
+    int status = 0;                       // Of HTTP. 0: there is none.
     uint64_t received_bytes = 0, sent_bytes = 0;
     uint64_t duration_us = 0;
     std::array<uint64_t, kTimeUses> time_us = {};
     bool is_open_ended = false;  // It is meant to wait, as a watch is, so it is never slow.
+    bool is_internal = false;    // A part of the cluster has sent it for its own work.
+    // Each becomes a record of its own (services/http/refused_items.h).
+    std::vector<RefusedItem> refused_items;
 
-    bool has_failed() const { return status >= 400 || (!error.empty() && error != "NOT_LEADER" && error != "ENODATA"); }
+    bool has_failed() const {
+        return status >= 400 || !refused_items.empty() ||
+               (!error.empty() && error != "NOT_LEADER" && error != "ENODATA");
+    }
     bool is_slow() const { return duration_us >= kSlowRequestUs && !is_open_ended; }
 };
 

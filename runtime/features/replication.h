@@ -8,5 +8,6 @@ namespace sandstore::feature {
 inline constexpr Level kSourceGuard = 15;      // A subscription can keep its directory from being removed.
 inline constexpr Level kFileOwnership = 15;    // A put can restore modes and owners, and journals record their changes.
 inline constexpr Level kMultipartStamps = 16;  // The stamp of a replica in parts names its ETag.
+inline constexpr Level kLineage = 16;          // Versions record their origin, and the replicas that they follow.
 
 }  // namespace sandstore::feature
