@@ -21,6 +21,7 @@
 #include "apps/backup/chunk_stream.h"
 #include "apps/backup/cluster_settings.h"
 #include "apps/backup/good_backup.h"
+#include "apps/backup/loss_records.h"
 #include "apps/backup/manifest.h"
 #include "apps/backup/namespace_export.h"
 #include "apps/backup/table_export.h"
@@ -334,7 +335,8 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     std::vector<pb::BackupChunk> table_chunks;
     std::vector<size_t> new_table_chunks;
     BackupChunks chunks;
-    status = save_tables(saver, snapshot.source, &table_chunks, &new_table_chunks, &snapshot.tables);
+    LossRecorder losses(*directory, writer.earlier_backups());
+    status = save_tables(saver, snapshot.source, losses.sampler(), &table_chunks, &new_table_chunks, &snapshot.tables);
     if (status.ok()) status = save_files(saver, client, hold, snapshot, &chunks);
     hold.release();
     if (!status.ok()) {
@@ -345,6 +347,10 @@ int create_in_directory(const std::string& path, Client& client, const pb::Clust
     snapshot.header.set_backup_id(directory->new_backup_id(snapshot.header.created_at_us()));
     snapshot.header.set_format(kBackupFormatWithPacks);
     record_omissions(client, snapshot);
+    // The header precedes the entries in the manifest, so their sample takes a walk of its own.
+    for (pb::BackupEntry entry; snapshot.walk->next(&entry);) losses.sampler().add_entry(entry, chunks);
+    snapshot.walk->restart();
+    losses.record(&snapshot.header);
     // The walk numbers the chunks of files from 0, so those of tables follow them.
     for (pb::BackupEntry& table : snapshot.tables) {
         for (pb::BackupExtent& extent : *table.mutable_extents()) extent.set_chunk(extent.chunk() + chunks.size());

@@ -19,6 +19,7 @@
 #include "apps/common/remote_path.h"
 #include "apps/terminal/table.h"
 #include "apps/terminal/units.h"
+#include "runtime/event_runtime.h"
 #include "runtime/text.h"
 
 DEFINE_uint64(keep_backups, 7, "number of most recent backups to keep; with another rule, the default is 1");
@@ -133,14 +134,22 @@ bool has_finished_data(const BackupDirectory& directory) {
     return has_data && !directory.was_unfinished();
 }
 
+BackupRetention retention_from_flags(const BackupDirectory& directory) {
+    const bool has_periods = (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0;
+    const bool has_count = flag_source("keep") != "default";
+    BackupRetention retention{has_periods && !has_count ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly,
+                              FLAGS_keep_monthly};
+    const uint64_t now_us = SystemClock().wall_us();
+    if (has_periods || !has_count)
+        retention.all_since = directory.new_backup_id(now_us - std::min(now_us, kAllBackupsKeptUs));
+    return retention;
+}
+
 int prune_directory(const ParsedCommandLine& parsed) {
     const std::unique_ptr<BackupDirectory> directory =
         open_directory(parsed, FLAGS_prune_dry_run ? BackupDirectory::Use::kRead : BackupDirectory::Use::kWrite);
     if (directory == nullptr) return 1;
-    const bool is_by_periods =
-        (FLAGS_keep_daily | FLAGS_keep_weekly | FLAGS_keep_monthly) != 0 && flag_source("keep") == "default";
-    const BackupRetention retention{is_by_periods ? 1 : FLAGS_keep_backups, FLAGS_keep_daily, FLAGS_keep_weekly,
-                                    FLAGS_keep_monthly};
+    const BackupRetention retention = retention_from_flags(*directory);
     const BackupLineages lineages(*directory);
     const std::vector<std::string> ids = backups_to_prune(*directory, lineages, retention);
     report_lineages(lineages, "the rules apply to each, and `backup delete` removes what you no longer need");
@@ -260,6 +269,9 @@ int backup_prune(int argc, char** argv) {
                 {"keep=keep_backups", "keep_daily", "keep_weekly", "keep_monthly", "keep_unfinished",
                  "best_effort=prune_best_effort", "dry_run=prune_dry_run"});
     spec.command_line_only = {"dry_run"};
+    spec.notes =
+        "Also keeps every backup of the last two days, unless --keep is the only rule, and the last backup before a\n"
+        "large loss of data. `backup delete` removes these.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (!FLAGS_prune_best_effort) return prune_directory(parsed);

@@ -78,21 +78,24 @@ class TableSaver {
 
 }  // namespace
 
-ClientStatus save_tables(ChunkSaver& store, ClusterTables& source, std::vector<pb::BackupChunk>* chunks,
-                         std::vector<size_t>* added, std::vector<pb::BackupEntry>* tables) {
+ClientStatus save_tables(ChunkSaver& store, ClusterTables& source, ContentSampler& sampler,
+                         std::vector<pb::BackupChunk>* chunks, std::vector<size_t>* added,
+                         std::vector<pb::BackupEntry>* tables) {
     for (const std::string& name : source.names()) {
         TableSaver saver(store, chunks, added);
         const auto add = [&](const std::string& piece, uint64_t rows) {
+            sampler.add_rows(name, piece);
             // Without its settings a bucket is lost, and so is an index without its definition.
             return saver.add(piece, rows, name == kBucketsTable || (is_search_table(name) && rows == 0));
         };
         const auto take_back = [&](size_t pieces) {
+            sampler.take_back(pieces);
             saver.take_back(pieces);
             return true;
         };
         const ClientStatus status = source.give(name, add, take_back);
         if (status.code == pb::STATUS_ENOENT) {  // Somebody has dropped it.
-            saver.take_back(saver.pieces());
+            take_back(saver.pieces());
             continue;
         }
         if (!status.ok())

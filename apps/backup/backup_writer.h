@@ -21,6 +21,7 @@ class BackupWriter {
         return guard_.admit(origin, header, cluster);
     }
     void cancel();
+    std::vector<std::string> earlier_backups() const { return guard_.earlier_backups(); }
     ChunkSaver& saver() { return saver_; }
     // `next_entry` yields the namespace in the manifest's order, and returns false at its end.
     void commit(const pb::BackupHeader& header, const std::vector<pb::BackupEntry>& tables, const BackupChunks& chunks,

@@ -5,6 +5,7 @@
 
 #include "apps/backup/backup_lineages.h"
 #include "apps/backup/backup_tools.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/salvage/damaged_pages.h"
 #include "client/calls.h"
 #include "runtime/event_runtime.h"
@@ -77,6 +78,11 @@ std::optional<uint64_t> corrected_backup_age(const BackupDirectory& directory, c
 }
 
 ClientStatus correct_last_backup(const BackupDirectory& directory, const std::vector<std::string>& deleted) {
+    try {
+        demand_cluster();
+    } catch (const MissingCluster& missing) {
+        return ClientStatus(pb::STATUS_UNAVAILABLE, missing.what());
+    }
     Client client(client_options_from_flags());
     const Result<pb::ClusterStatus> cluster = client.cluster_status();
     if (!cluster.ok()) return cluster.status();

@@ -84,6 +84,12 @@ std::string LineageGuard::check_progress(const std::vector<std::string>& own_ids
                    "). If the cluster was started from old copies of its disks, restore that backup into a new one");
 }
 
+std::vector<std::string> LineageGuard::earlier_backups() const {
+    std::vector<std::string> ids = lineages_.backups_of(source_.origin);
+    std::erase_if(ids, [this](const std::string& id) { return directory_.is_from_the_future(id); });
+    return ids;
+}
+
 void LineageGuard::record(const std::string& backup_id) {
     SANDSTORE_CHECK(source_.origin != 0, "backup ", backup_id, " was not admitted to ", directory_.path());
     LineageNotes& notes = directory_.lineage_notes();

@@ -18,6 +18,8 @@ class LineageGuard {
 
     // `header` is that of the new backup. Returns an empty string, or why the backup is refused and what to do.
     std::string admit(ClusterOrigin origin, const pb::BackupHeader& header, const pb::ClusterStatus& cluster);
+    // After admit(): the earlier backups of the same cluster, the newest first. Those dated in the future are left out.
+    std::vector<std::string> earlier_backups() const;
     void record(const std::string& backup_id);  // Call it for an admitted backup, before its manifest is written.
 
  private:

@@ -375,11 +375,18 @@ bool NamespaceWalk::next(pb::BackupEntry* entry) {
         levels_.push_back({kRootInode, ""});
     } else if (!step(&inode, &parent, &name)) {
         if (added_given_ == added_entries_.size()) return false;
-        *entry = std::move(added_entries_[added_given_++]);
+        *entry = added_entries_[added_given_++];
         return true;
     }
     fill(inode, parent, name, entry);
     return true;
+}
+
+void NamespaceWalk::restart() {
+    levels_.clear();
+    linked_ = {};
+    added_given_ = 0;
+    begun_ = false;
 }
 
 std::map<std::string, std::string> node_addresses(const pb::ClusterStatus& status) {

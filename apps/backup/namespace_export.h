@@ -86,6 +86,7 @@ class NamespaceWalk {
 
     // False at the end. Extents name chunks by their number in chunks().
     bool next(pb::BackupEntry* entry);
+    void restart();  // next() begins with the root again.
 
     // All the chunks that files use, in the order in which a restore needs them, without checksums.
     const BackupChunks& chunks() const { return chunks_; }

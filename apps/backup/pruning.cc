@@ -8,6 +8,8 @@
 
 #include "apps/backup/backup_tools.h"
 #include "apps/backup/good_backup.h"
+#include "apps/backup/large_losses.h"
+#include "apps/backup/loss_records.h"
 #include "apps/terminal/units.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
@@ -30,6 +32,30 @@ std::string newest_complete_backup(const BackupDirectory& directory, const std::
     return newest_with_losses;
 }
 
+// Removes from `expired` the backups that have data which the cluster has lost since.
+void keep_backups_before_losses(const BackupDirectory& directory, const std::vector<std::string>& ids,
+                                const BackupRetention& retention, std::vector<std::string>* expired) {
+    for (const auto& [id, kept] : backups_before_losses(directory, ids, *expired)) {
+        if (retention.is_minimal() && !kept.is_severe) {
+            backup_says(str_cat("warning: --keep=1 does not keep ", id, ", after which ", loss_in_words(kept.loss)));
+            continue;
+        }
+        std::erase(*expired, id);
+        backup_says(str_cat("keeping ", id, " as well: it is the last backup before a large loss of data, in which ",
+                            loss_in_words(kept.loss), ". If that was intended, remove it with `backup delete`"));
+    }
+}
+
+void keep_recent_backups(const BackupRetention& retention, std::vector<std::string>* expired) {
+    const auto recent =
+        retention.all_since.empty() ? expired->end() : std::ranges::lower_bound(*expired, retention.all_since);
+    const auto count = expired->end() - recent;
+    if (count == 0) return;
+    backup_says(str_cat("keeping ", *recent, count == 1 ? "" : str_cat(" and ", count - 1, " more"),
+                        " as well: every backup of the last two days is kept, unless --keep is the only rule"));
+    expired->erase(recent, expired->end());
+}
+
 // Returns those of a lineage's backups that `prune` deletes, oldest first.
 std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, const BackupLineages::Lineage& lineage,
                                             const BackupRetention& retention) {
@@ -47,6 +73,8 @@ std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, co
         backup_says(str_cat("keeping ", lineage.furthest_id,
                             " as well: it has newer data than the backups that are dated after it; check the clock"));
     }
+    if (!ids.empty()) keep_backups_before_losses(directory, lineage.ids, retention, &ids);
+    keep_recent_backups(retention, &ids);
     return ids;
 }
 

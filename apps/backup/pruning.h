@@ -10,7 +10,8 @@
 
 namespace sandstore {
 
-// Returns the expired backups, oldest first. Each lineage keeps its newest backup, and its newest good one.
+// Returns the expired backups, oldest first. Each lineage keeps its newest backup, its newest good one, and the last
+// ones before large losses of data (large_losses.h). Prints why it keeps a backup that no count or period keeps.
 std::vector<std::string> backups_to_prune(const BackupDirectory& directory, const BackupLineages& lineages,
                                           const BackupRetention& retention);
 

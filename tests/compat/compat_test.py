@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 
 import make_backup_lineages
+import make_backup_losses
 import make_census
 import make_grants
 import make_held_deletes
@@ -522,6 +523,19 @@ class StoredData(CompatTest):
         cli("backup", "create", vault)
         cli("backup", "prune", vault, "--keep=1")
         self.assertEqual([backup["lineage"] for backup in cli.json("backup", "list", vault)], [1, 2, 3])
+
+    def test_the_backup_before_a_recorded_or_unrecorded_loss_is_kept(self):
+        cluster = self.cluster_from(make_backup_losses.NAME, "cluster", 1, s3=True)
+        cli = Cli(SANDSTORE, start(cluster))
+        for name in make_backup_losses.VAULTS:
+            with self.subTest(name):
+                vault = unpack(make_backup_losses.NAME, name, cluster.folder)
+                ids = [backup["id"] for backup in cli.json("backup", "list", vault)]
+                # With other hashes than the stored ones, this would find everything lost.
+                made = cli.attempt("backup", "create", vault)
+                self.assertEqual((made.returncode, b"notice" in made.stderr), (0, False), made.stderr)
+                self.assertEqual(cli("backup", "prune", vault, "--keep=1").decode().split(), [ids[0], *ids[2:]])
+                self.assertEqual(cli("backup", "prune", vault, "--keep=1"), b"")
 
     def test_a_standby_recovers_everything(self):
         for variant in make_standby.VARIANTS:

@@ -192,7 +192,7 @@ backup:
   enabled: false
   schedule: "0 2 * * *"
   keep: 14
-  keepDaily: 0  # Also keep the last backup of this many days,
+  keepDaily: 2  # Also keep every backup of the last two days, and the last backup of this many days,
   keepWeekly: 0  # weeks
   keepMonthly: 0  # and months.
   readPercent: 0  # The share of the stored data to verify after each backup.
