@@ -27,12 +27,16 @@ std::string MultipartUpload::copy_part(size_t number, const Fields& source_heade
 }
 
 std::string MultipartUpload::complete(const std::vector<std::string>& etags) {
+    return complete_if(etags, {}).xml("CompleteMultipartUploadResult")["ETag"].text;
+}
+
+Reply MultipartUpload::complete_if(const std::vector<std::string>& etags, const Fields& conditions) {
     XmlWriter xml("CompleteMultipartUpload");
     for (size_t i = 0; i < etags.size(); ++i) xml.open("Part").add("PartNumber", i + 1).add("ETag", etags[i]).close();
-    const Reply reply = object_.call({"POST", {{"uploadId", id_}}, {}, xml.finish()});
-    std::string etag = reply.xml("CompleteMultipartUploadResult")["ETag"].text;
+    Reply reply = object_.call({"POST", {{"uploadId", id_}}, conditions, xml.finish()});
+    reply.xml("CompleteMultipartUploadResult");  // Any other response leaves the upload recorded.
     record_.forget();
-    return etag;
+    return reply;
 }
 
 bool MultipartUpload::abort() {

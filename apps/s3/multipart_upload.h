@@ -16,8 +16,9 @@ class MultipartUpload {
     // These return the part's ETag, and may run concurrently. Parts are numbered from 1.
     std::string put_part(size_t number, std::string_view bytes) const;
     std::string copy_part(size_t number, const Fields& source_headers) const;
-    std::string complete(const std::vector<std::string>& etags);  // Returns the object's ETag.
-    bool abort();                                                 // Returns false if parts may remain. Does not throw.
+    std::string complete(const std::vector<std::string>& etags);                         // Returns the object's ETag.
+    Reply complete_if(const std::vector<std::string>& etags, const Fields& conditions);  // Such as If-Match.
+    bool abort();  // Returns false if parts may remain. Does not throw.
 
  private:
     const Place object_;

@@ -13,6 +13,7 @@
 #include "apps/common/saved_settings.h"
 #include "apps/common/subcommands.h"
 #include "apps/s3/aws_profile.h"
+#include "apps/s3/bucket_rewind.h"
 #include "apps/s3/feed_commands.h"
 #include "apps/s3/local_service.h"
 #include "apps/terminal/units.h"
@@ -30,7 +31,8 @@ DEFINE_string(region, "", "region for request signatures; empty: AWS_REGION, AWS
 DEFINE_string(ca_bundle, "", "PEM file of trusted CA certificates; empty: AWS_CA_BUNDLE");
 DEFINE_bool(no_sign_request, false, "send anonymous, unsigned requests");
 DEFINE_bool(s3_force, false,
-            "first delete the bucket's objects, but not noncurrent versions or a served directory's files");
+            "rb: first delete the bucket's objects, but not noncurrent versions or a served directory's files; "
+            "rewind: also delete objects whose history may be incomplete");
 DEFINE_string(s3_directory, "", "existing directory of the cluster that the bucket serves; empty: an ordinary bucket");
 DEFINE_bool(human_readable, false, "print sizes with units");
 DEFINE_bool(summarize, false, "print the total number and size of the objects");
@@ -218,6 +220,7 @@ constexpr Command kCommands[] = {
     {"mv", move_command, "move files and objects"},
     {"sync", sync_command, "copy new and changed files and objects"},
     {"rm", remove_command, "delete objects"},
+    {"rewind", rewind_command, "return a versioned bucket or prefix to a point in time"},
     {"stat", stat_command, "show the size, checksums and metadata of an object"},
     {"presign", print_url, "print a presigned URL"},
     {"versioning", configure, "show or set a bucket's versioning state"},

@@ -10,6 +10,7 @@
 #include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/version_times.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -128,6 +129,8 @@ class Page {
             const bool lists_changes = object.has_file() && call_.request.headers.contains(kChangeTimeHeader);
             const uint64_t time_us = lists_changes ? object.file().change_time_us() : object.modified_us();
             xml.add("LastModified", xml_time(whole_seconds(time_us)));
+            if (list.kind() == List::VERSIONS && call_.request.headers.contains(kChangeTimeHeader))
+                xml.add(kChangeTimeElement, time_us);
             if (!object.marker())
                 xml.add("ETag", in_quotes(etag_of(object)))
                     .add("Size", object.size())
@@ -188,6 +191,8 @@ Task<> list_versions(Call& call) {
     }
     page.add_key("KeyMarker", marker);
     page.xml.add("VersionIdMarker", version);
+    if (call.request.headers.contains(kChangeTimeHeader))
+        page.xml.add(kLifecycleDayElement, call.store.options().day_us);
     co_await page.read(marker, within);
     page.add_next_markers("NextVersionIdMarker");
     co_await page.answer(true);
