@@ -131,7 +131,8 @@ bool store_value(const FlagInfo& flag, const std::string& value) {
 }
 
 // False when the value is bad.
-bool try_set(const FlagInfo& flag, const std::string& value) {
+bool try_set(const FlagInfo& flag, const std::string& given) {
+    const std::string value = is_cluster_path_flag(flag.name) ? without_cluster_mark(given) : given;
     const auto rule = rules().find(flag.defined);
     if (rule != rules().end() && !rule->second.accepts(value)) return false;
     return store_value(flag, value);
@@ -455,6 +456,7 @@ class Parser {
     }
 
     void check_path_arguments() {
+        remove_cluster_marks(spec_.name, result_.positionals);
         const std::string problem = problem_with_path_arguments(spec_.name, result_.positionals);
         if (!problem.empty()) fail(problem);
     }

@@ -10,7 +10,15 @@ namespace sandstore {
 
 namespace {
 
-enum class PathKind : uint8_t { kNone, kLocal, kCluster, kLocalOrBucket, kLocalOrMarkedCluster, kAny };
+enum class PathKind : uint8_t {
+    kNone,
+    kLocal,
+    kCluster,
+    kClusterOrBucket,
+    kLocalOrBucket,
+    kLocalOrMarkedCluster,
+    kAny
+};
 
 struct CommandPaths {
     std::string_view command;  // Or a family of commands. The first matching row counts.
@@ -31,6 +39,7 @@ constexpr auto kCommandPaths = [] {
         {"fs put", kLocal, kLocal, kCluster},
         {"fs sync", kLocalOrMarkedCluster, kNone, kLocalOrMarkedCluster},
         {"fs", kCluster, kCluster, kCluster},
+        {"index attach", kClusterOrBucket, kNone, kNone},
         {"key cluster", kLocal, kNone, kNone},
         {"key master", kLocal, kNone, kNone},
         {"lock", kCluster, kNone, kNone},
@@ -80,8 +89,8 @@ std::string problem_with_local_path(std::string_view text) {
 std::string problem_with_cluster_path(std::string_view text) {
     if (!is_path_address(text)) return "";
     if (text.starts_with(':')) {
-        return str_cat("\"", text, "\": this command takes a path in the cluster without a colon; write ",
-                       text.starts_with(":/") ? "" : "/", text.substr(1));
+        return str_cat("\"", text, "\" is not a path in the cluster; write ", text.starts_with(":/") ? "" : "/",
+                       text.substr(1));
     }
     return str_cat("\"", text, "\" is an address, but a path in the cluster is needed here; for a file of that name, ",
                    "write /", text, text.starts_with("s3:") ? ", and for a bucket use `sandstore s3`" : "");
@@ -90,6 +99,7 @@ std::string problem_with_cluster_path(std::string_view text) {
 std::string problem_with_path(PathKind kind, std::string_view text) {
     switch (kind) {
         case PathKind::kNone:
+        case PathKind::kClusterOrBucket:  // The command checks it.
             break;
         case PathKind::kLocal:
             return problem_with_local_path(text);
@@ -108,20 +118,39 @@ std::string problem_with_path(PathKind kind, std::string_view text) {
     return "";
 }
 
+PathKind kind_of_argument(std::string_view command, size_t position, size_t count) {
+    const std::string_view family = command.substr(0, command.find(' '));
+    for (const CommandPaths& row : kCommandPaths) {
+        if (row.command != command && row.command != family) continue;
+        return position == 0 ? row.first : position + 1 == count ? row.last : row.middle;
+    }
+    return PathKind::kNone;
+}
+
 }  // namespace
+
+std::string without_cluster_mark(std::string_view path) {
+    return std::string(path.substr(path.starts_with(":/") ? 1 : 0));
+}
+
+void remove_cluster_marks(std::string_view command, std::span<std::string> arguments) {
+    for (size_t i = 0; i < arguments.size(); ++i) {
+        const PathKind kind = kind_of_argument(command, i, arguments.size());
+        if (kind == PathKind::kCluster || kind == PathKind::kClusterOrBucket)
+            arguments[i] = without_cluster_mark(arguments[i]);
+    }
+}
+
+bool is_cluster_path_flag(std::string_view flag) {
+    return flag == "into" || flag == "path" || flag == "subdir";
+}
 
 std::string problem_with_path_arguments(std::string_view command, std::span<const std::string> arguments) {
     // The optional argument of this command, the servers, comes first.
     if (command == "mount" && !arguments.empty()) return problem_with_local_path(arguments.back());
-    const std::string_view family = command.substr(0, command.find(' '));
-    for (const CommandPaths& row : kCommandPaths) {
-        if (row.command != command && row.command != family) continue;
-        for (size_t i = 0; i < arguments.size(); ++i) {
-            const PathKind later = i + 1 == arguments.size() ? row.last : row.middle;
-            std::string problem = problem_with_path(i == 0 ? row.first : later, arguments[i]);
-            if (!problem.empty()) return problem;
-        }
-        break;
+    for (size_t i = 0; i < arguments.size(); ++i) {
+        std::string problem = problem_with_path(kind_of_argument(command, i, arguments.size()), arguments[i]);
+        if (!problem.empty()) return problem;
     }
     return "";
 }

@@ -452,6 +452,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_replication s3/replication_test.py)
         sandstore_process_test(s3_replication_hosts s3/replication_hosts_test.py)
         sandstore_process_test(s3_switch s3/switch_test.py)
+        sandstore_process_test(s3_rewind s3/rewind_test.py)
         sandstore_process_test(s3_offsite s3/offsite_test.py)
         sandstore_process_test(s3_model s3/model_test.py)
         sandstore_process_test(s3_requests s3/requests_test.py)
@@ -461,7 +462,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
     foreach(name addresses backup btrfs chaos coding commands config copies demo differential discovery disks doctor
             durability events files full_disk fuzz joining kv limits lock metrics mount operator_race page readme
             reclaim recover recover_tables redundancy rolling scaling scale_down scrub smoke mount_guarantees preserve
-            client_failover procedures mount_daily mount_leases successors
+            newcomer client_failover procedures mount_daily mount_leases successors
             timing mount_databases mount_delegation mount_sharing top transfer volumes invalid_utf8 held_faults
             ${tls_tests})
         sandstore_process_test(cluster_${name} cluster/${name}_test.py)

@@ -14,6 +14,7 @@
 #include "apps/common/commands.h"
 #include "apps/common/common_flags.h"
 #include "apps/common/known_voters.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/common/optional_variables.h"
 #include "apps/common/saved_settings.h"
 #include "apps/common/server_socket.h"
@@ -324,7 +325,7 @@ HttpAnswer ask_for_health(const std::string& address) {
 // Every node must be ready: otherwise a healthy one would hide the failure of the one that the caller means.
 // With `are_guesses`, those that do not respond are left out, and the code is 0 if none does.
 HttpAnswer check_servers(bool are_guesses) {
-    const std::vector<std::string> servers = servers_from_flags();
+    const std::vector<std::string> servers = servers_in(FLAGS_servers);
     HttpAnswer all;
     for (const std::string& server : servers) {
         HttpAnswer one;
@@ -411,6 +412,7 @@ int status_command(int argc, char** argv) {
         std::fprintf(stderr, "sandstore status: warning: %s\n", advice.c_str());
     if (!status) {
         std::fprintf(stderr, "sandstore status: %s\n", calls.why_no_status(error).c_str());
+        if (!calls.was_denied()) print_cluster_advice(advice_without_cluster());
         return 1;
     }
     remember_voters(servers_from_flags(), voter_addresses(*status));
@@ -435,7 +437,7 @@ int health_command(int argc, char** argv) {
         return usage_error(health_spec(), "give either --maintenance or --fault-tolerant");
     if (flag_source("servers") == "command line") {
         if (flag_source("http") == "command line") return usage_error(health_spec(), "give either --http or --servers");
-        if (FLAGS_maintenance && servers_from_flags().size() != 1)
+        if (FLAGS_maintenance && servers_in(FLAGS_servers).size() != 1)
             return usage_error(health_spec(), "--maintenance needs exactly one node in --servers");
     }
     if (FLAGS_maintenance && names_saved_cluster() && is_saved_flag("servers") && flag_source("http") == "default")
@@ -445,6 +447,7 @@ int health_command(int argc, char** argv) {
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::microseconds(parse_duration_us(FLAGS_health_wait).value_or(0));
     HttpAnswer answer = check_health(&address);
+    if (answer.code == 0 && !means_local_node()) warn_without_cluster();
     while (answer.code != 200 && std::chrono::steady_clock::now() < deadline) {
         std::this_thread::sleep_for(kHealthRetryPause);
         answer = check_health(&address);

@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "actors/fs/limits.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/common/security_flags.h"
 #include "apps/terminal/units.h"
 #include "runtime/one_line.h"
@@ -48,6 +49,7 @@ uint64_t trash_us_from_flags() {
 }
 
 std::vector<std::string> servers_from_flags() {
+    demand_cluster();
     return servers_in(FLAGS_servers);
 }
 
@@ -62,13 +64,20 @@ std::vector<std::string> servers_in(const std::string& list) {
 }
 
 ClientOptions client_options_from_flags() {
+    demand_cluster();
+    return options_of_optional_cluster();
+}
+
+ClientOptions options_of_optional_cluster() {
     ClientOptions options;
-    options.servers = servers_from_flags();
+    options.servers = servers_in(FLAGS_servers);
     options.timeout_us = parse_duration_us(FLAGS_timeout).value_or(options.timeout_us);
     options.waits_for_slow_disks = flag_source("timeout") == "default";
     options.read_any_node = FLAGS_read_any_node;
-    options.on_silence = [](const std::string& sentence) {
+    // Another program may listen on a default port, so that demand_cluster() has let the command pass.
+    options.on_silence = [advice = advice_without_cluster()](const std::string& sentence) {
         std::fprintf(stderr, "sandstore: %s\n", one_line(sentence).c_str());
+        print_cluster_advice(advice);
     };
     return options;
 }

@@ -1,6 +1,7 @@
 // The example in each command's --help, in alphabetical order. tests/docs/help_test.py checks their flags.
 #include <algorithm>
 
+#include "apps/common/command_suggestions.h"
 #include "apps/common/short_help.h"
 
 namespace sandstore {
@@ -163,6 +164,7 @@ constexpr CommandExample kCommandExamples[] = {
     {"s3 rb", "s3://photos"},
     {"s3 reattach", "s3://photos"},
     {"s3 redundancy", "s3://photos --coding=4+2"},
+    {"s3 rewind", "s3://photos --to='2026-01-31 14:00' --dry-run"},
     {"s3 rm", "s3://photos/cat.jpg"},
     {"s3 stat", "s3://photos/cat.jpg"},
     {"s3 sync", "photos s3://photos"},
@@ -195,6 +197,10 @@ constexpr CommandExample kCommandExamples[] = {
 };
 
 }  // namespace
+
+std::span<const CommandExample> all_command_examples() {
+    return kCommandExamples;
+}
 
 const CommandExample* find_example(std::string_view command) {
     const auto* found = std::ranges::find(kCommandExamples, command, &CommandExample::command);

@@ -252,7 +252,7 @@ class Doctor {
 
     static std::vector<pb::Member> members_at_servers() {
         std::string error;
-        const auto status = NodeCalls(servers_from_flags()).cluster_status(false, kStatusTimeoutUs, &error);
+        const auto status = NodeCalls(servers_in(FLAGS_servers)).cluster_status(false, kStatusTimeoutUs, &error);
         std::vector<pb::Member> members;
         if (!status) return members;
         for (const pb::NodeStatus& node : status->nodes()) {

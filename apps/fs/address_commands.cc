@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "apps/common/missing_cluster.h"
 #include "apps/common/modules.h"
 #include "apps/copy/tree_cursor.h"
 #include "apps/fs/addresses.h"
@@ -112,9 +113,10 @@ using AddressWork = std::function<void(AddressTrees&, const Addresses&, FsErrors
 int run_with_trees(int argc, char** argv, const CommandSpec& spec, const AddressWork& work) try {
     return run_transfer(argc, argv, spec, [&work](Client& client, const Addresses& given, FsErrors& errors) {
         AddressTrees trees(&client, trash_us_from_flags());
+        const auto is_in_cluster = [](const std::string& address) { return address.starts_with(':'); };
+        if (given.empty() || std::ranges::any_of(given, is_in_cluster)) demand_cluster();
         if (std::ranges::any_of(given, is_in_bucket)) {
             if (tls_module().open_buckets == nullptr) throw std::invalid_argument("s3:// needs a build with TLS=on");
-            const auto is_in_cluster = [](const std::string& address) { return address.starts_with(':'); };
             trees.buckets = tls_module().open_buckets(trees.cluster, std::ranges::any_of(given, is_in_cluster));
         }
         work(trees, given, errors);

@@ -7,6 +7,7 @@
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/file_copier.h"
 #include "apps/fs/fs_tools.h"
+#include "apps/fs/optional_client.h"
 #include "apps/fs/replacement.h"
 #include "client/calls.h"
 #include "client/table.h"
@@ -73,7 +74,7 @@ TreeEntry remote_entry(const pb::Attributes& of) {
 }  // namespace
 
 Client& ClusterTree::client() {
-    if (client_ == nullptr) client_ = &own_client_.emplace(fs_client_options());
+    if (client_ == nullptr) client_ = &own_client_.emplace(optional_fs_client_options());
     return *client_;
 }
 

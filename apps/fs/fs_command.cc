@@ -3,9 +3,11 @@
 #include <string_view>
 
 #include "apps/common/commands.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/common/remote_path.h"
 #include "apps/common/subcommands.h"
 #include "apps/fs/fs_tools.h"
+#include "apps/fs/optional_client.h"
 #include "apps/fs/selection_flags.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
@@ -130,9 +132,8 @@ int fs_command(int argc, char** argv) {
 }
 
 ClientOptions fs_client_options() {
-    ClientOptions options = client_options_from_flags();
-    options.add_view = tls_module().add_bucket_view;
-    return options;
+    demand_cluster();
+    return optional_fs_client_options();
 }
 
 }  // namespace sandstore

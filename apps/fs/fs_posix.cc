@@ -8,6 +8,7 @@
 #include "apps/fs/cluster_tree.h"
 #include "apps/fs/fs_tools.h"
 #include "runtime/one_line.h"
+#include "runtime/path_arguments.h"
 #include "runtime/text.h"
 
 DEFINE_bool(symbolic, false, "create a symbolic link instead of a hard link");
@@ -71,8 +72,8 @@ int fs_ln(int argc, char** argv) {
                                            .positionals_max = 2,
                                            .positionals_name = "TARGET PATH"});
     return run_fs(argc, argv, spec, [](Client& client, const std::vector<std::string>& paths, FsErrors& errors) {
-        const ClientStatus status =
-            FLAGS_symbolic ? client.make_symbolic_link(paths[0], paths[1]) : client.link_file(paths[0], paths[1]);
+        const ClientStatus status = FLAGS_symbolic ? client.make_symbolic_link(paths[0], paths[1])
+                                                   : client.link_file(without_cluster_mark(paths[0]), paths[1]);
         if (!status.ok()) errors.say(str_cat(paths[1], " -> ", paths[0]), status);
     });
 }

@@ -16,10 +16,12 @@
 
 #include "actors/fs/attribute_table.h"
 #include "apps/common/local_target.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/common/remote_path.h"
 #include "apps/copy/copied_metadata.h"
 #include "apps/fs/addresses.h"
 #include "apps/fs/in_place_write.h"
+#include "apps/fs/optional_client.h"
 #include "apps/fs/replacement.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/fs/sparse_source.h"
@@ -228,8 +230,10 @@ void copy_to_stdout(Client& client, const std::string& remote) {
 int run_transfer(int argc, char** argv, const CommandSpec& spec, const FsWork& work) {
     const ParsedCommandLine parsed = parse_selecting_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
+    // `cp` and its like need the cluster only for some addresses.
+    if (spec.name.starts_with("fs ")) demand_cluster();
     stop_transfers_on_signals();
-    Client client(fs_client_options());
+    Client client(optional_fs_client_options());
     FsErrors errors;
     errors.attempt([&] { work(client, parsed.positionals, errors); });
     return is_interrupted() ? kSignalStatus + interrupting_signal() : errors.exit_status();

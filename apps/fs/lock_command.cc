@@ -14,6 +14,7 @@
 
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/terminal/units.h"
 #include "client/cluster_barrier.h"
 #include "client/cluster_lock.h"
@@ -193,6 +194,12 @@ int lock_command(int argc, char** argv) {
     if (FLAGS_lock_meet > 0 && FLAGS_lock_slots > 1) return usage_error(spec, "--slots cannot be combined with --meet");
     const std::string& name = parsed.positionals.front();
     const std::vector<std::string> words(parsed.positionals.begin() + 1, parsed.positionals.end());
+    try {
+        demand_cluster();
+    } catch (const MissingCluster& missing) {
+        std::fprintf(stderr, "sandstore lock: %s\n", missing.what());
+        return kNoLock;
+    }
     Signals signals;
     Client client(client_options_from_flags());
     int interrupted = 0;

@@ -10,6 +10,7 @@
 #include "apps/common/await_registration.h"
 #include "apps/common/client_flags.h"
 #include "apps/common/commands.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/fsck/chunk_check.h"
 #include "apps/fsck/file_search.h"
 #include "apps/fsck/index_report.h"
@@ -297,7 +298,7 @@ void repair(RunningCluster& cluster, const ChunkReport& report) {
 
 }  // namespace
 
-int fsck_command(int argc, char** argv) {
+int fsck_command(int argc, char** argv) try {
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec());
     if (parsed.exit_code) return finish(parsed);
     RunningCluster cluster(servers_from_flags(), client_options_from_flags().timeout_us);
@@ -331,6 +332,9 @@ int fsck_command(int argc, char** argv) {
     }
     if (outcome.any()) return 1;
     return outcome.complete() ? 0 : kIncomplete;
+} catch (const MissingCluster& missing) {
+    std::fprintf(stderr, "sandstore fsck: %s\n", missing.what());
+    return kIncomplete;
 }
 
 }  // namespace sandstore

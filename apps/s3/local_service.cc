@@ -6,6 +6,7 @@
 #include "apps/common/client_flags.h"
 #include "apps/common/demo_socket.h"
 #include "apps/common/key_flags.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/common/saved_settings.h"
 #include "apps/operator/node_calls.h"
 #include "apps/operator/node_endpoints.h"
@@ -36,7 +37,7 @@ std::optional<Endpoint::Options> service_of_node(const Environment& environment,
 }
 
 std::optional<Endpoint::Options> service_of_demo() {
-    for (const std::string& server : servers_from_flags()) {
+    for (const std::string& server : servers_in(FLAGS_servers)) {
         Environment demo = ask_demo_socket(server);
         if (demo.empty()) continue;
         return Endpoint::Options{
@@ -97,6 +98,9 @@ pb::NodeStatus await_gateway(const ClientOptions& cluster) {
         const Clock::duration waited = Clock::now() - began;
         const bool is_hopeless = search.is_complete || (!has_response && waited < kRefusedWithin);
         if (!is_hopeless && waited < std::chrono::microseconds(cluster.timeout_us)) continue;
+        if (const std::string advice = has_response ? "" : advice_without_cluster(); !advice.empty())
+            throw std::invalid_argument(
+                str_cat("no S3 endpoint. ", advice, " For another service, use --endpoint-url"));
         throw std::invalid_argument(str_cat("no S3 endpoint: use --endpoint-url or set AWS_ENDPOINT_URL; ",
                                             !has_response ? "no node of --servers responds"
                                             : search.is_complete
@@ -111,7 +115,7 @@ std::string gateway_url(const pb::NodeStatus& node) {
 }
 
 Endpoint::Options service_of_cluster(const Environment& environment, Credential who) {
-    const ClientOptions cluster = client_options_from_flags();
+    const ClientOptions cluster = options_of_optional_cluster();
     const pb::NodeStatus node = await_gateway(cluster);
     if (const std::optional<AccessKey> key = access_key_from_flags(); key && who.access_key.empty())
         who = {key->id, key->secret, ""};

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <vector>
 
+#include "apps/common/command_suggestions.h"
 #include "apps/common/commands.h"
 #include "apps/common/document_readers.h"
 #include "apps/common/modules.h"
@@ -64,7 +65,13 @@ int unknown_command(std::string_view name) {
     }
     std::vector<std::string_view> names;
     for (const Command& command : commands()) names.push_back(command.name);
-    const std::string_view match = nearest_match(name, names);
+    std::string match = subcommands_named(name, false);
+    const std::string_view nearest = nearest_match(name, names);
+    if (match.empty()) {
+        match = nearest.empty() ? subcommands_named(name, true) : std::string(nearest);
+    } else if (nearest.starts_with(name)) {
+        match = str_cat("`", nearest, "`, or ", match);  // "stat" is also short for "status".
+    }
     const std::string line = name.starts_with('-')
                                  ? str_cat("sandstore: unknown flag ", name, ": flags must follow the command")
                                  : str_cat("sandstore: unknown command \"", name, "\"",

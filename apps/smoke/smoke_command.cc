@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "apps/common/client_flags.h"
+#include "apps/common/missing_cluster.h"
 #include "apps/smoke/leader_watch.h"
 #include "apps/smoke/smoke_steps.h"
 #include "apps/terminal/units.h"
@@ -104,7 +105,8 @@ int smoke_command(int argc, char** argv) {
     std::string log_directory = FLAGS_smoke_log_dir;
     const char* own_variable = std::getenv("SMOKE_LOG_DIR");
     if (log_directory.empty() && own_variable != nullptr) log_directory = own_variable;
-    ClientOptions options = client_options_from_flags();
+    warn_without_cluster();
+    ClientOptions options = options_of_optional_cluster();
     options.chunk_bytes_max = parse_size(FLAGS_smoke_chunk_size).value_or(0);
     Client client(std::move(options));
     const LeaderFound leader = await_leader(client, log_directory, parse_duration_us(FLAGS_smoke_wait).value_or(0));

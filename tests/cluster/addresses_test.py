@@ -1,4 +1,4 @@
-"""No command takes a URL or a :/path for a local name, or for a path in the cluster."""
+"""No command takes a URL or a :/path for a local name, or a URL for a path in the cluster."""
 import os
 import re
 import tempfile
@@ -24,6 +24,9 @@ ARGUMENTS = {
     "cp": "@ @ @", "ls": "@", "mv": "@ @ @", "rm": "-rf @", "sync": "@ @", "user import": "@", "key master": "@",
     "s3 website": "s3://b @",
 }
+# The places in ARGUMENTS, counted from 1, that are paths of the cluster, and so accept :/path.
+IN_CLUSTER = {**{command: (1, 2, 3) for command in ARGUMENTS if command.split()[0] in ("fs", "quota", "lock")},
+              "fs get": (1, 2), "fs put": (3,)}
 UNDERSTOOD = {"fs sync": ":", "s3 cp": "s3://", "s3 mv": "s3://", "s3 sync": "s3://",
               **{command: "s3://" for command in ARGUMENTS if command.startswith("backup ")},
               **dict.fromkeys(("cp", "ls", "mv", "rm", "sync"), ("s3://", ":/"))}
@@ -72,11 +75,13 @@ class Addresses(ClusterTest):
             addresses = [address for address in ADDRESSES if not address.startswith(UNDERSTOOD.get(command, ()))]
             for place in range(1, len(parts)):
                 for address in (addresses[0], addresses[1 + (turn := turn + 1) % (len(addresses) - 1)]):
+                    if address.startswith(":/") and place in IN_CLUSTER.get(command, ()):
+                        continue
                     words = "a".join(parts[:place]) + address + "a".join(parts[place:])
                     self.assert_refused(address, *command.split(), *words.split())
         self.assertLessEqual({"data-dir", "config", "log-dir", "into", "env-file"}, set(flags))
         for flag, command in flags.items():
-            for address in ADDRESSES[0], ADDRESSES[2]:
+            for address in ADDRESSES[0], ADDRESSES[-1 if flag == "into" else 2]:
                 self.assert_refused(address, *command.split(), f"--{flag}={address}")
 
     def test_the_environment_and_the_configuration_file_count_too(self):
@@ -84,6 +89,18 @@ class Addresses(ClusterTest):
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as config:
             print(f"data-dir: {ADDRESSES[0]}", file=config, flush=True)
             self.assert_refused(ADDRESSES[0], "node", "--node-id=a", f"--config={config.name}")
+
+    def test_a_path_in_the_cluster_may_begin_with_a_colon(self):
+        nodes = self.cluster(size=1).start()
+        nodes.await_ready()
+        for line in ("fs mkdir :/a", "fs put - :/a/one", "fs cp :/a/one :/a/two", "fs ln :/a/one :/a/hard",
+                     "fs mv :/a/two /a/moved", "fs ln -s :/text :/a/link", "quota set :/a --inodes=99",
+                     "lock :/a/lock -- test :/x != /x", "fs get :/a/hard copy", "backup create vault",
+                     "backup restore vault --path=:/a --into=:/back"):
+            done = nodes.sandstore(*line.split(), cwd=self.folder, input=b"content")
+            self.assertEqual(done.returncode, 0, (line, done.stderr))
+        self.assertEqual(nodes.fs("ls", ":/back").split(), [b"hard", b"link", b"lock", b"moved", b"one"])
+        self.assertIn(b"-> :/text", nodes.fs("ls", "-l", ":/a"))
 
     def test_such_a_file_can_still_be_named(self):
         nodes = self.cluster(size=1).start()
