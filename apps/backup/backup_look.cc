@@ -271,7 +271,7 @@ int backup_prune(int argc, char** argv) {
     spec.command_line_only = {"dry_run"};
     spec.notes =
         "Also keeps every backup of the last two days, unless --keep is the only rule, and the last backup before a\n"
-        "large loss of data. `backup delete` removes these.\n";
+        "large loss of data, unless --keep=1 is. `backup delete` removes these.\n";
     const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
     if (parsed.exit_code) return finish(parsed);
     if (!FLAGS_prune_best_effort) return prune_directory(parsed);

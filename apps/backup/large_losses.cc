@@ -99,14 +99,9 @@ bool is_larger_loss(const pb::BackupLoss& one, const pb::BackupLoss& other) {
            std::tuple(other.lost_bytes(), other.lost_items(), other.noticed_at_us());
 }
 
-// A severe loss is among them, because it keeps its backup under more rules.
 std::vector<pb::BackupLoss> largest_losses(std::vector<pb::BackupLoss> losses) {
     std::ranges::stable_sort(losses, is_larger_loss);
-    if (losses.size() <= kLossesOfOneBackupMax) return losses;
-    const auto severe = std::ranges::find_if(losses, is_severe);
-    if (severe - losses.begin() >= static_cast<ptrdiff_t>(kLossesOfOneBackupMax) && severe != losses.end())
-        losses[kLossesOfOneBackupMax - 1] = *severe;
-    losses.resize(kLossesOfOneBackupMax);
+    losses.resize(std::min(losses.size(), kLossesOfOneBackupMax));
     return losses;
 }
 
@@ -161,11 +156,6 @@ std::vector<pb::BackupLoss> losses_to_keep(std::vector<pb::BackupLoss> losses, u
     kept.erase(std::find_if(rest, kept.end(), is_old), kept.end());
     kept.resize(std::min(kept.size(), kLargestLossesKept + kLatestLossesKept));
     return kept;
-}
-
-bool is_severe(const pb::BackupLoss& loss) {
-    constexpr LossThreshold kHalf = kLossThresholds[1];
-    return loss.items() >= kHalf.items && lost_percent_of(loss.lost_items(), loss.items()) >= kHalf.percent;
 }
 
 std::string loss_in_words(const pb::BackupLoss& loss) {

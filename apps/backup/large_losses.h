@@ -24,9 +24,6 @@ std::vector<pb::BackupLoss> find_large_decreases(const pb::BackupHeader& earlier
 // before `newest_us`. Without these bounds, a cluster that deletes much every day would fill its destination.
 std::vector<pb::BackupLoss> losses_to_keep(std::vector<pb::BackupLoss> losses, uint64_t newest_us);
 
-// Whether at least half of the items are lost, of a collection that has ten or more. Even `--keep=1` respects that.
-bool is_severe(const pb::BackupLoss& loss);
-
 // "bucket photos lost about 120 of 120 items (1.0 KiB of 1.0 KiB)"
 std::string loss_in_words(const pb::BackupLoss& loss);
 

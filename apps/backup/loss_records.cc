@@ -120,9 +120,9 @@ void LossRecorder::record(pb::BackupHeader* header) {
     add_earlier_losses(header);
 }
 
-std::map<std::string, KeptForLoss> backups_before_losses(const BackupDirectory& directory,
-                                                         const std::vector<std::string>& ids,
-                                                         const std::vector<std::string>& expired) {
+std::map<std::string, pb::BackupLoss> backups_before_losses(const BackupDirectory& directory,
+                                                            const std::vector<std::string>& ids,
+                                                            const std::vector<std::string>& expired) {
     std::vector<pb::BackupLoss> losses;
     std::set<std::pair<std::string, std::string>> known;  // Backups and collections.
     std::map<std::string, std::string> ids_by_header;
@@ -144,13 +144,9 @@ std::map<std::string, KeptForLoss> backups_before_losses(const BackupDirectory& 
         const auto id = ids_by_header.find(loss.backup_id());
         return id == ids_by_header.end() || !std::ranges::binary_search(expired, id->second);
     });
-    std::map<std::string, KeptForLoss> kept;
-    for (const pb::BackupLoss& loss : losses_to_keep(losses, newest_us)) {
-        const auto is_severe_too = [&loss](const pb::BackupLoss& other) {
-            return other.backup_id() == loss.backup_id() && is_severe(other);
-        };
-        kept[ids_by_header.at(loss.backup_id())] = {loss, std::ranges::any_of(losses, is_severe_too)};
-    }
+    std::map<std::string, pb::BackupLoss> kept;
+    for (const pb::BackupLoss& loss : losses_to_keep(std::move(losses), newest_us))
+        kept[ids_by_header.at(loss.backup_id())] = loss;
     return kept;
 }
 

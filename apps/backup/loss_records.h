@@ -33,15 +33,11 @@ class LossRecorder {
     ContentSampler sampler_;
 };
 
-struct KeptForLoss {
-    pb::BackupLoss loss;
-    bool is_severe = false;  // This loss or another one after the same backup.
-};
-
-// Returns the backups among `expired` that are the last before a large loss, and are to be kept. `ids` are those of a
-// lineage, the oldest first. For an expired backup of a release before 0.7, this reads its tables and its successor's.
-std::map<std::string, KeptForLoss> backups_before_losses(const BackupDirectory& directory,
-                                                         const std::vector<std::string>& ids,
-                                                         const std::vector<std::string>& expired);
+// Returns the backups among `expired` that are the last before a large loss, and are to be kept, with that loss.
+// `ids` are those of a lineage, the oldest first. For an expired backup of a release before 0.7, this reads its tables
+// and its successor's.
+std::map<std::string, pb::BackupLoss> backups_before_losses(const BackupDirectory& directory,
+                                                            const std::vector<std::string>& ids,
+                                                            const std::vector<std::string>& expired);
 
 }  // namespace sandstore

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstring>
+#include <memory>
 #include <random>
 #include <stdexcept>
 
@@ -34,15 +35,23 @@ std::string newest_complete_backup(const BackupDirectory& directory, const std::
 
 // Removes from `expired` the backups that have data which the cluster has lost since.
 void keep_backups_before_losses(const BackupDirectory& directory, const std::vector<std::string>& ids,
-                                const BackupRetention& retention, std::vector<std::string>* expired) {
-    for (const auto& [id, kept] : backups_before_losses(directory, ids, *expired)) {
-        if (retention.is_minimal() && !kept.is_severe) {
-            backup_says(str_cat("warning: --keep=1 does not keep ", id, ", after which ", loss_in_words(kept.loss)));
-            continue;
-        }
+                                std::vector<std::string>* expired) {
+    for (const auto& [id, loss] : backups_before_losses(directory, ids, *expired)) {
         std::erase(*expired, id);
         backup_says(str_cat("keeping ", id, " as well: it is the last backup before a large loss of data, in which ",
-                            loss_in_words(kept.loss), ". If that was intended, remove it with `backup delete`"));
+                            loss_in_words(loss), ". If that was intended, remove it with `backup delete`"));
+    }
+}
+
+void warn_of_losses(const BackupDirectory& directory, const std::string& newest_id,
+                    const std::vector<std::string>& expired) {
+    std::string error;
+    const std::unique_ptr<ManifestReader> newest = directory.read_manifest(newest_id, &error);
+    if (newest == nullptr) return;
+    for (const pb::BackupLoss& loss : newest->header().losses()) {
+        if (std::ranges::binary_search(expired, loss.backup_id()))
+            backup_says(
+                str_cat("warning: --keep=1 does not keep ", loss.backup_id(), ", after which ", loss_in_words(loss)));
     }
 }
 
@@ -73,7 +82,12 @@ std::vector<std::string> expired_in_lineage(const BackupDirectory& directory, co
         backup_says(str_cat("keeping ", lineage.furthest_id,
                             " as well: it has newer data than the backups that are dated after it; check the clock"));
     }
-    if (!ids.empty()) keep_backups_before_losses(directory, lineage.ids, retention, &ids);
+    if (ids.empty()) return ids;
+    if (retention.is_minimal()) {
+        warn_of_losses(directory, candidates.back(), ids);
+        return ids;
+    }
+    keep_backups_before_losses(directory, lineage.ids, &ids);
     keep_recent_backups(retention, &ids);
     return ids;
 }

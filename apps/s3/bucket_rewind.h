@@ -1,5 +1,5 @@
-// Returns a bucket or prefix to an earlier time (docs/operations/rewind.md), and reports on standard output and standard
-// error. It works on one page of the listing at a time.
+// Returns a bucket or prefix to an earlier time (docs/operations/rewind.md), and prints what it does.
+// It works on one page of the listing at a time.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// Reads the version histories of a bucket's keys, one page of ListObjectVersions at a time, so that memory does not grow
-// with the bucket. Everything throws std::runtime_error.
+// Reads the version histories of a bucket's keys, one page of ListObjectVersions at a time, so that memory does not
+// grow with the bucket. Everything throws std::runtime_error.
 #pragma once
 
 #include <cstdint>

@@ -100,7 +100,7 @@ class Addresses(ClusterTest):
             done = nodes.sandstore(*line.split(), cwd=self.folder, input=b"content")
             self.assertEqual(done.returncode, 0, (line, done.stderr))
         self.assertEqual(nodes.fs("ls", ":/back").split(), [b"hard", b"link", b"lock", b"moved", b"one"])
-        self.assertIn(b"-> :/text", nodes.fs("ls", "-l", ":/a"))
+        self.assertRegex(nodes.fs("ls", "-l", ":/a"), rb" 6 .* link\n")  # The text of a link keeps its colon.
 
     def test_such_a_file_can_still_be_named(self):
         nodes = self.cluster(size=1).start()

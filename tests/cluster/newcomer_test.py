@@ -37,8 +37,8 @@ class Newcomer(ClusterTest):
         examples = {name: [word for word in words if not word.startswith(("--wait", "--timeout"))]
                     for name, words in examples.items()}
         with concurrent.futures.ThreadPoolExecutor(32) as pool:
-            results = dict(zip(examples, pool.map(lambda words: self.sandstore(*words), examples.values()), strict=True))
-        for name, done in results.items():
+            results = list(pool.map(lambda words: self.sandstore(*words), examples.values()))
+        for name, done in zip(examples, results, strict=True):
             with self.subTest(name):
                 self.assertIn(ADVICE, done.stderr)
                 self.assertIn("`sandstore demo`", done.stderr)
@@ -47,7 +47,8 @@ class Newcomer(ClusterTest):
 
     def test_another_program_on_the_default_port_does_not_hide_the_advice(self) -> None:
         self.enterContext(socket.create_server(("127.0.0.1", 8080)))
-        child = self.enterContext(spawn([SANDSTORE, "ls", ":/"], env=clean_environment(), text=True, stderr=subprocess.PIPE))
+        child = spawn([SANDSTORE, "ls", ":/"], env=clean_environment(), text=True, stderr=subprocess.PIPE)
+        self.enterContext(child)
         self.addCleanup(child.kill)
         self.assertIn(ADVICE, child.stderr.readline() + child.stderr.readline())
 

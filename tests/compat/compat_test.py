@@ -534,8 +534,8 @@ class StoredData(CompatTest):
                 # With other hashes than the stored ones, this would find everything lost.
                 made = cli.attempt("backup", "create", vault)
                 self.assertEqual((made.returncode, b"notice" in made.stderr), (0, False), made.stderr)
-                self.assertEqual(cli("backup", "prune", vault, "--keep=1").decode().split(), [ids[0], *ids[2:]])
-                self.assertEqual(cli("backup", "prune", vault, "--keep=1"), b"")
+                self.assertEqual(cli("backup", "prune", vault, "--keep=2").decode().split(), [ids[0], ids[2]])
+                self.assertEqual(cli("backup", "prune", vault, "--keep=2"), b"")
 
     def test_a_standby_recovers_everything(self):
         for variant in make_standby.VARIANTS:

@@ -191,8 +191,9 @@ class Rewind(OnService):
             for key, body in self.contents().items():
                 headers = self.s3.ok("HEAD", f"{self.bucket}/{key}").headers
                 tags, acl = (self.s3.get(f"{self.bucket}/{key}", part) for part in ("tagging", "acl"))
-                found[key] = (hashlib.md5(body).digest(), sorted(zip(tags.all("*/*/Key"), tags.all("*/*/Value"), strict=True)),
-                              acl.body, [headers[name.replace("_", "-")] for name in ["etag", *described]])
+                pairs = sorted(zip(tags.all("*/*/Key"), tags.all("*/*/Value"), strict=True))
+                found[key] = (hashlib.md5(body).digest(), pairs, acl.body,
+                              [headers[name.replace("_", "-")] for name in ["etag", *described]])
             return found
         wanted, moment = state(), now()
         self.put("parts", b"")
@@ -253,7 +254,8 @@ class Rewind(OnService):
 
     @only_sandstore
     def test_a_key_whose_history_has_expired_is_not_deleted(self) -> None:
-        rule = {"Status": "Enabled", "Filter": {"Prefix": "short/"}, "NoncurrentVersionExpiration": {"NoncurrentDays": 1}}
+        rule = {"Status": "Enabled", "Filter": {"Prefix": "short/"},
+                "NoncurrentVersionExpiration": {"NoncurrentDays": 1}}
         body = xml(LifecycleConfiguration={"Rule": rule}).encode()
         self.s3.ok("PUT", self.bucket, "lifecycle", body, content_md5=b64(hashlib.md5(body).digest()))
         self.put("short/a", b"good")

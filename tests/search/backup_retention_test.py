@@ -14,7 +14,7 @@ from harness import ClusterTest, main  # noqa: E402
 from s3_kit import KEY, S3, SECRET, start_with_s3  # noqa: E402
 
 # Those of the systemd service and of the Helm chart, and what operators choose.
-RULES = ("--keep-daily=7 --keep-weekly=5 --keep-monthly=12", "--keep=14 --keep-daily=2", "", "--keep=2", "--keep=1")
+RULES = ("--keep-daily=7 --keep-weekly=5 --keep-monthly=12", "--keep=14 --keep-daily=2", "", "--keep=2")
 ITEMS = 12
 
 
@@ -65,7 +65,8 @@ class Retention(ClusterTest):
         for fill, _ in kinds.values():
             fill("good")
         for name, (fill, delete) in kinds.items():
-            for loss, accident in ("overwritten", partial(fill, "evil")), ("emptied", partial(fill, "")), ("deleted", delete):
+            accidents = {"overwritten": partial(fill, "evil"), "emptied": partial(fill, ""), "deleted": delete}
+            for loss, accident in accidents.items():
                 with self.subTest(name=name, loss=loss):
                     shutil.rmtree(self.vault, ignore_errors=True)
                     earlier = self.create()
@@ -73,10 +74,10 @@ class Retention(ClusterTest):
                     good = self.create()
                     self.assertNotIn("notice", self.said)
                     accident()
-                    after = self.create()
+                    self.create()
                     self.assertIn(f"since backup {good}, {name} lost", self.said)
                     self.create()
-                    self.assertEqual(self.backup("prune", "--keep=1"), [earlier, after])
+                    self.assertEqual(self.backup("prune", "--keep=2"), [earlier])
                     self.assertRegex(self.said, f"keeping {good} .* {name} lost about {ITEMS} of {ITEMS} items")
                 fill("good")
 
@@ -98,13 +99,13 @@ class Retention(ClusterTest):
         for _ in range(2):
             self.create()
             self.backup("prune", *RULES[0].split())
-        self.backup("prune", "--keep=1")
+        self.backup("prune", "--keep=2")
         self.backup("restore", f"--backup={good}", "--bucket=photos", "--as=back")
         self.assertEqual(self.s3.get("back/7").body, b"good")
         self.backup("delete", good)
         self.create()
-        self.backup("prune", "--keep=1")
-        self.assertEqual(len(list(self.vault.glob("backups/*.manifest"))), 1)
+        self.backup("prune", "--keep=2")
+        self.assertEqual(len(list(self.vault.glob("backups/*.manifest"))), 2)
 
     def test_the_last_two_days_stay_unless_a_count_is_the_only_rule(self) -> None:
         moment = datetime.datetime.now(datetime.UTC)
@@ -134,7 +135,7 @@ class Retention(ClusterTest):
         service = run_backup_service(self.store, self.vault)
         self.assertEqual(service.returncode, 0, service.stderr)
         self.assertEqual(service.stderr.count(f"keeping {whole} as well: it is the last backup before".encode()), 2)
-        self.assertNotIn(whole, self.backup("prune", "--keep=1"))
+        self.assertNotIn(whole, self.backup("prune", "--keep=2"))
 
     def test_nightly_turnover_does_not_fill_the_destination(self) -> None:
         self.s3.put("photos")
