@@ -1,6 +1,7 @@
 #include "apps/backup/large_losses.h"
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <set>
 #include <tuple>
@@ -63,7 +64,7 @@ pb::BackupLoss loss_by_counts(const pb::BackupHeader& earlier, const pb::BackupS
 
 void add_sampled_loss(const pb::BackupSample& before, const ContentSampler& later, pb::BackupLoss* loss) {
     const auto scaled = [](uint64_t total, long double missing, long double sampled) -> uint64_t {
-        return sampled == 0 ? 0 : static_cast<uint64_t>(total * (missing / sampled) + 0.5L);
+        return sampled == 0 ? 0 : static_cast<uint64_t>(std::round(total * (missing / sampled)));
     };
     const auto missing_items =
         std::ranges::count_if(before.item_hashes(), [&](uint64_t hash) { return !later.has(hash); });

@@ -447,12 +447,12 @@ int health_command(int argc, char** argv) {
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::microseconds(parse_duration_us(FLAGS_health_wait).value_or(0));
     HttpAnswer answer = check_health(&address);
-    if (answer.code == 0 && !means_local_node()) warn_without_cluster();
     while (answer.code != 200 && std::chrono::steady_clock::now() < deadline) {
         std::this_thread::sleep_for(kHealthRetryPause);
         answer = check_health(&address);
     }
     if (answer.code == 0) {
+        if (!means_local_node()) warn_without_cluster();
         std::fprintf(stderr,
                      "sandstore health: request to %s failed: %s; check that the node is running and that --http is "
                      "its --http-listen address\n",

@@ -181,7 +181,7 @@ std::string ObjectVersion::copy(const Fields& conditions, size_t threads) {
     headers.insert(conditions.begin(), conditions.end());
     headers["x-amz-copy-source"] = copy_source();
     const Reply reply = sizes.empty() ? object_.call({"PUT", {}, headers}) : copy_parts(sizes, conditions, threads);
-    const std::string id(value_in(reply.headers, "x-amz-version-id"));
+    std::string id(value_in(reply.headers, "x-amz-version-id"));
     // Without the ID, the ACL could open what another client has written since.
     if (!acl.empty() && id.empty()) throw std::runtime_error("its data is restored, but not its ACL");
     if (!acl.empty()) object_.call({"PUT", {{"acl", ""}, {"versionId", id}}, {}, acl});

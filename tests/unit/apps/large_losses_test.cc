@@ -103,8 +103,8 @@ TEST_F(LargeLossesTest, rows_that_are_taken_back_count_once) {
 }
 
 TEST_F(LargeLossesTest, one_large_file_or_one_directory_is_a_loss_and_a_rename_is_none) {
-    std::vector<std::string> homes;
-    for (int i = 0; i < 40; ++i) homes.push_back(str_cat("home-", i));
+    std::vector<std::string> homes(40);
+    for (size_t i = 0; i < homes.size(); ++i) homes[i] = str_cat("home-", i);
     back_up(files(homes, 100, 1 << 30));
     homes[0] = "renamed";
     EXPECT_EQ(back_up(files(homes, 100, 1 << 30)), LossNames());
