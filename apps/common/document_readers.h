@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <string_view>
 
 struct event_base;
@@ -16,6 +17,8 @@ inline constexpr std::string_view kReaderProcessName = "sandstore-reader";  // T
 
 struct DocumentReaders {
     std::unique_ptr<search::DocumentExtractor> (*make_extractor)(event_base* loop);  // The loop must outlive it.
+    // Returns null if OCR is off or not installed.
+    std::unique_ptr<search::DocumentExtractor> (*make_ocr)(event_base* loop, const std::string& languages);
     void (*run_process)(int argc, char** argv);                                      // Never returns.
 };
 

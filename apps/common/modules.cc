@@ -83,6 +83,7 @@ constexpr Belonging kFlags[] = {
     {"search_threads", "SEARCH", "on"},
     {"search_cache", "SEARCH", "on"},
     {"search_buffer", "SEARCH", "on"},
+    {"search_ocr", "SEARCH", "on"},
     {"search_tika_url", "SEARCH", "on"},
     {"search_embeddings_url", "SEARCH", "on"},
     {"search_embeddings_model", "SEARCH", "on"},

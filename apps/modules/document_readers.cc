@@ -7,7 +7,7 @@
 namespace sandstore {
 
 const DocumentReaders* document_readers() {
-    static constexpr DocumentReaders kReaders = {make_local_extractor, run_reader_process};
+    static constexpr DocumentReaders kReaders = {make_local_extractor, make_ocr_extractor, run_reader_process};
     return &kReaders;
 }
 

@@ -11,7 +11,7 @@ const Module& search_module() {
         .option = "SEARCH",
         .value = "on",
         .node_flags = {"search_listen", "search_advertise", "search_threads", "search_cache", "search_buffer",
-                       "search_tika_url", "search_embeddings_url", "search_embeddings_model",
+                       "search_ocr", "search_tika_url", "search_embeddings_url", "search_embeddings_model",
                        "search_embeddings_key_file", "search_embeddings_document_prefix",
                        "search_embeddings_query_prefix", "search_embeddings_timeout"},
         .read_flags = read_search_flags,

@@ -40,6 +40,9 @@ DEFINE_string(search_buffer, "auto",
               "auto: 1/8 of --memory-limit");
 DEFINE_string(search_tika_url, "",
               "Apache Tika server for the documents of attached indices that the node cannot read itself; empty: none");
+DEFINE_string(search_ocr, "",
+              "languages in which Tesseract reads the scans of attached indices, such as eng+deu, or off; "
+              "empty: all that are installed");
 
 namespace sandstore {
 namespace {
@@ -55,6 +58,10 @@ const FlagRule kSearchAdvertiseRule("search_advertise", kSearchAddress);
 const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
 const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
 const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
+const FlagRule kSearchOcrRule("search_ocr", {"off, or Tesseract's names of languages joined by +, such as eng+deu",
+                                             [](std::string_view text) {
+                                                 return text.find_first_of(" ,;/") == text.npos;
+                                             }});
 const FlagRule kTikaUrlRule("search_tika_url", {"http[s]://HOST:PORT[/PATH]", [](std::string_view text) {
                                                     std::string error;
                                                     return text.empty() || HttpUrl::parse(text, &error);
@@ -94,8 +101,9 @@ struct SearchApiService {
         : embeddings(embeddings_from_flags(node.runtime.base(), store.router())),
           gateway(store, std::move(pool), search_gateway_options(node)),
           readers(document_readers() != nullptr ? document_readers()->make_extractor(node.runtime.base()) : nullptr),
+          ocr(readers ? document_readers()->make_ocr(node.runtime.base(), FLAGS_search_ocr) : nullptr),
           tika(tika_from_flags(node.runtime.base())),
-          indexer(gateway.shared(), {readers.get(), tika.get()}),
+          indexer(gateway.shared(), {readers.get(), ocr.get(), tika.get()}),
           tasks(gateway.shared()),
           policies(gateway.shared(), node.options.repair_interval_us),
           door(node.runtime.base(), node.runtime.dispatcher(), search_door_options(node),
@@ -111,6 +119,7 @@ struct SearchApiService {
     const std::unique_ptr<search::Embeddings> embeddings;
     search::Gateway gateway;
     const std::unique_ptr<search::DocumentExtractor> readers;
+    const std::unique_ptr<search::DocumentExtractor> ocr;
     const std::unique_ptr<search::DocumentExtractor> tika;
     search::Indexer indexer;
     search::TaskManager tasks;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <span>
 #include <stdexcept>
 
@@ -44,12 +45,18 @@ constexpr std::string_view kMatchEnd = "\uFDD1";
 
 using ExplainedStatus = std::pair<std::string_view, std::string_view>;
 constexpr ExplainedStatus kUnreadReasons[] = {
-    {"binary", "binary (on the nodes, PDF needs pdftotext, and .doc, .xls and .ppt need --search-tika-url)"},
+    {"binary", "binary (on the nodes, PDF needs poppler-utils, scans need tesseract-ocr, and .doc, .xls and .ppt need --search-tika-url)"},
     {"truncated", "too long, so only the beginning is indexed"},
     {"undecodable", "in an undeclared or unsupported encoding, or with invalid bytes; convert to UTF-8"},
     {"pending", "waiting for text extraction"},
     {"unparsable", "damaged or password-protected"},
     {"partial", "with an attachment, a scanned page or another part that is damaged or has no reader"},
+    {"scan", "an image, or with scanned pages; install tesseract-ocr on the nodes and restart them"},
+    {"ocr_pending", "waiting for text recognition (OCR)"},
+    {"illegible", "an image, or with a scanned page, in which OCR has found no text"},
+    {"damaged_page", "with a damaged page"},
+    {"attached_pdf", "with an attached PDF; install poppler-utils on the nodes and restart them"},
+    {"limit", "too large for a reader's time or memory; it is read again when --memory-limit changes"},
     {"too_large", "too large for text extraction: over 32 MiB, or beyond a reader's time or memory"},
     {"no_text", "without extractable text"},
     {"encrypted", "encrypted with a customer's key"},
@@ -80,7 +87,8 @@ void report_unsearched_files(const search::Json& response) {
         print_search_notice(str_cat(bound, count.text(), count == 1 ? " file is" : " files are",
                                     " not fully searchable by meaning: ", reason_for(status, kUnembeddedReasons)));
     }
-    for (const auto& [status, count] : response.get("unread").members()) {
+    const char* reasons = response.find("unread_reasons") != nullptr ? "unread_reasons" : "unread";  // Release 0.6 has only the second.
+    for (const auto& [status, count] : response.get(reasons).members()) {
         print_search_notice(str_cat(bound, count.text(), count == 1 ? " file was" : " files were",
                                     " not fully read: ", reason_for(status, kUnreadReasons)));
     }
@@ -186,8 +194,15 @@ void print_hit(const search::Json& hit, bool is_attached) {
         const search::Json& source = hit.get("_source");
         str_append(&text, "  (", format_bytes(source.get("size").as_int64("size")), ", ",
                    source.get("modified").text().substr(0, 10), hit.get("match") == "similar" ? ", similar)" : ")");
-        if (const search::Json* status = FLAGS_search_unread ? source.find("content_status") : nullptr)
-            str_append(&text, "\n    ", one_line(reason_for(status->text(), kUnreadReasons)));
+        if (const search::Json* message = hit.find("message")) {
+            str_append(&text, "\n    ", one_line(str_cat("message \"", message->get("subject").text(), "\" from ",
+                                                        message->get("from").text(), ", ", message->get("date").text())));
+        }
+        if (const search::Json* status = FLAGS_search_unread ? source.find("content_status") : nullptr) {
+            const search::Json* listed = hit.find("unread_reasons");
+            for (const std::string& reason : (listed != nullptr ? listed : status)->as_strings("reasons"))
+                str_append(&text, "\n    ", one_line(reason_for(reason, kUnreadReasons)));
+        }
     }
     if (const search::Json* passage = FLAGS_search_paths_only ? nullptr : hit.find("passage"))
         str_append(&text, "\n    passage: ", snippet_line(passage->get("text").text(), has_colors));
@@ -243,7 +258,8 @@ int search_command(int argc, char** argv) {
         .positionals_name = "WORDS",
         .letters = {{'l', "paths_only"}, {'n', "limit"}},
         .notes =
-            "A hit has all the words. Also: '\"a phrase\"', 'this | that', 'this -that', 'prefix*', 'fuzzy~1'.\n"
+            "A hit has all the words. Also: '\"a phrase\"', 'this OR that', 'this -that', 'prefix*', '*part*', 'fuzzy~1'.\n"
+            "Files with other forms of the words, such as plurals, follow the exact matches.\n"
             "In a semantic index, a query without these operators also finds similar files, after the exact matches.\n"
             "`sandstore index attach` makes a directory or bucket searchable.\n"
             "Exit status: 0 there are hits, 1 there are none or the search failed, 2 usage error.",
@@ -275,7 +291,12 @@ int search_command(int argc, char** argv) {
     if (FLAGS_json) {
         std::fputs(found.dump(true).c_str(), stdout);
     } else {
-        for (const search::Json& hit : hits) print_hit(hit, std::ranges::count(attached, hit.get("_index").text()) > 0);
+        std::set<std::string> mailboxes;  // A list of paths has each once.
+        for (const search::Json& hit : hits) {
+            const bool is_attached = std::ranges::count(attached, hit.get("_index").text()) > 0;
+            if (mailboxes.insert(location_of_hit(hit, is_attached)).second || !FLAGS_search_paths_only || !has_all_hits)
+                print_hit(hit, is_attached);
+        }
         std::fflush(stdout);
         if (hits.empty()) std::fputs("sandstore search: no hits\n", stderr);
         if (!hits.empty() && hits[0].get("match") == "similar")

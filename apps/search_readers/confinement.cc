@@ -35,7 +35,7 @@ constexpr uint32_t kComputingCalls[] = {
 constexpr uint32_t kLoadingCalls[] = {
     SYS_execve, SYS_pread64, SYS_newfstatat, SYS_statx, SYS_faccessat, SYS_readlinkat, SYS_getdents64, SYS_getcwd,
     SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_set_tid_address, SYS_set_robust_list, SYS_rseq, SYS_uname,
-    SYS_dup, SYS_dup3,
+    SYS_dup, SYS_dup3, SYS_sysinfo, SYS_sched_getaffinity,
 #ifdef __x86_64__
     SYS_arch_prctl, SYS_access, SYS_readlink, SYS_dup2,
 #endif
@@ -98,7 +98,7 @@ void allow_only_program_files(const std::filesystem::path& program) {
     demand_success(rules.number(), "Landlock");
     std::vector<std::filesystem::path> paths = {program, "/etc/ld.so.cache", "/etc/fonts", "/var/cache/fontconfig"};
     for (const std::filesystem::path& prefix : {program.parent_path().parent_path(), {"/"}, {"/usr"}, {"/usr/local"}}) {
-        for (const char* folder : {"bin", "lib", "lib64", "share/poppler"}) paths.push_back(prefix / folder);
+        for (const char* folder : {"bin", "lib", "lib64", "share/poppler", "share/fonts", "share/fontconfig", "share/tessdata", "share/tesseract-ocr"}) paths.push_back(prefix / folder);
     }
     for (const std::filesystem::path& path : paths) {
         const FileDescriptor file(open(path.c_str(), O_PATH | O_CLOEXEC));

@@ -26,6 +26,20 @@ void write_reader_output(std::string_view bytes) {
     }
 }
 
+void write_record_of(search::DocumentFormat format, std::string_view document) {
+    search::Reading reading;
+    search::read_document(format, document, &reading);
+    reading.embedded.insert(reading.embedded.begin(), std::move(reading.text));
+    size_t length = 1;
+    for (const std::string& part : reading.embedded) length += sizeof(uint64_t) + part.size();
+    const int flags = (reading.is_cut ? kReaderHasCut : 0) | (reading.has_skipped ? kReaderHasSkipped : 0);
+    write_reader_output(big_endian(length) + big_endian(flags, 1));
+    for (const std::string& part : reading.embedded) {
+        write_reader_output(big_endian(part.size()));
+        write_reader_output(part);
+    }
+}
+
 // Returns the document.
 std::string_view start_reader(int argc, char** argv) {
     if (argc < 3) throw std::invalid_argument("only a node runs this program");
@@ -53,14 +67,12 @@ void run_reader_process(int argc, char** argv) {
         _exit(kReaderCannotStart);
     }
     try {
-        search::Reading reading;
-        search::read_document(static_cast<search::DocumentFormat>(std::stoi(argv[2])), document, &reading);
-        const int flags = (reading.is_cut ? kReaderHasCut : 0) | (reading.has_skipped ? kReaderHasSkipped : 0);
-        write_reader_output(big_endian(flags, 1));
-        reading.pdfs.insert(reading.pdfs.begin(), std::move(reading.text));
-        for (const std::string& part : reading.pdfs) {
-            write_reader_output(big_endian(part.size()));
-            write_reader_output(part);
+        const auto format = static_cast<search::DocumentFormat>(std::stoi(argv[2]));
+        if (argc == 3) write_record_of(format, document);
+        for (int next = 3; next < argc; ++next) {
+            const std::string_view bytes = document.substr(0, std::stoull(argv[next]));
+            write_record_of(format, bytes);
+            document.remove_prefix(bytes.size());
         }
     } catch (const std::bad_alloc&) {
         _exit(kReaderOutOfMemory);

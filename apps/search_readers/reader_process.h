@@ -1,10 +1,11 @@
 // The child process that reads one document, which is the file on its standard input.
 //
-//     sandstore-reader MEMORY_BYTES FORMAT                  the built-in reader for the DocumentFormat with that number
-//     sandstore-reader MEMORY_BYTES /PROGRAM ARGUMENT...    one of Poppler's programs, which replaces the process
+//     sandstore-reader MEMORY_BYTES FORMAT [LENGTH...]      the built-in reader for the DocumentFormat with that number
+//     sandstore-reader MEMORY_BYTES /PROGRAM ARGUMENT...    Tesseract or one of Poppler's programs, which replaces it
 //
-// A built-in reader writes a byte of ReaderFlag, the text, and then each PDF that it has met. The text and each PDF
-// follow their length, in 8 bytes with the highest first.
+// With lengths, the file holds several documents. A built-in reader writes a record for each: a byte of ReaderFlag, the
+// text, and then each PDF and image that it has met. The record and each of these parts follow their length, in 8 bytes
+// with the highest first.
 #pragma once
 
 #include <cstdint>

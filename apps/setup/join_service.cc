@@ -35,6 +35,7 @@ constexpr std::string_view kSharedFlags =
     "recode_after "
     "range_size range_rows s3_region s3_domain s3_inline_size s3_inline_memory s3_reclaim_delay etcd_api_retention "
     "etcd_api_quota etcd_api_progress_interval search_tika_url open_metrics http_data_api audit_webhook "
+    "search_ocr "
     "proxy_protocol_from forwarded_for_from tls_cert_lifetime search_embeddings_url search_embeddings_model "
     "search_embeddings_document_prefix search_embeddings_query_prefix search_embeddings_timeout host_repair_delay";
 

@@ -212,16 +212,17 @@ const Account* Directory::account(std::string_view user) const {
 const Directory::Record* Directory::find_named(std::string_view collection, std::string_view name) const {
     static const Records kShipped = [] {
         Records all;
-        const auto add = [&all](const std::string& called, std::string_view actions) {
+        const auto add = [&all](const std::string& called, std::string_view actions, const char* service = "s3") {
             all[called] = read_record(
                 "policies/" + called,
                 str_cat(R"({"document": {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": [)",
-                        actions, R"(], "Resource": ["arn:aws:s3:::*"]}]}})"));
+                        actions, R"(], "Resource": ["arn:aws:)", service, R"(:::*"]}]}})"));
         };
         add("consoleAdmin", R"("s3:*")");  // Its admin: actions have no counterpart.
         add("readwrite", R"("s3:*")");
         add("readonly", R"("s3:GetBucketLocation", "s3:GetObject", "s3:GetObjectVersion")");
         add("writeonly", R"("s3:PutObject")");
+        add("search", R"("search:Read")", "search");
         return all;
     }();
     if (const Record* stored = find(collection, name); stored != nullptr || collection != "policies") return stored;

@@ -70,7 +70,7 @@ class Directory {
     const Record* find(std::string_view collection, std::string_view name) const;  // Null: there is none,
     const Account* account(std::string_view user) const;                           // here too,
     const std::string* table_of(uint32_t group) const;                             // and here.
-    // As find(), but falls back to the policies readwrite, readonly and writeonly.
+    // As find(), but falls back to the policies readwrite, readonly, writeonly and search.
     const Record* find_named(std::string_view collection, std::string_view name) const;
     const Account* account_of_key(const Record& key) const;  // Its user's, within its expiry and inline policy.
     Account make_account(std::string_view name, const Json::Value& user) const;  // From a record that is not stored.

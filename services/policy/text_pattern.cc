@@ -133,6 +133,17 @@ bool TextPattern::can_match_prefix(std::string_view prefix) const {
     return same(lead.substr(0, shared), prefix.substr(0, shared), any_case_);
 }
 
+std::string TextPattern::fixed_start(const RequestContext& context) const {
+    std::string start;
+    for (const Piece& piece : pieces_) {
+        if (any_case_ || piece.kind == Piece::kOne || piece.kind == Piece::kMany) break;
+        const std::optional<std::string_view> text = plain_text(piece, context);
+        if (!text) break;
+        start += *text;
+    }
+    return start;
+}
+
 bool TextPattern::covers_prefix(std::string_view prefix) const {
     return !pieces_.empty() && pieces_.back().kind == Piece::kMany &&
            std::ranges::count(pieces_, Piece::kVariable, &Piece::kind) == 0 && matches(prefix, {});

@@ -36,6 +36,8 @@ class TextPattern {
 
     // Returns false only if no text that starts with `prefix` can match.
     bool can_match_prefix(std::string_view prefix) const;
+    // Returns a text with which every match starts: up to the first wildcard or variable without a value.
+    std::string fixed_start(const RequestContext& context) const;
     // Returns true only if every text that starts with `prefix` matches.
     bool covers_prefix(std::string_view prefix) const;
     // Appends the keys, in lower case, of the variables that have no default.

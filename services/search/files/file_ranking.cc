@@ -4,19 +4,19 @@
 #include <array>
 
 #include "services/search/files/query_words.h"
-#include "services/search/indexer/source_document.h"
 #include "services/search/search_runner.h"
 
 namespace sandstore::search {
 namespace {
 
-enum Criterion : uint8_t { kAllWords, kIdentifiers, kNames, kAnyWord, kMeaning, kCriteria };
+enum Criterion : uint8_t { kAllWords, kIdentifiers, kWordForms, kNames, kAnyWord, kMeaning, kCriteria };
 
 // Some words count little, since most of a question's are common. The files that have its names share their weight.
 constexpr double kMeaningWeight = 0.49;
 constexpr double kAnyWordWeight = 0.15;
 constexpr double kNamesWeight = 0.36;
-// Each of these exceeds all lesser weights together.
+// A file gets only the highest of these, which exceeds any lower one and all of the above together.
+constexpr double kWordFormsWeight = 1;
 constexpr double kIdentifiersWeight = 2;
 constexpr double kAllWordsWeight = 4;
 
@@ -34,8 +34,7 @@ std::vector<FileCandidate> merge_findings(std::list<IndexView>* views, Findings 
     for (IndexView& view : *views) {
         for (size_t criterion = 0; criterion < kCriteria; ++criterion) {
             for (const FoundFile& found : findings[&view][criterion].best) {
-                const auto [known, is_new] = positions.try_emplace(
-                    str_cat(view.source.bucket, "/", path_of_key(view.source, found.key)), candidates.size());
+                const auto [known, is_new] = positions.try_emplace(view.place_of(found.key), candidates.size());
                 FileCandidate& candidate = is_new ? candidates.emplace_back() : candidates[known->second];
                 if (is_new || criterion == kMeaning) candidate.file = {&view, found.key};
                 candidate.scores[criterion] = std::max(candidate.scores[criterion].value_or(0), found.score);
@@ -77,6 +76,9 @@ std::vector<RankedFile> fuse_criteria(std::vector<FileCandidate> candidates) {
         if (file.is_exact) {
             file.score += scores[kAllWords] ? kAllWordsWeight : kIdentifiersWeight;
             file.snippet_query = scores[kAllWords] ? kAllWords : kIdentifiers;
+        } else if (scores[kWordForms]) {
+            file.score += kWordFormsWeight;
+            file.snippet_query = kWordForms;
         }
         if (file.score > 0) files.push_back(std::move(file));
     }
@@ -96,22 +98,38 @@ Task<> for_each_view(std::list<IndexView>* views, const std::function<Task<>(Ind
     return when_all(std::move(steps));
 }
 
-Task<Ranking> rank_by_query(Call& call, std::list<IndexView>* views, Json query, size_t count) {
+Task<Ranking> rank_by_query(Call& call, std::list<IndexView>* views, Json query, Json wider, size_t count) {
     Ranking ranking;
-    ranking.snippet_queries.push_back(std::move(query));
+    std::vector<Json>& queries = ranking.snippet_queries;
+    queries.resize(kCriteria);
+    if (!wider.is_null()) {
+        queries[kWordForms] = field_query("bool", "must", std::move(wider));
+        queries[kWordForms]["bool"].add("must_not", query);
+    }
+    queries[kAllWords] = std::move(query);
     Findings findings;
     const std::function<Task<>(IndexView&)> find = [&](IndexView& view) -> Task<> {
         // One more shows whether another page follows.
-        FoundFiles found =
-            co_await view.find(ranking.snippet_queries[0], std::clamp(count + 1, kRankedFilesMin, kFileHitsWindow));
-        ranking.total += found.total - found.best.size();
-        if (!found.is_total_exact) ranking.is_total_exact = false;
-        findings[&view][kAllWords] = std::move(found);
+        size_t wanted = std::clamp(count + 1, kRankedFilesMin, kFileHitsWindow);
+        for (const Criterion criterion : {kAllWords, kWordForms}) {
+            if (queries[criterion].is_null() || (wanted == 0 && view.is_restricted())) continue;
+            FoundFiles found = co_await view.find(queries[criterion], wanted);
+            wanted -= found.best.size();
+            ranking.total += found.total - found.best.size();
+            if (!found.is_total_exact) ranking.is_total_exact = false;
+            findings[&view][criterion] = std::move(found);
+        }
     };
     co_await for_each_view(views, find);
     const std::function<void()> merge = [&] {
-        for (auto& [file, scores] : merge_findings(views, std::move(findings))) {
-            file.score = scores[kAllWords].value_or(0);
+        std::vector<FileCandidate> candidates = merge_findings(views, std::move(findings));
+        const ScoreSpread exact(candidates, kAllWords);
+        const ScoreSpread forms(candidates, kWordForms);
+        const double forms_factor = exact.files > 0 && forms.most > 0 ? exact.least / forms.most / 2 : 1;
+        for (auto& [file, scores] : candidates) {
+            file.is_exact = scores[kAllWords].has_value();
+            file.score = scores[kAllWords].value_or(forms_factor * scores[kWordForms].value_or(0));
+            file.snippet_query = file.is_exact ? kAllWords : kWordForms;
             ranking.files.push_back(std::move(file));
         }
         ranking.total += ranking.files.size();
@@ -129,6 +147,7 @@ Task<Ranking> rank_by_meaning(Call& call, std::list<IndexView>* views, std::stri
     queries.resize(kCriteria);
     queries[kAllWords] = all_words_query(words.all);
     queries[kAnyWord] = any_word_query(words.all);
+    queries[kWordForms] = word_forms_query(words.all);
     if (!words.identifiers.empty()) queries[kIdentifiers] = all_words_query(words.identifiers);
     if (!words.names.empty()) queries[kNames] = all_words_query(words.names);
     Findings findings;

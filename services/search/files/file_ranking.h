@@ -22,9 +22,11 @@ struct Ranking {
     bool is_total_exact = true;
 };
 
-// Both rank at least the best `count` files. This one finds those that match the query.
-Task<Ranking> rank_by_query(Call& call, std::list<IndexView>* views, Json query, size_t count);
-// The files with all words come first, then those with all identifiers, and then those that are only similar.
+// Both rank at least the best `count` files. This one finds those that match the query, and after them, as
+// similar ones, those that match `wider` unless that is null.
+Task<Ranking> rank_by_query(Call& call, std::list<IndexView>* views, Json query, Json wider, size_t count);
+// The files with all words come first, then those with all identifiers, those with other forms of all
+// words, and then those that are only close in meaning.
 Task<Ranking> rank_by_meaning(Call& call, std::list<IndexView>* views, std::string text, size_t count);
 
 // Runs `step` for all views concurrently.

@@ -7,6 +7,7 @@
 #include "search/base/values.h"
 #include "search/time/date_format.h"
 #include "services/policy/request_context.h"
+#include "services/search/indexer/mailbox_messages.h"
 #include "services/search/indexer/plain_text.h"
 #include "services/search/indexer/source_document.h"
 #include "services/search/sources/directory_reader.h"
@@ -17,6 +18,7 @@ namespace {
 constexpr size_t kFileHitsPerPageMax = 1000;
 constexpr size_t kFileParameterBytesMax = 16 << 10;
 constexpr size_t kFileTypesMax = 64;
+constexpr size_t kPreviewsMax = 10;
 
 const std::string& short_text(const Json& value, const std::string& key) {
     const std::string& text = value.as_string(key);
@@ -89,6 +91,10 @@ FileRequest FileRequest::parse(const Json& body) {
             if (request.lists_unread && body.find("query") != nullptr) illegal_argument("[unread] takes no [query]");
         } else if (key == "snippets") {
             request.has_snippets = value.as_bool(key);
+        } else if (key == "preview") {
+            request.is_preview = value.as_bool(key);
+        } else if (key == "message") {
+            request.message = short_text(value, key);
         } else if (key == "allow_partial_results") {
             request.allows_partial_results = value.as_bool(key);
         } else if (key == "marks") {
@@ -107,6 +113,9 @@ FileRequest FileRequest::parse(const Json& body) {
             fail(400, "parse_exception", "unknown key [", key, "] for a file search");
         }
     }
+    if (request.is_preview && request.size > kPreviewsMax) illegal_argument("[size] must be at most ", kPreviewsMax, " for a [preview]");
+    if (!request.message.empty() && (request.message.size() != kMessageIdBytes || request.path.empty()))
+        illegal_argument("[message] must be the id from a hit, and needs the mailbox's [path]");
     if (request.from + request.size > kFileHitsWindow)
         illegal_argument("[from] plus [size] must be at most ", kFileHitsWindow);
     return request;
@@ -117,10 +126,15 @@ Json FileRequest::filters_for(const AttachedSource& source) const {
     if (!extensions.is_null()) filters.push(field_query("terms", "extension", extensions));
     if (!modified.is_null()) filters.push(field_query("range", "modified", modified));
     const std::string top = top_of(source);
-    if (top.starts_with(path)) return filters;
+    if (top.starts_with(path)) return message.empty() ? filters : Json();
     if (!path.starts_with(top)) return {};
     std::string prefix = source.prefix + path.substr(top.size());
     if (!source.is_bucket()) std::ranges::replace(prefix, '/', kKeySeparator);
+    if (!message.empty()) {
+        if (!source.is_bucket()) prefix.pop_back();
+        filters.push(field_query("term", kSyncKeyField, to_hex(message_key(prefix, message))));
+        return filters;
+    }
     Json& choices = filters.push(Json())["bool"]["should"];
     choices.push(key_prefix_query(prefix));
     if (!source.is_bucket())

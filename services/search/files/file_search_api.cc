@@ -23,7 +23,7 @@ class FileSearch {
 
  private:
     Task<> open_views();
-    Task<> list_sources();
+    void list_sources();
     Task<bool> embed_query();
     Task<> add_hits(Ranking ranking);
     Task<> add_counts();
@@ -36,17 +36,19 @@ class FileSearch {
 
 Task<Json> FileSearch::run() {
     co_await open_views();
-    co_await list_sources();
-    if (request_.query.empty() && !request_.lists_unread) co_return std::move(response_);
+    list_sources();
+    if (request_.query.empty() && !request_.lists_unread && !request_.is_preview) co_return std::move(response_);
     const bool is_semantic = co_await embed_query();
     response_.add("ranking", is_semantic ? "meaning" : "words");
     const size_t count = request_.from + request_.size;
     Ranking ranking;
     if (is_semantic) {
         ranking = co_await rank_by_meaning(call_, &views_, request_.query, count);
+    } else if (request_.query.empty()) {
+        Json query = request_.lists_unread ? Json::parse(kUnreadFilesQuery) : key_prefix_query("");
+        ranking = co_await rank_by_query(call_, &views_, std::move(query), Json(), count);
     } else {
-        Json query = request_.lists_unread ? Json::parse(kUnreadFilesQuery) : all_words_query(request_.query);
-        ranking = co_await rank_by_query(call_, &views_, std::move(query), count);
+        ranking = co_await rank_by_query(call_, &views_, all_words_query(request_.query), word_forms_query(request_.query), count);
     }
     co_await add_hits(std::move(ranking));
     response_.add("incomplete", std::ranges::any_of(views_, &IndexView::is_incomplete));
@@ -83,11 +85,10 @@ Task<> FileSearch::open_views() {
 }
 
 // A source's counts and errors are left out, because they are about all of its files.
-Task<> FileSearch::list_sources() {
+void FileSearch::list_sources() {
     Json sources = Json::array();
     for (const IndexView& view : views_) {
-        const SourceRecord record = co_await read_source_record(call_.shared.router, view.index->uuid);
-        const Json all = describe_source(*view.index, record, admin::wall_ms(call_));
+        const Json all = describe_source(*view.index, view.record, admin::wall_ms(call_));
         Json& source = sources.push(Json());
         for (const char* field : {"index", "source", "state", "lag_ms", "analysis_version"})
             source.add(field, all.get(field));
@@ -97,7 +98,7 @@ Task<> FileSearch::list_sources() {
 
 // Gives the query's vector to each view whose index has the server's model, and returns whether there is one.
 Task<bool> FileSearch::embed_query() {
-    if (request_.words_only || request_.lists_unread || has_search_operators(request_.query)) co_return false;
+    if (request_.words_only || request_.query.empty() || has_search_operators(request_.query)) co_return false;
     std::vector<std::pair<IndexView*, EmbeddingModel>> semantic;
     for (IndexView& view : views_) {
         if (std::optional<EmbeddingModel> model = embedding_model_of(*view.index))
@@ -174,7 +175,9 @@ Task<> FileSearch::add_counts() {
     };
     co_await for_each_view(&views_, count);
     response_.add("unread", Json::object());
+    response_.add("unread_reasons", Json::object());
     response_.add("unembedded", Json::object());
+    for (const auto& [reason, files] : counts.reasons) response_["unread_reasons"].add(reason, files);
     for (const auto& [status, files] : counts.unread) response_["unread"].add(status, files);
     for (const auto& [status, files] : counts.unembedded) response_["unembedded"].add(status, files);
     response_.add("counts_relation", counts.are_exact ? "eq" : "gte");

@@ -9,6 +9,7 @@
 #include "search/index/index_expression.h"
 #include "services/search/core/call.h"
 #include "services/search/files/file_request.h"
+#include "services/search/indexer/document_facts.h"
 #include "services/search/sources/file_permissions.h"
 
 namespace sandstore::search {
@@ -21,6 +22,7 @@ struct FoundFile {
     std::string stamp;
     double score = 0;
     Json hit;
+    DocumentFacts facts = {};
 };
 
 struct FoundFiles {
@@ -32,6 +34,7 @@ struct FoundFiles {
 struct FileCounts {
     std::map<std::string, int64_t> unread;      // By content_status.
     std::map<std::string, int64_t> unembedded;  // By passages_status.
+    std::map<std::string, int64_t> reasons;  // The unread files again, once for each of their reasons.
     bool are_exact = true;
     std::set<std::string> counted;  // Paths with their fields, if they were counted one by one.
 };
@@ -47,7 +50,9 @@ class IndexView {
     bool is_outside_path() const { return filters_.is_null(); }
     bool is_incomplete() const { return is_incomplete_; }  // A shard has failed, or too many files had to be checked.
 
-    // These return the best `count` files, and read no stored document.
+    std::string place_of(const std::string& key) const;  // The same in every index that has this file or message.
+
+    // These return the best `count` files, and read no stored document. A file may be shown only through fetch().
     Task<FoundFiles> find(Json query, size_t count);
     Task<FoundFiles> find_nearest(size_t count);
     Task<> count_statuses(bool shares_files, FileCounts* counts);  // Adds those that no other view has added.
@@ -56,6 +61,7 @@ class IndexView {
 
     const IndexPointer index;
     const AttachedSource source;
+    SourceRecord record;  // As of the first check_permissions().
     Json vector;                    // Of the query. Null: the index is searched only by words.
     bool has_fixed_scores = false;  // No other file affects a file's score.
 
@@ -66,7 +72,9 @@ class IndexView {
     Json filter() const;
     Json nearest_query(Json filter, size_t count) const;
     Task<Json> search(Json body);
-    Task<std::vector<FoundFile>> readable_in(Json response, size_t count);
+    Task<std::vector<FoundFile>> readable_in(Json response, size_t count, bool is_final);
+    Task<> learn_mailboxes(const std::vector<FoundFile>& files);
+
 
     Call& call_;
     const FileRequest& request_;
@@ -75,9 +83,11 @@ class IndexView {
     bool is_restricted_ = false;
     bool is_incomplete_ = false;
     std::unique_ptr<FilePermissions> permissions_;
+    Json readable_query_;
     std::set<std::pair<std::string, std::string>> allowed_;  // Keys with their stamps.
     std::set<std::string> denied_keys_;                      // Later queries leave these two out.
     std::set<std::string> denied_prefixes_;
+    std::map<std::string, bool> current_mailboxes_;  // By key: whether the user may read all messages that it has.
 };
 
 }  // namespace sandstore::search

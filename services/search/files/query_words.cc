@@ -1,18 +1,25 @@
 #include "services/search/files/query_words.h"
 
 #include <algorithm>
+#include <cctype>
+#include <utility>
+#include <vector>
 
 #include "runtime/text.h"
 #include "search/analysis/unicode.h"
 #include "search/analysis/unicode_data.h"
 #include "search/base/values.h"
+#include "services/search/files/word_forms.h"
 
 namespace sandstore::search {
 namespace {
 
 constexpr size_t kRankedWordsMax = 32;     // Each is a clause for every field, and a search has a limit on clauses.
+constexpr size_t kInflectedWordsMax = 6;
 constexpr size_t kIdentifierBytesMin = 5;  // A year is not one.
 constexpr size_t kNameBytesMin = 2;
+constexpr std::string_view kSearchedFields =
+    R"(["content", "content.parts", "name^2", "path.text", "path.parts", "tags.text", "metadata.text"])";
 constexpr std::string_view kDecimalDigits = "0123456789";
 constexpr std::string_view kOuterPunctuation = ".,:;!?()[]<>'`";
 
@@ -40,20 +47,84 @@ bool has_capital(std::string_view word, bool skips_first) {
 }
 
 Json words_query(std::string_view text, const char* combination) {
-    const Json fields =
-        Json::array({"content", "content.parts", "name^2", "path.text", "path.parts", "tags.text", "metadata.text"});
     Json query;
     query["simple_query_string"] = Json::object({{"query", with_compounds_quoted(text)},
-                                                 {"fields", fields},
+                                                 {"fields", Json::parse(kSearchedFields)},
                                                  {"default_operator", combination},
                                                  {"lenient", true}});
+    return query;
+}
+
+// Divides the text at the spaces outside of phrases and parentheses. OR stands for "|", and AND is implied.
+std::vector<std::string> query_terms_of(std::string_view text) {
+    std::vector<std::string> terms(1);
+    bool is_in_phrase = false;
+    int depth = 0;
+    for (size_t at = 0; at < text.size(); ++at) {
+        const char letter = text[at];
+        const bool is_space = letter == ' ' || (letter >= '\t' && letter <= '\r');
+        if (letter == '"' && (at == 0 || text[at - 1] != '\\')) is_in_phrase = !is_in_phrase;
+        if (!is_in_phrase) depth = std::max(0, depth + (letter == '(' ? 1 : 0) - (letter == ')' ? 1 : 0));
+        const bool is_operator = is_space && !is_in_phrase && at > 0;
+        if (is_operator && text.substr(at).starts_with(" AND ")) {
+            at += std::string_view("AND").size();
+        } else if (is_operator && text.substr(at).starts_with(" OR ")) {
+            at += std::string_view("OR").size();
+            if (depth == 0) terms.emplace_back();
+            terms.back() += '|';
+        } else if (is_space && !is_in_phrase && depth == 0) {
+            terms.emplace_back();
+        } else {
+            terms.back() += letter;
+        }
+    }
+    std::erase(terms, "");
+    return terms;
+}
+
+// For "*voice" and "*0417*", which the simple syntax lacks. Null for any other term.
+Json word_part_query(std::string_view term) {
+    if (!term.starts_with('*') || term.find_first_not_of('*') == term.npos || term.find_first_of("\"|()~") != term.npos)
+        return {};
+    std::string pattern;
+    for (const char letter : term) {
+        if (letter != '*' && std::ispunct(static_cast<unsigned char>(letter)) != 0) pattern += '\\';
+        pattern += letter;
+    }
+    Json query;
+    query["query_string"] = Json::object({{"query", pattern}, {"fields", Json::parse(kSearchedFields)}, {"lenient", true}});
+    return query;
+}
+
+// Operators apply from left to right, as in the simple syntax.
+Json query_of_terms(const std::vector<std::string>& terms) {
+    const auto part_query = [](std::string_view term) { return word_part_query(term.substr(term.starts_with('-') ? 1 : 0)); };
+    if (terms.size() > kRankedWordsMax || std::ranges::all_of(terms, &Json::is_null, part_query)) {
+        std::string text;
+        for (const std::string& term : terms) str_append(&text, term, " ");
+        return words_query(text, "and");
+    }
+    Json query;
+    bool is_choice = false;
+    for (const std::string& term : terms) {
+        is_choice = is_choice || term == "|";
+        if (term == "|") continue;
+        Json next = part_query(term);
+        if (next.is_null()) {
+            next = words_query(term, "and");
+        } else if (term.starts_with('-')) {
+            next = Json::object({{"bool", Json::object({{"must_not", next}})}});
+        }
+        const char* occur = std::exchange(is_choice, false) ? "should" : "must";
+        query = query.is_null() ? next : Json::object({{"bool", Json::object({{occur, Json::array({query, next})}})}});
+    }
     return query;
 }
 
 }  // namespace
 
 bool has_search_operators(std::string_view text) {
-    if (text.find_first_of("\"|*~") != std::string_view::npos) return true;
+    if (text.find_first_of("\"|*~") != std::string_view::npos || text.find(" OR ") != std::string_view::npos) return true;
     // A dash between spaces and a --flag exclude nothing.
     for (size_t at = 0; at + 1 < text.size(); ++at) {
         const bool is_sign = (text[at] == '-' || text[at] == '+') && (at == 0 || text[at - 1] == ' ');
@@ -85,7 +156,20 @@ QueryWords::QueryWords(std::string_view text) {
 }
 
 Json all_words_query(std::string_view text) {
-    return words_query(text, "and");
+    return query_of_terms(query_terms_of(text));
+}
+
+Json word_forms_query(std::string_view text) {
+    std::vector<std::string> terms = query_terms_of(text);
+    if (terms.size() > kInflectedWordsMax) return {};
+    bool has_forms = false;
+    for (std::string& term : terms) {
+        const std::vector<std::string> forms = other_forms_of(term);
+        for (const std::string& form : forms) str_append(&term, "|", form);
+        if (!forms.empty()) term = str_cat("(", term, ")");
+        has_forms = has_forms || !forms.empty();
+    }
+    return has_forms ? query_of_terms(terms) : Json();
 }
 
 Json any_word_query(std::string_view text) {

@@ -23,5 +23,8 @@ struct QueryWords {
 // The queries for the files that have all or any of the words in their content, path or tags.
 Json all_words_query(std::string_view text);
 Json any_word_query(std::string_view text);
+// As all_words_query(), but each plain word may also be in another form (word_forms.h). Null if none has any, and for
+// a long text.
+Json word_forms_query(std::string_view text);
 
 }  // namespace sandstore::search

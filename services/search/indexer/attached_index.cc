@@ -5,6 +5,7 @@
 #include "runtime/hex.h"
 #include "search/phases/coordinator.h"
 #include "services/cluster/router.h"
+#include "services/search/indexer/mailbox_messages.h"
 #include "services/search/indexer/pending_documents.h"
 #include "services/search/indexer/source_document.h"
 #include "services/shards/worker_pool.h"
@@ -20,6 +21,11 @@ Json wrapped(std::string key, Json value) {
 
 Json tree_query(const std::string& key) {
     return wrapped("prefix", wrapped(kSyncKeyField, to_hex(key + kKeySeparator)));
+}
+
+Json messages_query(const std::string& mailbox, const char* fact) {
+    const Json keys = wrapped("prefix", wrapped(kSyncKeyField, to_hex(message_key(mailbox, ""))));
+    return wrapped("bool", wrapped("filter", Json::array({keys, fact_query(fact)})));
 }
 
 Json unreadable_query() {
@@ -44,12 +50,17 @@ std::vector<IndexedEntry> entries_in(const Json& response) {
         entries.push_back({from_hex(first_text(hit.get("sort"))).value_or(""),
                            first_text(hit.get("fields").get(kSyncStampField)), hit.get("_id").text(),
                            hit.get("_seq_no").as_int64("_seq_no")});
+        for (const Json& value : hit.get("fields").get(kSyncStampField).items()) {
+            if (value.text().starts_with('|') || value.text().starts_with("~~")) entries.back().facts.push_back(value.text());
+        }
     }
     return entries;
 }
 
 WriteItem write_item_of(const AttachedSource& source, const DocumentChange& change, ContentOptions options) {
     if (change.extraction) options.extraction = &*change.extraction;
+    options.mailbox_status = change.mailbox_status;
+    options.facts = change.facts;
     WriteItem item;
     item.action = !change.item     ? WriteItem::Action::kDelete
                   : change.indexed ? WriteItem::Action::kIndex
@@ -107,8 +118,14 @@ Task<std::vector<IndexedEntry>> AttachedIndex::find(Json query, std::string afte
     co_return entries_in(response);
 }
 
+Task<std::vector<IndexedEntry>> AttachedIndex::find_files(Json query, const std::string& after) {
+    Json files = wrapped("bool", wrapped("filter", std::move(query)));
+    files["bool"].add("must_not", fact_query(kMessageFact));
+    return find(std::move(files), after);
+}
+
 Task<std::vector<IndexedEntry>> AttachedIndex::find_below(const std::string& below, const std::string& after) {
-    return find(below.empty() ? wrapped("match_all", Json::object()) : tree_query(below), after);
+    return find_files(below.empty() ? wrapped("match_all", Json::object()) : tree_query(below), after);
 }
 
 Task<std::vector<IndexedEntry>> AttachedIndex::find_keys(const std::vector<std::string>& keys, bool with_trees) {
@@ -119,14 +136,14 @@ Task<std::vector<IndexedEntry>> AttachedIndex::find_keys(const std::vector<std::
         if (with_trees) choices.push(tree_query(key));
     }
     choices.push(wrapped("terms", wrapped(kSyncKeyField, std::move(terms))));
-    return find(wrapped("bool", wrapped("should", std::move(choices))), "");
+    return find_files(wrapped("bool", wrapped("should", std::move(choices))), "");
 }
 
 Task<std::vector<IndexedEntry>> AttachedIndex::find_inodes(const std::vector<uint64_t>& inodes,
                                                            const std::string& after) {
     Json terms;
     for (const uint64_t inode : inodes) terms.push(str_cat(inode));
-    return find(wrapped("terms", wrapped(kSyncInodeField, std::move(terms))), after);
+    return find_files(wrapped("terms", wrapped(kSyncInodeField, std::move(terms))), after);
 }
 
 Task<std::vector<IndexedEntry>> AttachedIndex::find_unreadable(const std::string& after) {
@@ -134,7 +151,19 @@ Task<std::vector<IndexedEntry>> AttachedIndex::find_unreadable(const std::string
 }
 
 Task<std::vector<IndexedEntry>> AttachedIndex::find_pending(const std::string& after) {
-    return find(pending_query(extractors), after);
+    Json query = wrapped("bool", wrapped("filter", pending_query(extractors, splits_mailboxes)));
+    if (extractors.ocr != nullptr) query["bool"].add("must_not", awaiting_ocr_query());
+    return find(std::move(query), after);
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find_messages(const std::vector<std::string>& keys) {
+    Json terms = Json::array();
+    for (const std::string& key : keys) terms.push(to_hex(key));
+    return find(wrapped("terms", wrapped(kSyncKeyField, std::move(terms))), "");
+}
+
+Task<std::vector<IndexedEntry>> AttachedIndex::find_messages_of(const std::string& mailbox, const std::string& after) {
+    return find(messages_query(mailbox, kMessageFact), after);
 }
 
 Task<std::optional<StoredDocument>> AttachedIndex::get(std::string id) {
@@ -145,24 +174,39 @@ Task<std::optional<StoredDocument>> AttachedIndex::get(std::string id) {
     co_return std::move(found[0]);
 }
 
-Task<bool> AttachedIndex::has_pending() {
-    if (extractors.empty()) co_return false;
+Task<bool> AttachedIndex::has_any(Json query) {
     Json body = Json::parse(R"({"size": 0, "track_total_hits": 1})");
-    body.add("query", pending_query(extractors));
+    body.add("query", std::move(query));
     const Json found = co_await search(std::move(body));
     co_return found.get("hits").get("total").get("value").as_int64("total") > 0;
 }
 
+Task<bool> AttachedIndex::has_pending() {
+    if (extractors.empty()) co_return false;
+    co_return co_await has_any(pending_query(extractors, splits_mailboxes));
+}
+
+Task<bool> AttachedIndex::has_outdated_mailbox() {
+    Json query = Json::parse(kUnreadFilesQuery);
+    query["bool"].add("filter", fact_query(kMailboxFact));
+    return has_any(std::move(query));
+}
+
+Task<int64_t> AttachedIndex::count_matches(Json query) {
+    Json body = Json::parse(R"({"size": 0, "track_total_hits": true})");
+    body.add("query", std::move(query));
+    const Json found = co_await search(std::move(body));
+    co_return found.get("hits").get("total").get("value").as_int64("total");
+}
+
+Task<int64_t> AttachedIndex::count_messages(const std::string& mailbox, const char* fact) {
+    return count_matches(messages_query(mailbox, fact));
+}
+
 Task<> AttachedIndex::count(SourceRecord* record) {
-    const auto matches = [this](Json query) -> Task<int64_t> {
-        Json body = Json::parse(R"({"size": 0, "track_total_hits": true})");
-        body.add("query", std::move(query));
-        const Json found = co_await search(std::move(body));
-        co_return found.get("hits").get("total").get("value").as_int64("total");
-    };
-    const int64_t documents = co_await matches(wrapped("match_all", Json::object()));
-    const int64_t unread = co_await matches(Json::parse(kUnreadFilesQuery));
-    record->unreadable = co_await matches(unreadable_query());
+    const int64_t documents = co_await count_matches(wrapped("match_all", Json::object()));
+    const int64_t unread = co_await count_matches(Json::parse(kUnreadFilesQuery));
+    record->unreadable = co_await count_matches(unreadable_query());
     record->documents = documents;
     record->unread = unread;
 }
@@ -188,6 +232,17 @@ Task<std::optional<Error>> AttachedIndex::replace(std::string id, int64_t seq_no
     co_return outcome.results[0].error;
 }
 
+Task<> AttachedIndex::remove_messages(std::string mailbox) {
+    while (true) {
+        const std::vector<IndexedEntry> page = co_await find_messages_of(mailbox, "");
+        if (page.empty()) co_return;
+        std::vector<DocumentChange> removals;
+        for (const IndexedEntry& message : page) removals.emplace_back().indexed = message;
+        co_await write_some(&removals, 0);
+        if (!removals.empty()) fail(500, "exception", "a shard refuses to delete the messages of a mailbox");
+    }
+}
+
 Task<> AttachedIndex::refresh() {
     for (uint32_t shard = 0; shard < index_->settings().shards; ++shard) {
         const ShardWriteOutcome outcome = co_await send(shard, std::vector<WriteItem>());
@@ -199,6 +254,10 @@ Task<> AttachedIndex::refresh() {
 // immense term. Such a file is shortened until it is accepted, so that it does not block the others.
 Task<> AttachedIndex::write(std::vector<DocumentChange> changes) {
     constexpr uint64_t kShortestTextBytes = 64 << 10;
+    for (const DocumentChange& change : changes) {
+        if (change.indexed && has_fact(change.indexed->facts, kMailboxFact) && change.mailbox_status == nullptr)
+            co_await remove_messages(change.indexed->key);
+    }
     for (uint64_t bytes = kIndexedBytesMax; bytes >= kShortestTextBytes && !changes.empty(); bytes /= 2)
         co_await write_some(&changes, bytes);
     if (!changes.empty()) co_await write_some(&changes, 0);

@@ -28,17 +28,26 @@ bool has_package_signature(std::string_view head, std::string_view extension) {
 
 // The files of a Maildir and of many mail programs have no extension. A note that starts with "From:" is not mail.
 bool has_mail_signature(std::string_view head, std::string_view /*extension*/) {
+    const bool is_mailbox = starts_with_separator(head);
     if (head.starts_with("From ")) head.remove_prefix(head.find('\n') + 1);
     bool has_sender = false;
     bool has_mail_field = false;
+    bool has_program_field = false;
     for (size_t end = head.find('\n'); end != head.npos; head.remove_prefix(end + 1), end = head.find('\n')) {
         if (head[0] == '\r' || head[0] == '\n') break;
         if (head[0] != ' ' && head[0] != '\t' && !is_mail_header(head)) return false;
         for (const char* field : {"From:", "Received:"}) has_sender = has_sender || head.starts_with(field);
         for (const char* field : {"MIME-Version:", "Mime-Version:", "Message-I", "Content-Type:", "Return-Path:"})
             has_mail_field = has_mail_field || head.starts_with(field);
+        for (const char* field : {"X-", "Received:", "Delivered-To:", "To:"})
+            has_program_field = has_program_field || head.starts_with(field);
     }
-    return has_sender && has_mail_field;
+    // A patch from Git starts like a mailbox, and has none of these fields. The long headers of Gmail may hide them.
+    return (has_sender && has_mail_field) || (is_mailbox && has_program_field);
+}
+
+bool has_image_signature(std::string_view head, std::string_view /*extension*/) {
+    return is_image(head);
 }
 
 constexpr DocumentType kNoDocument = {DocumentFormat::kNone, true, "", "", nullptr};
@@ -49,11 +58,12 @@ constexpr DocumentType kDocumentTypes[] = {
      "application/vnd.openxmlformats- application/vnd.oasis.opendocument. application/epub", has_package_signature},
     {DocumentFormat::kFlatOpenDocument, true, "fodt fods fodp fodg", "", nullptr},
     {DocumentFormat::kRtf, true, "rtf", "", has_prefix<kRtfStart>},
-    {DocumentFormat::kMail, true, "eml emlx mbox mht mhtml", "message/rfc822 application/mbox", has_mail_signature},
+    {DocumentFormat::kMail, true, "eml emlx mbox mbx mht mhtml", "message/rfc822 application/mbox", has_mail_signature},
     {DocumentFormat::kCard, true, "vcf ics", "text/vcard text/calendar", has_prefix<kCardStart>},
     {DocumentFormat::kNotebook, true, "ipynb", "", nullptr},
     {DocumentFormat::kBinaryOffice, false, "doc xls xlsb ppt msg", "application/msword", nullptr},
     {DocumentFormat::kPostScript, true, "eps", "", has_prefix<kPostScriptStart>},
+    {DocumentFormat::kImage, false, "", "", has_image_signature},
 };
 
 }  // namespace
@@ -78,6 +88,25 @@ const DocumentType& document_type_of(std::string_view extension, std::string_vie
         }
     }
     return kNoDocument;
+}
+
+bool is_image(std::string_view bytes) {
+    using namespace std::string_view_literals;
+    constexpr std::string_view kStarts[] = {"\xFF\xD8\xFF", "\x89PNG\r\n", "II*\0"sv, "MM\0*"sv, "GIF87a", "GIF89a"};
+    if (bytes.size() < kImageBytesMin) return false;
+    return std::ranges::any_of(kStarts, [bytes](std::string_view start) { return bytes.starts_with(start); }) ||
+           (bytes.starts_with("RIFF") && bytes.substr(8, 4) == "WEBP") ||
+           (bytes.starts_with("BM") && bytes.substr(6, 4) == "\0\0\0\0"sv);
+}
+
+bool starts_with_separator(std::string_view bytes) {
+    constexpr size_t kSeparatorBytesMax = 1024;
+    if (!bytes.starts_with("From ")) return false;
+    const size_t end = bytes.substr(0, kSeparatorBytesMax).find('\n');
+    if (end == bytes.npos) return false;
+    const std::string_view sender = bytes.substr(5, end - 5);  // With a time. Thunderbird may leave out both.
+    return (sender.find(':') != sender.npos || sender.find_first_not_of("- \r") == sender.npos) &&
+           is_mail_header(bytes.substr(end + 1, kSeparatorBytesMax));
 }
 
 bool is_mail_header(std::string_view line) {

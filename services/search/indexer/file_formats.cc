@@ -150,7 +150,9 @@ std::string with_annotations_last(std::string_view text) {
 
 bool is_html(std::string_view extension, std::string_view content_type, std::string_view text) {
     constexpr std::string_view kDoctype = "<!doctype html";
-    if (extension == "html" || extension == "htm" || extension == "xhtml" || content_type.starts_with("text/html"))
+    constexpr std::string_view kExtensions = " html htm xhtml xht shtml shtm ";
+    if (kExtensions.find(str_cat(" ", extension, " ")) != kExtensions.npos || content_type.starts_with("text/html") ||
+        content_type.starts_with("application/xhtml"))
         return true;
     std::string start(text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size()), kDoctype.size()));
     for (char& letter : start) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));

@@ -10,6 +10,7 @@
 #include "services/search/core/url.h"
 #include "services/search/indexer/file_analysis.h"
 #include "services/search/indexer/file_formats.h"
+#include "services/search/indexer/mailbox_messages.h"
 #include "services/search/indexer/pending_documents.h"
 #include "services/search/indexer/plain_text.h"
 #include "services/search/semantic/passage_document.h"
@@ -78,43 +79,82 @@ void add_path_fields(const std::string& path, Json* document) {
         document->add("extension", std::move(extension));
 }
 
-const char* add_text(std::string text, bool is_cut, uint64_t bytes_max, Json* document) {
+// A text is shortened below the usual limit only if a shard has refused it, as for lack of memory.
+void add_text(std::string text, uint64_t bytes_max, UnreadReasons* reasons, Json* document) {
     if (text.size() > bytes_max) {
         text.resize(valid_utf8_prefix(std::string_view(text).substr(0, bytes_max)));
-        is_cut = true;
+        reasons->insert(kUnreadRest);
+        if (bytes_max < kIndexedBytesMax) reasons->insert(kUnreadAtLimit);
     }
     document->add("content", std::move(text));
-    return is_cut ? "truncated" : "text";
 }
 
-const char* add_extraction(const Extraction& extraction, uint64_t bytes_max, Json* document) {
-    if (extraction.outcome == Extraction::Outcome::kTooLarge) return "too_large";
+const char* add_extraction(const Extraction& extraction, const ContentOptions& options, UnreadReasons* reasons,
+                           Json* document) {
     if (extraction.outcome == Extraction::Outcome::kWithheld) return "withheld";
-    if (extraction.outcome == Extraction::Outcome::kUnparsable) return "unparsable";
-    if (!extraction.has_text()) return extraction.is_partial ? "unparsable" : "no_text";
+    *reasons = extraction.gaps;
+    if (!has_marks_of(extraction, {options.extractors.ocr}) && reasons->erase(kUnreadScan) > 0)
+        reasons->insert(kUnreadUntilOcr);
+    if (!extraction.has_text()) {
+        const bool is_damaged = reasons->contains(kUnreadPart) || reasons->contains(kUnreadPage);
+        // These two say that the rest was read.
+        reasons->erase(kUnreadPart);
+        reasons->erase(kUnreadRest);
+        if (extraction.outcome == Extraction::Outcome::kTooLarge) return "too_large";
+        return extraction.outcome == Extraction::Outcome::kUnparsable || is_damaged ? "unparsable" : "no_text";
+    }
     const std::string_view text =
         std::string_view(extraction.text).substr(extraction.text.find_first_not_of(" \t\r\n"));
-    const char* status = add_text(tidy_text(text.substr(0, bytes_max)), extraction.is_cut || text.size() > bytes_max,
-                                  bytes_max, document);
-    return extraction.is_partial ? "partial" : status;
+    if (text.size() > kIndexedBytesMax) reasons->insert(kUnreadRest);
+    add_text(tidy_text(text.substr(0, kIndexedBytesMax)), options.text_bytes_max, reasons, document);
+    return extraction.is_partial() ? kUnreadPart : reasons->empty() ? "text" : kUnreadRest;
 }
 
-const char* add_content(const SourceItem& item, const ContentOptions& options, Json* document) {
+// Returns the content_status, and adds to `reasons` if that may not say all.
+const char* add_content(const SourceItem& item, const ContentOptions& options, UnreadReasons* reasons, Json* document) {
+    if (options.mailbox_status != nullptr) return options.mailbox_status;
     if (options.text_bytes_max == 0) return "rejected";
     if (item.state == SourceItem::State::kEncrypted) return "encrypted";
-    if (options.extraction != nullptr) return add_extraction(*options.extraction, options.text_bytes_max, document);
+    if (options.extraction != nullptr) return add_extraction(*options.extraction, options, reasons, document);
     if (item.state != SourceItem::State::kRead) return kUnreadableStatus;
     const std::string bytes = item.content.to_string();
     const std::string extension = document->get("extension").text();
     const DocumentType& type = document_type_of(extension, item.content_type, bytes);
-    if (options.extractors.reads(type.format)) return kPendingStatus;
+    const bool has_reader = options.extractors.reads(type.format);
+    if (type.format == DocumentFormat::kImage) {
+        reasons->insert(has_reader ? kUnreadUntilOcr : kUnreadScan);
+        return has_reader ? kPendingStatus : kBinaryStatus;
+    }
+    if (has_reader) return kPendingStatus;
     const bool is_cut = item.entry.attributes.size() > item.bytes_max;
     std::optional<DecodedText> read = read_file_text(bytes, item.content_type, is_cut);
     if (!read) return kBinaryStatus;
-    read->text = without_markup(extension, item.content_type, std::move(read->text));
-    const char* status = add_text(std::move(read->text), is_cut, options.text_bytes_max, document);
-    if (type.format != DocumentFormat::kNone && type.is_text) return "partial";
-    return read->is_exact ? status : "undecodable";
+    if (is_cut) reasons->insert(kUnreadRest);
+    if (!read->is_exact) reasons->insert(kUnreadEncoding);
+    if (type.format != DocumentFormat::kNone && type.is_text) reasons->insert(kUnreadPart);
+    add_text(without_markup(extension, item.content_type, std::move(read->text)), options.text_bytes_max, reasons,
+             document);
+    for (const char* status : {kUnreadPart, kUnreadEncoding, kUnreadRest}) {
+        if (reasons->contains(status)) return status;
+    }
+    return "text";
+}
+
+void add_reason_facts(const UnreadReasons& reasons, const char* status, Json* stamp) {
+    if (reasons.size() == reasons.count(status)) return;
+    stamp->push(kReasonsFact);
+    for (const std::string& reason : reasons) stamp->push(reason_fact(reason));
+    if (!reasons.contains(kUnreadAtLimit)) return;
+    stamp->push(kLimitedFact);
+    stamp->push(limit_fact());
+}
+
+// A message is named by its subject, and is as old as it says.
+void add_message_fields(const Extraction& extraction, Json* document) {
+    const MessageHeading heading(extraction.text);
+    (*document)["name"] = heading.subject;
+    (*document)["metadata"] = Json::array({"subject=" + heading.subject, "from=" + heading.from, "date=" + heading.date});
+    if (const std::optional<uint64_t> sent_us = heading.sent_us()) (*document)["modified"] = document_date(*sent_us);
 }
 
 }  // namespace
@@ -133,12 +173,14 @@ IndexDefinition define_attached_index(std::string name, std::string uuid, const 
 }
 
 std::string path_of_key(const AttachedSource& source, std::string key) {
+    key.resize(file_key_of(key).size());
     if (source.is_bucket()) return key;
     std::ranges::replace(key, kKeySeparator, '/');
     return str_cat(source.directory == "/" ? "" : source.directory, "/", key);
 }
 
 std::string source_document_id(const AttachedSource& source, const std::string& key) {
+    if (is_message_key(key)) return "~" + to_hex(Signer("message key").sign(key));
     std::string path = path_of_key(source, key);
     if (path.size() <= kPlainIdBytesMax && valid_utf8_prefix(path) == path.size() && !path.starts_with('~'))
         return path;
@@ -151,6 +193,11 @@ const DocumentType& document_type_of(const AttachedSource& source, const SourceI
     const size_t head_bytes = item.state == SourceItem::State::kRead ? kDocumentHeadBytes : 0;
     return document_type_of(fields.get("extension").text(), item.content_type,
                             item.content.slice(0, head_bytes).to_string());
+}
+
+bool is_mailbox(const AttachedSource& source, const SourceItem& item) {
+    return document_type_of(source, item).format == DocumentFormat::kMail &&
+           is_mailbox(extension_of(path_of_key(source, item.entry.key)), item.content.slice(0, kDocumentHeadBytes).to_string());
 }
 
 std::string render_source_document(const AttachedSource& source, const SourceItem& item,
@@ -183,7 +230,12 @@ std::string render_source_document(const AttachedSource& source, const SourceIte
         sync.add("inode", str_cat(attributes.inode()));
     }
     document.add("tags", pairs_as_json(item.tags));
-    const char* status = add_content(item, options, &document);
+    if (is_message_key(item.entry.key)) add_message_fields(*options.extraction, &document);
+    UnreadReasons reasons;
+    const char* status = add_content(item, options, &reasons, &document);
+    add_reason_facts(reasons, status, &sync["stamp"]);
+    for (const std::string& fact : options.facts) sync["stamp"].push(fact);
+    if (!item.acl_mark.empty()) sync["stamp"].push(item.acl_mark);
     if (item.state == SourceItem::State::kUnreadable && options.extraction != nullptr && options.text_bytes_max != 0)
         sync["stamp"].push(str_cat(kKeptStatusMarkStart, std::exchange(status, kUnreadableStatus)));
     document.add(kContentStatusField, status);

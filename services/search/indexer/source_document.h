@@ -6,6 +6,7 @@
 
 #include "search/index/attached_source.h"
 #include "services/search/indexer/document_extractor.h"
+#include "services/search/indexer/document_facts.h"
 #include "services/search/sources/source_reader.h"
 
 namespace sandstore::search {
@@ -27,17 +28,21 @@ IndexDefinition define_attached_index(std::string name, std::string uuid, const 
                                       const Json& settings, int64_t now_ms, AnalysisVersion analysis,
                                       const EmbeddingModel* model = nullptr);
 
-std::string path_of_key(const AttachedSource& source, std::string key);  // The file's path or the object's key.
-// The same, or if that cannot be an id, "~" and a hash of it.
+// The file's path or the object's key. That of a message is its mailbox's.
+std::string path_of_key(const AttachedSource& source, std::string key);
+// The same, or for a message and if that cannot be an id, "~" and a hash of it.
 std::string source_document_id(const AttachedSource& source, const std::string& key);
 
 // The format is kNone unless the item has been read and is a document.
 const DocumentType& document_type_of(const AttachedSource& source, const SourceItem& item);
+bool is_mailbox(const AttachedSource& source, const SourceItem& item);
 
 struct ContentOptions {
     uint64_t text_bytes_max = kIndexedBytesMax;  // 0: the content is left out, with the status "rejected".
     Extractors extractors = {};                  // A document that one of them reads is "pending",
     const Extraction* extraction = nullptr;      // until this takes the place of its bytes.
+    const char* mailbox_status = nullptr;        // Not null: the file's messages have the text, and it has this status.
+    DocumentFacts facts = {};                    // Besides those that follow from the content.
 };
 // Returns the document as JSON.
 std::string render_source_document(const AttachedSource& source, const SourceItem& item, const ContentOptions& options);

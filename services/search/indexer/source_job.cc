@@ -3,8 +3,10 @@
 
 #include <algorithm>
 
+#include "runtime/features/search.h"
 #include "runtime/logging.h"
 #include "runtime/planted.h"
+#include "services/objects/directory_store.h"
 #include "services/search/sources/bucket_reader.h"
 #include "services/search/sources/source_permissions.h"
 
@@ -116,6 +118,8 @@ Task<> SourceJob::keep_running() {
 
 Task<> SourceJob::run_round() {
     cluster::Router& router = shared_.router;
+    if (!index_.splits_mailboxes && index_.extractors.local != nullptr)
+        index_.splits_mailboxes = co_await shared_.objects.directories().has_level(feature::kMailboxMessages);
     // This precedes the poll: what a requirement that it lacks once protected is gone when the round has caught up.
     needed_ = co_await current_requirements();
     co_await poll();
@@ -281,6 +285,7 @@ Task<> SourceJob::advance_scan(std::string below) {
     }
     if (!page.last.empty()) co_return;
     if (below.empty()) {
+        if (index_.splits_mailboxes) mailboxes_.review();
         const uint64_t interval_us = kFullScanIntervalFactor * std::exchange(scan_work_us_, 0);
         next_scan_us_ = shared_.router.now_us() + std::max(kFullScanIntervalMinUs, interval_us);
     }
@@ -301,6 +306,7 @@ Task<> SourceJob::end_round() {
         const uint64_t writes = writes_;
         co_await index_.count(&record);
         has_pending_ = co_await index_.has_pending();
+        has_outdated_mailbox_ = co_await index_.has_outdated_mailbox();
         // A forced recovery of a shard, or a delayed write of an earlier job, has changed the index.
         if (counted_us_ != 0 && counted_writes_ == writes_ && documents != record.documents) add_scan("", compared_ms_);
         counted_writes_ = writes;
@@ -312,6 +318,7 @@ Task<> SourceJob::end_round() {
     const bool is_complete = behind_ms == kNoLag;
     const bool was_following = record.state == "following";
     if (replaced_keys_.empty()) listed_ms_ = std::min(behind_ms, polled_ms_);
+    if (replaced_keys_.empty() && is_complete) record.listed_position = reader_->position();
     if (!has_pending_) {
         extracted_ms_ = listed_ms_;
         extraction_error_.clear();
@@ -322,7 +329,8 @@ Task<> SourceJob::end_round() {
     record.state = !is_complete ? "scanning" : reader_->identity().empty() ? "missing" : "following";
     if (!extraction_error_.empty()) record.state = "failing";
     if (!is_complete || !replaced_keys_.empty()) co_return;
-    const bool has_fewer = record.requirements != needed_;
+    // The documents of messages may still have what a mailbox held while fewer users could read it.
+    const bool has_fewer = record.requirements != needed_ && !has_outdated_mailbox_;
     if (has_fewer) stored_ = record.requirements = needed_;
     if (has_fewer || (!was_following && record.state == "following")) co_await lease_.save();
 }

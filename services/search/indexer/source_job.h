@@ -13,6 +13,7 @@
 #include "search/index/attached_source.h"
 #include "services/search/indexer/attached_index.h"
 #include "services/search/indexer/embedding_job.h"
+#include "services/search/indexer/mailbox_indexer.h"
 #include "services/search/indexer/source_lease.h"
 #include "services/search/sources/file_classes.h"
 
@@ -42,6 +43,7 @@ class SourceJob {
     };
     enum class ReadOutcome : uint8_t {
         kChanged,    // The file is left to the rounds.
+        kForOcr,
         kForServer,  // The server is to read it too.
         kSettled,
     };
@@ -60,9 +62,14 @@ class SourceJob {
     Task<> retry_unreadable(std::string* after);
     Task<> keep_extracting();
     Task<bool> queue_pending();
+    Task<> queue_scans();
+    Task<bool> has_scans();
     Task<> extract(DocumentExtractor* extractor, std::string key);
     Task<ReadOutcome> read_document(DocumentExtractor* extractor, DocumentChange* change);
     Task<bool> read_whole(SourceItem* item);
+    Task<> await_lease();
+    Task<> write_read_text(Changes changes);
+    bool note_mailbox(DocumentChange* change) const;
 
     const std::string& next_scan() const;
     void add_scan(const std::string& below, int64_t since_ms);
@@ -103,15 +110,20 @@ class SourceJob {
     uint64_t next_scan_us_ = 0;
 
     bool has_pending_ = false;  // Some documents awaited extraction at the last count.
+    bool has_outdated_mailbox_ = false;  // Likewise.
     int64_t listed_ms_ = 0;     // Every change before this time has its document, which may be pending,
     int64_t extracted_ms_ = 0;  // and before this time it is not.
     std::string extraction_error_;
     std::map<std::string, Pending> pending_;  // By key,
     int64_t queued_ms_ = 0;                   // with all from before this time.
     ConditionVariable round_ended_;
-    // A document passes from the first queue to the second, so that a failing server delays no other.
+    std::string recognized_after_;  // The key up to which the files that await OCR have been queued.
+    // A document passes from each queue to the next, so that neither OCR nor a failing server delays any other.
     ItemQueue extractions_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.local)};
+    ItemQueue recognitions_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.ocr)};
     ItemQueue sent_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.outside)};
+    MailboxIndexer mailboxes_{shared_, index_, *reader_,
+        {std::bind_front(&SourceJob::await_lease, this), std::bind_front(&SourceJob::write_read_text, this)}};
 
     std::optional<EmbeddingJob> embedding_;  // Of a semantic index.
 

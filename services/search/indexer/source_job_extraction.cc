@@ -12,23 +12,7 @@
 namespace sandstore::search {
 namespace {
 
-constexpr size_t kQueuedExtractionsMax = 20'000;                    // With those that are set aside.
-constexpr uint64_t kFullTextBytesMin = kIndexedBytesMax / 16 * 15;  // Tidying shortens a text that was cut.
-
-bool has_marks_of(const Extraction& extraction, const Extractors& extractors) {
-    return std::ranges::all_of(reader_marks(extractors),
-                               [&](const std::string& mark) { return extraction.marks.contains(mark); });
-}
-
-void add_marks_of(const Extractors& extractors, Extraction* extraction) {
-    for (std::string& mark : reader_marks(extractors)) extraction->marks.insert(std::move(mark));
-}
-
-// Whether `extractor` has yet to read the document, and may add to its text.
-bool may_add_text(DocumentExtractor* extractor, DocumentFormat format, const Extraction& known) {
-    return extractor != nullptr && extractor->reads(format) && !has_marks_of(known, {extractor}) &&
-           !known.is_complete() && known.text.size() < kFullTextBytesMin;
-}
+constexpr size_t kQueuedExtractionsMax = 20'000;  // With those that are set aside.
 
 }  // namespace
 
@@ -48,12 +32,31 @@ Task<> SourceJob::keep_extracting() {
                 queued_writes = writes;
                 queued_listed_writes = has_new ? UINT64_MAX : listed_writes;
             }
-            extraction_error_ = has_pending_ ? extractions_.failure() : "";
-            if (has_pending_ && extraction_error_.empty()) extraction_error_ = sent_.failure();
+            if (has_pending_) co_await queue_scans();
+            extraction_error_.clear();
+            for (const std::string& failure : {extractions_.failure(), recognitions_.failure(), sent_.failure(), mailboxes_.failure()}) {
+                if (has_pending_ && extraction_error_.empty()) extraction_error_ = failure;
+            }
         } catch (const std::exception& error) {
             extraction_error_ = error.what();
         }
     }
+}
+
+// Scans are listed on their own, so that no number of them keeps other documents from their readers.
+Task<> SourceJob::queue_scans() {
+    if (index_.extractors.ocr == nullptr || recognitions_.waiting() > 0 || recognitions_.size() >= kQueuedExtractionsMax)
+        co_return;
+    const std::vector<IndexedEntry> page = co_await index_.find(awaiting_ocr_query(), recognized_after_);
+    recognized_after_ = page.size() < AttachedIndex::kPageEntries ? "" : page.back().key;
+    for (const IndexedEntry& document : page) {
+        if (!recognitions_.contains(document.key)) recognitions_.add(document.key);
+    }
+}
+
+Task<bool> SourceJob::has_scans() {
+    if (index_.extractors.ocr == nullptr) co_return false;
+    co_return co_await index_.has_any(awaiting_ocr_query());
 }
 
 // Returns whether it has queued any.
@@ -62,6 +65,7 @@ Task<bool> SourceJob::queue_pending() {
     bool has_new = false;
     const int64_t covered_ms = listed_ms_;
     int64_t complete_ms = covered_ms;
+    const bool had_scans = co_await has_scans();
     std::map<std::string, Pending> found;
     std::string after;
     do {
@@ -74,35 +78,65 @@ Task<bool> SourceJob::queue_pending() {
             known.document = document;
             found.emplace(document.key, known);
             complete_ms = std::min(complete_ms, known.since_ms);
+            if (index_.splits_mailboxes && has_fact(document.facts, kMailboxFact)) {
+                if (is_new || !mailboxes_.contains(document.key)) mailboxes_.add(document.key);
+                continue;
+            }
             if (!is_new && (extractions_.contains(document.key) || sent_.contains(document.key))) continue;
             first.add(document.key);
             has_new = true;
         }
     } while (!after.empty() && first.waiting() < AttachedIndex::kPageEntries && found.size() < kQueuedExtractionsMax);
     pending_ = std::move(found);
-    if (!after.empty()) co_return has_new;
+    if (!after.empty() || had_scans) co_return has_new;
+    // A document may have moved between the two lists.
+    const bool has_more = co_await has_scans();
+    if (has_more) co_return has_new;
     queued_ms_ = covered_ms;
     extracted_ms_ = std::max(extracted_ms_, complete_ms);
     co_return has_new;
 }
 
+Task<> SourceJob::await_lease() {
+    while (is_paused() || !lease_.is_held()) co_await round_ended_.wait(Deadline(shared_.router));
+}
+
+// For the writes beside the rounds.
+Task<> SourceJob::write_read_text(Changes changes) {
+    co_await record_requirements();
+    ++writes_;
+    try {
+        co_await index_.write(std::move(changes));
+    } catch (const Error&) {
+        is_prepared_ = false;
+        throw;
+    }
+    ++writes_;
+}
+
 // A file that has changed or is gone is left to the rounds.
 Task<> SourceJob::extract(DocumentExtractor* extractor, std::string key) {
-    while (is_paused() || !lease_.is_held()) co_await round_ended_.wait(Deadline(shared_.router));
+    co_await await_lease();
     const Mutex::Lock turn = co_await extractor->turn.lock(Deadline(shared_.router));
-    if (!pending_.contains(key)) co_return;
-    IndexedEntry document = pending_.at(key).document;
     std::vector<std::string> keys(1, key);
-    if (extractor == index_.extractors.outside) {  // The node's own text has been written since the listing.
-        const std::vector<IndexedEntry> indexed = co_await index_.find_keys(keys, false);
-        if (indexed.empty() || indexed[0].stamp != document.stamp) co_return;
-        document = indexed[0];
+    std::vector<IndexedEntry> indexed;
+    if (extractor != index_.extractors.local) {  // Another reader's text may have been written since the listing.
+        indexed = co_await index_.find_keys(keys, false);
+    } else if (pending_.contains(key)) {
+        indexed.push_back(pending_.at(key).document);
     }
+    if (indexed.empty()) co_return;
+    // A file that has changed since it was queued starts again with the first reader.
+    const bool is_due = extractor == index_.extractors.ocr
+                            ? has_fact(indexed[0].facts, reason_fact(kUnreadUntilOcr))
+                            : pending_.contains(key) && pending_.at(key).document.stamp == indexed[0].stamp;
+    if (!is_due) co_return;
     std::vector<SourceEntry> entries = co_await reader_->look_up(std::move(keys));
-    if (entries.empty() || entries[0].stamp != document.stamp) co_return;
+    if (entries.empty() || entries[0].stamp != indexed[0].stamp) co_return;
     co_await record_requirements();
     Changes changes(1);
     changes[0].item.emplace().entry = std::move(entries[0]);
+    changes[0].indexed = std::move(indexed[0]);
     // The document is copied once on its way out. The share of transfers is not used, because reading needs it too.
     const MemoryReservation memory(MemoryUse::kSearchWork,
                                    2 * std::min(changes[0].item->entry.attributes.size(), kExtractedFileBytesMax));
@@ -110,19 +144,20 @@ Task<> SourceJob::extract(DocumentExtractor* extractor, std::string key) {
     if (outcome == ReadOutcome::kChanged) co_return;
     std::optional<Extraction>& extraction = changes[0].extraction;
     if (outcome == ReadOutcome::kSettled && extraction) add_marks_of(index_.extractors, &*extraction);
+    const bool is_for_server = outcome == ReadOutcome::kForServer;
     // A partial text can be found while the server is down. It stays pending, because it lacks the server's marks.
-    if (outcome == ReadOutcome::kSettled || extraction.value().has_text()) {
-        changes[0].indexed = std::move(document);
-        ++writes_;
+    if (!is_for_server || extraction.value().has_text() || extractor == index_.extractors.ocr) {
+        const bool has_mailbox = changes[0].mailbox_status != nullptr || has_fact(changes[0].indexed->facts, kMailboxFact);
+        Mutex::Lock lock;
+        if (has_mailbox) lock = co_await index_.writer.lock(Deadline(shared_.router));
         try {
-            co_await index_.write(std::move(changes));
+            co_await write_read_text(std::move(changes));
         } catch (const Error& error) {
-            is_prepared_ = false;
             if (error.status != 409) throw;
         }
-        ++writes_;
+        if (has_mailbox || extractor == index_.extractors.ocr) ++listed_writes_;  // It may now be due for another queue.
     }
-    if (outcome == ReadOutcome::kForServer) sent_.add(key);
+    if (is_for_server) sent_.add(key);
 }
 
 // Returns false if the file has changed.
@@ -139,6 +174,7 @@ Task<SourceJob::ReadOutcome> SourceJob::read_document(DocumentExtractor* extract
     const SourceEntry entry = item.entry;
     co_await reader_->read(&item);
     if (item.state != SourceItem::State::kRead || item.entry.stamp != entry.stamp) co_return ReadOutcome::kChanged;
+    if (note_mailbox(change)) co_return ReadOutcome::kSettled;
     const DocumentType& type = document_type_of(source_, item);
     if (!may_be_document(item, type)) co_return ReadOutcome::kSettled;
     const bool has_reader = index_.extractors.reads(type.format);
@@ -156,8 +192,11 @@ Task<SourceJob::ReadOutcome> SourceJob::read_document(DocumentExtractor* extract
         co_return ReadOutcome::kSettled;
     }
     Extraction& extraction = change->extraction ? *change->extraction : change->extraction.emplace();
-    DocumentExtractor* const outside = index_.extractors.outside;
-    if (may_add_text(extractor, type.format, extraction)) {
+    const Extractors& all = index_.extractors;
+    DocumentExtractor* const outside = all.outside;
+    // The file has been replaced by one that another queue gets.
+    if (extractor == outside && may_add_text(all, all.ocr, type.format, extraction)) co_return ReadOutcome::kChanged;
+    if (may_add_text(all, extractor, type.format, extraction)) {
         if (extractor == outside && !source_.sends_secrets && may_hold_secrets(path_of_key(source_, entry.key))) {
             if (!extraction.has_text()) extraction = {Extraction::Outcome::kWithheld};
             extraction.marks.insert(kWithheldMark);
@@ -165,17 +204,30 @@ Task<SourceJob::ReadOutcome> SourceJob::read_document(DocumentExtractor* extract
         }
         DocumentBytes document = {type.format, std::exchange(item.content, {})};
         Extraction found = co_await extractor->extract(std::move(document));
-        found.is_cut = found.is_cut || is_cut;
+        if (is_cut) found.gaps.insert(kUnreadRest);
+        const bool was_complete = extraction.is_complete();
         const auto merge = [&] {
-            return merge_extractions(std::move(extraction), std::move(found), extractor != outside);
+            return extractor == outside ? merge_extractions(std::move(extraction), std::move(found), false)
+                                        : merge_rereading(std::move(extraction), std::move(found));
         };
         extraction = co_await shared_.pool.run(merge);
+        // A document also gets the marks of the later readers if they seem to have nothing to add.
+        if (extractor == all.local) {
+            for (const std::string& mark : reader_marks({all.ocr, was_complete && !extraction.is_complete() ? outside : nullptr}))
+                extraction.marks.erase(mark);
+        }
         content.label(&extraction);
     } else if (extractor == outside && !outside->reads(type.format)) {
         co_return ReadOutcome::kChanged;  // The file has been replaced by one that the other queue has.
     }
     add_marks_of({extractor}, &extraction);
-    const bool is_for_server = may_add_text(outside, type.format, extraction) && !(is_cut && extraction.has_text());
+    if (may_add_text(all, all.ocr, type.format, extraction)) {
+        extraction.gaps.erase(kUnreadIllegible);  // There is another language now.
+        extraction.gaps.insert(kUnreadScan);
+        content.label(&extraction);
+        co_return ReadOutcome::kForOcr;
+    }
+    const bool is_for_server = may_add_text(all, outside, type.format, extraction) && !(is_cut && extraction.has_text());
     co_return is_for_server ? ReadOutcome::kForServer : ReadOutcome::kSettled;
 }
 

@@ -6,6 +6,7 @@
 #include "services/search/indexer/source_job.h"
 #include "services/search/indexer/text_reuse.h"
 #include "services/search/sources/file_selection.h"
+#include "services/search/sources/protection.h"
 
 namespace sandstore::search {
 namespace {
@@ -31,7 +32,7 @@ SourceJob::Changes SourceJob::differences(std::vector<SourceEntry> entries, std:
     Changes changes;
     auto document = indexed.begin();
     for (SourceEntry& entry : entries) {
-        if (entry.is_directory()) continue;
+        if (entry.is_directory() || is_message_key(entry.key)) continue;
         // A DirectoryReader does not even walk what is excluded.
         if (source_.is_bucket() && is_excluded(source_.exclude, entry.key.substr(source_.prefix.size()))) continue;
         while (document != indexed.end() && document->key < entry.key)
@@ -42,8 +43,13 @@ SourceJob::Changes SourceJob::differences(std::vector<SourceEntry> entries, std:
         const auto changed = changed_keys_.find(entry.key);
         const bool is_forced = changed != changed_keys_.end() && changed->second &&
                                entry.attributes.access_time_us() <= entry.attributes.change_time_us();
-        if (change.indexed && change.indexed->stamp == entry.stamp && !is_forced) continue;
+        // Release 0.6 has not recorded ACLs.
+        const bool lacks_acl_mark = classes_ && change.indexed && entry.attributes.extended() &&
+                                    fact_value(change.indexed->facts, kAclMarkStart).empty();
+        if (change.indexed && change.indexed->stamp == entry.stamp && !is_forced && !lacks_acl_mark) continue;
         change.item.emplace().entry = std::move(entry);
+        if (index_.splits_mailboxes && change.indexed && has_fact(change.indexed->facts, kMailboxFact))
+            change.item->bytes_max = kDocumentHeadBytes;
         changes.push_back(std::move(change));
     }
     while (document != indexed.end()) changes.emplace_back().indexed = std::move(*document++);
@@ -92,9 +98,35 @@ Task<> SourceJob::write_with_known_text(Changes changes) {
     }
 }
 
+// Returns whether the file's messages get documents of their own, and if so makes its own document await a pass.
+bool SourceJob::note_mailbox(DocumentChange* change) const {
+    const SourceItem& item = change->item.value();
+    const DocumentFacts earlier = change->indexed ? change->indexed->facts : DocumentFacts();
+    const bool is_unreadable = item.state == SourceItem::State::kUnreadable;
+    if (is_unreadable ? !has_fact(earlier, kMailboxFact) : !is_mailbox(source_, item)) return false;
+    // A node that has just started may not know the feature level yet.
+    const bool splits = index_.splits_mailboxes || (index_.extractors.local != nullptr && has_fact(earlier, kMailboxFact));
+    change->facts = {splits ? kMailboxFact : kWholeMailboxFact};
+    if (!splits) return false;
+    change->mailbox_status = is_unreadable ? kUnreadableStatus : kPendingStatus;
+    for (const std::string& fact : earlier) {
+        if (fact.starts_with(kCheckpointFactStart) || fact.starts_with(kVerifiedFactStart)) change->facts.push_back(fact);
+    }
+    return true;
+}
+
 // It also looks for documents that no reader of this node can read, because an earlier reader may have.
 Task<> SourceJob::find_known_text(DocumentChange* change, bool* looks_nearby) {
     SourceItem& item = change->item.value();
+    if (note_mailbox(change)) co_return;
+    if (item.bytes_max < kIndexedBytesMax) {  // It was a mailbox, so only its head has been read.
+        Changes again(1);
+        again[0].item = {.entry = item.entry};
+        co_await read_items(&again, kWholeContentTimeoutUs);
+        item = std::move(again[0].item.value());
+        if (item.state == SourceItem::State::kReplaced) item.state = SourceItem::State::kUnreadable;
+        if (note_mailbox(change)) co_return;
+    }
     const DocumentType& type = document_type_of(source_, item);
     std::optional<Extraction>& known = change->extraction;
     if (item.state == SourceItem::State::kRead && may_be_document(item, type)) {

@@ -17,6 +17,7 @@ SourceLease::SourceLease(cluster::Router& router, const std::string& uuid, Sourc
     record.token = to_hex(router.world().random(kLeaseTokenBytes));
     record.state = "starting";
     record.error.clear();
+    record.listed_position = 0;  // After a restore, the log may be shorter.
     renewer_.emplace(keep_renewing(router));
 }
 

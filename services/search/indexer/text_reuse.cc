@@ -3,6 +3,7 @@
 #include "net/tls/signer.h"
 #include "runtime/hex.h"
 #include "services/search/catalog/catalog.h"
+#include "services/search/indexer/document_facts.h"
 #include "services/search/indexer/pending_documents.h"
 #include "services/search/indexer/plain_text.h"
 #include "services/search/indexer/source_document.h"
@@ -17,7 +18,8 @@ constexpr std::string_view kHasTextQuery =
     R"({"terms": {"content_status": ["text", "partial", "truncated", "undecodable", "unreadable"]}})";
 constexpr std::string_view kDonorsRequest = R"({
   "size": 2, "track_total_hits": false, "_source": ["content", "content_status", "sync.stamp"],
-  "query": {"bool": {"must_not": {"terms": {"content_status": ["rejected", "pending", "binary", "encrypted"]}}}}})";
+  "query": {"bool": {"must_not": [{"terms": {"content_status": ["rejected", "pending", "binary", "encrypted"]}},
+                                  {"terms": {"sync.stamp": ["|message", "|mailbox"]}}]}}})";
 // Documents of one content can differ, while one waits for a reader. The file's own ranks first, and then the fullest.
 constexpr int kOwnFileBoost = 8, kCompleteBoost = 4, kHasTextBoost = 2;
 
@@ -45,29 +47,9 @@ void prefer(Json query, int boost, Json* request) {
     scored.add("boost", boost);
 }
 
-Extraction stored_extraction(const Json& hit) {
-    const Json& document = hit.get("_source");
-    std::string status = document.get(kContentStatusField).text();
-    Extraction extraction;
-    for (const Json& value : document.get("sync").get("stamp").items()) {
-        const std::string& text = value.text();
-        if (text.starts_with(kKeptStatusMarkStart)) {
-            status = text.substr(kKeptStatusMarkStart.size());
-        } else if (text.starts_with("~~")) {
-            extraction.marks.insert(text);
-        } else if (text.starts_with('~')) {
-            extraction.fingerprint = text;
-        }
-    }
-    // Under another name, the server may get it.
-    if (extraction.marks.contains(kWithheldMark))
-        std::erase_if(extraction.marks, [](const std::string& mark) { return !mark.starts_with(kWholeMarkStart); });
-    if (status == "unparsable") extraction.outcome = Extraction::Outcome::kUnparsable;
-    if (status == "too_large") extraction.outcome = Extraction::Outcome::kTooLarge;
-    extraction.text = document.get("content").text();
-    extraction.is_cut = status == "truncated";
-    extraction.is_partial = status == "partial";
-    return extraction;
+// All readers then get the document again.
+void forget_readers(Extraction* extraction) {
+    std::erase_if(extraction->marks, [](const std::string& mark) { return !mark.starts_with(kWholeMarkStart); });
 }
 
 bool is_extracted_from(const Extraction& stored, const ContentIdentity& content) {
@@ -77,7 +59,7 @@ bool is_extracted_from(const Extraction& stored, const ContentIdentity& content)
            !stored.text.starts_with("%PDF-");
 }
 
-Task<> add_extractions(Shared& shared, AttachedIndex& index, const ContentIdentity& content,
+Task<> add_extractions(Shared& shared, AttachedIndex& index, const ContentIdentity& content, bool is_own,
                        std::optional<Extraction>* found) {
     Json request = Json::parse(kDonorsRequest);
     Json choices;
@@ -92,9 +74,14 @@ Task<> add_extractions(Shared& shared, AttachedIndex& index, const ContentIdenti
     if (response.get("hits").get("hits").items().empty()) co_return;
     const auto merge = [&] {
         for (const Json& hit : response.get("hits").get("hits").items()) {
-            Extraction stored = stored_extraction(hit);
+            Extraction stored = stored_extraction(hit.get("_source"));
             if (!is_extracted_from(stored, content)) continue;
+            // A new index tries again what has met any limit, such as a server's, or that of a slower machine.
+            if (!is_own && (stored.outcome == Extraction::Outcome::kTooLarge || stored.gaps.contains(kUnreadAtLimit)))
+                forget_readers(&stored);
+            const bool has_had_ocr = stored.gaps.contains(kUnreadIllegible) || (*found && (*found)->gaps.contains(kUnreadIllegible));
             *found = *found ? merge_extractions(std::move(**found), std::move(stored), true) : std::move(stored);
+            if (has_had_ocr && (*found)->gaps.erase(kUnreadScan) > 0) (*found)->gaps.insert(kUnreadIllegible);
             content.label(&**found);
         }
         return true;
@@ -103,6 +90,33 @@ Task<> add_extractions(Shared& shared, AttachedIndex& index, const ContentIdenti
 }
 
 }  // namespace
+
+Extraction stored_extraction(const Json& document) {
+    std::string status = document.get(kContentStatusField).text();
+    Extraction extraction;
+    for (const Json& value : document.get("sync").get("stamp").items()) {
+        const std::string& text = value.text();
+        if (text.starts_with(kKeptStatusMarkStart)) {
+            status = text.substr(kKeptStatusMarkStart.size());
+        } else if (text.starts_with("~~")) {
+            extraction.marks.insert(text);
+        } else if (text.starts_with('~')) {
+            extraction.fingerprint = text;
+        }
+    }
+    const DocumentFacts facts = facts_in(document.get("sync").get("stamp"));
+    // Under another name, the server may get it.
+    if (extraction.marks.contains(kWithheldMark) || has_earlier_limit(facts)) forget_readers(&extraction);
+    if (status == "unparsable") extraction.outcome = Extraction::Outcome::kUnparsable;
+    if (status == "too_large") extraction.outcome = Extraction::Outcome::kTooLarge;
+    extraction.text = document.get("content").text();
+    extraction.gaps = listed_reasons(facts);
+    if (extraction.gaps.erase(kUnreadUntilOcr) > 0) extraction.gaps.insert(kUnreadScan);
+    if (extraction.gaps.empty() && (status == kUnreadRest || status == kUnreadPart)) extraction.gaps.insert(status);
+    // Release 0.6 has recorded only one reason.
+    if (extraction.is_partial() && extraction.text.size() >= kFullTextBytesMin) extraction.gaps.insert(kUnreadRest);
+    return extraction;
+}
 
 void ContentIdentity::label(Extraction* extraction) const {
     extraction->fingerprint = fingerprint;
@@ -136,7 +150,7 @@ Task<ContentIdentity> identify_content(Shared& shared, const AttachedIndex& inde
 
 Task<std::optional<Extraction>> find_extraction(Shared& shared, AttachedIndex& index, const ContentIdentity& content) {
     std::optional<Extraction> found;
-    co_await add_extractions(shared, index, content, &found);
+    co_await add_extractions(shared, index, content, true, &found);
     co_return found;
 }
 
@@ -153,7 +167,7 @@ Task<std::optional<Extraction>> find_extraction_nearby(Shared& shared, AttachedI
             continue;
         AttachedIndex other(shared, entry.second, nullptr, index.extractors);
         try {
-            co_await add_extractions(shared, other, content, &found);
+            co_await add_extractions(shared, other, content, false, &found);
         } catch (const Error&) {
             // The document is then extracted again.
         }
@@ -178,7 +192,7 @@ Task<std::optional<Extraction>> find_text_to_keep(AttachedIndex& index, const So
         request["query"]["bool"]["filter"].push(Json::parse(kHasTextQuery));
         const Json response = co_await index.search(std::move(request));
         for (const Json& hit : response.get("hits").get("hits").items()) {
-            Extraction stored = stored_extraction(hit);
+            Extraction stored = stored_extraction(hit.get("_source"));
             if (stored.has_text() && (is_same_file || !stored.fingerprint.empty())) co_return stored;
         }
     }

@@ -22,6 +22,8 @@ struct ContentIdentity {
     bool reuses_unmarked = false;  // Their text is an extracted one even if they have no fingerprint.
 };
 
+Extraction stored_extraction(const Json& document);  // What the source of a document records.
+
 // Whether the item's bytes may have been read as a document, also under another name.
 bool may_be_document(const SourceItem& item, const DocumentType& type);
 Task<ContentIdentity> identify_content(Shared& shared, const AttachedIndex& index, const SourceItem& item);

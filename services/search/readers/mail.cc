@@ -86,8 +86,13 @@ bool shows_no_text(std::string_view type, std::string_view name) {
            extension == "jpg" || extension == "jpeg" || extension == "png";
 }
 
+// Apple Mail marks attached pictures as inline. Unlike those within a text, they have no id by which it could show them.
 bool is_attached(MimePart* part) {
-    return ascii_lowered(part->headers["content-disposition"]).starts_with("attachment");
+    constexpr size_t kLogoBytesMax = 32 << 10;
+    const std::string disposition = ascii_lowered(part->headers["content-disposition"]);
+    return disposition.starts_with("attachment") ||
+           (disposition.find("filename") != disposition.npos && !part->headers.contains("content-id") &&
+            part->body.size() > kLogoBytesMax);
 }
 
 void read_mime_part(MimePart part, std::string_view default_type, Reading* reading);
@@ -161,13 +166,13 @@ void read_message(std::string_view bytes, Reading* reading) {
     read_mime_part(std::move(message), "text/plain", reading);
 }
 
-// Some programs do not quote a "From " in a body, so a header must follow it.
 void read_mailbox(std::string_view rest, Reading* reading) {
     take_line(&rest);
     const char* start = rest.data();
     while (!rest.empty() && !reading->is_cut) {
+        const bool is_separator = starts_with_separator(rest);
         const std::string_view line = take_line(&rest);
-        if (!line.starts_with("From ") || line.find(':') == line.npos || !is_mail_header(rest)) continue;
+        if (!is_separator) continue;
         read_message({start, line.data()}, reading);
         start = rest.data();
     }

@@ -19,7 +19,7 @@ constexpr size_t kWholeMemberBytesMax = size_t{16} << 20;
 constexpr std::string_view kOfficeTextParts =
     "word/document*.xml word/footnotes*.xml word/endnotes*.xml word/header*.xml word/footer*.xml word/comments.xml "
     "ppt/slides/*.xml ppt/notesslides/*.xml ppt/comments/*.xml ppt/slidelayouts/*.xml ppt/slidemasters/*.xml "
-    "xl/comments*.xml xl/drawings/*.xml */diagrams/data*.xml */charts/chart*.xml";
+    "xl/comments*.xml xl/threadedcomments/*.xml xl/drawings/*.xml */diagrams/data*.xml */charts/chart*.xml";
 constexpr XmlDialect kOfficeDialect = {.shown = " t text v pt ",
                                        .hidden = " del moveFrom Fallback rPh rt fld ",
                                        .lines = " p br cr text ",
@@ -31,6 +31,9 @@ constexpr XmlDialect kOpenDialect = {
     .lines = " p h line-break header-decl footer-decl date-time-decl ",
     .spaces = " s tab creator creator-initials frame title desc mtext mi mn ",
     .asides = " annotation note "};
+
+constexpr XmlDialect kPropertiesDialect = {
+    .shown = " title subject keywords keyword ", .hidden = "", .lines = " title subject keywords keyword ", .spaces = ""};
 
 void read_office_part(ZipArchive* zip, const std::string& part, Reading* reading) {
     // Slides show the text of their templates, but not the prompts in its placeholders.
@@ -114,6 +117,7 @@ void read_epub(ZipArchive* zip, Reading* reading) {
 bool read_package(std::string_view bytes, Reading* reading) {
     if (!bytes.starts_with("PK\3\4")) return false;
     ZipArchive zip(bytes, reading);
+    const size_t start = reading->text.size();
     if (zip.has("meta-inf/container.xml")) {
         read_epub(&zip, reading);
     } else if (zip.has("content.xml")) {
@@ -127,6 +131,18 @@ bool read_package(std::string_view bytes, Reading* reading) {
     } else {
         reading->has_skipped = true;
     }
+    // A document without any text may be a pasted scan. Its title must not make it count as read.
+    const bool has_text = reading->text.find_first_not_of(" \n", start) != std::string::npos;
+    for (const char* pattern : {"docprops/core.xml", "meta.xml", "*/media/*", "pictures/*"}) {
+        if (has_text != std::string_view(pattern).ends_with(".xml")) continue;
+        for (const std::string& part : zip.find(pattern)) {
+            if (has_text) {
+                read_xml_text(member_of(&zip, part), kPropertiesDialect, reading);
+            } else if (const std::string picture = zip.read(part, kWholeMemberBytesMax); is_image(picture)) {
+                reading->add_embedded(picture);
+            }
+        }
+    }
     return true;
 }
 
@@ -135,6 +151,12 @@ bool read_flat_open_document(std::string_view bytes, Reading* reading) {
     if (type == bytes.npos) return false;
     const ByteSource whole = [bytes](const ByteSink& sink) { sink(bytes); };
     read_open_document(whole, bytes.substr(type, bytes.find('>', type) - type), reading);
+    constexpr std::string_view kMetaEnd = "</office:meta>";
+    const size_t meta = bytes.find("<office:meta>");
+    if (const size_t end = bytes.find(kMetaEnd, meta); end != bytes.npos) {
+        const ByteSource properties = [&](const ByteSink& sink) { sink(bytes.substr(meta, end + kMetaEnd.size() - meta)); };
+        read_xml_text(properties, kPropertiesDialect, reading);
+    }
     return true;
 }
 

@@ -13,7 +13,13 @@ namespace {
 
 bool read_pdf(std::string_view bytes, Reading* reading) {
     if (bytes.substr(0, kDocumentHeadBytes).find("%PDF-") == bytes.npos) return false;
-    reading->add_pdf(bytes);
+    reading->add_embedded(bytes);
+    return true;
+}
+
+bool read_image(std::string_view bytes, Reading* reading) {
+    if (!is_image(bytes)) return false;
+    reading->add_embedded(bytes);
     return true;
 }
 
@@ -54,6 +60,7 @@ constexpr FormatReader kFormatReaders[] = {
     {DocumentFormat::kMail, read_mail},
     {DocumentFormat::kCard, read_card},
     {DocumentFormat::kNotebook, read_notebook},
+    {DocumentFormat::kImage, read_image},
 };
 
 const FormatReader* reader_of(DocumentFormat format) {

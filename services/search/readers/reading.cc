@@ -41,12 +41,12 @@ void Reading::set_aside(size_t start) {
     text.resize(start);
 }
 
-void Reading::add_pdf(std::string_view bytes) {
-    if (pdfs.size() == kPdfsMax || bytes.size() > kPdfBytesMax - pdf_bytes) {
+void Reading::add_embedded(std::string_view bytes) {
+    if (embedded.size() == kEmbeddedFilesMax || bytes.size() > kEmbeddedBytesMax - embedded_bytes) {
         has_skipped = true;
         return;
     }
-    pdf_bytes += pdfs.emplace_back(bytes).size();
+    embedded_bytes += embedded.emplace_back(bytes).size();
 }
 
 }  // namespace sandstore::search

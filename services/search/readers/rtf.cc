@@ -25,7 +25,7 @@ constexpr std::pair<std::string_view, std::string_view> kRtfCharacters[] = {
     {"enspace", " "}, {"_", "-"},         {"emdash", "—"},   {"endash", "–"},   {"bullet", "•"}, {"lquote", "‘"},
     {"rquote", "’"},  {"ldblquote", "“"}, {"rdblquote", "”"}};
 constexpr std::string_view kRtfAsideGroups =
-    " footnote annotation shptxt sv header headerl headerr headerf footer footerl footerr footerf ";
+    " title subject keywords footnote annotation shptxt sv header headerl headerr headerf footer footerl footerr footerf ";
 // The values of \fcharset, with their code pages.
 constexpr std::pair<int, int> kRtfCodePages[] = {{0, 1252},   {128, 932},  {129, 949},  {134, 936},  {136, 950},
                                                  {161, 1253}, {162, 1254}, {163, 1258}, {177, 1255}, {178, 1256},
@@ -102,6 +102,8 @@ class RtfReader {
         if (std::exchange(is_optional_, word == "*") && kRtfShownOptionalGroups.find(listed) == word.npos)
             group_.is_hidden = true;
         if (kRtfHiddenGroups.find(listed) != word.npos) group_.is_hidden = true;
+        // Of the document's properties, only these are searched.
+        if (word == "title" || word == "subject" || word == "keywords") group_.is_hidden = false;
         if (word == "objdata") reading_.has_skipped = true;
         // Of a shape's properties, only the text of a watermark or WordArt is shown.
         if (word == "sn") is_shape_text_ = rest_.starts_with("gtextUNICODE");

@@ -13,12 +13,15 @@
 namespace sandstore::search {
 namespace {
 
-// The formats that a workbook need not define. Those of dates and times differ only in their appearance.
+// The formats that a workbook need not define.
 std::map<int64_t, std::string> built_in_formats() {
     std::map<int64_t, std::string> formats = {{1, "0"},         {2, "0.00"},     {3, "#,##0"},  {4, "#,##0.00"},
                                               {9, "0%"},        {10, "0.00%"},   {37, "#,##0"}, {38, "#,##0"},
                                               {39, "#,##0.00"}, {40, "#,##0.00"}};
-    for (const int id : {14, 15, 16, 17, 18, 19, 20, 21, 22, 27, 30, 31, 36, 45, 46, 47, 57, 58}) formats[id] = "d";
+    formats.insert({{11, "0.00E+00"}, {14, "m/d/yyyy"}, {15, "d-mmm-yy"}, {16, "d-mmm"}, {17, "mmm-yy"},
+                    {18, "h:mm AM/PM"}, {19, "h:mm:ss AM/PM"}, {20, "h:mm"}, {21, "h:mm:ss"}, {22, "m/d/yyyy h:mm"},
+                    {45, "mm:ss"}, {46, "[h]:mm:ss"}, {47, "mm:ss"}});
+    for (const int id : {27, 30, 31, 36, 57, 58}) formats[id] = "yyyy-mm-dd";  // These depend on the locale.
     return formats;
 }
 
@@ -130,13 +133,17 @@ class WorkbookReader {
         reading_.add(text);
     }
 
-    // The stored value is found too, unless it is that of a date.
+    // The stored value is found too. A date is found in ISO 8601 and as it is displayed.
     void add_number(double number) {
         const std::string_view code =
             style_ < style_formats_.size() ? formats_[style_formats_[style_]] : std::string_view();
         const std::string shown = formatted_number(number, code, counts_from_1904_);
         reading_.add(shown);
-        if (code.find('0') == code.npos) return;
+        if (const std::string date = displayed_date(number, code, counts_from_1904_); !date.empty()) {
+            if (!shown.starts_with(date)) reading_.add_aside(date);
+            return;
+        }
+        if (code.find_first_of("0#") == code.npos) return;
         if (const std::string plain = formatted_number(number, "", false); plain != shown) reading_.add_aside(plain);
     }
 

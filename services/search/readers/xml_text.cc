@@ -4,10 +4,16 @@
 
 #include <memory>
 #include <new>
+#include <string>
 #include <vector>
+
+#include "services/search/indexer/charsets.h"
+#include "services/search/readers/mime_text.h"
 
 namespace sandstore::search {
 namespace {
+
+constexpr size_t kLegacyXmlBytesMax = size_t{16} << 20;
 
 std::string_view local_name(std::string_view name) {
     return name == "dc:date" ? name : name.substr(name.find(':') + 1);  // OpenDocument also has text:date.
@@ -26,21 +32,9 @@ struct XmlParse {
     size_t depth = 0;
 };
 
-}  // namespace
-
-std::string_view XmlElement::attribute(std::string_view wanted) const {
-    for (const char** pair = attributes; *pair != nullptr; pair += 2) {
-        if (local_name(pair[0]) == wanted) return pair[1];
-    }
-    return "";
-}
-
-ByteSource member_of(ZipArchive* zip, std::string_view name) {
-    return [zip, name](const ByteSink& sink) { zip->stream(name, sink); };
-}
-
-void parse_xml(const ByteSource& source, const XmlEvents& events, Reading* reading) {
-    const std::unique_ptr<XML_ParserStruct, void (*)(XML_Parser)> parser(XML_ParserCreate(nullptr), XML_ParserFree);
+// `encoding` overrides the declared one, unless it is null.
+XML_Error run_expat(const ByteSource& source, const char* encoding, const XmlEvents& events) {
+    const std::unique_ptr<XML_ParserStruct, void (*)(XML_Parser)> parser(XML_ParserCreate(encoding), XML_ParserFree);
     if (!parser) throw std::bad_alloc();
     XmlParse parse = {parser.get(), events};
     XML_SetUserData(parser.get(), &parse);
@@ -65,9 +59,34 @@ void parse_xml(const ByteSource& source, const XmlEvents& events, Reading* readi
         is_valid = XML_Parse(parser.get(), piece.data(), static_cast<int>(piece.size()), 0) == XML_STATUS_OK;
         return is_valid;
     });
+    if (is_valid) XML_Parse(parser.get(), "", 0, 1);
     if (XML_GetErrorCode(parser.get()) == XML_ERROR_NO_MEMORY) throw std::bad_alloc();
-    if (!reading->is_cut && (!is_valid || XML_Parse(parser.get(), "", 0, 1) != XML_STATUS_OK))
-        reading->has_skipped = true;
+    return XML_GetErrorCode(parser.get());
+}
+
+}  // namespace
+
+std::string_view XmlElement::attribute(std::string_view wanted) const {
+    for (const char** pair = attributes; *pair != nullptr; pair += 2) {
+        if (local_name(pair[0]) == wanted) return pair[1];
+    }
+    return "";
+}
+
+ByteSource member_of(ZipArchive* zip, std::string_view name) {
+    return [zip, name](const ByteSink& sink) { zip->stream(name, sink); };
+}
+
+void parse_xml(const ByteSource& source, const XmlEvents& events, Reading* reading) {
+    XML_Error error = run_expat(source, nullptr, events);
+    // Expat knows only UTF-8, UTF-16 and Latin-1. It stops at the declaration of another encoding, before any event.
+    if (error == XML_ERROR_UNKNOWN_ENCODING) {
+        std::string bytes;
+        source([&bytes](std::string_view piece) { return bytes.append(piece).size() <= kLegacyXmlBytesMax; });
+        const std::string text = decode_labelled(declared_charset("", bytes), bytes, reading);
+        error = run_expat([&text](const ByteSink& sink) { sink(text); }, "UTF-8", events);
+    }
+    if (!reading->is_cut && error != XML_ERROR_NONE) reading->has_skipped = true;
 }
 
 void read_xml_text(const ByteSource& source, const XmlDialect& dialect, Reading* reading,

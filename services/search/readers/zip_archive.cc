@@ -22,7 +22,35 @@ std::string member_key(std::string_view name) {
     return key;
 }
 
+uint64_t little_endian_at(std::string_view bytes, size_t offset, size_t length) {
+    uint64_t number = 0;
+    const std::string_view field = bytes.substr(std::min(offset, bytes.size()), length);
+    for (size_t at = field.size(); at-- > 0;) number = number << 8 | static_cast<uint8_t>(field[at]);
+    return number;
+}
+
 }  // namespace
+
+// Minizip 1.1 does not decode the ZIP64 fields of the central directory (APPNOTE 4.5.3), which an archive of any size
+// may have. So their values are written to the 32-bit fields that they stand for, in a copy of the archive.
+void ZipArchive::narrow_zip64_fields(uint64_t entry) {
+    constexpr size_t kNameLengthAt = 28, kExtraLengthAt = 30, kNameAt = 46;
+    constexpr std::array<size_t, 3> kWidenedFields = {24, 20, 42};  // The size, the compressed size and the offset.
+    constexpr uint64_t kZip64Tag = 1;
+    size_t at = entry + kNameAt + little_endian_at(bytes_, entry + kNameLengthAt, 2);
+    const size_t end = at + little_endian_at(bytes_, entry + kExtraLengthAt, 2);
+    while (at < end && little_endian_at(bytes_, at, 2) != kZip64Tag) at += 4 + little_endian_at(bytes_, at + 2, 2);
+    at += 4;
+    for (const size_t field : kWidenedFields) {
+        if (at + sizeof(uint64_t) > std::min(end, bytes_.size())) return;
+        if (little_endian_at(bytes_, entry + field, 4) != UINT32_MAX) continue;
+        if (narrowed_.empty()) bytes_ = narrowed_.assign(bytes_);
+        // A member of 4 GiB is cut long before its end.
+        const uint64_t value = std::min<uint64_t>(little_endian_at(bytes_, at, sizeof(uint64_t)), UINT32_MAX - 1);
+        for (size_t byte = 0; byte < 4; ++byte) narrowed_[entry + field + byte] = static_cast<char>(value >> 8 * byte);
+        at += sizeof(uint64_t);
+    }
+}
 
 ZipArchive::ZipArchive(std::string_view bytes, Reading* reading) : bytes_(bytes), reading_(*reading) {
     zlib_filefunc64_def memory = {};
@@ -50,6 +78,7 @@ ZipArchive::ZipArchive(std::string_view bytes, Reading* reading) : bytes_(bytes)
         std::array<char, kMemberNameBytesMax + 1> name = {};
         unzGetCurrentFileInfo64(file_, nullptr, name.data(), kMemberNameBytesMax, nullptr, 0, nullptr, 0);
         offsets_.emplace(member_key(name.data()), unzGetOffset64(file_));
+        narrow_zip64_fields(unzGetOffset64(file_));
     }
     if (status != UNZ_END_OF_LIST_OF_FILE) reading_.has_skipped = true;
 }
@@ -88,6 +117,7 @@ void ZipArchive::stream(std::string_view name, const ByteSink& sink) {
 std::string ZipArchive::read(std::string_view name, size_t bytes_max) {
     std::string bytes;
     stream(name, [&](std::string_view piece) { return bytes.append(piece).size() <= bytes_max; });
+    if (bytes.size() > bytes_max) reading_.has_skipped = true;
     return bytes;
 }
 

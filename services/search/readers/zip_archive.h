@@ -29,10 +29,13 @@ class ZipArchive {
 
     // These charge the bytes to the Reading, and note there if the member is missing or damaged.
     void stream(std::string_view name, const ByteSink& sink);
-    std::string read(std::string_view name, size_t bytes_max);  // Stops soon after `bytes_max`.
+    std::string read(std::string_view name, size_t bytes_max);  // Skips what lies far beyond `bytes_max`.
 
  private:
+    void narrow_zip64_fields(uint64_t entry);
+
     std::string_view bytes_;
+    std::string narrowed_;  // If it is not empty, `bytes_` is a view of it.
     uint64_t position_ = 0;
     Reading& reading_;
     void* file_ = nullptr;

@@ -202,7 +202,8 @@ Task<> BucketReader::read(SourceItem* item) {
         if (header.name().starts_with(kUserMetadata))
             item->metadata.push_back(str_cat(header.name().substr(kUserMetadata.size()), "=", header.value()));
     }
-    s3::BlobReader reader(store_, bucket, *object, 0, std::min(object->size(), item->bytes_max));
+    const uint64_t start = std::min(object->size(), item->offset);
+    s3::BlobReader reader(store_, bucket, *object, start, std::min(object->size() - start, item->bytes_max));
     while (!reader.is_done()) {
         const s3::BlobReader::Piece piece = co_await reader.next();
         item->content.append(piece.bytes);

@@ -24,6 +24,7 @@ class BucketReader final : public SourceReader {
     Task<SourcePage> list(std::string below, std::string after, size_t limit) override;
     Task<std::vector<SourceEntry>> look_up(std::vector<std::string> keys) override;
     Task<> read(SourceItem* item) override;
+    Task<std::string> layout_of(SourceEntry entry, uint64_t /*length*/) override { co_return entry.stamp; }
 
  private:
     Task<> poll_ranges();

@@ -8,25 +8,86 @@
 namespace sandstore::search {
 namespace {
 
+constexpr uint64_t kSummaryTimeoutUs = 5'000'000;
+
+// Returns `whole` without the spans of `removed`.
+std::vector<KeySpan> spans_without(KeySpan whole, std::vector<KeySpan> removed) {
+    if (!std::ranges::is_sorted(removed, {}, &KeySpan::from)) std::ranges::sort(removed, {}, &KeySpan::from);
+    std::vector<KeySpan> rest;
+    for (KeySpan& span : removed) {
+        if (whole.from < span.from) rest.push_back({whole.from, std::move(span.from)});
+        if (span.to.empty()) return rest;
+        whole.from = std::max(whole.from, span.to);
+    }
+    if (whole.to.empty() || whole.from < whole.to) rest.push_back(std::move(whole));
+    return rest;
+}
+
 class DirectoryPermissions final : public FilePermissions {
  public:
-    DirectoryPermissions(cluster::Router& router, pb::Caller caller) : router_(router), caller_(std::move(caller)) {
-        if (!caller_.trusted_host() && caller_.uid() != 0) owners = {caller_.uid(), kNobody};
-    }
+    DirectoryPermissions(cluster::Router& router, pb::Caller caller, std::shared_ptr<FileClasses> tree, uint64_t listed_position)
+        : router_(router), caller_(std::move(caller)), tree_(std::move(tree)), listed_position_(listed_position) {}
 
-    Task<> open_exports(std::string directory) {
+    // Returns whether any is open.
+    Task<bool> open_exports(std::string directory) {
         const std::string top = as_directory(directory);
         for (const pb::Export& rule : caller_.exports()) {
-            std::string path = as_directory(rule.path());
-            if (top.starts_with(path)) path = top;
+            const std::string own = as_directory(rule.path());
+            const std::string& path = top.starts_with(own) ? top : own;
             if (!path.starts_with(top)) continue;
             std::string prefix = path.substr(top.size());
             std::ranges::replace(prefix, '/', kKeySeparator);
+            Export& nearest = exports_[prefix];
+            if (own.size() > nearest.path_bytes) nearest = {own.size(), rule.squash()};
             if (directories_.contains(prefix)) continue;
             const Listed listed = co_await enter(Listed(), path);
             directories_.emplace(prefix, listed);
-            if (listed.inode != 0) open_prefixes.push_back(std::move(prefix));
+            if (listed.inode != 0) open_prefixes_.push_back(std::move(prefix));
         }
+        co_return !open_prefixes_.empty();
+    }
+
+    // Each export is an area, without the exports within it.
+    void find_areas() {
+        for (const std::string& prefix : open_prefixes_) {
+            const ActingUser user(caller_, exports_.at(prefix).squashes);
+            std::vector<KeySpan> closed;
+            if (summary() != nullptr) closed = summary()->closed_spans(user, prefix);
+            for (const auto& inner : exports_) {
+                if (inner.first != prefix && inner.first.starts_with(prefix)) closed.push_back(KeySpan::of_prefix(inner.first));
+            }
+            areas.push_back({spans_without(KeySpan::of_prefix(prefix), std::move(closed)), mode_rule_for(user)});
+        }
+    }
+
+    // While the first walk of a large tree lasts, every file is checked.
+    Task<> catch_up() override {
+        if (!tree_) co_return;
+        try {
+            co_await tree_->refresh(kSummaryTimeoutUs);
+        } catch (const Error&) {
+            tree_.reset();
+        }
+    }
+
+    bool is_known_readable(const std::string& key, const std::string& stamp, std::span<const std::string> facts) const override {
+        const AccessSummary* known = summary();
+        const pb::Attributes file = attributes_in_stamp(stamp);
+        if (known == nullptr || !known->is_complete() || listed_position_ == 0 || file.inode() == 0 ||
+            known->has_changed(key, file.inode(), listed_position_))
+            return false;
+        const auto covers = [&key](const auto& entry) { return key.starts_with(entry.first); };
+        const auto nearest = std::find_if(exports_.rbegin(), exports_.rend(), covers);
+        if (nearest == exports_.rend() || directories_.at(nearest->first).inode == 0) return false;
+        const ActingUser user(caller_, nearest->second.squashes);
+        if (!known->may_reach(user, nearest->first, key)) return false;
+        const Protection plain = Protection::of(file, "");
+        for (const std::string& fact : facts) {
+            if (!fact.starts_with(kAclMarkStart) || fact == plain.acl_mark()) continue;
+            const auto acl = known->acls().find(fact);
+            return acl != known->acls().end() && acl->second.allows(user, kRightsToRead);
+        }
+        return plain.allows(user, kRightsToRead);
     }
 
     Task<std::string> closed_prefix(std::string key) override {
@@ -39,7 +100,7 @@ class DirectoryPermissions final : public FilePermissions {
                 known.first->second = co_await enter(parent, key.substr(start, end - start));
             parent = known.first->second;
             const auto is_below = [&prefix](const std::string& open) { return open.starts_with(prefix); };
-            if (parent.inode == 0 && std::ranges::none_of(open_prefixes, is_below)) co_return prefix;
+            if (parent.inode == 0 && std::ranges::none_of(open_prefixes_, is_below)) co_return prefix;
         }
         co_return std::string();
     }
@@ -65,6 +126,31 @@ class DirectoryPermissions final : public FilePermissions {
         uint64_t inode = 0;       // 0: the user cannot list the directory.
         uint64_t changed_us = 0;  // The latest change time of the directory and those above it.
     };
+
+    struct Export {
+        size_t path_bytes = 0;
+        bool squashes = false;
+    };
+
+    const AccessSummary* summary() const { return tree_ ? tree_->summary() : nullptr; }
+
+    // A trusted host is nearly every user, so no rule is worth its cost.
+    std::optional<ModeRule> mode_rule_for(const ActingUser& user) const {
+        if (user.is_root() || (caller_.trusted_host() && !user.is_squashed())) return std::nullopt;
+        ModeRule rule = {.owners = {caller_.uid(), kNobody}, .groups = {caller_.gid(), kNobody}};
+        rule.groups.insert(rule.groups.end(), caller_.groups().begin(), caller_.groups().end());
+        std::erase_if(rule.owners, [&user](uint32_t uid) { return !user.is_user(uid); });
+        std::erase_if(rule.groups, [&user](uint32_t gid) { return !user.is_in_group(gid); });
+        rule.may_lack_acls = summary() == nullptr || !summary()->is_complete();
+        if (summary() == nullptr) return rule;
+        for (const auto& [mark, file] : summary()->acls()) {
+            const bool is_allowed = file.allows(user, kRightsToRead);
+            if (is_allowed != Protection{file.uid, file.gid, file.mode}.allows(user, kRightsToRead))
+                (is_allowed ? rule.allowing_acls : rule.denying_acls).push_back(mark);
+        }
+        if (listed_position_ == 0 && !rule.allowing_acls.empty()) rule.may_lack_acls = true;
+        return rule;
+    }
 
     static pb::At place_in(const Listed& parent, std::string name) {
         pb::At at;
@@ -102,16 +188,22 @@ class DirectoryPermissions final : public FilePermissions {
 
     cluster::Router& router_;
     const pb::Caller caller_;
+    std::shared_ptr<FileClasses> tree_;  // Null: it is not up to date.
+    const uint64_t listed_position_;
+    std::map<std::string, Export> exports_;  // The nearest one of each prefix.
+    std::vector<std::string> open_prefixes_;  // Those whose directories the user can list.
     std::map<std::string, Listed> directories_;  // By the prefix of the keys in them.
 };
 
 }  // namespace
 
 Task<std::unique_ptr<FilePermissions>> directory_permissions(cluster::Router& router, pb::Caller caller,
-                                                             std::string directory) {
-    auto permissions = std::make_unique<DirectoryPermissions>(router, std::move(caller));
-    co_await permissions->open_exports(std::move(directory));
-    if (permissions->open_prefixes.empty()) co_return nullptr;
+                                                             std::string directory, std::shared_ptr<FileClasses> tree, uint64_t listed_position) {
+    auto permissions = std::make_unique<DirectoryPermissions>(router, std::move(caller), std::move(tree), listed_position);
+    const bool is_open = co_await permissions->open_exports(std::move(directory));
+    if (!is_open) co_return nullptr;
+    co_await permissions->catch_up();
+    permissions->find_areas();
     co_return std::move(permissions);
 }
 

@@ -4,9 +4,11 @@
 #include <map>
 
 #include <charconv>
+#include "actors/fs/attribute_table.h"
 #include "actors/fs/trash.h"
 #include "actors/objects/object_keys.h"
 #include "actors/state/change_feed.h"
+#include "net/tls/signer.h"
 #include "runtime/text.h"
 #include "search/base/values.h"
 #include "services/search/sources/file_selection.h"
@@ -132,7 +134,6 @@ Task<SourceChanges> DirectoryReader::poll() {
 
 // A directory may have been renamed since the changes. The next poll then reports both of its names.
 Task<> DirectoryReader::add_changed_names(const pb::Changes& feed, SourceChanges* changes) {
-    const std::string start = path_ == "/" ? path_ : path_ + "/";
     uint64_t directory = 0;
     std::optional<std::string> directory_key;
     size_t count = 0;
@@ -142,29 +143,39 @@ Task<> DirectoryReader::add_changed_names(const pb::Changes& feed, SourceChanges
             changes->inodes.push_back(change.inode());
             continue;
         }
-        if (std::exchange(directory, change.inode()) != change.inode()) {  // The feed is ordered by inode.
-            directory_key.reset();
-            if (directory == root_) {
-                directory_key.emplace();
-            } else {
-                Message request;
-                request->mutable_query()->mutable_stat()->mutable_at()->set_inode(directory);
-                request->mutable_query()->mutable_stat()->set_with_path(true);
-                const pb::QueryResult found = co_await ask(std::move(request));
-                if (found.status().code() == pb::STATUS_OK && found.value().empty()) changes->is_lost = true;
-                if (found.value().starts_with(start)) {
-                    directory_key = found.value().substr(start.size());
-                    std::ranges::replace(*directory_key, '/', kKeySeparator);
-                }
-            }
-        }
+        if (std::exchange(directory, change.inode()) != change.inode())  // The feed is ordered by inode.
+            directory_key = co_await key_of_directory(directory, &changes->is_lost);
         if (!directory_key) continue;
         std::string key = child_key(*directory_key, change.name());
         if (!is_left_out(key)) changes->keys.push_back(std::move(key));
     }
 }
 
+Task<std::optional<std::string>> DirectoryReader::key_of_directory(uint64_t inode, bool* is_lost) {
+    if (inode == root_) co_return std::string();
+    Message request;
+    request->mutable_query()->mutable_stat()->mutable_at()->set_inode(inode);
+    request->mutable_query()->mutable_stat()->set_with_path(true);
+    const pb::QueryResult found = co_await ask(std::move(request));
+    if (found.status().code() == pb::STATUS_OK && found.value().empty()) *is_lost = true;
+    const std::string start = as_directory(path_);
+    if (!found.value().starts_with(start)) co_return std::nullopt;
+    std::string key = found.value().substr(start.size());
+    std::ranges::replace(key, '/', kKeySeparator);
+    co_return key;
+}
+
 // --- Entries
+
+Task<std::string> DirectoryReader::name_after(SourceEntry entry) {
+    Message request;
+    pb::ListDirectory& listing = *request->mutable_query()->mutable_list_directory();
+    listing.mutable_at()->set_inode(entry.parent);
+    listing.set_after(std::string(name_in_key(entry.key)));
+    listing.set_limit(1);
+    const pb::QueryResult result = co_await ask(std::move(request));
+    co_return result.entries().empty() ? "" : result.entries(0).name();
+}
 
 // Looks up the last name of `key` in `directory`. An empty key stands for that inode itself.
 Task<std::optional<SourceEntry>> DirectoryReader::find(uint64_t directory, std::string key) {
@@ -272,10 +283,40 @@ Task<std::string> DirectoryReader::attribute(uint64_t inode, std::string name) {
     co_return result.value();
 }
 
+Task<Protection> DirectoryReader::protection_of(pb::Attributes attributes) {
+    std::string acl;
+    if (attributes.extended()) acl = co_await attribute(attributes.inode(), std::string(AttributeTable::kAccessAcl));
+    co_return Protection::of(attributes, std::move(acl));
+}
+
+// A chunk never changes, so bytes that are still in the same place of the same chunk are the same.
+Task<std::string> DirectoryReader::layout_of(SourceEntry entry, uint64_t length) {
+    std::string layout = str_cat(entry.attributes.inode());
+    for (uint64_t offset = 0; offset < length;) {
+        Message request;
+        pb::ReadExtents& wanted = *request->mutable_query()->mutable_read_extents();
+        wanted.mutable_at()->set_inode(entry.attributes.inode());
+        wanted.set_offset(offset);
+        wanted.set_length(length - offset);
+        const pb::QueryResult result = co_await ask(std::move(request));
+        if (result.status().code() != pb::STATUS_OK) co_return std::string();
+        for (const pb::Extent& extent : result.extents()) {
+            offset = std::min(extent.offset() + extent.length(), length);
+            const std::string_view inline_bytes = std::string_view(extent.data()).substr(0, offset - extent.offset());
+            layout = Signer("layout").sign(str_cat(layout, extent.offset(), " ", offset, " ", extent.chunk().id().term(), " ",
+                                                   extent.chunk().id().number(), " ", extent.chunk_offset(), " ", inline_bytes));
+        }
+        if (!result.more() || result.extents().empty()) break;
+    }
+    co_return layout;
+}
+
 Task<> DirectoryReader::read(SourceItem* item) {
     constexpr size_t kTagBytesMax = 1024;
     const pb::Attributes& file = item->entry.attributes;
     if (file.extended()) {
+        const Protection protection = co_await protection_of(file);
+        item->acl_mark = protection.acl_mark();
         Message request;
         request->mutable_query()->mutable_list_extended_attributes()->mutable_at()->set_inode(file.inode());
         const pb::QueryResult listed = co_await ask(std::move(request));
@@ -287,6 +328,7 @@ Task<> DirectoryReader::read(SourceItem* item) {
     }
     Message request;
     set_place(request->mutable_client_read()->mutable_at(), item->entry.parent, name_in_key(item->entry.key));
+    request->mutable_client_read()->set_offset(item->offset);
     request->mutable_client_read()->set_length(item->bytes_max);
     const Message reply = co_await router_.ask_node("", pb::ACTOR_CLIENT, 0, std::move(request));
     if (!is_gone(cluster::status_of(reply))) cluster::demand(cluster::status_of(reply));

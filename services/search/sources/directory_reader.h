@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "services/cluster/router.h"
+#include "services/search/sources/protection.h"
 #include "services/search/sources/source_reader.h"
 
 namespace sandstore::search {
@@ -25,18 +26,25 @@ class DirectoryReader final : public SourceReader {
 
     Task<SourceChanges> poll() override;
     std::string identity() const override;
+    uint64_t position() const override { return index_; }
     Task<SourcePage> list(std::string below, std::string after, size_t limit) override;
     Task<std::vector<SourceEntry>> look_up(std::vector<std::string> keys) override;  // The empty key is the source.
     Task<> read(SourceItem* item) override;
+    Task<std::string> layout_of(SourceEntry entry, uint64_t length) override;
 
     // The entries of those `inodes` that exist. Their keys are empty.
     Task<std::vector<SourceEntry>> look_up_inodes(std::vector<uint64_t> inodes);
-    Task<std::string> attribute(uint64_t inode, std::string name);  // An extended attribute. Empty: there is none.
+    Task<Protection> protection_of(pb::Attributes attributes);
+    // The key of a directory, unless it is not in the source. Sets `*is_lost` if the cluster cannot tell.
+    Task<std::optional<std::string>> key_of_directory(uint64_t inode, bool* is_lost);
+    // The name that follows the entry in its parent. Empty: none does.
+    Task<std::string> name_after(SourceEntry entry);
 
  private:
     struct Level;
 
     Task<pb::QueryResult> ask(Message query);
+    Task<std::string> attribute(uint64_t inode, std::string name);  // An extended attribute. Empty: there is none.
     Task<std::optional<SourceEntry>> find(uint64_t directory, std::string key);
     Task<std::vector<Level>> descend(std::string below, std::string after);
     Task<> add_changed_names(const pb::Changes& feed, SourceChanges* changes);

@@ -1,10 +1,25 @@
 // FilePermissions of a bucket prefix. The user must be able to list an object, to get it, and to get any tags it has.
+#include <algorithm>
+#include <set>
+
 #include "services/policy/decision.h"
 #include "services/search/sources/bucket_reader.h"
 #include "services/search/sources/file_permissions.h"
 
 namespace sandstore::search {
 namespace {
+
+// Adds, for each resource on which `policy` may allow the request's action, the text before its first wildcard.
+void add_allowed_starts(const Policy& policy, const AccessRequest& request, std::set<std::string>* starts) {
+    const auto is_action = [&request](const TextPattern& action) { return action.matches(request.action, request.context); };
+    for (const PolicyStatement& statement : policy.statements) {
+        if (policy.is_boundary || statement.denies ||
+            std::ranges::any_of(statement.actions.patterns, is_action) == statement.actions.negated)
+            continue;
+        if (statement.resources.negated) starts->insert("");
+        for (const TextPattern& resource : statement.resources.patterns) starts->insert(resource.fixed_start(request.context));
+    }
+}
 
 class ObjectPermissions final : public FilePermissions {
  public:
@@ -14,8 +29,23 @@ class ObjectPermissions final : public FilePermissions {
           permissions_(permissions),
           guest_(guest),
           bucket_(std::move(bucket)),
-          policy_(bucket_policy_for(permissions.account_of(guest), bucket_.get(), &edited_)) {
-        open_prefixes.push_back(std::move(prefix));
+          policy_(bucket_policy_for(permissions.account_of(guest), bucket_.get(), &edited_)),
+          prefix_(std::move(prefix)) {}
+
+    // An object can be allowed only by a statement whose resource starts as its own does.
+    void find_areas() {
+        const AccessRequest request = request_for("s3:GetObject", "/");
+        const std::string top = request.resource + prefix_;
+        std::set<std::string> starts;
+        for (const Policy* policy : permissions_.account_of(guest_).policies) add_allowed_starts(*policy, request, &starts);
+        if (policy_ != nullptr) add_allowed_starts(*policy_, request, &starts);
+        std::vector<KeySpan>& spans = areas.emplace_back().spans;
+        for (const std::string& start : starts) {
+            if (!start.starts_with(top) && !top.starts_with(start)) continue;
+            const std::string prefix = std::max(start, top).substr(request.resource.size());
+            if ((spans.empty() || !prefix.starts_with(spans.back().from)) && !is_closed(prefix))
+                spans.push_back(KeySpan::of_prefix(prefix));
+        }
     }
 
     bool is_closed(const std::string& prefix) const {
@@ -24,14 +54,17 @@ class ObjectPermissions final : public FilePermissions {
     }
 
     Task<std::string> closed_prefix(std::string key) override {
-        for (size_t end = key.find('/', open_prefixes[0].size()); end != key.npos; end = key.find('/', end + 1)) {
+        for (size_t end = key.find('/', prefix_.size()); end != key.npos; end = key.find('/', end + 1)) {
             if (is_closed(key.substr(0, end + 1))) co_return key.substr(0, end + 1);
         }
         co_return std::string();
     }
 
     Task<bool> may_read(std::string key, std::string stamp) override {
-        if (!may_list(open_prefixes[0]) && !may_list(key.substr(0, key.rfind('/') + 1)) && !may_list(key))
+        // With a delimiter, only a listing of its own folder shows the object.
+        const std::string folder = key.substr(0, key.rfind('/') + 1);
+        if (!may_list(prefix_, false) && !may_list(folder, false) && !may_list(folder, true) && !may_list(key, false) &&
+            !may_list(key, true))
             co_return false;
         const pb::ObjectsRead found = co_await store_.get(*bucket_, key, kCurrentVersion, false);
         const pb::ObjectVersion& object = found.object();
@@ -57,9 +90,10 @@ class ObjectPermissions final : public FilePermissions {
         return decide(request, permissions_.account_of(guest_).policies, policy_).is_allowed();
     }
 
-    bool may_list(const std::string& prefix) const {
+    bool may_list(const std::string& prefix, bool has_delimiter) const {
         AccessRequest request = request_for("s3:ListBucket", "");
         request.context.add("s3:prefix", prefix);
+        if (has_delimiter) request.context.add("s3:delimiter", "/");
         return allows(request);
     }
 
@@ -69,6 +103,7 @@ class ObjectPermissions final : public FilePermissions {
     const s3::BucketPointer bucket_;
     std::optional<Policy> edited_;
     const Policy* const policy_;
+    const std::string prefix_;
 };
 
 }  // namespace
@@ -79,6 +114,7 @@ Task<std::unique_ptr<FilePermissions>> object_permissions(s3::ObjectStore& store
     if (!bucket) co_return nullptr;
     auto objects = std::make_unique<ObjectPermissions>(store, permissions, guest, std::move(bucket), source.prefix);
     if (objects->is_closed(source.prefix)) co_return nullptr;
+    objects->find_areas();
     co_return std::move(objects);
 }
 

@@ -14,7 +14,6 @@ namespace {
 constexpr uint64_t kTreeCheckTimeoutUs = 20'000'000;
 constexpr uint64_t kIndexReadyTimeoutUs = 5'000'000;
 constexpr uint64_t kIndexReadyPauseUs = 100'000;
-constexpr uint64_t kUnusedTreeUs = 600'000'000;
 constexpr size_t kKnownTreesMax = 256;
 
 [[noreturn]] void deny_source(std::string why) {
@@ -28,7 +27,7 @@ Need file_read_need() {
 }
 
 // The export that covers the directory applies, and so may any export within it.
-void check_class(const pb::Caller& caller, const std::string& directory, const std::string& file_class) {
+bool is_class_closed(const pb::Caller& caller, const std::string& directory, const std::string& file_class) {
     const std::string top = as_directory(directory);
     size_t nearest = 0;
     for (const pb::Export& rule : caller.exports()) {
@@ -38,9 +37,15 @@ void check_class(const pb::Caller& caller, const std::string& directory, const s
     for (const pb::Export& rule : caller.exports()) {
         const std::string path = as_directory(rule.path());
         const bool applies = path.starts_with(top) || (top.starts_with(path) && path.size() == nearest);
-        if (applies && !may_read_class(caller, rule.squash(), file_class))
-            deny_source(str_cat("it has, or recently had, ", describe_class(file_class)));
+        if (applies && !may_read_class(caller, rule.squash(), file_class)) return true;
     }
+    return false;
+}
+
+// It says nothing of the file, which the user may not see.
+[[noreturn]] void deny_for_class() {
+    deny_source("not every file and directory in it is, or recently was, open to the user; `sandstore search` and "
+                "/_file_search find those that are");
 }
 
 }  // namespace
@@ -58,7 +63,7 @@ std::shared_ptr<FileClasses> SourcePermissions::classes_of(const std::string& di
     const uint64_t now_us = store_.router().now_us();
     const bool is_full = trees_.size() >= kKnownTreesMax;
     std::erase_if(trees_, [now_us, is_full](const auto& tree) {
-        return tree.second.classes.use_count() == 1 && (is_full || tree.second.used_us + kUnusedTreeUs < now_us);
+        return tree.second.classes.use_count() == 1 && (is_full || tree.second.used_us + FileClasses::kFollowsForUs < now_us);
     });
     KnownTree& tree = trees_[directory];
     if (!tree.classes) tree.classes = std::make_shared<FileClasses>(store_.router(), directory);
@@ -87,11 +92,11 @@ Task<pb::Status> SourcePermissions::check(const Guest& guest, AttachedSource sou
     co_return pb::Status();
 }
 
-Task<std::unique_ptr<FilePermissions>> SourcePermissions::check_each_file(const Guest& guest, AttachedSource source) {
+Task<std::unique_ptr<FilePermissions>> SourcePermissions::check_each_file(const Guest& guest, AttachedSource source, uint64_t listed_position) {
     const pb::Caller caller = account_of(guest).caller;
     if (source.is_bucket()) co_return co_await object_permissions(store_, *this, guest, source);
     if (keeper_->recheck(guest, file_read_need()).code() != pb::STATUS_OK) co_return nullptr;
-    co_return co_await directory_permissions(store_.router(), caller, source.directory);
+    co_return co_await directory_permissions(store_.router(), caller, source.directory, classes_of(source.directory), listed_position);
 }
 
 Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, std::string uuid) {
@@ -105,7 +110,7 @@ Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, s
     const uint64_t until_us = router.now_us() + kIndexReadyTimeoutUs;
     while (true) {
         const Task<std::string> current =
-            source.is_bucket() ? check_bucket(guest, source) : check_directory(caller, source.directory);
+            source.is_bucket() ? check_bucket(guest, source) : check_directory(caller, source.directory, uuid.empty());
         const std::string identity = co_await current;
         if (caller.unchecked() || uuid.empty()) co_return;
         const SourceRecord record = co_await read_source_record(router, uuid);
@@ -113,8 +118,8 @@ Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, s
         for (const std::string& requirement : record.requirements) {
             if (requirement == kUnknownRequirement || requirement.starts_with(identity_requirement(""))) {
                 is_ready = is_ready && requirement == identity_requirement(identity);
-            } else {
-                check_class(caller, source.directory, requirement);
+            } else if (is_class_closed(caller, source.directory, requirement)) {
+                deny_for_class();
             }
         }
         if (is_ready) co_return;
@@ -125,7 +130,7 @@ Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, s
 }
 
 // The cluster itself decides about the exports and the directories above, for a listing in the caller's name.
-Task<std::string> SourcePermissions::check_directory(pb::Caller caller, std::string directory) {
+Task<std::string> SourcePermissions::check_directory(pb::Caller caller, std::string directory, bool is_attaching) {
     Message request;
     *request->mutable_query()->mutable_caller() = caller;
     request->mutable_query()->mutable_list_directory()->mutable_at()->set_path(directory);
@@ -141,7 +146,8 @@ Task<std::string> SourcePermissions::check_directory(pb::Caller caller, std::str
     const std::shared_ptr<FileClasses> tree = classes_of(directory);
     co_await tree->refresh(kTreeCheckTimeoutUs);
     if (tree->identity().empty()) deny_source("the path is not that of a directory");
-    for (const std::string& file_class : tree->classes()) check_class(caller, directory, file_class);
+    if (is_attaching) co_await tree->await_unused_dropped(kTreeCheckTimeoutUs);
+    if (tree->has_class(std::bind_front(is_class_closed, std::cref(caller), std::cref(directory)))) deny_for_class();
     co_return tree->identity();
 }
 

@@ -45,8 +45,10 @@ struct SourceItem {
 
     SourceEntry entry;
     State state = State::kUnreadable;
-    uint64_t bytes_max = kIndexedBytesMax;   // How much of the content to read.
-    Payload content = {};                    // Its first `bytes_max` bytes.
+    uint64_t offset = 0;  // From where,
+    uint64_t bytes_max = kIndexedBytesMax;   // and how much of the content to read.
+    Payload content = {};
+    std::string acl_mark = {};  // Of a file with extended attributes (protection.h).
     std::vector<std::string> tags = {};      // "name=value"
     std::vector<std::string> metadata = {};  // Likewise. This and the rest are of objects.
     std::string owner = {};
@@ -63,6 +65,8 @@ class SourceReader {
     virtual Task<SourceChanges> poll() = 0;
     // Tells the source from earlier ones of its name. Empty: it does not exist, and so has no entries.
     virtual std::string identity() const = 0;
+    // The index in the root group's log up to which poll() has reported the changes. 0: the source has no such order.
+    virtual uint64_t position() const { return 0; }
 
     // Up to `limit` entries after the key `after` (empty: from the first). `below` is the key of a directory to which
     // the page is limited, or empty.
@@ -71,6 +75,9 @@ class SourceReader {
     virtual Task<std::vector<SourceEntry>> look_up(std::vector<std::string> keys) = 0;
     // Fills in `item` for its entry. If the task fails or is destroyed, the item stays kUnreadable.
     virtual Task<> read(SourceItem* item) = 0;
+    // A text that stays the same only as long as the entry's first `length` bytes do, and that needs none of them to be
+    // read. Appending to a file does not change it. Empty: it is unknown.
+    virtual Task<std::string> layout_of(SourceEntry entry, uint64_t length) = 0;
 };
 
 }  // namespace sandstore::search

@@ -19,6 +19,7 @@ std::string encode_source_record(const SourceRecord& record) {
     json.add("state", record.state);
     json.add("error", record.error);
     json.add("synced_ms", record.synced_ms);
+    json.add("listed_position", record.listed_position);
     json.add("documents", record.documents);
     json.add("unreadable", record.unreadable);
     if (record.unread) json.add("unread", *record.unread);
@@ -38,6 +39,7 @@ std::string encode_source_record(const SourceRecord& record) {
 // A time of 0 has a meaning of its own.
 std::string durable_part_of(SourceRecord record) {
     record.synced_ms = record.synced_ms != 0 ? 1 : 0;
+    record.listed_position = record.listed_position != 0 ? 1 : 0;
     if (record.embedding) record.embedding->embedded_ms = record.embedding->embedded_ms != 0 ? 1 : 0;
     return encode_source_record(record);
 }
@@ -53,6 +55,7 @@ SourceRecord decode_source_record(const pb::TableRow& row) {
     record.state = json.get("state").text();
     record.error = json.get("error").text();
     record.synced_ms = json.get("synced_ms").as_int64("synced_ms");
+    if (const Json* position = json.find("listed_position")) record.listed_position = position->as_int64("position");
     record.documents = json.get("documents").as_int64("documents");
     record.unreadable = json.get("unreadable").as_int64("unreadable");
     if (const Json* unread = json.find("unread")) record.unread = unread->as_int64("unread");

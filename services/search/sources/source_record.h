@@ -44,6 +44,9 @@ struct SourceRecord {
     std::string state = "starting";
     std::string error;
     int64_t synced_ms = 0;  // Every change before this time is searchable. 0: the first scan has not ended.
+    // Every change up to this SourceReader::position() has its document, which may lack text. 0: it is unknown, and
+    // documents may lack the marks of their ACLs. Release 0.6 does not record it.
+    uint64_t listed_position = 0;
     int64_t documents = 0;
     int64_t unreadable = 0;         // For now: these are retried.
     std::optional<int64_t> unread;  // Not fully read, for any reason. Earlier releases do not count them.
