@@ -19,7 +19,7 @@ struct DocumentReaders {
     std::unique_ptr<search::DocumentExtractor> (*make_extractor)(event_base* loop);  // The loop must outlive it.
     // Returns null if OCR is off or not installed.
     std::unique_ptr<search::DocumentExtractor> (*make_ocr)(event_base* loop, const std::string& languages);
-    void (*run_process)(int argc, char** argv);                                      // Never returns.
+    void (*run_process)(int argc, char** argv);  // Never returns.
 };
 
 const DocumentReaders* document_readers();  // Null if the program has none.

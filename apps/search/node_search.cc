@@ -58,10 +58,9 @@ const FlagRule kSearchAdvertiseRule("search_advertise", kSearchAddress);
 const FlagRule kSearchThreadsRule("search_threads", number_between(0, 256));
 const FlagRule kSearchCacheRule("search_cache", size_between(1 << 20, uint64_t{1} << 40));
 const FlagRule kSearchBufferRule("search_buffer", size_between(1 << 20, uint64_t{1} << 40));
-const FlagRule kSearchOcrRule("search_ocr", {"off, or Tesseract's names of languages joined by +, such as eng+deu",
-                                             [](std::string_view text) {
-                                                 return text.find_first_of(" ,;/") == text.npos;
-                                             }});
+const FlagRule kSearchOcrRule("search_ocr",
+                              {"off, or Tesseract's names of languages joined by +, such as eng+deu",
+                               [](std::string_view text) { return text.find_first_of(" ,;/") == text.npos; }});
 const FlagRule kTikaUrlRule("search_tika_url", {"http[s]://HOST:PORT[/PATH]", [](std::string_view text) {
                                                     std::string error;
                                                     return text.empty() || HttpUrl::parse(text, &error);

@@ -45,7 +45,9 @@ constexpr std::string_view kMatchEnd = "\uFDD1";
 
 using ExplainedStatus = std::pair<std::string_view, std::string_view>;
 constexpr ExplainedStatus kUnreadReasons[] = {
-    {"binary", "binary (on the nodes, PDF needs poppler-utils, scans need tesseract-ocr, and .doc, .xls and .ppt need --search-tika-url)"},
+    {"binary",
+     "binary (on the nodes, PDF needs poppler-utils, scans need tesseract-ocr, and .doc, .xls and .ppt need "
+     "--search-tika-url)"},
     {"truncated", "too long, so only the beginning is indexed"},
     {"undecodable", "in an undeclared or unsupported encoding, or with invalid bytes; convert to UTF-8"},
     {"pending", "waiting for text extraction"},
@@ -87,7 +89,8 @@ void report_unsearched_files(const search::Json& response) {
         print_search_notice(str_cat(bound, count.text(), count == 1 ? " file is" : " files are",
                                     " not fully searchable by meaning: ", reason_for(status, kUnembeddedReasons)));
     }
-    const char* reasons = response.find("unread_reasons") != nullptr ? "unread_reasons" : "unread";  // Release 0.6 has only the second.
+    const char* reasons =
+        response.find("unread_reasons") != nullptr ? "unread_reasons" : "unread";  // Release 0.6 has only the second.
     for (const auto& [status, count] : response.get(reasons).members()) {
         print_search_notice(str_cat(bound, count.text(), count == 1 ? " file was" : " files were",
                                     " not fully read: ", reason_for(status, kUnreadReasons)));
@@ -195,8 +198,9 @@ void print_hit(const search::Json& hit, bool is_attached) {
         str_append(&text, "  (", format_bytes(source.get("size").as_int64("size")), ", ",
                    source.get("modified").text().substr(0, 10), hit.get("match") == "similar" ? ", similar)" : ")");
         if (const search::Json* message = hit.find("message")) {
-            str_append(&text, "\n    ", one_line(str_cat("message \"", message->get("subject").text(), "\" from ",
-                                                        message->get("from").text(), ", ", message->get("date").text())));
+            str_append(&text, "\n    ",
+                       one_line(str_cat("message \"", message->get("subject").text(), "\" from ",
+                                        message->get("from").text(), ", ", message->get("date").text())));
         }
         if (const search::Json* status = FLAGS_search_unread ? source.find("content_status") : nullptr) {
             const search::Json* listed = hit.find("unread_reasons");
@@ -258,7 +262,8 @@ int search_command(int argc, char** argv) {
         .positionals_name = "WORDS",
         .letters = {{'l', "paths_only"}, {'n', "limit"}},
         .notes =
-            "A hit has all the words. Also: '\"a phrase\"', 'this OR that', 'this -that', 'prefix*', '*part*', 'fuzzy~1'.\n"
+            "A hit has all the words. Also: '\"a phrase\"', 'this OR that', 'this -that', 'prefix*', '*part*', "
+            "'fuzzy~1'.\n"
             "Files with other forms of the words, such as plurals, follow the exact matches.\n"
             "In a semantic index, a query without these operators also finds similar files, after the exact matches.\n"
             "`sandstore index attach` makes a directory or bucket searchable.\n"

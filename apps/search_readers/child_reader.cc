@@ -142,7 +142,8 @@ class ErrorLines {
 bool reports_lack_of_memory(std::string_view errors) {
     constexpr std::array<std::string_view, 5> kMessages = {"ut of memory", "bad_alloc", "alloc fail",
                                                            "annot allocate memory", "failed to map segment"};
-    return std::ranges::any_of(kMessages, [errors](std::string_view words) { return errors.find(words) != errors.npos; });
+    return std::ranges::any_of(kMessages,
+                               [errors](std::string_view words) { return errors.find(words) != errors.npos; });
 }
 
 ReaderOutput::End end_of_reader(int status, std::string_view output, std::string_view errors) {
@@ -172,7 +173,8 @@ ReaderOutput run_child_reader(std::vector<std::string> reader, const Payload& do
         kill(child, SIGKILL);
         TEMP_FAILURE_RETRY(waitpid(child, nullptr, 0));
     });
-    std::array<pollfd, 2> pipes = {{{results.from_child.number(), POLLIN, 0}, {messages.from_child.number(), POLLIN, 0}}};
+    std::array<pollfd, 2> pipes = {
+        {{results.from_child.number(), POLLIN, 0}, {messages.from_child.number(), POLLIN, 0}}};
     ReaderOutput output = {.end = ReaderOutput::End::kTooLong};
     ErrorLines errors;
     std::string buffer(64 << 10, '\0');

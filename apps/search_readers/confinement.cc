@@ -98,7 +98,9 @@ void allow_only_program_files(const std::filesystem::path& program) {
     demand_success(rules.number(), "Landlock");
     std::vector<std::filesystem::path> paths = {program, "/etc/ld.so.cache", "/etc/fonts", "/var/cache/fontconfig"};
     for (const std::filesystem::path& prefix : {program.parent_path().parent_path(), {"/"}, {"/usr"}, {"/usr/local"}}) {
-        for (const char* folder : {"bin", "lib", "lib64", "share/poppler", "share/fonts", "share/fontconfig", "share/tessdata", "share/tesseract-ocr"}) paths.push_back(prefix / folder);
+        for (const char* folder : {"bin", "lib", "lib64", "share/poppler", "share/fonts", "share/fontconfig",
+                                   "share/tessdata", "share/tesseract-ocr"})
+            paths.push_back(prefix / folder);
     }
     for (const std::filesystem::path& path : paths) {
         const FileDescriptor file(open(path.c_str(), O_PATH | O_CLOEXEC));

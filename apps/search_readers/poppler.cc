@@ -10,16 +10,36 @@
 namespace sandstore {
 namespace {
 
-constexpr size_t kStampLettersMax = 500;  // Courts and signing services add several lines. A typed page has 2,000.
+constexpr size_t kStampLettersMax = 500;     // Courts and signing services add several lines. A typed page has 2,000.
 constexpr double kScanSquareInchesMin = 40;  // A5 has 48.
 
 // Errors about the structure of a file, its fonts' shapes and its navigation, after which all text is still read.
-constexpr std::string_view kHarmlessPdfErrors[] = {
-    "xref",        "trailer",       "endstream",        "top-level pages", "optional content", "marked content",
-    "font weight", "embedded font", "font file",        "font type",       "annotation",       "destination",
-    "outline",     "metadata",      "linearization",    "hint",            "icc",              "color",
-    "shading",     "pattern",       "no current point", "restore",         "struct",           "suspects",
-    "mismatched emc", "bad bounding box"};
+constexpr std::string_view kHarmlessPdfErrors[] = {"xref",
+                                                   "trailer",
+                                                   "endstream",
+                                                   "top-level pages",
+                                                   "optional content",
+                                                   "marked content",
+                                                   "font weight",
+                                                   "embedded font",
+                                                   "font file",
+                                                   "font type",
+                                                   "annotation",
+                                                   "destination",
+                                                   "outline",
+                                                   "metadata",
+                                                   "linearization",
+                                                   "hint",
+                                                   "icc",
+                                                   "color",
+                                                   "shading",
+                                                   "pattern",
+                                                   "no current point",
+                                                   "restore",
+                                                   "struct",
+                                                   "suspects",
+                                                   "mismatched emc",
+                                                   "bad bounding box"};
 
 ReaderCommand with_pages(ReaderCommand command, size_t first, size_t last) {
     if (!command.empty()) command.insert(command.begin() + 1, {"-f", str_cat(first + 1), "-l", str_cat(last + 1)});

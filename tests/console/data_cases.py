@@ -120,6 +120,27 @@ class Search(ConsoleTest):
         page.enter("Types, such as pdf, docx", "pdf")
         page.sees("No results")
 
+    def test_documents_and_messages_show_their_text_and_unread_files_are_listed(self):
+        page, store = self.page, self.store
+        store.put_file("/drive/letter.rtf", r"{\rtf1 Please pay the open invoices by Friday.}")
+        store.put_file("/drive/Inbox", "From a Mon Jan  1 00:00:00 2024\nFrom: Zoe <zoe@example.com>\nTo: b\n"
+                                       "Subject: Lighthouse\nDate: Mon, 1 Jan 2024 09:00 +0100\n\nThe invoice is late.\n")
+        store.put_file("/drive/broken.docx", "PK\3\4\0\0")
+        store.ok("PUT", "/api/search/_sources/drive", {"directory": "/drive"})
+        self.addCleanup(store.ok, "DELETE", "/api/search/_sources/drive")
+        store.as_root("index", "status", "drive", "--wait")
+        self.visit("grace", "search?q=invoice")
+        self.assertEqual(page.texts(".hits .named"), ["Lighthouse", "letter.rtf"])
+        page.click("letter.rtf")
+        page.sees("Please pay the open invoices by Friday.", ".excerpt")
+        self.assertEqual(page.texts("mark"), ["invoices"])
+        page.go("search?q=invoice")
+        page.click("Lighthouse")
+        page.sees("The invoice is late.", ".excerpt")
+        page.go("search?q=invoice")
+        page.click("1 file not fully read")
+        page.sees("damaged or protected by a password", ".hits")
+
     def test_each_user_finds_and_opens_what_they_may_read(self):
         page, store = self.page, self.store
         store.put_file("/users/ada/notes/rocks.txt", f"Sand is mostly quartz. {MARKUP}", key=store.keys["ada"])

@@ -113,7 +113,8 @@ FileRequest FileRequest::parse(const Json& body) {
             fail(400, "parse_exception", "unknown key [", key, "] for a file search");
         }
     }
-    if (request.is_preview && request.size > kPreviewsMax) illegal_argument("[size] must be at most ", kPreviewsMax, " for a [preview]");
+    if (request.is_preview && request.size > kPreviewsMax)
+        illegal_argument("[size] must be at most ", kPreviewsMax, " for a [preview]");
     if (!request.message.empty() && (request.message.size() != kMessageIdBytes || request.path.empty()))
         illegal_argument("[message] must be the id from a hit, and needs the mailbox's [path]");
     if (request.from + request.size > kFileHitsWindow)

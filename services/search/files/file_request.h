@@ -23,7 +23,7 @@ struct FileRequest {
     bool lists_unread = false;  // In place of a query: the hits are the files that were not fully read.
     bool has_snippets = true;
     bool is_preview = false;  // Snippets are many and long. Without a query or a match, one has the start of the text.
-    std::string message;  // Only the message of a mailbox with this id.
+    std::string message;      // Only the message of a mailbox with this id.
     bool allows_partial_results = false;
     std::vector<std::string> marks;  // Before and after a match in a plain snippet. Empty: snippets are HTML.
     std::string path;

@@ -48,7 +48,8 @@ Task<Json> FileSearch::run() {
         Json query = request_.lists_unread ? Json::parse(kUnreadFilesQuery) : key_prefix_query("");
         ranking = co_await rank_by_query(call_, &views_, std::move(query), Json(), count);
     } else {
-        ranking = co_await rank_by_query(call_, &views_, all_words_query(request_.query), word_forms_query(request_.query), count);
+        ranking = co_await rank_by_query(call_, &views_, all_words_query(request_.query),
+                                         word_forms_query(request_.query), count);
     }
     co_await add_hits(std::move(ranking));
     response_.add("incomplete", std::ranges::any_of(views_, &IndexView::is_incomplete));

@@ -13,7 +13,7 @@ namespace sandstore::search {
 namespace {
 
 constexpr size_t kFileChecksAtOnce = 64;
-constexpr size_t kDeniedKeysMax = 50'000;  // A `terms` query has at most 65,536.
+constexpr size_t kDeniedKeysMax = 50'000;   // A `terms` query has at most 65,536.
 constexpr size_t kDeniedPrefixesMax = 256;  // Each is a clause.
 constexpr size_t kPreviewSnippetBytes = 400;
 constexpr size_t kPreviewSnippets = 20;
@@ -31,8 +31,11 @@ std::string column_of_hit(const Json& hit, std::string_view field) {
 }
 
 FoundFile file_of_hit(Json hit) {
-    FoundFile file = {from_hex(column_of_hit(hit, kSyncKeyField)).value_or(""), column_of_hit(hit, kSyncStampField),
-                      hit.get("_score").as_double("_score"), {}, facts_in(hit.get("fields").get(kSyncStampField))};
+    FoundFile file = {from_hex(column_of_hit(hit, kSyncKeyField)).value_or(""),
+                      column_of_hit(hit, kSyncStampField),
+                      hit.get("_score").as_double("_score"),
+                      {},
+                      facts_in(hit.get("fields").get(kSyncStampField))};
     file.hit = std::move(hit);
     return file;
 }
@@ -130,7 +133,8 @@ Task<> IndexView::learn_mailboxes(const std::vector<FoundFile>& files) {
         const FoundFile mailbox = file_of_hit(std::move(hit));
         const std::string stamp = fact_value(mailbox.facts, kVerifiedFactStart);
         const std::string closed = co_await permissions_->closed_prefix(mailbox.key);
-        if (closed.empty() && !stamp.empty()) current_mailboxes_[mailbox.key] = co_await permissions_->may_read(mailbox.key, stamp);
+        if (closed.empty() && !stamp.empty())
+            current_mailboxes_[mailbox.key] = co_await permissions_->may_read(mailbox.key, stamp);
     }
 }
 
@@ -149,8 +153,9 @@ Task<std::vector<FoundFile>> IndexView::readable_in(Json response, size_t count,
         for (size_t at = 0; is_restricted_ && at < files.size(); ++at) {
             const FoundFile& file = files[at];
             const std::string key(file_key_of(file.key));
-            const bool is_known = key != file.key ? current_mailboxes_.at(key)
-                                                  : !is_final && permissions_->is_known_readable(key, file.stamp, file.facts);
+            const bool is_known = key != file.key
+                                      ? current_mailboxes_.at(key)
+                                      : !is_final && permissions_->is_known_readable(key, file.stamp, file.facts);
             if (is_known || allowed_.contains({file.key, file.stamp})) continue;
             const std::string closed = co_await permissions_->closed_prefix(key);
             if (!closed.empty() && denied_prefixes_.size() < kDeniedPrefixesMax) denied_prefixes_.insert(closed);
@@ -265,8 +270,9 @@ Task<> IndexView::count_statuses(bool shares_files, FileCounts* counts) {
         for (const std::string_view field : fields)
             body["aggs"][field]["terms"] = Json::object({{"field", field}, {"size", 32}});
         Json& unlisted = body["aggs"]["unlisted"];
-        unlisted["filter"]["bool"]["should"] = Json::array({field_query("bool", "must_not", fact_query(kReasonsFact)),
-            field_query("terms", kContentStatusField, Json::array({"unparsable", kUnreadableStatus}))});
+        unlisted["filter"]["bool"]["should"] =
+            Json::array({field_query("bool", "must_not", fact_query(kReasonsFact)),
+                         field_query("terms", kContentStatusField, Json::array({"unparsable", kUnreadableStatus}))});
         unlisted["aggs"]["statuses"]["terms"] = Json::object({{"field", kContentStatusField}, {"size", 32}});
         for (const char* reason : kListedUnreadReasons)
             body["aggs"]["listed"]["filters"]["filters"].add(reason, fact_query(reason_fact(reason)));
@@ -279,7 +285,8 @@ Task<> IndexView::count_statuses(bool shares_files, FileCounts* counts) {
         }
         const Json& totals = response.get("aggregations");
         for (const Json& bucket : totals.get("unlisted").get("statuses").get("buckets").items()) {
-            if (bucket.get("key") != "text") counts->reasons[bucket.get("key").text()] += bucket.get("doc_count").as_int64("doc_count");
+            if (bucket.get("key") != "text")
+                counts->reasons[bucket.get("key").text()] += bucket.get("doc_count").as_int64("doc_count");
         }
         for (const auto& [reason, bucket] : totals.get("listed").get("buckets").members()) {
             if (bucket.get("doc_count") != 0) counts->reasons[reason] += bucket.get("doc_count").as_int64("doc_count");

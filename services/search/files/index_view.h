@@ -34,7 +34,7 @@ struct FoundFiles {
 struct FileCounts {
     std::map<std::string, int64_t> unread;      // By content_status.
     std::map<std::string, int64_t> unembedded;  // By passages_status.
-    std::map<std::string, int64_t> reasons;  // The unread files again, once for each of their reasons.
+    std::map<std::string, int64_t> reasons;     // The unread files again, once for each of their reasons.
     bool are_exact = true;
     std::set<std::string> counted;  // Paths with their fields, if they were counted one by one.
 };
@@ -61,7 +61,7 @@ class IndexView {
 
     const IndexPointer index;
     const AttachedSource source;
-    SourceRecord record;  // As of the first check_permissions().
+    SourceRecord record;            // As of the first check_permissions().
     Json vector;                    // Of the query. Null: the index is searched only by words.
     bool has_fixed_scores = false;  // No other file affects a file's score.
 
@@ -74,7 +74,6 @@ class IndexView {
     Task<Json> search(Json body);
     Task<std::vector<FoundFile>> readable_in(Json response, size_t count, bool is_final);
     Task<> learn_mailboxes(const std::vector<FoundFile>& files);
-
 
     Call& call_;
     const FileRequest& request_;

@@ -14,7 +14,7 @@
 namespace sandstore::search {
 namespace {
 
-constexpr size_t kRankedWordsMax = 32;     // Each is a clause for every field, and a search has a limit on clauses.
+constexpr size_t kRankedWordsMax = 32;  // Each is a clause for every field, and a search has a limit on clauses.
 constexpr size_t kInflectedWordsMax = 6;
 constexpr size_t kIdentifierBytesMin = 5;  // A year is not one.
 constexpr size_t kNameBytesMin = 2;
@@ -92,13 +92,16 @@ Json word_part_query(std::string_view term) {
         pattern += letter;
     }
     Json query;
-    query["query_string"] = Json::object({{"query", pattern}, {"fields", Json::parse(kSearchedFields)}, {"lenient", true}});
+    query["query_string"] =
+        Json::object({{"query", pattern}, {"fields", Json::parse(kSearchedFields)}, {"lenient", true}});
     return query;
 }
 
 // Operators apply from left to right, as in the simple syntax.
 Json query_of_terms(const std::vector<std::string>& terms) {
-    const auto part_query = [](std::string_view term) { return word_part_query(term.substr(term.starts_with('-') ? 1 : 0)); };
+    const auto part_query = [](std::string_view term) {
+        return word_part_query(term.substr(term.starts_with('-') ? 1 : 0));
+    };
     if (terms.size() > kRankedWordsMax || std::ranges::all_of(terms, &Json::is_null, part_query)) {
         std::string text;
         for (const std::string& term : terms) str_append(&text, term, " ");
@@ -124,7 +127,8 @@ Json query_of_terms(const std::vector<std::string>& terms) {
 }  // namespace
 
 bool has_search_operators(std::string_view text) {
-    if (text.find_first_of("\"|*~") != std::string_view::npos || text.find(" OR ") != std::string_view::npos) return true;
+    if (text.find_first_of("\"|*~") != std::string_view::npos || text.find(" OR ") != std::string_view::npos)
+        return true;
     // A dash between spaces and a --flag exclude nothing.
     for (size_t at = 0; at + 1 < text.size(); ++at) {
         const bool is_sign = (text[at] == '-' || text[at] == '+') && (at == 0 || text[at - 1] == ' ');

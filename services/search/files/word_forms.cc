@@ -31,7 +31,8 @@ bool ends_in_short_syllable(std::string_view stem) {
 
 std::vector<std::string> forms_of_stem(const std::string& stem) {
     const std::string shortened = stem.substr(0, stem.size() - 1);
-    if (stem.back() == 'y' && !is_vowel(shortened.back())) return {stem, shortened + "ies", shortened + "ied", stem + "ing"};
+    if (stem.back() == 'y' && !is_vowel(shortened.back()))
+        return {stem, shortened + "ies", shortened + "ied", stem + "ing"};
     std::vector<std::string> forms = {stem, stem + (takes_es(stem) ? "es" : "s")};
     if (stem.back() == 'o') forms.push_back(stem + "s");
     const bool is_short = ends_in_short_syllable(stem);

@@ -51,7 +51,8 @@ std::vector<IndexedEntry> entries_in(const Json& response) {
                            first_text(hit.get("fields").get(kSyncStampField)), hit.get("_id").text(),
                            hit.get("_seq_no").as_int64("_seq_no")});
         for (const Json& value : hit.get("fields").get(kSyncStampField).items()) {
-            if (value.text().starts_with('|') || value.text().starts_with("~~")) entries.back().facts.push_back(value.text());
+            if (value.text().starts_with('|') || value.text().starts_with("~~"))
+                entries.back().facts.push_back(value.text());
         }
     }
     return entries;

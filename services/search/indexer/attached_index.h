@@ -59,7 +59,7 @@ class AttachedIndex {
     Task<bool> has_pending();
     Task<bool> has_outdated_mailbox();  // One whose messages have not been compared with it since it changed.
     Task<int64_t> count_messages(const std::string& mailbox, const char* fact);  // Those that have the fact.
-    Task<> count(SourceRecord* record);  // Sets its numbers of documents.
+    Task<> count(SourceRecord* record);                                          // Sets its numbers of documents.
 
     // Applies the changes and makes them searchable. Each is conditional on `indexed`, so a delayed write of an earlier
     // job cannot undo a later one. A conflict throws 409. A file that is no longer a mailbox first loses its messages.

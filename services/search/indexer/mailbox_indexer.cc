@@ -60,8 +60,14 @@ std::optional<MailboxCheckpoint> MailboxCheckpoint::decode(const std::string& te
     const std::vector<std::string> fields = split_list(text, ' ');
     if (fields.size() != kCheckpointFields) return std::nullopt;
     const auto number = [&fields](size_t at) { return parse_int64(fields[at]).value_or(0); };
-    return MailboxCheckpoint{static_cast<uint64_t>(number(0)), fields[1], static_cast<uint64_t>(number(2)), fields[3],
-                             number(4), fields[5], fields[6], number(7) != 0};
+    return MailboxCheckpoint{static_cast<uint64_t>(number(0)),
+                             fields[1],
+                             static_cast<uint64_t>(number(2)),
+                             fields[3],
+                             number(4),
+                             fields[5],
+                             fields[6],
+                             number(7) != 0};
 }
 
 // --- Passes
@@ -92,8 +98,8 @@ Task<> MailboxIndexer::run(std::string key) {
     co_await reader_.read(&file);
     if (file.state != SourceItem::State::kRead || file.entry.stamp != document->stamp) co_return;
     const pb::Attributes& attributes = file.entry.attributes;
-    pass.mailbox->access =
-        "|access:" + short_hash(str_cat(attributes.uid(), " ", attributes.gid(), " ", attributes.mode(), file.acl_mark));
+    pass.mailbox->access = "|access:" + short_hash(str_cat(attributes.uid(), " ", attributes.gid(), " ",
+                                                           attributes.mode(), file.acl_mark));
     std::string terms = pass.mailbox->access;
     for (const std::string& mark : reader_marks(index_.extractors)) terms += mark;
     pass.checkpoint.terms = short_hash(terms);
@@ -102,7 +108,8 @@ Task<> MailboxIndexer::run(std::string key) {
     const std::string layout = co_await reader_.layout_of(file.entry, attributes.size());
     pass.checkpoint.layout = short_hash(layout);
 
-    std::optional<MailboxCheckpoint> earlier = MailboxCheckpoint::decode(fact_value(document->facts, kCheckpointFactStart));
+    std::optional<MailboxCheckpoint> earlier =
+        MailboxCheckpoint::decode(fact_value(document->facts, kCheckpointFactStart));
     if (auto unsaved = unsaved_.extract(key)) earlier = std::move(unsaved.mapped());
     bool resumes = earlier.has_value();
     if (resumes) resumes = co_await may_resume(pass, *earlier);
@@ -140,7 +147,8 @@ Task<> MailboxIndexer::run(std::string key) {
 Task<bool> MailboxIndexer::may_resume(const Pass& pass, const MailboxCheckpoint& earlier) {
     const SourceEntry& entry = pass.mailbox->file.entry;
     if (earlier.terms != pass.checkpoint.terms || earlier.size > pass.checkpoint.size ||
-        (earlier.limit != "-" && earlier.limit != limit_fact()) || (earlier.has_scans && !with_scans_.contains(entry.key)))
+        (earlier.limit != "-" && earlier.limit != limit_fact()) ||
+        (earlier.has_scans && !with_scans_.contains(entry.key)))
         co_return false;
     const std::string layout = co_await reader_.layout_of(entry, earlier.size);
     co_return !layout.empty() && short_hash(layout) == earlier.layout;
@@ -205,7 +213,8 @@ Task<bool> MailboxIndexer::store(std::vector<MailboxMessage> messages, Pass* pas
     };
     std::vector<DocumentChange> changes;
     std::vector<DocumentBytes> unread;
-    std::vector<std::pair<size_t, const MailboxMessage*>> places;  // Of each unread one, with its position in `changes`.
+    std::vector<std::pair<size_t, const MailboxMessage*>>
+        places;  // Of each unread one, with its position in `changes`.
     for (size_t at = 0; at < messages.size(); ++at) {
         const auto document = std::ranges::lower_bound(indexed, keys[at], {}, &IndexedEntry::key);
         Extraction known;
@@ -236,7 +245,8 @@ Task<bool> MailboxIndexer::store(std::vector<MailboxMessage> messages, Pass* pas
         std::vector<Extraction> found = co_await reader->extract_all(std::move(unread));
         const auto merge = [&] {
             for (size_t at = 0; at < found.size(); ++at)
-                add_reading(std::move(found[at]), *places[at].second, reader, &changes[places[at].first].extraction.value());
+                add_reading(std::move(found[at]), *places[at].second, reader,
+                            &changes[places[at].first].extraction.value());
             return true;
         };
         co_await shared_.pool.run(merge);
@@ -302,7 +312,8 @@ Task<> MailboxIndexer::save(Pass pass) {
     changes[0].indexed = std::move(document);
     changes[0].mailbox_status = "text";
     DocumentFacts& facts = changes[0].facts;
-    facts = {kMailboxFact, str_cat(kVerifiedFactStart, file.entry.stamp), str_cat(kCheckpointFactStart, checkpoint.encode())};
+    facts = {kMailboxFact, str_cat(kVerifiedFactStart, file.entry.stamp),
+             str_cat(kCheckpointFactStart, checkpoint.encode())};
     if (limited > 0) facts.insert(facts.end(), {kLimitedFact, limit_fact()});
     if (checkpoint.has_scans) facts.emplace_back(kMailboxScansFact);
     co_await job_.write(std::move(changes));

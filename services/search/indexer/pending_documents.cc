@@ -87,8 +87,9 @@ bool may_add_text(const Extractors& extractors, DocumentExtractor* extractor, Do
 }
 
 Json awaiting_ocr_query() {
-    return query_without(fact_query(reason_fact(kUnreadUntilOcr)),
-                         Json::array({fact_query(kMessageFact), field_query("term", kContentStatusField, kUnreadableStatus)}));
+    return query_without(
+        fact_query(reason_fact(kUnreadUntilOcr)),
+        Json::array({fact_query(kMessageFact), field_query("term", kContentStatusField, kUnreadableStatus)}));
 }
 
 Json pending_query(const Extractors& extractors, bool splits_mailboxes) {
@@ -136,8 +137,10 @@ Json pending_query(const Extractors& extractors, bool splits_mailboxes) {
     if (extractors.local != nullptr) choices.push(reread_files_query());
     if (splits_mailboxes) choices.push(fact_query(kWholeMailboxFact));
     // An unreadable file is retried on its own, and no reader gets an encrypted one.
-    return query_without(std::move(query), Json::array({fact_query(kMessageFact),
-        field_query("terms", kContentStatusField, Json::array({kUnreadableStatus, "encrypted"}))}));
+    return query_without(
+        std::move(query),
+        Json::array({fact_query(kMessageFact),
+                     field_query("terms", kContentStatusField, Json::array({kUnreadableStatus, "encrypted"}))}));
 }
 
 }  // namespace sandstore::search

@@ -28,7 +28,8 @@ std::vector<std::string> reader_marks(const Extractors& extractors);
 bool has_marks_of(const Extraction& extraction, const Extractors& extractors);
 void add_marks_of(const Extractors& extractors, Extraction* extraction);
 // Whether `extractor`, which is one of `extractors` or null, has yet to read the document, and may add to its text.
-bool may_add_text(const Extractors& extractors, DocumentExtractor* extractor, DocumentFormat format, const Extraction& known);
+bool may_add_text(const Extractors& extractors, DocumentExtractor* extractor, DocumentFormat format,
+                  const Extraction& known);
 Json field_query(const char* kind, const char* field, Json value);  // {KIND: {FIELD: VALUE}}
 
 // `extractors` is not empty. A file that is written with their marks matches only if it is "pending", or waits

@@ -153,7 +153,8 @@ void add_reason_facts(const UnreadReasons& reasons, const char* status, Json* st
 void add_message_fields(const Extraction& extraction, Json* document) {
     const MessageHeading heading(extraction.text);
     (*document)["name"] = heading.subject;
-    (*document)["metadata"] = Json::array({"subject=" + heading.subject, "from=" + heading.from, "date=" + heading.date});
+    (*document)["metadata"] =
+        Json::array({"subject=" + heading.subject, "from=" + heading.from, "date=" + heading.date});
     if (const std::optional<uint64_t> sent_us = heading.sent_us()) (*document)["modified"] = document_date(*sent_us);
 }
 
@@ -197,7 +198,8 @@ const DocumentType& document_type_of(const AttachedSource& source, const SourceI
 
 bool is_mailbox(const AttachedSource& source, const SourceItem& item) {
     return document_type_of(source, item).format == DocumentFormat::kMail &&
-           is_mailbox(extension_of(path_of_key(source, item.entry.key)), item.content.slice(0, kDocumentHeadBytes).to_string());
+           is_mailbox(extension_of(path_of_key(source, item.entry.key)),
+                      item.content.slice(0, kDocumentHeadBytes).to_string());
 }
 
 std::string render_source_document(const AttachedSource& source, const SourceItem& item,

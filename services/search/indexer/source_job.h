@@ -42,7 +42,7 @@ class SourceJob {
         int64_t since_ms = 0;  // Its change is not older.
     };
     enum class ReadOutcome : uint8_t {
-        kChanged,    // The file is left to the rounds.
+        kChanged,  // The file is left to the rounds.
         kForOcr,
         kForServer,  // The server is to read it too.
         kSettled,
@@ -109,10 +109,10 @@ class SourceJob {
     uint64_t scan_work_us_ = 0;  // Of the full scan in progress.
     uint64_t next_scan_us_ = 0;
 
-    bool has_pending_ = false;  // Some documents awaited extraction at the last count.
+    bool has_pending_ = false;           // Some documents awaited extraction at the last count.
     bool has_outdated_mailbox_ = false;  // Likewise.
-    int64_t listed_ms_ = 0;     // Every change before this time has its document, which may be pending,
-    int64_t extracted_ms_ = 0;  // and before this time it is not.
+    int64_t listed_ms_ = 0;              // Every change before this time has its document, which may be pending,
+    int64_t extracted_ms_ = 0;           // and before this time it is not.
     std::string extraction_error_;
     std::map<std::string, Pending> pending_;  // By key,
     int64_t queued_ms_ = 0;                   // with all from before this time.
@@ -122,7 +122,10 @@ class SourceJob {
     ItemQueue extractions_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.local)};
     ItemQueue recognitions_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.ocr)};
     ItemQueue sent_{shared_.router, {}, std::bind_front(&SourceJob::extract, this, index_.extractors.outside)};
-    MailboxIndexer mailboxes_{shared_, index_, *reader_,
+    MailboxIndexer mailboxes_{
+        shared_,
+        index_,
+        *reader_,
         {std::bind_front(&SourceJob::await_lease, this), std::bind_front(&SourceJob::write_read_text, this)}};
 
     std::optional<EmbeddingJob> embedding_;  // Of a semantic index.

@@ -34,7 +34,8 @@ Task<> SourceJob::keep_extracting() {
             }
             if (has_pending_) co_await queue_scans();
             extraction_error_.clear();
-            for (const std::string& failure : {extractions_.failure(), recognitions_.failure(), sent_.failure(), mailboxes_.failure()}) {
+            for (const std::string& failure :
+                 {extractions_.failure(), recognitions_.failure(), sent_.failure(), mailboxes_.failure()}) {
                 if (has_pending_ && extraction_error_.empty()) extraction_error_ = failure;
             }
         } catch (const std::exception& error) {
@@ -45,7 +46,8 @@ Task<> SourceJob::keep_extracting() {
 
 // Scans are listed on their own, so that no number of them keeps other documents from their readers.
 Task<> SourceJob::queue_scans() {
-    if (index_.extractors.ocr == nullptr || recognitions_.waiting() > 0 || recognitions_.size() >= kQueuedExtractionsMax)
+    if (index_.extractors.ocr == nullptr || recognitions_.waiting() > 0 ||
+        recognitions_.size() >= kQueuedExtractionsMax)
         co_return;
     const std::vector<IndexedEntry> page = co_await index_.find(awaiting_ocr_query(), recognized_after_);
     recognized_after_ = page.size() < AttachedIndex::kPageEntries ? "" : page.back().key;
@@ -147,7 +149,8 @@ Task<> SourceJob::extract(DocumentExtractor* extractor, std::string key) {
     const bool is_for_server = outcome == ReadOutcome::kForServer;
     // A partial text can be found while the server is down. It stays pending, because it lacks the server's marks.
     if (!is_for_server || extraction.value().has_text() || extractor == index_.extractors.ocr) {
-        const bool has_mailbox = changes[0].mailbox_status != nullptr || has_fact(changes[0].indexed->facts, kMailboxFact);
+        const bool has_mailbox =
+            changes[0].mailbox_status != nullptr || has_fact(changes[0].indexed->facts, kMailboxFact);
         Mutex::Lock lock;
         if (has_mailbox) lock = co_await index_.writer.lock(Deadline(shared_.router));
         try {
@@ -155,7 +158,8 @@ Task<> SourceJob::extract(DocumentExtractor* extractor, std::string key) {
         } catch (const Error& error) {
             if (error.status != 409) throw;
         }
-        if (has_mailbox || extractor == index_.extractors.ocr) ++listed_writes_;  // It may now be due for another queue.
+        if (has_mailbox || extractor == index_.extractors.ocr)
+            ++listed_writes_;  // It may now be due for another queue.
     }
     if (is_for_server) sent_.add(key);
 }
@@ -213,7 +217,8 @@ Task<SourceJob::ReadOutcome> SourceJob::read_document(DocumentExtractor* extract
         extraction = co_await shared_.pool.run(merge);
         // A document also gets the marks of the later readers if they seem to have nothing to add.
         if (extractor == all.local) {
-            for (const std::string& mark : reader_marks({all.ocr, was_complete && !extraction.is_complete() ? outside : nullptr}))
+            for (const std::string& mark :
+                 reader_marks({all.ocr, was_complete && !extraction.is_complete() ? outside : nullptr}))
                 extraction.marks.erase(mark);
         }
         content.label(&extraction);
@@ -227,7 +232,8 @@ Task<SourceJob::ReadOutcome> SourceJob::read_document(DocumentExtractor* extract
         content.label(&extraction);
         co_return ReadOutcome::kForOcr;
     }
-    const bool is_for_server = may_add_text(all, outside, type.format, extraction) && !(is_cut && extraction.has_text());
+    const bool is_for_server =
+        may_add_text(all, outside, type.format, extraction) && !(is_cut && extraction.has_text());
     co_return is_for_server ? ReadOutcome::kForServer : ReadOutcome::kSettled;
 }
 

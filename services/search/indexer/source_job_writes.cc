@@ -105,12 +105,14 @@ bool SourceJob::note_mailbox(DocumentChange* change) const {
     const bool is_unreadable = item.state == SourceItem::State::kUnreadable;
     if (is_unreadable ? !has_fact(earlier, kMailboxFact) : !is_mailbox(source_, item)) return false;
     // A node that has just started may not know the feature level yet.
-    const bool splits = index_.splits_mailboxes || (index_.extractors.local != nullptr && has_fact(earlier, kMailboxFact));
+    const bool splits =
+        index_.splits_mailboxes || (index_.extractors.local != nullptr && has_fact(earlier, kMailboxFact));
     change->facts = {splits ? kMailboxFact : kWholeMailboxFact};
     if (!splits) return false;
     change->mailbox_status = is_unreadable ? kUnreadableStatus : kPendingStatus;
     for (const std::string& fact : earlier) {
-        if (fact.starts_with(kCheckpointFactStart) || fact.starts_with(kVerifiedFactStart)) change->facts.push_back(fact);
+        if (fact.starts_with(kCheckpointFactStart) || fact.starts_with(kVerifiedFactStart))
+            change->facts.push_back(fact);
     }
     return true;
 }

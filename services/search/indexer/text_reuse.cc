@@ -79,7 +79,8 @@ Task<> add_extractions(Shared& shared, AttachedIndex& index, const ContentIdenti
             // A new index tries again what has met any limit, such as a server's, or that of a slower machine.
             if (!is_own && (stored.outcome == Extraction::Outcome::kTooLarge || stored.gaps.contains(kUnreadAtLimit)))
                 forget_readers(&stored);
-            const bool has_had_ocr = stored.gaps.contains(kUnreadIllegible) || (*found && (*found)->gaps.contains(kUnreadIllegible));
+            const bool has_had_ocr =
+                stored.gaps.contains(kUnreadIllegible) || (*found && (*found)->gaps.contains(kUnreadIllegible));
             *found = *found ? merge_extractions(std::move(**found), std::move(stored), true) : std::move(stored);
             if (has_had_ocr && (*found)->gaps.erase(kUnreadScan) > 0) (*found)->gaps.insert(kUnreadIllegible);
             content.label(&**found);

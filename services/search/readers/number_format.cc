@@ -17,10 +17,11 @@ namespace {
 constexpr size_t kFormatCodeBytesMax = 255;
 constexpr double kSerialDaysMax = 2'958'465;  // The end of the year 9999.
 constexpr int64_t kSecondsPerSerialDay = int64_t{24} * 60 * 60;
-constexpr std::array<std::string_view, 12> kShownMonths = {"January", "February", "March", "April", "May", "June",
-    "July", "August", "September", "October", "November", "December"};
-constexpr std::array<std::string_view, 7> kShownWeekdays = {"Sunday", "Monday", "Tuesday", "Wednesday", "Thursday",
-    "Friday", "Saturday"};
+constexpr std::array<std::string_view, 12> kShownMonths = {"January",   "February", "March",    "April",
+                                                           "May",       "June",     "July",     "August",
+                                                           "September", "October",  "November", "December"};
+constexpr std::array<std::string_view, 7> kShownWeekdays = {"Sunday",   "Monday", "Tuesday", "Wednesday",
+                                                            "Thursday", "Friday", "Saturday"};
 
 struct CellFormat {
     explicit CellFormat(std::string_view code) {
@@ -31,7 +32,8 @@ struct CellFormat {
                 const size_t end = std::min(code.find(letter == '"' ? '"' : ']', at + 1), code.size());
                 if (letter == '"') literal += code.substr(at + 1, end - at - 1);
                 // A currency with its locale, as in [$EUR-407].
-                if (code.substr(at).starts_with("[$")) literal += code.substr(at + 2, std::min(code.find('-', at), end) - at - 2);
+                if (code.substr(at).starts_with("[$"))
+                    literal += code.substr(at + 2, std::min(code.find('-', at), end) - at - 2);
                 at = end;
             } else if (letter == '\\' || letter == '_' || letter == '*') {
                 literal += letter == '\\' ? code.substr(at + 1, 1) : "";
@@ -50,7 +52,7 @@ struct CellFormat {
     }
 
     std::string prefix;
-    std::string digits;  // Such as "#,##0.00".
+    std::string digits;                   // Such as "#,##0.00".
     std::map<size_t, std::string> inner;  // Literal text, as in 000-00-0000, by the position in `digits` that follows.
     std::string suffix;
     double factor = 1;
@@ -94,7 +96,8 @@ std::string displayed_date(double number, std::string_view code, bool counts_day
     if (!CellFormat(code).is_date || !(number >= 0 && number <= kSerialDaysMax)) return "";
     const int64_t total = std::llround(number * kSecondsPerSerialDay);
     const int64_t second = total % kSecondsPerSerialDay;
-    const sys_days day = sys_days(counts_days_from_1904 ? 1904y / 1 / 1 : 1899y / 12 / 30) + days(total / kSecondsPerSerialDay);
+    const sys_days day =
+        sys_days(counts_days_from_1904 ? 1904y / 1 / 1 : 1899y / 12 / 30) + days(total / kSecondsPerSerialDay);
     const size_t half_day = std::min(code.find("AM/PM"), code.find("am/pm"));
     std::string shown;
     char previous = 0;

@@ -32,8 +32,10 @@ constexpr XmlDialect kOpenDialect = {
     .spaces = " s tab creator creator-initials frame title desc mtext mi mn ",
     .asides = " annotation note "};
 
-constexpr XmlDialect kPropertiesDialect = {
-    .shown = " title subject keywords keyword ", .hidden = "", .lines = " title subject keywords keyword ", .spaces = ""};
+constexpr XmlDialect kPropertiesDialect = {.shown = " title subject keywords keyword ",
+                                           .hidden = "",
+                                           .lines = " title subject keywords keyword ",
+                                           .spaces = ""};
 
 void read_office_part(ZipArchive* zip, const std::string& part, Reading* reading) {
     // Slides show the text of their templates, but not the prompts in its placeholders.
@@ -154,7 +156,9 @@ bool read_flat_open_document(std::string_view bytes, Reading* reading) {
     constexpr std::string_view kMetaEnd = "</office:meta>";
     const size_t meta = bytes.find("<office:meta>");
     if (const size_t end = bytes.find(kMetaEnd, meta); end != bytes.npos) {
-        const ByteSource properties = [&](const ByteSink& sink) { sink(bytes.substr(meta, end + kMetaEnd.size() - meta)); };
+        const ByteSource properties = [&](const ByteSink& sink) {
+            sink(bytes.substr(meta, end + kMetaEnd.size() - meta));
+        };
         read_xml_text(properties, kPropertiesDialect, reading);
     }
     return true;

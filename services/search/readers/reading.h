@@ -29,8 +29,8 @@ struct Reading {
     std::string text;  // Mostly UTF-8.
     std::string asides;
     std::vector<std::string> embedded;  // PDFs and images, which the caller reads.
-    bool is_cut = false;            // A limit of size was reached, and the readers stop.
-    bool has_skipped = false;       // A part is damaged, encrypted or nested too deeply, or has no reader.
+    bool is_cut = false;                // A limit of size was reached, and the readers stop.
+    bool has_skipped = false;           // A part is damaged, encrypted or nested too deeply, or has no reader.
     uint64_t expanded_bytes = 0;
     size_t embedded_bytes = 0;
     int depth = 0;

@@ -25,7 +25,8 @@ constexpr std::pair<std::string_view, std::string_view> kRtfCharacters[] = {
     {"enspace", " "}, {"_", "-"},         {"emdash", "—"},   {"endash", "–"},   {"bullet", "•"}, {"lquote", "‘"},
     {"rquote", "’"},  {"ldblquote", "“"}, {"rdblquote", "”"}};
 constexpr std::string_view kRtfAsideGroups =
-    " title subject keywords footnote annotation shptxt sv header headerl headerr headerf footer footerl footerr footerf ";
+    " title subject keywords footnote annotation shptxt sv header headerl headerr headerf footer footerl footerr "
+    "footerf ";
 // The values of \fcharset, with their code pages.
 constexpr std::pair<int, int> kRtfCodePages[] = {{0, 1252},   {128, 932},  {129, 949},  {134, 936},  {136, 950},
                                                  {161, 1253}, {162, 1254}, {163, 1258}, {177, 1255}, {178, 1256},

@@ -18,9 +18,19 @@ std::map<int64_t, std::string> built_in_formats() {
     std::map<int64_t, std::string> formats = {{1, "0"},         {2, "0.00"},     {3, "#,##0"},  {4, "#,##0.00"},
                                               {9, "0%"},        {10, "0.00%"},   {37, "#,##0"}, {38, "#,##0"},
                                               {39, "#,##0.00"}, {40, "#,##0.00"}};
-    formats.insert({{11, "0.00E+00"}, {14, "m/d/yyyy"}, {15, "d-mmm-yy"}, {16, "d-mmm"}, {17, "mmm-yy"},
-                    {18, "h:mm AM/PM"}, {19, "h:mm:ss AM/PM"}, {20, "h:mm"}, {21, "h:mm:ss"}, {22, "m/d/yyyy h:mm"},
-                    {45, "mm:ss"}, {46, "[h]:mm:ss"}, {47, "mm:ss"}});
+    formats.insert({{11, "0.00E+00"},
+                    {14, "m/d/yyyy"},
+                    {15, "d-mmm-yy"},
+                    {16, "d-mmm"},
+                    {17, "mmm-yy"},
+                    {18, "h:mm AM/PM"},
+                    {19, "h:mm:ss AM/PM"},
+                    {20, "h:mm"},
+                    {21, "h:mm:ss"},
+                    {22, "m/d/yyyy h:mm"},
+                    {45, "mm:ss"},
+                    {46, "[h]:mm:ss"},
+                    {47, "mm:ss"}});
     for (const int id : {27, 30, 31, 36, 57, 58}) formats[id] = "yyyy-mm-dd";  // These depend on the locale.
     return formats;
 }

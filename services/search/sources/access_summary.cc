@@ -44,7 +44,8 @@ void AccessSummary::note_changes(const SourceChanges& changes, uint64_t position
         for (auto at = directories_.lower_bound(key); at != directories_.end() && at->first < end;) erase(at++);
         unbind_previous(key);
     }
-    if (changed_keys_.size() + changed_inodes_.size() + changes.keys.size() + changes.inodes.size() > kRecentChangesMax) {
+    if (changed_keys_.size() + changed_inodes_.size() + changes.keys.size() + changes.inodes.size() >
+        kRecentChangesMax) {
         changed_keys_.clear();
         changed_inodes_.clear();
         changes_since_ = position;
@@ -95,7 +96,8 @@ void AccessSummary::unbind_previous(const std::string& key) {
     auto previous = directories_.lower_bound(key);
     if (previous == directories_.begin() || !(--previous)->first.starts_with(parent)) return;
     previous = directories_.find(previous->first.substr(0, previous->first.find(kKeySeparator, parent.size())));
-    if (previous != directories_.end() && (previous->second.end.empty() || key <= previous->second.end)) unbind(previous);
+    if (previous != directories_.end() && (previous->second.end.empty() || key <= previous->second.end))
+        unbind(previous);
 }
 
 std::vector<SourceEntry> AccessSummary::take_unbounded(size_t count) {

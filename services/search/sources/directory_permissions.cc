@@ -25,7 +25,8 @@ std::vector<KeySpan> spans_without(KeySpan whole, std::vector<KeySpan> removed) 
 
 class DirectoryPermissions final : public FilePermissions {
  public:
-    DirectoryPermissions(cluster::Router& router, pb::Caller caller, std::shared_ptr<FileClasses> tree, uint64_t listed_position)
+    DirectoryPermissions(cluster::Router& router, pb::Caller caller, std::shared_ptr<FileClasses> tree,
+                         uint64_t listed_position)
         : router_(router), caller_(std::move(caller)), tree_(std::move(tree)), listed_position_(listed_position) {}
 
     // Returns whether any is open.
@@ -54,7 +55,8 @@ class DirectoryPermissions final : public FilePermissions {
             std::vector<KeySpan> closed;
             if (summary() != nullptr) closed = summary()->closed_spans(user, prefix);
             for (const auto& inner : exports_) {
-                if (inner.first != prefix && inner.first.starts_with(prefix)) closed.push_back(KeySpan::of_prefix(inner.first));
+                if (inner.first != prefix && inner.first.starts_with(prefix))
+                    closed.push_back(KeySpan::of_prefix(inner.first));
             }
             areas.push_back({spans_without(KeySpan::of_prefix(prefix), std::move(closed)), mode_rule_for(user)});
         }
@@ -70,7 +72,8 @@ class DirectoryPermissions final : public FilePermissions {
         }
     }
 
-    bool is_known_readable(const std::string& key, const std::string& stamp, std::span<const std::string> facts) const override {
+    bool is_known_readable(const std::string& key, const std::string& stamp,
+                           std::span<const std::string> facts) const override {
         const AccessSummary* known = summary();
         const pb::Attributes file = attributes_in_stamp(stamp);
         if (known == nullptr || !known->is_complete() || listed_position_ == 0 || file.inode() == 0 ||
@@ -190,16 +193,18 @@ class DirectoryPermissions final : public FilePermissions {
     const pb::Caller caller_;
     std::shared_ptr<FileClasses> tree_;  // Null: it is not up to date.
     const uint64_t listed_position_;
-    std::map<std::string, Export> exports_;  // The nearest one of each prefix.
-    std::vector<std::string> open_prefixes_;  // Those whose directories the user can list.
+    std::map<std::string, Export> exports_;      // The nearest one of each prefix.
+    std::vector<std::string> open_prefixes_;     // Those whose directories the user can list.
     std::map<std::string, Listed> directories_;  // By the prefix of the keys in them.
 };
 
 }  // namespace
 
 Task<std::unique_ptr<FilePermissions>> directory_permissions(cluster::Router& router, pb::Caller caller,
-                                                             std::string directory, std::shared_ptr<FileClasses> tree, uint64_t listed_position) {
-    auto permissions = std::make_unique<DirectoryPermissions>(router, std::move(caller), std::move(tree), listed_position);
+                                                             std::string directory, std::shared_ptr<FileClasses> tree,
+                                                             uint64_t listed_position) {
+    auto permissions =
+        std::make_unique<DirectoryPermissions>(router, std::move(caller), std::move(tree), listed_position);
     const bool is_open = co_await permissions->open_exports(std::move(directory));
     if (!is_open) co_return nullptr;
     co_await permissions->catch_up();

@@ -303,8 +303,9 @@ Task<std::string> DirectoryReader::layout_of(SourceEntry entry, uint64_t length)
         for (const pb::Extent& extent : result.extents()) {
             offset = std::min(extent.offset() + extent.length(), length);
             const std::string_view inline_bytes = std::string_view(extent.data()).substr(0, offset - extent.offset());
-            layout = Signer("layout").sign(str_cat(layout, extent.offset(), " ", offset, " ", extent.chunk().id().term(), " ",
-                                                   extent.chunk().id().number(), " ", extent.chunk_offset(), " ", inline_bytes));
+            layout = Signer("layout").sign(str_cat(layout, extent.offset(), " ", offset, " ",
+                                                   extent.chunk().id().term(), " ", extent.chunk().id().number(), " ",
+                                                   extent.chunk_offset(), " ", inline_bytes));
         }
         if (!result.more() || result.extents().empty()) break;
     }

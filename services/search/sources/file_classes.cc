@@ -113,10 +113,13 @@ Task<> FileClasses::keep_following() {
 Task<> FileClasses::follow_changes() {
     for (int walks = 0;; ++walks) {
         SourceChanges changes = co_await reader_.poll();
-        if (!changes.is_lost && !needs_walk_) co_await add_changes(std::move(changes));
-        else needs_walk_ = true;
+        if (!changes.is_lost && !needs_walk_)
+            co_await add_changes(std::move(changes));
+        else
+            needs_walk_ = true;
         if (!needs_walk_) break;
-        if (walks == kWalksPerRefreshMax) cluster::fail(cluster::kUnavailable, "its files change too fast to be checked");
+        if (walks == kWalksPerRefreshMax)
+            cluster::fail(cluster::kUnavailable, "its files change too fast to be checked");
         co_await walk_all();
     }
 }
@@ -217,7 +220,8 @@ Task<> FileClasses::add(std::vector<SourceEntry> entries, Examples* examples) {
         const uint32_t rights = entry.is_directory() ? kRightsToList : kRightsToRead;
         if (protection.allows_everyone(rights)) continue;
         const std::string file_class =
-            str_format("%u %u %u %o ", rights, protection.uid, protection.gid, protection.mode) + to_hex(protection.acl);
+            str_format("%u %u %u %o ", rights, protection.uid, protection.gid, protection.mode) +
+            to_hex(protection.acl);
         add_example(file_class, entry.key, examples != nullptr ? examples : &examples_);
         if (examples == nullptr && in_use_) add_example(file_class, entry.key, &*in_use_);
     }

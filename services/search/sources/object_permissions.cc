@@ -11,13 +11,16 @@ namespace {
 
 // Adds, for each resource on which `policy` may allow the request's action, the text before its first wildcard.
 void add_allowed_starts(const Policy& policy, const AccessRequest& request, std::set<std::string>* starts) {
-    const auto is_action = [&request](const TextPattern& action) { return action.matches(request.action, request.context); };
+    const auto is_action = [&request](const TextPattern& action) {
+        return action.matches(request.action, request.context);
+    };
     for (const PolicyStatement& statement : policy.statements) {
         if (policy.is_boundary || statement.denies ||
             std::ranges::any_of(statement.actions.patterns, is_action) == statement.actions.negated)
             continue;
         if (statement.resources.negated) starts->insert("");
-        for (const TextPattern& resource : statement.resources.patterns) starts->insert(resource.fixed_start(request.context));
+        for (const TextPattern& resource : statement.resources.patterns)
+            starts->insert(resource.fixed_start(request.context));
     }
 }
 
@@ -37,7 +40,8 @@ class ObjectPermissions final : public FilePermissions {
         const AccessRequest request = request_for("s3:GetObject", "/");
         const std::string top = request.resource + prefix_;
         std::set<std::string> starts;
-        for (const Policy* policy : permissions_.account_of(guest_).policies) add_allowed_starts(*policy, request, &starts);
+        for (const Policy* policy : permissions_.account_of(guest_).policies)
+            add_allowed_starts(*policy, request, &starts);
         if (policy_ != nullptr) add_allowed_starts(*policy_, request, &starts);
         std::vector<KeySpan>& spans = areas.emplace_back().spans;
         for (const std::string& start : starts) {

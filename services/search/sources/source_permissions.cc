@@ -44,8 +44,9 @@ bool is_class_closed(const pb::Caller& caller, const std::string& directory, con
 
 // It says nothing of the file, which the user may not see.
 [[noreturn]] void deny_for_class() {
-    deny_source("not every file and directory in it is, or recently was, open to the user; `sandstore search` and "
-                "/_file_search find those that are");
+    deny_source(
+        "not every file and directory in it is, or recently was, open to the user; `sandstore search` and "
+        "/_file_search find those that are");
 }
 
 }  // namespace
@@ -63,7 +64,8 @@ std::shared_ptr<FileClasses> SourcePermissions::classes_of(const std::string& di
     const uint64_t now_us = store_.router().now_us();
     const bool is_full = trees_.size() >= kKnownTreesMax;
     std::erase_if(trees_, [now_us, is_full](const auto& tree) {
-        return tree.second.classes.use_count() == 1 && (is_full || tree.second.used_us + FileClasses::kFollowsForUs < now_us);
+        return tree.second.classes.use_count() == 1 &&
+               (is_full || tree.second.used_us + FileClasses::kFollowsForUs < now_us);
     });
     KnownTree& tree = trees_[directory];
     if (!tree.classes) tree.classes = std::make_shared<FileClasses>(store_.router(), directory);
@@ -92,11 +94,13 @@ Task<pb::Status> SourcePermissions::check(const Guest& guest, AttachedSource sou
     co_return pb::Status();
 }
 
-Task<std::unique_ptr<FilePermissions>> SourcePermissions::check_each_file(const Guest& guest, AttachedSource source, uint64_t listed_position) {
+Task<std::unique_ptr<FilePermissions>> SourcePermissions::check_each_file(const Guest& guest, AttachedSource source,
+                                                                          uint64_t listed_position) {
     const pb::Caller caller = account_of(guest).caller;
     if (source.is_bucket()) co_return co_await object_permissions(store_, *this, guest, source);
     if (keeper_->recheck(guest, file_read_need()).code() != pb::STATUS_OK) co_return nullptr;
-    co_return co_await directory_permissions(store_.router(), caller, source.directory, classes_of(source.directory), listed_position);
+    co_return co_await directory_permissions(store_.router(), caller, source.directory, classes_of(source.directory),
+                                             listed_position);
 }
 
 Task<> SourcePermissions::check_all(const Guest& guest, AttachedSource source, std::string uuid) {

@@ -28,7 +28,8 @@ class SourcePermissions {
     // of the index, or empty for one that is yet to be attached. `guest` must outlive the task.
     Task<pb::Status> check(const Guest& guest, AttachedSource source, std::string uuid);
     // For a user whom check() has refused. Returns null if the user may read no part of the source either.
-    Task<std::unique_ptr<FilePermissions>> check_each_file(const Guest& guest, AttachedSource source, uint64_t listed_position);
+    Task<std::unique_ptr<FilePermissions>> check_each_file(const Guest& guest, AttachedSource source,
+                                                           uint64_t listed_position);
     const Account& account_of(const Guest& guest) const;  // Valid until the next co_await. Throws Error 401.
 
     // The node's summary of a directory. It is kept while it is in use, and a while longer.

@@ -45,10 +45,10 @@ struct SourceItem {
 
     SourceEntry entry;
     State state = State::kUnreadable;
-    uint64_t offset = 0;  // From where,
-    uint64_t bytes_max = kIndexedBytesMax;   // and how much of the content to read.
+    uint64_t offset = 0;                    // From where,
+    uint64_t bytes_max = kIndexedBytesMax;  // and how much of the content to read.
     Payload content = {};
-    std::string acl_mark = {};  // Of a file with extended attributes (protection.h).
+    std::string acl_mark = {};               // Of a file with extended attributes (protection.h).
     std::vector<std::string> tags = {};      // "name=value"
     std::vector<std::string> metadata = {};  // Likewise. This and the rest are of objects.
     std::string owner = {};

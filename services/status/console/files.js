@@ -203,6 +203,7 @@ export async function filesPage(route) {
     entry,
     fileCrumbs(folderOf(path)),
     canWrite ? [permissionsButton(path), button("Delete", remove)] : restoreButton(path),
-    route.signal,
+    route,
+    { bucket: null, path },
   );
 }

@@ -177,7 +177,8 @@ export async function folderPage(route, bucket, prefix) {
 }
 
 /** @param {Route} route @param {Bucket} bucket @param {Bytes} key */
-export async function objectPage({ signal }, bucket, key) {
+export async function objectPage(route, bucket, key) {
+  const { signal } = route;
   const folder = `buckets/${bucket.name}/${folderOf(key)}`;
   const crumbs = bucketCrumbs(bucket, folderOf(key));
   const versions =
@@ -211,6 +212,7 @@ export async function objectPage({ signal }, bucket, key) {
     entry,
     crumbs,
     [versions, bucket.prefix_actions.includes("s3:DeleteObject") && button("Delete", remove)],
-    signal,
+    route,
+    { bucket: bucket.name, path: key },
   );
 }

@@ -3,21 +3,16 @@ import { callJson, get, may, messageOf } from "./api.js";
 import { h } from "./dom.js";
 import { count, sentence, size, time } from "./format.js";
 import { indicesView } from "./indices.js";
-import { bytesOf, decode, nameOf, shown, textOf } from "./names.js";
+import { nameOf, printable, shown, textOf } from "./names.js";
 import { filterBox, pager } from "./paging.js";
 import { queryView } from "./query.js";
-import { href } from "./router.js";
+import { href, hrefWith } from "./router.js";
+import { highlighted, MARKS, pathOf, snippetsOf, unreadNote } from "./search_text.js";
 import { blank, heading, link, named, tabs } from "./widgets.js";
 /** @import { Route } from "./router.js" */
+/** @import { Hit } from "./search_text.js" */
 
 /**
- * @typedef {object} Hit
- * @property {{type?: string, path?: string, path_encoded?: string, bucket?: string, size?: number,
- *   modified?: string}} _source
- * @property {Record<string, string[] | undefined>} [highlight]
- * @property {"exact" | "similar"} match
- * @property {{text: string}} [passage]
- *
  * @typedef {object} Results
  * @property {number} took
  * @property {{total: {value: number, relation: string}, hits: Hit[]}} hits
@@ -37,38 +32,33 @@ const FILTERS = [
   ["type", "Types, such as pdf, docx"],
   ["since", "Modified since, such as 2026-03"],
 ];
-// Matches are delimited by characters for private use instead of tags, so a snippet is never parsed as HTML.
-const MATCH_START = "\ue000";
-const MATCH_END = "\ue001";
 
-/** @param {string} snippet */
-const highlighted = (snippet) =>
-  h(
-    "p",
-    "snippet",
-    snippet.replaceAll(MATCH_END + MATCH_START, "").split(MATCH_START).map((piece, i) => {
-      const end = i > 0 ? piece.indexOf(MATCH_END) : -1;
-      return end < 0 ? piece : [h("mark", "", piece.slice(0, end)), piece.slice(end + 1)];
-    }),
-  );
-
-/** @param {Hit} hit */
-function hitItem({ _source: found, highlight, passage, match }) {
-  const path = found.path_encoded ? decode(found.path_encoded) : bytesOf(found.path ?? "");
+/** The file's page shows the text around the matches. @param {Route} route @param {Hit} hit */
+function hitItem(route, hit) {
+  const { _source: found, message, passage } = hit;
+  const path = pathOf(hit);
   const isObject = found.type === "object";
+  const place = shown(isObject ? `s3://${found.bucket}/${path}` : path);
   const facts = [
-    shown(isObject ? `s3://${found.bucket}/${path}` : path),
+    message ? `Message from ${printable(message.from)} in ${place}` : place,
     size(found.size ?? 0),
     time(Date.parse(found.modified ?? "")),
-    match === "similar" && "similar",
+    hit.match === "similar" && "similar",
   ];
+  const page = href(isObject ? `buckets/${found.bucket}/${path}` : `files${path}`, {
+    q: route.query.unread ? null : route.query.q,
+    message: message?.id,
+  });
   return h(
     "li",
     "",
-    named("file", shown(nameOf(path)), href(isObject ? `buckets/${found.bucket}/${path}` : `files${path}`)),
+    named("file", message ? printable(message.subject) || "(no subject)" : shown(nameOf(path)), page),
     h("small", "name", facts.filter(Boolean).join(" · ")),
     passage && h("p", "snippet", passage.text),
-    (highlight?.content ?? highlight?.["content.parts"])?.slice(0, SNIPPETS_PER_HIT).map(highlighted),
+    snippetsOf(hit)
+      .slice(0, SNIPPETS_PER_HIT)
+      .map((snippet) => h("p", "snippet", highlighted(snippet))),
+    route.query.unread && h("p", "snippet soft", unreadNote(hit)),
   );
 }
 
@@ -76,6 +66,14 @@ function hitItem({ _source: found, highlight, passage, match }) {
 function statusCounts(label, counts, relation) {
   const parts = Object.entries(counts).map(([status, n]) => `${count(n, "file")} (${status.replace("_", " ")})`);
   return parts.length > 0 && h("p", "soft", `${label}: ${relation === "eq" ? "" : "at least "}${parts.join(", ")}.`);
+}
+
+/** @param {Route} route @param {Results} response */
+function unreadCount(route, { unread, counts_relation: relation }) {
+  const files = Object.values(unread).reduce((sum, n) => sum + n, 0);
+  const text = `${relation === "eq" ? "" : "At least "}${count(files, "file")} not fully read`;
+  const list = hrefWith(route, { unread: "1", page: null });
+  return files > 0 && h("p", "soft", link(list, text), ". Words in the unread parts are not found.");
 }
 
 /** @param {Route} route @param {string} words */
@@ -86,10 +84,10 @@ async function results(route, words) {
   const response = await callJson("POST", "/api/search/_file_search", {
     signal: route.signal,
     json: {
-      query: words,
+      ...(route.query.unread ? { unread: true } : { query: words }),
       from,
       size: HITS_PER_PAGE,
-      marks: [MATCH_START, MATCH_END],
+      marks: MARKS,
       allow_partial_results: true,
       path,
       types: types?.split(/[ ,]+/),
@@ -100,16 +98,16 @@ async function results(route, words) {
   const found =
     response.ranking === "meaning"
       ? "Ranked by meaning and words"
-      : `${total.relation === "eq" ? "" : "At least "}${count(total.value, "result")}`;
+      : `${total.relation === "eq" ? "" : "At least "}${count(total.value, route.query.unread ? "file" : "result")}`;
   const next = from + HITS_PER_PAGE;
   return [
     response.incomplete && h("p", "notice", "Not all files could be searched. Results may be missing."),
     failure && h("p", "notice", `Searched by words only: ${failure}.`),
     from === 0 && hits[0]?.match === "similar" && h("p", "notice", "No exact match. These files are only similar."),
     hits.length === 0
-      ? blank("No results", "Try fewer words, or end a word with * to match its beginning.")
-      : [h("p", { class: "soft", role: "status" }, `${found} in ${took} ms`), h("ol", "hits", hits.map(hitItem))],
-    statusCounts("Not fully read", response.unread, response.counts_relation),
+      ? blank("No results", !route.query.unread && "Try fewer words, or use * for the rest of a word: invoi* or *0417.")
+      : [h("p", { class: "soft", role: "status" }, `${found} in ${took} ms`), h("ol", "hits", hits.map((hit) => hitItem(route, hit)))],
+    !route.query.unread && unreadCount(route, response),
     statusCounts("Not fully searchable by meaning", response.unembedded, response.counts_relation),
     pager(route, next < Math.min(total.value, RESULT_WINDOW_HITS) ? String(next) : null),
   ];
@@ -134,22 +132,33 @@ async function searchView(route) {
       ),
     );
   }
+  const words = textOf(route.query.q ?? "");
+  const filters = () => h("div", "toolbar", FILTERS.map(([parameter, label]) => filterBox(route, parameter, label)));
+  if (route.query.unread) {
+    return h(
+      "div",
+      "card stack",
+      h("h2", "", "Files that were not fully read"),
+      h("p", "", link(hrefWith(route, { unread: null, page: null }), "Back to the search")),
+      filters(),
+      await results(route, "").catch(searchFailure),
+    );
+  }
   const box = filterBox(route, "q", "Search files and objects");
   box.classList.add("large");
-  const words = textOf(route.query.q ?? "");
   box.querySelector("input")?.toggleAttribute("data-focus", !words);
   return h(
     "div",
     "card stack",
     box,
-    words && h("div", "toolbar", FILTERS.map(([parameter, label]) => filterBox(route, parameter, label))),
+    words && filters(),
     words
       ? await results(route, words).catch(searchFailure)
       : h(
           "p",
           "soft name",
           `Searches names and content in ${sources.map(({ source }) => source).join(", ")}. `,
-          'Use "quotes" for a phrase, -word to exclude a word, and word* for a prefix.',
+          'Use "quotes" for a phrase, OR for either word, -word to exclude one, and * for the rest of a word.',
         ),
   );
 }
