@@ -100,7 +100,8 @@ FROM debian:bookworm-slim AS poppler
 RUN apt-get update -qq \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends poppler-utils poppler-data \
     && mkdir /poppler \
-    && set -- /usr/bin/pdftotext /usr/bin/pdfimages /usr/bin/pdfdetach /usr/bin/pdfinfo /usr/bin/pdftoppm /usr/bin/pdftohtml \
+    && set -- /usr/bin/pdftotext /usr/bin/pdfimages /usr/bin/pdfdetach /usr/bin/pdfinfo \
+        /usr/bin/pdftoppm /usr/bin/pdftohtml \
     && cp -rL --parents $(ldd "$@" | grep -o '/[^ :]*' | sort -u) /usr/share/poppler \
         /usr/share/common-licenses /usr/share/doc/*/copyright /var/lib/dpkg/status /etc/debian_version /poppler
 

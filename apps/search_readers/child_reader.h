@@ -13,7 +13,7 @@ namespace sandstore {
 
 struct ReaderOptions {
     size_t bytes_max = 0;  // Of its output.
-    bool is_ocr = false;   // It gets more memory, and only the CPU time that nothing else wants.
+    bool is_ocr = false;   // It gets more memory, and a low CPU priority.
     std::function<bool()> is_abandoned;
 };
 

@@ -17,6 +17,7 @@ import make_held_deletes
 import make_hosts
 import make_identities
 import make_journals
+import make_mailboxes
 import make_mirror
 import make_mounts
 import make_outages
@@ -381,6 +382,13 @@ class StoredData(CompatTest):
         self.assertEqual(sorted(cli("search", "-l", "Kündigung").decode().split()),
                          sorted(f"/d/{name}" for name in make_unread_documents.encoded_files()))
         self.assertEqual(cli("search", "-l", "base64 | S8O8bmRpZ3VuZw*"), b"/d/plain.txt\n")
+
+    def test_the_messages_of_a_mailbox_keep_their_documents(self):
+        cli = Cli(SANDSTORE, start(self.cluster_from(make_mailboxes.NAME, "single", 1, services=True)))
+        cli.put("/d/Inbox", make_mailboxes.mailbox("second", "third"))
+        cli("index", "status", "--wait")
+        hits = json.loads(cli("search", "--json", "plover"))["hits"]
+        self.assertEqual(sorted(hit["message"]["subject"] for hit in hits), ["second", "third"])
 
     def test_providers_and_restricted_keys_open(self):
         cluster = self.cluster_from(make_identities.NAME, "single", 1, s3=True)

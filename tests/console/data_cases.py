@@ -124,7 +124,7 @@ class Search(ConsoleTest):
         page, store = self.page, self.store
         store.put_file("/drive/letter.rtf", r"{\rtf1 Please pay the open invoices by Friday.}")
         store.put_file("/drive/Inbox", "From a Mon Jan  1 00:00:00 2024\nFrom: Zoe <zoe@example.com>\nTo: b\n"
-                                       "Subject: Lighthouse\nDate: Mon, 1 Jan 2024 09:00 +0100\n\nThe invoice is late.\n")
+                                       "Subject: Lighthouse\nDate: Mon, 1 Jan 2024 09:00\n\nThe invoice is late.\n")
         store.put_file("/drive/broken.docx", "PK\3\4\0\0")
         store.ok("PUT", "/api/search/_sources/drive", {"directory": "/drive"})
         self.addCleanup(store.ok, "DELETE", "/api/search/_sources/drive")

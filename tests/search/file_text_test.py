@@ -135,7 +135,8 @@ ENCODED = {
                      .replace(b"attachment; filename*=utf-8''Str", b"inline; filename*=utf-8''Str"),
                      ["übersicht 2031 straße albatross forwarded zoë"]),
     "Inbox": (b"From a Mon Jan  1 00:00:00 2024\n" + mail("a", "plover\nFrom here on: no", cte="8bit").as_bytes() +
-              b"\nFrom b Mon Jan  1 00:00:00 2024\n" + mail("b", "dunlin", cte="base64").as_bytes(), ["plover here", "dunlin"]),
+              b"\nFrom b Mon Jan  1 00:00:00 2024\n" + mail("b", "dunlin", cte="base64").as_bytes(),
+              ["plover here", "dunlin"]),
     "split.eml": (b"Subject: =?utf-8?q?Gr=C3?=\n =?utf-8?q?=BCnkohl?=\nContent-Type: text/plain; format=flowed; "
                   b"delsp=yes\n\nsand \npiper", ["grünkohl sandpiper"]),
     "raw.eml": ("\nSubject: Цапля\nContent-Type: text/plain; charset=koi8-r\n\n".encode("koi8-r"), ["цапля"]),
@@ -323,7 +324,8 @@ class FileText(ClusterTest):
         full = ("word " * 20, 0)
         attached = "/Names<</EmbeddedFiles<</Names[(a)<</Type/Filespec/F(a)/EF<</F 4 0 R>>>>]>>>>"
         files = {"blank.pdf": (pdf(full, ("", 0), full), "text"), "logo.pdf": (pdf(full, ("Title", 1)), "text"),
-                 "ocr.pdf": (pdf((full[0], 8)).replace(b"9 9 Td", b"3   Tr"), "text"), "scan.pdf": (pdf(full, full, ("", 3)), "partial"),
+                 "ocr.pdf": (pdf((full[0], 8)).replace(b"9 9 Td", b"3   Tr"), "text"),
+                 "scan.pdf": (pdf(full, full, ("", 3)), "partial"),
                  "stamped.pdf": (pdf(("Scanned with a phone", 8)), "partial"),
                  "outlines.pdf": (pdf(full, ("", 0), ("", 0)), "partial"),
                  "form.pdf": (pdf(("Please wait", 0), catalog="/AcroForm<</Fields[]/XFA 4 0 R>>"), "partial"),

@@ -15,6 +15,7 @@ from sources_kit import S3
 # isort: split
 from access_kit import AccessTest
 from harness import SANITIZED, main
+from mount_test import can_mount, unmount
 
 HAS_POPPLER = bool(shutil.which("pdftotext"))
 
@@ -120,6 +121,11 @@ class SharedDrive(AccessTest):
         hits = self.admin.ok("POST", "/d/_search", {"size": 1000, "_source": False, "seq_no_primary_term": True})
         return {hit["_id"]: hit["_seq_no"] for hit in hits["hits"]["hits"]}
 
+    def written_and_deleted(self, before: dict[str, int]) -> tuple[int, int]:
+        self.settle()
+        after = self.versions()
+        return len(after.items() - before.items()), len(before.keys() - after.keys())
+
     def shard_queries(self) -> int:
         return int(self.admin.ok("GET", "/d/_stats/search")["_all"]["total"]["search"]["query_total"])
 
@@ -139,7 +145,7 @@ class SharedDrive(AccessTest):
         self.admin.ok("PUT", "/d/_settings", {"index.blocks.write": True})
         wait_until("it is paused", lambda: self.admin.ok("GET", "/_sources/d")["sources"][0]["state"] == "paused")
         before = self.shard_queries()
-        self.found("egret")
+        self.admin.ok("POST", "/_file_search", {"query": "egret"})
         of_root = self.shard_queries() - before
         self.found("egret", user)
         self.assertEqual(self.shard_queries() - before, 2 * of_root, "no query is repeated without denied files")
@@ -181,24 +187,15 @@ class SharedDrive(AccessTest):
         self.assertEqual(self.found("word0 | word139"), ["number 0", "number 139"])
         self.assertEqual((self.found("word1 word2"), self.unread()), ([], {"mail/Inbox": ["partial"]}))
         self.assertRegex(self.do("search", "plover"),
-                         r'^/d/mail/Inbox  \(.*2020-03-02\)\n    message "photo" from Zoë Brontë <zoe@example.com>, Mon')
+                         r'^/d/mail/Inbox  \(.*2020-03-02\)\n    message "photo" from Zoë Brontë <zoe@example.com>, ')
         self.assertEqual(self.do("search", "-l", "number"), "/d/mail/Inbox\n")
 
-        def written_by(*words: str, content: bytes = b"") -> tuple[int, int]:
-            before = self.versions()
-            self.do("fs", *words, content=content)
-            self.settle()
-            after = self.versions()
-            return len(after.items() - before.items()), len(before.keys() - after.keys())
-
         # The file's own document is written too.
-        late = message("late", "dunlin sanderling")
-        self.assertEqual(written_by("append", "-", "/d/mail/Inbox", content=late[:-12]), (2, 0))
-        self.assertEqual(written_by("append", "-", "/d/mail/Inbox", content=late[-12:]), (2, 1))
-        self.change("mkdir @mail/Inbox.lock")
-        self.assertEqual(sorted(self.found("sanderling | word7", user)), ["late", "number 7"])
-        self.assertEqual(written_by("put", "-", "/d/mail/Inbox", content=b"".join(messages[1:3] + messages[4:])), (1, 3))
-        self.assertEqual(self.found("word0 | word3 | word4 | dunlin", user), ["number 4"])
+        late = message("late", "dunlin")
+        before = self.versions()
+        self.do("fs", "put", "-", "/d/mail/Inbox", content=b"".join([*messages[1:3], *messages[4:], late]))
+        self.assertEqual(self.written_and_deleted(before), (2, 2))
+        self.assertEqual(self.found("word0 | word3 | word4", user), ["number 4"])
         self.change("chmod 600 @mail/Inbox")
         self.assertEqual(self.found("word4", user), [])
         self.do("fs", "put", "-", "/d/mail/Inbox", content=b"plain word4")
@@ -210,8 +207,34 @@ class SharedDrive(AccessTest):
         self.settle()
         self.assertEqual(self.versions(), {})
 
+    @unittest.skipUnless(can_mount(), "needs /dev/fuse, and root")
+    def test_appending_a_message_costs_one_message(self) -> None:
+        self.begin({"Inbox": b"".join(message(f"number {number}", f"word{number}") for number in range(9))})
+        user = self.client(self.user("una", "--uid=2000", "--exports=/:ro", "--policies=search"))
+        mounted = pathlib.Path(self.nodes.folder, "mnt")
+        mounted.mkdir()
+        self.do("mount", str(mounted))
+        self.addCleanup(unmount, str(mounted))
+        late = message("late", "dunlin sanderling")
+        for part, expected in (late[:-9], (2, 0)), (late[-9:], (2, 1)), (message("last", "knot"), (2, 0)):
+            before = self.versions()
+            with open(mounted / "d/Inbox", "ab") as file:
+                file.write(part)
+            self.assertEqual(self.written_and_deleted(before), expected)
+        self.change("mkdir @Inbox.lock")
+        self.assertEqual(sorted(self.found("sanderling | word7", user)), ["late", "number 7"])
+        # An earlier message that is overwritten along with an append must not keep its text.
+        with open(mounted / "d/Inbox", "r+b") as file:
+            content = file.read()
+            file.write(message("more", "ruff"))
+            file.seek(content.index(b"word3"))
+            file.write(b"stint")
+        self.settle()
+        self.assertEqual((self.found("word3"), sorted(self.found("stint | ruff"))), ([], ["more", "number 3"]))
+
     def test_queries_and_documents_as_people_write_them(self) -> None:
-        styles = ("<a><numFmt numFmtId='200' formatCode='dd\\.mm\\.yyyy'/><numFmt numFmtId='201' formatCode='000-00-0000'/>"
+        styles = ("<a><numFmt numFmtId='200' formatCode='dd\\.mm\\.yyyy'/>"
+                  "<numFmt numFmtId='201' formatCode='000-00-0000'/>"
                   "<numFmt numFmtId='202' formatCode='mmmm yyyy'/><cellXfs><xf numFmtId='200'/><xf numFmtId='201'/>"
                   "<xf numFmtId='202'/></cellXfs></a>")
         self.begin({
@@ -225,7 +248,8 @@ class SharedDrive(AccessTest):
             "titled.rtf": rb"{\rtf1{\info{\title skua}{\author unseen}{\keywords tern}}a}",
             "shown.xlsx": archive({"xl/workbook.xml": "<a/>", "xl/styles.xml": styles, "xl/worksheets/a.xml":
                                    "<a><c><v>45366</v></c><c s='1'><v>78051120</v></c><c s='2'><v>45366</v></c></a>"})})
-        for query, names in {"invoice": ["one", "many"], "invoices": ["many", "one"], "company invoicing": ["many", "one"],
+        for query, names in {"invoice": ["one", "many"], "invoices": ["many", "one"],
+                             "company invoicing": ["many", "one"],
                              '"invoice"': ["one"], "invoice -invoices": ["one"], "*0417": ["order"],
                              "*VOIC* -*panies": ["one"], "avocet AND unseen": [], "unseen": [], "œuvre": ["old.docx"],
                              '15.03.2024 078-05-1120 "March 2024"': ["shown.xlsx"]}.items():

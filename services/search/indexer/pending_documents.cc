@@ -102,7 +102,7 @@ Json pending_query(const Extractors& extractors, bool splits_mailboxes) {
     unmarked["bool"].add("must_not", field_query("term", kSyncStampField, marks[0]));
     Json& unmarked_extensions = unmarked["bool"]["filter"].push(Json())["terms"]["extension"];
     for (const DocumentType& type : document_types()) {
-        Json extensions;
+        Json extensions = Json::array();
         for (std::string& extension : split_list(type.extensions, ' ')) {
             if (!type.is_text) unmarked_extensions.push(extension);
             extensions.push(std::move(extension));

@@ -1,7 +1,8 @@
 // Selects the files of an attached index that await text extraction.
 //
 // These are the files with the status "pending", and those that were indexed without a reader that the node has now,
-// as by an earlier release, or with less memory. To tell them, each file has a mark for each reader of the node that indexed it, and a
+// as by an earlier release, or with less memory.
+// To tell them, each file has a mark for each reader of the node that indexed it, and a
 // document for each reader that has had it. The marks are further values of `sync.stamp`, which every index maps, and
 // sort after the stamp.
 #pragma once

@@ -86,7 +86,7 @@ bool shows_no_text(std::string_view type, std::string_view name) {
            extension == "jpg" || extension == "jpeg" || extension == "png";
 }
 
-// Apple Mail marks attached pictures as inline. Unlike those within a text, they have no id by which it could show them.
+// Apple Mail marks attached pictures as inline. Unlike those within a text, they have no Content-ID.
 bool is_attached(MimePart* part) {
     constexpr size_t kLogoBytesMax = 32 << 10;
     const std::string disposition = ascii_lowered(part->headers["content-disposition"]);

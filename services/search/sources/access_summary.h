@@ -39,7 +39,7 @@ class AccessSummary {
     // Forgets the directories at and below the changed names. The caller notes those that exist.
     void note_changes(const SourceChanges& changes, uint64_t position);
     void note(const SourceEntry& entry, const Protection& protection);  // Of a file, the key may be empty.
-    // The directories for which it is unknown what follows them, with only their keys and parents. Each needs set_next().
+    // The directories whose next sibling is unknown, with only their keys and parents. Each needs set_next().
     std::vector<SourceEntry> take_unbounded(size_t count);
     void set_next(const std::string& key, std::string_view name);  // Empty: it is the last in its parent.
 

@@ -100,13 +100,14 @@ async function results(route, words) {
       ? "Ranked by meaning and words"
       : `${total.relation === "eq" ? "" : "At least "}${count(total.value, route.query.unread ? "file" : "result")}`;
   const next = from + HITS_PER_PAGE;
+  const items = hits.map((hit) => hitItem(route, hit));
   return [
     response.incomplete && h("p", "notice", "Not all files could be searched. Results may be missing."),
     failure && h("p", "notice", `Searched by words only: ${failure}.`),
     from === 0 && hits[0]?.match === "similar" && h("p", "notice", "No exact match. These files are only similar."),
     hits.length === 0
       ? blank("No results", !route.query.unread && "Try fewer words, or use * for the rest of a word: invoi* or *0417.")
-      : [h("p", { class: "soft", role: "status" }, `${found} in ${took} ms`), h("ol", "hits", hits.map((hit) => hitItem(route, hit)))],
+      : [h("p", { class: "soft", role: "status" }, `${found} in ${took} ms`), h("ol", "hits", items)],
     !route.query.unread && unreadCount(route, response),
     statusCounts("Not fully searchable by meaning", response.unembedded, response.counts_relation),
     pager(route, next < Math.min(total.value, RESULT_WINDOW_HITS) ? String(next) : null),
