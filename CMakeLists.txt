@@ -114,8 +114,8 @@ sandstore_library(services/crypto USES net/tls actors/chunk NEEDS openssl)
 sandstore_library(services/access USES actors/keyspace actors/root services/crypto services/policy NEEDS openssl)
 sandstore_library(services/oidc COLD USES net/curl services/access LINK PkgConfig::CJOSE NEEDS openssl)
 sandstore_library(services/http USES net/http_stream services/access NEEDS openssl)
-sandstore_library(services/s3/protocol USES net/http_stream services/crypto services/objects LINK PkgConfig::PUGIXML
-                  NEEDS openssl)
+sandstore_library(services/s3/protocol USES net/curl net/http_stream services/crypto services/objects
+                  LINK PkgConfig::PUGIXML NEEDS openssl)
 sandstore_library(services/feed/jobs COLD USES net/curl services/feed services/s3/protocol services/status
                   NEEDS openssl)
 sandstore_library(services/s3 USES services/feed/jobs services/http services/s3/protocol NEEDS openssl

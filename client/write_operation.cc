@@ -656,6 +656,7 @@ void WriteOperation::on_committed(CallEnd end, Work& work) {
     *reply.mutable_status() = result.status();
     *reply.mutable_attributes() = result.attributes();
     reply.set_offset(write_.append() ? result.offset() : write_.offset());
+    reply.set_overwrote(result.object().overwrote());
     if (result.has_delegation()) *reply.mutable_delegation() = result.delegation();
     if (result.has_read_lease()) *reply.mutable_read_lease() = result.read_lease();
     if (result.has_crowded() && given_back_.empty()) {

@@ -9,7 +9,10 @@
 #include <vector>
 
 #include "runtime/log_file.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
+#include "runtime/text/log_text.h"
 
 namespace sandstore {
 
@@ -64,28 +67,31 @@ static std::string format_time(uint64_t wall_us) {
 
 // A value with spaces, quotes or control characters is quoted, so that a line is always one line and can be taken
 // apart.
-static void append_quoted(std::string* out, std::string_view text) {
+static void append_quoted(std::string* out, std::string_view raw) {
+    const std::string valid = escape_invalid_utf8(raw);
     out->push_back('"');
-    for (const char c : text) {
-        const auto byte = static_cast<unsigned char>(c);
-        if (c == '"' || c == '\\') {
-            out->push_back('\\');
-            out->push_back(c);
+    for (std::string_view text = valid; !text.empty();) {
+        const auto byte = static_cast<unsigned char>(text[0]);
+        size_t bytes = 1;
+        if (const char32_t layout = leading_layout_character(text)) {
+            str_append(out, str_format("\\u%04x", static_cast<unsigned>(layout)));
+            bytes = layout < 0x800 ? 2 : 3;
+        } else if (byte == 0xc2 && static_cast<unsigned char>(text[1]) < 0xa0) {
+            str_append(out, str_format("\\u%04x", static_cast<unsigned char>(text[1])));
+            bytes = 2;
         } else if (byte < 0x20 || byte == 0x7f) {
             str_append(out, str_format("\\u%04x", byte));
         } else {
-            out->push_back(c);
+            if (byte == '"' || byte == '\\') out->push_back('\\');
+            out->push_back(text[0]);
         }
+        text.remove_prefix(bytes);
     }
     out->push_back('"');
 }
 
 static bool is_plain(std::string_view text) {
-    if (text.empty()) return false;
-    for (const char c : text) {
-        if (static_cast<unsigned char>(c) <= 0x20 || c == '"' || c == '=' || c == 0x7f) return false;
-    }
-    return true;
+    return !text.empty() && text.find_first_of(" \"=") == text.npos && one_line(escape_invalid_utf8(text)) == text;
 }
 
 std::string Logger::format(LogLevel level, uint64_t wall_us, std::string_view actor, std::string_view text,
@@ -95,20 +101,21 @@ std::string Logger::format(LogLevel level, uint64_t wall_us, std::string_view ac
         str_append(&line, "{\"time\":\"", format_time(wall_us), "\",\"level\":\"", level_name(level), "\",\"node\":");
         append_quoted(&line, node_id_);
         str_append(&line, ",\"actor\":\"", actor, "\",\"message\":");
-        append_quoted(&line, text);
+        append_quoted(&line, redact_secrets(text));
         for (const LogField& field : fields) {
             str_append(&line, ",\"", field.name, "\":");
-            append_quoted(&line, field.value);
+            append_quoted(&line, redact_secrets(field.value));
         }
         line += '}';
     } else {
-        str_append(&line, format_time(wall_us), " ", level_name(level), " ", node_id_, " ", actor, " ", text);
+        str_append(&line, format_time(wall_us), " ", level_name(level), " ", node_id_, " ", actor, " ",
+                   one_line(escape_invalid_utf8(redact_secrets(text))));
         for (const LogField& field : fields) {
             str_append(&line, " ", field.name, "=");
-            if (is_plain(field.value)) {
-                line += field.value;
+            if (const std::string value = redact_secrets(field.value); is_plain(value)) {
+                line += value;
             } else {
-                append_quoted(&line, field.value);
+                append_quoted(&line, value);
             }
         }
     }

@@ -7,6 +7,7 @@
 #include "actors/directory_bucket/source_guard.h"
 #include "actors/fs/moved_files.h"
 #include "actors/objects/object_keys.h"
+#include "runtime/features/objects.h"
 
 namespace sandstore {
 
@@ -219,6 +220,7 @@ class FileObjectChange {
         if (exists_ && when_.level >= feature::kFileIdentity &&
             current_.modified_us() / 1'000'000 == when_.time_us / 1'000'000)
             ++files_.inodes_.edit(id)->change_time_us;
+        if (exists_ && when_.level >= feature::kOverwriteCounts) result_->mutable_object()->set_overwrote(true);
         files_.fill_attributes(id, result_->mutable_attributes());
         return {};
     }

@@ -156,6 +156,8 @@ void FileService::answer_query(pb::QueryResult* result, Payload payload, Pending
     // The first change of a new cluster is planned before its leader has raised the level.
     if (result->has_identities() && (feature_level_ >= feature::kOwnUids || (log_is_new_ && feature_level_ == 1)))
         result->mutable_identities()->set_has_own_uids(true);
+    if (result->has_identities() && feature_level_ >= feature::kExpiringPeople)
+        result->mutable_identities()->set_has_expiring_people(true);
     if (pending.query.has_stat_file_system()) {
         result->set_disk_total_bytes(nodes_.disk_total_bytes());
         result->set_disk_free_bytes(nodes_.disk_free_bytes());

@@ -40,10 +40,26 @@ void Namespace::tell_directory(uint64_t id, const Occasion& when, pb::MutationRe
 }
 
 Outcome Namespace::stat(const pb::Stat& query, pb::QueryResult* result) const {
+    constexpr size_t kEntriesScannedForNameMax = 20'000;
     uint64_t inode = 0;
     if (Outcome outcome = locate_existing(query.at(), &inode); !outcome.ok()) return outcome;
     fill_attributes(inode, result->mutable_attributes());
-    if (!query.with_path() || !inodes_.at(inode).is_directory()) return {};
+    if (query.with_any_path() && !inodes_.at(inode).is_directory()) {
+        // Like a directory, a file does not know its name.
+        const uint64_t home = inodes_.at(inode).home;
+        if (home == 0 || is_removed(home)) return {};
+        std::string path = path_of(home);
+        if (path.empty() && home != kRootInode) return {};
+        path += '/';
+        size_t scanned = 0;
+        inodes_.for_each_entry(home, "", [&](const std::string& name, uint64_t child) {
+            if (child == inode) path += name;
+            return child != inode && ++scanned < kEntriesScannedForNameMax;
+        });
+        result->set_value(std::move(path));
+        return {};
+    }
+    if (!(query.with_path() || query.with_any_path()) || !inodes_.at(inode).is_directory()) return {};
     if (is_removed(inode)) return pb::STATUS_ENOENT;
     result->set_value(path_of(inode));
     return {};

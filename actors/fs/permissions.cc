@@ -238,6 +238,7 @@ Outcome Permissions::may_get_attribute(const pb::GetExtendedAttribute& query) {
 Outcome Permissions::check(const pb::Query& query) {
     switch (query.operation_case()) {
         case pb::Query::kStat:
+            if (query.stat().with_any_path()) return pb::STATUS_EPERM;  // The caller may be unable to list the name.
             return query.stat().with_path() ? may_see_path(query.stat().at())
                                             : may_look(query.stat().at(), AtEnd::kFollow, 0);
         case pb::Query::kListDirectory:  // It tells attributes, too.

@@ -94,6 +94,7 @@ class Step {
             return pb::REFUSAL_NOT_RESERVED;
         }
         add(std::move(object), named);
+        if (exists && when_.level >= feature::kOverwriteCounts) result_->set_overwrote(true);
         return pb::REFUSAL_NONE;
     }
 

@@ -40,6 +40,7 @@ DEFINE_bool(record_disabled, false, "disable the user, access key or provider, s
 DEFINE_string(record_requests, "", "rate limit in requests per second, on each node; 0: no limit");
 DEFINE_string(record_bytes, "", "rate limit in bytes per second, on each node, such as 10MiB; 0: no limit");
 DEFINE_string(record_in_flight, "", "maximum number of concurrent requests on each node; 0: no limit");
+DEFINE_bool(force_user_removal, false, "remove the users; without this flag the command is a dry run");
 DEFINE_bool(import_dry_run, false, "only show what would be imported and skipped");
 DEFINE_string(
     import_root_user, "",
@@ -213,7 +214,8 @@ void print_list(const RecordKind& kind, const Json::Value& records) {
     for (const RecordField& field : kind.fields) {
         const bool is_used = std::any_of(records.begin(), records.end(),
                                          [&](const Json::Value& one) { return one.isMember(field.name); });
-        const bool is_in_name = field.type == Type::kClaim && std::string_view(field.name) != "login";
+        const bool is_in_name = field.type == Type::kClaim && std::string_view(field.name) != "login" &&
+                                std::string_view(field.name) != "expires";
         if (is_used && field.type != Type::kDocument && !is_in_name) names.push_back(field.name);
     }
     std::vector<std::vector<std::string>> rows = {names};
@@ -352,10 +354,44 @@ int user_command(int argc, char** argv) {
     return run_subcommand({"user", "manage users and their permissions.", "[flags]", kNotes}, commands, argc, argv);
 }
 
+int provider_remove_users(int argc, char** argv) {
+    const CommandSpec spec = {
+        .name = "provider remove-users",
+        .summary = "Remove the users that a provider has enrolled, to free their space.",
+        .usage = "sandstore provider remove-users [flags] NAME",
+        .groups = {{"Removal", {"force=force_user_removal"}}, with_security({"Cluster", {"servers", "timeout"}})},
+        .positionals_min = 1,
+        .positionals_max = 1,
+        .positionals_name = "NAME",
+        .notes =
+            "Users that an administrator has changed or disabled are kept. The others keep their keys and files,\n"
+            "and are enrolled again at their next sign-on. The provider may have been removed.",
+        .command_line_only = {"force"}};
+    const ParsedCommandLine parsed = parse_flags(argc, argv, spec);
+    if (parsed.exit_code) return finish(parsed);
+    const std::string path = str_cat("providers/", parsed.positionals[0], "/users");
+    Json::Value left = call("GET", path);
+    const Json::UInt found = left["removable"].asUInt();
+    Json::UInt removed = 0;
+    // Sign-ons may add users all the while, so this ends after as many as there were.
+    while (FLAGS_force_user_removal && removed < found && left["removable"].asUInt() > 0) {
+        left = call("DELETE", path);
+        removed += left["removed"].asUInt();
+    }
+    std::printf("%s %u users, and %s %u with settings of their own.%s\n",
+                FLAGS_force_user_removal ? "Removed" : "Would remove", FLAGS_force_user_removal ? removed : found,
+                FLAGS_force_user_removal ? "kept" : "keep", left["kept"].asUInt(),
+                FLAGS_force_user_removal || found == 0 ? "" : " Use --force to remove them.");
+    return 0;
+}
+
 int provider_command(int argc, char** argv) {
+    std::vector<Command> commands = commands_for<kProviders>();
+    commands.push_back(
+        {"remove-users", provider_remove_users, "remove the users that a provider has enrolled", "remove-users NAME"});
     return run_subcommand(
-        {"provider", "manage OpenID Connect providers for single sign-on.", "[flags]", kProviderNotes},
-        commands_for<kProviders>(), argc, argv);
+        {"provider", "manage OpenID Connect providers for single sign-on.", "[flags]", kProviderNotes}, commands, argc,
+        argv);
 }
 
 int group_command(int argc, char** argv) {

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <vector>
 
+#include "net/user_agent.h"
 #include "runtime/check.h"
 #include "runtime/text.h"
 #include "runtime/text/percent.h"
@@ -70,6 +71,7 @@ void RpcClient::start(std::string_view method, const Proto& request) {
                                                     {":authority", authority_},
                                                     {"content-type", "application/grpc"},
                                                     {"te", "trailers"},
+                                                    {"user-agent", user_agent()},
                                                     {"token", token}};
     std::vector<nghttp2_nv> headers;
     for (auto& [name, value] : fields) {

@@ -5,6 +5,7 @@
 #include <stdexcept>
 
 #include "apps/common/key_flags.h"
+#include "apps/gateways/audit_webhook.h"
 #include "apps/gateways/minio_mode.h"
 #include "net/channel.h"
 #include "net/sleep.h"
@@ -35,7 +36,6 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kSecretBytesMin = 16;
-constexpr uint64_t kWebhookTimeoutMs = 2'000;
 
 const FlagRule kIdentitiesRule("identities", one_of({"optional", "required"}));
 const FlagRule kAuditSizeRule("audit_file_size", size_between(0, uint64_t{1} << 40));
@@ -44,12 +44,6 @@ const FlagRule kWebhookRule("audit_webhook", {"http://... or https://...", [](st
                                                   return url.empty() || url.starts_with("http://") ||
                                                          url.starts_with("https://");
                                               }});
-
-std::string post(const std::string& url, const std::string& json) {
-    const HttpAnswer answer = http_call(url, json, kWebhookTimeoutMs);
-    if (answer.code / 100 == 2) return "";
-    return str_cat("audit webhook: ", answer.code == 0 ? answer.error : str_cat("HTTP status ", answer.code));
-}
 
 }  // namespace
 
@@ -103,7 +97,7 @@ NodeGates make_gates(EventRuntime& runtime, const NodeOptions& node) {
         throw std::runtime_error(
             "--audit-webhook with https:// needs --tls-ca, the CA that signed the webhook's certificate");
     }
-    if (!FLAGS_audit_webhook.empty()) options.audit.webhook = std::bind_front(post, FLAGS_audit_webhook);
+    if (!FLAGS_audit_webhook.empty()) options.audit.webhook = make_audit_webhook(FLAGS_audit_webhook);
     const DelayedCalls::Sleep sleep = std::bind_front(sleep_on, runtime.base());
     const auto keeper = std::make_shared<Gatekeeper>(sleep, runtime.dispatcher(), std::move(options));
     keeper->set_providers(oidc::make_providers(runtime.base(), *keeper));

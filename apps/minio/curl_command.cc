@@ -79,7 +79,8 @@ int curl_command(int argc, char** argv) {
                                                            .response_bytes_max = kCurlResponseBytesMax,
                                                            .timeout_ms = options->timeout_ms,
                                                            .is_direct = true,
-                                                           .skips_verification = options->skips_verification});
+                                                           .skips_verification = options->skips_verification,
+                                                           .is_verbatim = true});
     const bool is_error = options->fails_on_error && response.code >= 400;
     std::string text = response.body;
     if (options->is_head && response.code != 0) {

@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "net/channel.h"
+#include "net/user_agent.h"
 #include "runtime/text.h"
 
 namespace sandstore {
@@ -148,7 +149,7 @@ HttpResponse http_request(const HttpRequestParts& parts, uint64_t timeout_ms) {
     const std::optional<HttpUrl> url = HttpUrl::parse(parts.url, &response.error);
     if (!url) return {{0, str_cat("bad URL: ", response.error), ""}};
     if (url->is_secure && !program_security()) return {{0, "bad URL: https:// needs --tls-ca", ""}};
-    HttpHeaders headers = {{"Host", url->authority}, {"Connection", "close"}};
+    HttpHeaders headers = {{"Host", url->authority}, {"Connection", "close"}, {"User-Agent", user_agent()}};
     if (!parts.authorization.empty()) headers["Authorization"] = parts.authorization;
     if (!parts.json_body.empty()) headers["Content-Type"] = "application/json";
     for (const HostPort& address : url->resolve(&response.error)) {

@@ -118,6 +118,8 @@ void print_request_line(const Json::Value& record) {
     if (record.isMember("error")) str_append(&result, result.empty() ? "" : " ", text("error"));
     std::string more;
     if (record.isMember("missing_permission")) more = "  denied " + text("missing_permission");
+    if (record.isMember("denied_by"))
+        str_append(&more, text("denied_by").starts_with("statement") ? " by the Deny in " : " by ", text("denied_by"));
     if (record["slow"].asBool()) str_append(&more, "  (", time_parts_text(record["time_ms"]), ")");
     constexpr size_t kUpToSeconds = 19;
     std::printf("%sZ  %s  %-19s  %-6s  %-8s  %-18s  %-18s  %8s  %s%s\n", text("time").substr(0, kUpToSeconds).c_str(),
@@ -127,10 +129,33 @@ void print_request_line(const Json::Value& record) {
 }
 
 void print_request_details(const Json::Value& record) {
-    for (const char* field : {"id", "trace_id", "time", "node", "api", "operation", "method", "path", "bucket",
-                              "address", "user", "access_key", "status", "error", "message", "missing_permission",
-                              "resource", "received_bytes", "sent_bytes"}) {
-        if (record.isMember(field)) std::printf("%-19s %s\n", field, one_line(record[field].asString()).c_str());
+    for (const char* field : {"id",
+                              "trace_id",
+                              "time",
+                              "node",
+                              "api",
+                              "operation",
+                              "method",
+                              "path",
+                              "bucket",
+                              "address",
+                              "user",
+                              "access_key",
+                              "status",
+                              "error",
+                              "message",
+                              "missing_permission",
+                              "denied_by",
+                              "resource",
+                              "item",
+                              "refused_items",
+                              "received_bytes",
+                              "sent_bytes"}) {
+        // Granting the permission would not lift a Deny.
+        const bool is_denied = std::string_view(field) == "missing_permission" && record.isMember("denied_by");
+        if (record.isMember(field))
+            std::printf("%-19s %s\n", is_denied ? "denied_permission" : field,
+                        one_line(record[field].asString()).c_str());
     }
     const std::string parts = time_parts_text(record["time_ms"]);
     std::printf("%-19s %s%s\n\n", "duration", duration_text(record["duration_ms"]).c_str(),
@@ -198,7 +223,10 @@ int requests_command(int argc, char** argv) {
         .positionals_max = 1,
         .positionals_name = "ID",
         .letters = {{'f', "follow"}},
-        .notes = "ID is a request ID or a trace ID, and shows the whole record. It needs cluster:ListRequests.",
+        .notes =
+            "ID is a request ID or a trace ID, and shows the whole record. It needs cluster:ListRequests.\n"
+            "Ordinary misses, such as NoSuchKey and ENOENT, are shown only with ID, --status, --bucket, --path,\n"
+            "--operation or --follow.",
         .command_line_only = {"follow", "limit", "status", "slower_than", "api", "user", "bucket", "path", "node",
                               "operation", "address"},
     };

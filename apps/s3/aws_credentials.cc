@@ -1,9 +1,11 @@
 #include "apps/s3/aws_credentials.h"
 
 #include <cstdio>
+#include <memory>
 #include <stdexcept>
 
 #include "apps/s3/aws_profile.h"
+#include "net/curl/response_policy.h"
 #include "net/curl/service_client.h"
 #include "runtime/event_runtime.h"
 #include "runtime/flags.h"
@@ -28,14 +30,15 @@ std::string read_token_file(const std::string& path) {
     return std::string(trim_blanks(*token));
 }
 
-std::string ask_for_keys(ServiceRequest request, const std::string& ca_file) {
+// A source keeps its client, which remembers a Retry-After.
+using KeyClient = std::shared_ptr<ServiceClient>;
+
+std::string ask_for_keys(ServiceRequest request, const KeyClient& client) {
     request.timeout_ms = kCredentialTimeoutMs;
-    ServiceResponse response = ServiceClient(ca_file).send(request);
+    ServiceResponse response = client->send(request);
     if (response.code == 200) return std::move(response.body);
-    if (response.code != 0)
-        response.error =
-            str_cat("HTTP status ", response.code, " ", one_line(response.body.substr(0, kCredentialErrorBytesMax)));
-    throw std::runtime_error(str_cat(request.url, ": ", response.error));
+    const std::string body = one_line(response.body.substr(0, kCredentialErrorBytesMax));
+    throw std::runtime_error(str_cat(request.url, ": ", describe_failure(response), body.empty() ? "" : " ", body));
 }
 
 AwsKeys keys_in_json(std::string_view text, const char* token_field) {
@@ -62,17 +65,17 @@ AwsKeys keys_of_process(const std::string& command) {
     return keys_in_json(text, "SessionToken");
 }
 
-AwsKeys keys_of_container(const std::string& url, const std::string& ca_file) {
+AwsKeys keys_of_container(const std::string& url, const KeyClient& client) {
     Environment aws = process_environment();
     const std::string& token_file = aws["AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"];
     const std::string token =
         token_file.empty() ? aws["AWS_CONTAINER_AUTHORIZATION_TOKEN"] : read_token_file(token_file);
     ServiceRequest request{.url = url, .is_direct = true};
     if (!token.empty()) request.headers["authorization"] = token;
-    return keys_in_json(ask_for_keys(request, ca_file), "Token");
+    return keys_in_json(ask_for_keys(request, client), "Token");
 }
 
-AwsKeys keys_of_web_identity(AwsProfile role, const std::string& region, const std::string& ca_file) {
+AwsKeys keys_of_web_identity(AwsProfile role, const std::string& region, const KeyClient& client) {
     Environment aws = process_environment();
     std::string url = aws["AWS_ENDPOINT_URL_STS"].empty() ? aws["AWS_ENDPOINT_URL"] : aws["AWS_ENDPOINT_URL_STS"];
     // Other services answer STS requests at their S3 address. AWS does not.
@@ -84,7 +87,7 @@ AwsKeys keys_of_web_identity(AwsProfile role, const std::string& region, const s
                 "&RoleSessionName=", url_encode(session.empty() ? "sandstore" : session),
                 "&WebIdentityToken=", url_encode(read_token_file(role["web_identity_token_file"])));
     const Element reply = Element::parse(
-        ask_for_keys({"POST", url, {{"content-type", "application/x-www-form-urlencoded"}}, form}, ca_file), "");
+        ask_for_keys({"POST", url, {{"content-type", "application/x-www-form-urlencoded"}}, form}, client), "");
     const Element& keys = reply["AssumeRoleWithWebIdentityResult"]["Credentials"];
     return {keys["AccessKeyId"].text, keys["SecretAccessKey"].text, keys["SessionToken"].text,
             parse_xml_time(keys["Expiration"].text).value_or(0)};
@@ -102,7 +105,7 @@ std::function<AwsKeys()> configured_source(const std::string& region, const std:
                    {"role_session_name", aws["AWS_ROLE_SESSION_NAME"]}};
     }
     if (profile.contains("web_identity_token_file"))
-        return std::bind_front(keys_of_web_identity, profile, region, ca_file);
+        return std::bind_front(keys_of_web_identity, profile, region, std::make_shared<ServiceClient>(ca_file));
     if (profile.contains("role_arn") || profile.contains("sso_role_name")) {
         throw std::invalid_argument(
             "the AWS profile assumes a role or uses SSO; use another one with `credential_process = aws configure "
@@ -113,7 +116,7 @@ std::function<AwsKeys()> configured_source(const std::string& region, const std:
     const std::string& relative = aws["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"];
     const std::string url =
         relative.empty() ? aws["AWS_CONTAINER_CREDENTIALS_FULL_URI"] : kEcsCredentialOrigin + relative;
-    if (!url.empty()) return std::bind_front(keys_of_container, url, ca_file);
+    if (!url.empty()) return std::bind_front(keys_of_container, url, std::make_shared<ServiceClient>(ca_file));
     return nullptr;
 }
 

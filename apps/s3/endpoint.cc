@@ -100,7 +100,8 @@ Reply Endpoint::attempt(Request request, std::string_view body, const BucketRout
                                              .body = body,
                                              .response_bytes_max = kPartBytesMax,
                                              .is_direct = options_.is_direct,
-                                             .skips_verification = skips_verification});
+                                             .skips_verification = skips_verification,
+                                             .is_verbatim = true});
     if (response.failure == ServiceResponse::Failure::kUnreachable)
         return {0, {}, str_cat(origin, " is not responding: ", response.error)};
     if (response.code == 0) {
@@ -115,11 +116,12 @@ Reply Endpoint::attempt(Request request, std::string_view body, const BucketRout
 }
 
 bool Endpoint::wait_after(const Reply& failure, Retries* retries) {
-    if (!is_transient(failure)) return false;
+    const ResponseClass response = classify_reply(failure, wall_us());
+    if (!response.is_transient()) return false;
     if (retries->failures() == kSilentFailuresMax && !has_reported_outage_.exchange(true))
         std::fprintf(stderr, "sandstore: %s; retrying for up to %s\n", one_line(why_of(failure)).c_str(),
                      FLAGS_retry_for.c_str());
-    return retries->wait(std::chrono::seconds(retry_after_s(failure)), interrupted);
+    return retries->wait(std::chrono::milliseconds(response.retry_after_us / 1000), interrupted);
 }
 
 // The lock makes concurrent requests wait for one search.

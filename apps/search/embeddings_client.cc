@@ -3,13 +3,15 @@
 #include <gflags/gflags.h>
 
 #include <algorithm>
-#include <atomic>
+#include <functional>
+#include <memory>
+#include <stdexcept>
+#include <utility>
 
-#include <chrono>
 #include "apps/operator/http_request.h"
 #include "apps/terminal/units.h"
-#include "net/curl/service_client.h"
-#include "runtime/async/scope_exit.h"
+#include "net/curl/outside_client.h"
+#include "net/curl/response_policy.h"
 #include "runtime/flags.h"
 #include "runtime/input_text.h"
 #include "runtime/one_line.h"
@@ -17,11 +19,9 @@
 #include "search/base/error.h"
 #include "search/base/values.h"
 #include "search/mapping/vector_field.h"
-#include "services/s3/protocol/words.h"
-#include "services/shards/worker_pool.h"
 
 DEFINE_string(search_embeddings_url, "",
-              "OpenAI-compatible embeddings server for semantic search; without a path, /v1/embeddings");
+              "OpenAI-compatible embeddings server for semantic search; a base URL is completed with /embeddings");
 DEFINE_string(search_embeddings_model, "default", "name of the model that the embeddings server is asked for");
 DEFINE_string(search_embeddings_key_file, "",
               "file with the API key of the embeddings server, read for each request; empty: send no key");
@@ -90,19 +90,6 @@ std::string server_message_in(std::string_view body) {
     }
 }
 
-// Retry-After has seconds or a date. Returns 0 without it.
-uint64_t retry_after_us_in(const ServiceHeaders& headers) {
-    constexpr int64_t kSecondUs = 1'000'000;
-    constexpr int64_t kRetryAfterMaxS = 3600;
-    const auto header = headers.find("retry-after");
-    if (header == headers.end()) return 0;
-    int64_t seconds = search::parse_int64(header->second).value_or(0);
-    if (const std::optional<uint64_t> date_us = s3::parse_http_time(header->second))
-        seconds = static_cast<int64_t>(*date_us) / kSecondUs -
-                  std::chrono::system_clock::now().time_since_epoch() / std::chrono::seconds(1);
-    return std::clamp<int64_t>(seconds, 0, kRetryAfterMaxS) * kSecondUs;
-}
-
 EmbeddingReply embedding_reply_of(const ServiceResponse& response, size_t count) {
     using Outcome = EmbeddingReply::Outcome;
     const int code = response.code;
@@ -114,72 +101,79 @@ EmbeddingReply embedding_reply_of(const ServiceResponse& response, size_t count)
             return {.outcome = Outcome::kRefused, .error = "invalid response", .server_message = error.reason};
         }
     }
-    EmbeddingReply reply = {.error = str_cat("HTTP status ", code)};
+    EmbeddingReply reply = {.error = describe_failure(response)};
     if (code == 401 || code == 403) {
         reply.error += "; check --search-embeddings-key-file";  // The server's message may quote the key.
         return reply;
     }
-    if (code == 429 || code == 503) reply.retry_after_us = retry_after_us_in(response.headers);
-    if (code == 429 || reply.retry_after_us != 0) reply.outcome = Outcome::kBusy;
-    // llama.cpp refuses a text that is too long with 500.
-    if (code == 400 || code == 413 || code == 422 || code == 500) reply.outcome = Outcome::kRefused;
+    const ResponseClass found = classify_response(response);
+    reply.retry_after_us = found.retry_after_us;
+    if (found.kind == ResponseClass::kThrottled) {
+        reply.outcome = Outcome::kBusy;
+    } else if (code == 400 || code == 413 || code == 422 || found.kind == ResponseClass::kServerError) {
+        reply.outcome = Outcome::kRefused;  // llama.cpp refuses a text that is too long with 500.
+    } else if (code == 404) {
+        reply.error += "; check the path of --search-embeddings-url, and --search-embeddings-model";
+    }
     reply.server_message = server_message_in(response.body);
     return reply;
 }
 
 class EmbeddingsClient final : public search::EmbeddingServer {
  public:
-    EmbeddingsClient(event_base* loop, HttpUrl url) : url_(std::move(url)), pool_(loop, kEmbeddingThreads) {}
+    EmbeddingsClient(event_base* loop, HttpUrl url)
+        : url_(std::move(url)), queries_(loop, kEmbeddingThreads), documents_(loop, kEmbeddingThreads) {}
 
     std::string address() const override { return url_.authority; }
 
     Task<EmbeddingReply> embed(std::vector<std::string> texts, Lane lane) override {
-        using PoolLane = search::WorkerPool::Lane;
-        const auto call = std::make_shared<Call>();
-        call->texts = std::move(texts);
-        const ScopeExit abandon([call] { call->is_abandoned = true; });
-        const Awaited<bool> ended;
-        pool_.post(
-            lane == Lane::kQueries ? PoolLane::kRequests : PoolLane::kWrites, [this, call] { send(call.get()); },
-            [done = ended.callback()] { done(true); });
-        co_await ended;
-        co_return std::move(call->reply);
+        const auto reply = std::make_shared<EmbeddingReply>();
+        OutsideCall call;
+        call.request = {.method = "POST",
+                        .url = url_.origin() + url_.target,
+                        .headers = {{"accept", "application/json"}, {"content-type", "application/json"}},
+                        .response_bytes_max = kEmbeddingResponseBytesMax,
+                        .silence_ms = kEmbeddingSilenceMs};
+        call.parse = [reply, count = texts.size()](ServiceResponse* response) {
+            *reply = embedding_reply_of(*response, count);
+        };
+        call.sign = std::bind_front(&EmbeddingsClient::complete_call, this, std::move(texts));
+        const ServiceResponse response =
+            co_await (lane == Lane::kQueries ? queries_ : documents_).send(std::move(call));
+        if (response.code == 0) reply->error = response.error;
+        co_return std::move(*reply);
     }
 
  private:
-    struct Call {
-        std::atomic<bool> is_abandoned = false;
-        std::vector<std::string> texts;
-        EmbeddingReply reply;
-    };
-
-    // Runs on a worker.
-    void send(Call* call) {
-        if (call->is_abandoned) return;
-        ServiceHeaders headers = {{"accept", "application/json"}, {"content-type", "application/json"}};
+    // Runs on the thread that sends the call. Throws std::runtime_error if the key file is unusable.
+    void complete_call(const std::vector<std::string>& texts, OutsideCall* call) const {
         if (!key_file_.empty()) {
-            headers.emplace("authorization", "Bearer " + read_embeddings_key(key_file_, &call->reply.error));
-            if (!call->reply.error.empty()) return;
+            std::string error;
+            call->request.headers.emplace("authorization", "Bearer " + read_embeddings_key(key_file_, &error));
+            if (!error.empty()) throw std::runtime_error(error);
         }
         search::Json request = search::Json::object({{"model", model_}});
-        for (const std::string& text : call->texts) request["input"].push(text);
-        const std::string body = request.dump();
-        const ServiceResponse response = client_.send({.method = "POST",
-                                                       .url = url_.origin() + url_.target,
-                                                       .headers = std::move(headers),
-                                                       .body = body,
-                                                       .response_bytes_max = kEmbeddingResponseBytesMax,
-                                                       .silence_ms = kEmbeddingSilenceMs,
-                                                       .is_cancelled = [call] { return call->is_abandoned.load(); }});
-        call->reply = embedding_reply_of(response, call->texts.size());
+        for (const std::string& text : texts) request["input"].push(text);
+        call->body = request.dump();
     }
 
     const HttpUrl url_;
     const std::string model_ = FLAGS_search_embeddings_model;
     const std::string key_file_ = FLAGS_search_embeddings_key_file;
-    ServiceClient client_;
-    search::WorkerPool pool_;
+    OutsideClient queries_;
+    OutsideClient documents_;
 };
+
+// Providers publish the base URL of their API. It ends with its version, such as /v1 or /v1beta, or with /openai.
+std::string embeddings_target(std::string_view target) {
+    std::string_view path = target.substr(0, target.find('?'));
+    const std::string_view query = target.substr(path.size());
+    if (path.ends_with('/')) path.remove_suffix(1);
+    if (path.empty()) path = "/v1";
+    const std::string_view last = path.substr(path.rfind('/') + 1);
+    const bool is_version = last.size() > 1 && last[0] == 'v' && last[1] >= '0' && last[1] <= '9';
+    return is_version || last == "openai" ? str_cat(path, "/embeddings", query) : std::string(target);
+}
 
 }  // namespace
 
@@ -195,10 +189,7 @@ std::unique_ptr<search::Embeddings> embeddings_from_flags(event_base* loop, cons
     std::string error;
     std::optional<HttpUrl> url = HttpUrl::parse(FLAGS_search_embeddings_url, &error);
     if (!url) return nullptr;
-    // Providers publish the base URL of their API.
-    if (url->target == "/") url->target = "/v1";
-    if (url->target.ends_with("/v1")) url->target += '/';
-    if (url->target.ends_with("/v1/")) url->target += "embeddings";
+    url->target = embeddings_target(url->target);
     search::EmbeddingOptions options = {.model = FLAGS_search_embeddings_model,
                                         .query_prefix = FLAGS_search_embeddings_query_prefix,
                                         .document_prefix = FLAGS_search_embeddings_document_prefix,

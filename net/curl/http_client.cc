@@ -9,6 +9,7 @@
 
 #include "net/curl/trust_store.h"
 #include "net/event_handle.h"
+#include "net/user_agent.h"
 #include "runtime/input_text.h"
 #include "runtime/message_of.h"
 #include "runtime/text.h"
@@ -141,6 +142,7 @@ std::unique_ptr<Transfer> make_transfer(const Message& message, const HttpClient
     CURL* easy = transfer->easy.get();
     if (easy == nullptr) return nullptr;
     curl_easy_setopt(easy, CURLOPT_URL, transfer->url.c_str());
+    curl_easy_setopt(easy, CURLOPT_USERAGENT, user_agent().c_str());
     curl_easy_setopt(easy, CURLOPT_PRIVATE, transfer.get());
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer->error);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, &on_body);

@@ -6,10 +6,11 @@
 namespace sandstore {
 
 struct OutsideCall {
-    ServiceRequest request;  // Without its views of the next two.
+    ServiceRequest request;  // Without its views of the next two. `sign` may set the view of a body that it owns.
     std::string body;
-    std::string ca;                               // PEM. Empty: the system's CAs are trusted.
-    std::function<void(OutsideCall*)> sign = {};  // Runs first, possibly on another thread.
+    std::string ca;                                    // PEM. Empty: the system's CAs are trusted.
+    std::function<void(OutsideCall*)> sign = {};       // Runs first, possibly on another thread.
+    std::function<void(ServiceResponse*)> parse = {};  // Runs last, likewise, and throws nothing.
 };
 
 }  // namespace sandstore

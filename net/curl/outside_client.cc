@@ -18,7 +18,8 @@ struct OutsideClient::Job {
     std::atomic<bool> is_cancelled = false;
 };
 
-OutsideClient::OutsideClient(event_base* loop) : wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+OutsideClient::OutsideClient(event_base* loop, size_t threads_max)
+    : threads_max_(threads_max), wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
     SANDSTORE_CHECK(wake_.open(), "cannot create an eventfd: errno ", errno);
     const auto on_wake = [](evutil_socket_t, short, void* self) { static_cast<OutsideClient*>(self)->complete_jobs(); };
     wake_event_ = event_new(loop, wake_.number(), EV_READ | EV_PERSIST, on_wake, this);
@@ -36,13 +37,12 @@ OutsideClient::~OutsideClient() {
 }
 
 Task<ServiceResponse> OutsideClient::send(OutsideCall call) {
-    constexpr size_t kThreadsMax = 256;
     const Awaited<bool> ended;
     const auto job = std::make_shared<Job>();
     job->call = std::move(call);
     job->done = ended.callback();
     const ScopeExit cancel([job] { job->is_cancelled = true; });
-    if (threads_.size() < std::min(unfinished_ + 1, kThreadsMax)) threads_.emplace_back(&OutsideClient::serve, this);
+    if (threads_.size() < std::min(unfinished_ + 1, threads_max_)) threads_.emplace_back(&OutsideClient::serve, this);
     ++unfinished_;
     {
         const std::lock_guard lock(mutex_);
@@ -61,10 +61,11 @@ void OutsideClient::run(Job* job) {
         job->response = {0, ServiceResponse::Failure::kInvalidRequest, error.what()};
         return;
     }
-    call.request.body = call.body;
+    if (!call.body.empty()) call.request.body = call.body;
     call.request.only_ca = call.ca;
     call.request.is_cancelled = [job] { return job->is_cancelled.load(); };
     job->response = client_.send(call.request);
+    if (call.parse && !job->is_cancelled) call.parse(&job->response);
 }
 
 void OutsideClient::serve() {

@@ -20,7 +20,7 @@ namespace sandstore {
 // Threads start as they are needed. The loop must outlive this, and this its tasks.
 class OutsideClient {
  public:
-    explicit OutsideClient(event_base* loop);
+    explicit OutsideClient(event_base* loop, size_t threads_max = 256);  // Further calls wait for a thread.
     OutsideClient(const OutsideClient&) = delete;
     ~OutsideClient();
 
@@ -33,6 +33,7 @@ class OutsideClient {
     void run(Job* job);
     void complete_jobs();
 
+    const size_t threads_max_;
     ServiceClient client_;
     FileDescriptor wake_;
     event* wake_event_;

@@ -9,19 +9,18 @@ namespace {
 
 constexpr std::chrono::milliseconds kFirstContactPatience(3'000);
 constexpr std::chrono::milliseconds kFirstRetryPause(100);
-constexpr std::chrono::milliseconds kRetryAfterMax(60'000);
 constexpr int kPauseDoublingsMax = 5;
 
 std::chrono::milliseconds random_pause(int failures, std::chrono::milliseconds retry_after) {
     const std::chrono::milliseconds backoff = kFirstRetryPause * (1 << std::min(failures, kPauseDoublingsMax));
-    const std::chrono::milliseconds least = std::max(backoff / 2, std::min(retry_after, kRetryAfterMax));
+    const std::chrono::milliseconds least = std::max(backoff / 2, retry_after);
     std::random_device random;
     return least + std::chrono::milliseconds(random()) % std::max(backoff, least / 2);
 }
 
 }  // namespace
 
-bool Retries::wait(std::chrono::seconds retry_after, const std::function<bool()>& is_cancelled) {
+bool Retries::wait(std::chrono::milliseconds retry_after, const std::function<bool()>& is_cancelled) {
     auto now = std::chrono::steady_clock::now();
     if (failures_ == 0 && policy_.has_answered_) since_ = now;
     const auto deadline =

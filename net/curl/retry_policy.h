@@ -35,9 +35,9 @@ class Retries {
  public:
     explicit Retries(RetryPolicy& policy) : policy_(policy) {}
 
-    // Call after a transient failure. Sleeps, for at least `retry_after` up to a minute, and returns true if another
-    // attempt is due. Returns false at the deadline, or as soon as `is_cancelled` returns true.
-    bool wait(std::chrono::seconds retry_after, const std::function<bool()>& is_cancelled);
+    // Call after a transient failure. Sleeps, for at least `retry_after`, and returns true if another attempt is
+    // due. Returns false at the deadline, or as soon as `is_cancelled` returns true.
+    bool wait(std::chrono::milliseconds retry_after, const std::function<bool()>& is_cancelled);
     int failures() const { return failures_; }
 
  private:

@@ -7,10 +7,14 @@
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
+#include <optional>
 #include <stdexcept>
 #include <utility>
 
+#include "net/curl/response_policy.h"
 #include "net/curl/trust_store.h"
+#include "net/user_agent.h"
 #include "runtime/input_text.h"
 #include "runtime/text.h"
 
@@ -25,6 +29,8 @@ constexpr long kServiceBufferBytes = 512 << 10;
 constexpr int kCancelPollMs = 100;
 constexpr size_t kResponseHeaderBytesMax = 256 << 10;
 constexpr size_t kRememberedOriginsMax = 1024;
+constexpr size_t kRememberedPausesMax = 1024;
+constexpr size_t kRememberedRefusalBytesMax = 4096;
 
 bool is_loopback_url(std::string_view url) {
     url.remove_prefix(std::min(url.size(), url.find("//") + 2));
@@ -98,10 +104,9 @@ class ServiceExchange {
             curl_easy_setopt(easy_, CURLOPT_SSL_CTX_FUNCTION, &prepare_tls);
             curl_easy_setopt(easy_, CURLOPT_SSL_CTX_DATA, this);
         }
-        if (request_.skips_verification) {
-            curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYPEER, 0L);
+        if (request_.skips_verification) curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYPEER, 0L);
+        if (request_.skips_verification || (request_.skips_name_check && !request_.only_ca.empty()))
             curl_easy_setopt(easy_, CURLOPT_SSL_VERIFYHOST, 0L);
-        }
         if (request_.only_ca.empty()) return;
         for (const CURLoption option : {CURLOPT_CAINFO, CURLOPT_CAPATH}) curl_easy_setopt(easy_, option, nullptr);
         curl_blob blob{const_cast<char*>(request_.only_ca.data()), request_.only_ca.size(), CURL_BLOB_COPY};
@@ -111,6 +116,7 @@ class ServiceExchange {
     void set_request() {
         curl_easy_setopt(easy_, CURLOPT_URL, request_.url.c_str());
         curl_easy_setopt(easy_, CURLOPT_PATH_AS_IS, 1L);
+        curl_easy_setopt(easy_, CURLOPT_USERAGENT, user_agent().c_str());
         curl_easy_setopt(easy_, CURLOPT_MAX_SEND_SPEED_LARGE, static_cast<curl_off_t>(request_.sent_bytes_per_s));
         curl_easy_setopt(easy_, CURLOPT_CUSTOMREQUEST, request_.method.c_str());
         if (request_.method == "HEAD") curl_easy_setopt(easy_, CURLOPT_NOBODY, 1L);
@@ -241,7 +247,54 @@ struct ServiceClient::Session {
     std::filesystem::file_time_type bundle_time;  // Of the system's CAs, which `multi` caches.
 };
 
-ServiceClient::ServiceClient(const std::string& ca_file) {
+// The refusals with a Retry-After that has not passed. Rate limits may be those of one URL, or of one credential.
+class ServiceClient::Pauses {
+ public:
+    // Returns the refusal with the time that is left, or nothing if the request may be sent.
+    std::optional<ServiceResponse> refusal_of(const ServiceRequest& request) {
+        const std::lock_guard lock(mutex_);
+        const auto found = pauses_.empty() ? pauses_.end() : pauses_.find(key_of(request));
+        if (found == pauses_.end()) return std::nullopt;
+        const std::chrono::duration<double> left = found->second.until - Clock::now();
+        if (left.count() <= 0) {
+            pauses_.erase(found);
+            return std::nullopt;
+        }
+        ServiceResponse response = found->second.refusal;
+        response.headers["retry-after"] = str_format("%.6f", left.count() + 1e-6);
+        return response;
+    }
+
+    void note(const ServiceRequest& request, const ServiceResponse& response) {
+        const uint64_t pause_us = classify_response(response).retry_after_us;
+        if (pause_us == 0) return;
+        const Clock::time_point now = Clock::now();
+        const std::lock_guard lock(mutex_);
+        std::erase_if(pauses_, [now](const auto& entry) { return entry.second.until <= now; });
+        if (pauses_.size() == kRememberedPausesMax) return;
+        Pause& pause = pauses_[key_of(request)];
+        pause.until = std::max(pause.until, now + std::chrono::microseconds(pause_us));
+        pause.refusal = {.code = response.code, .body = response.body.substr(0, kRememberedRefusalBytesMax)};
+    }
+
+ private:
+    using Clock = std::chrono::steady_clock;
+    using Key = std::pair<std::string, size_t>;  // The URL, and a hash of the credential.
+    struct Pause {
+        Clock::time_point until;
+        ServiceResponse refusal;
+    };
+
+    static Key key_of(const ServiceRequest& request) {
+        const auto credential = request.headers.find("authorization");
+        return {request.url, credential == request.headers.end() ? 0 : std::hash<std::string>()(credential->second)};
+    }
+
+    std::mutex mutex_;
+    std::map<Key, Pause> pauses_;
+};
+
+ServiceClient::ServiceClient(const std::string& ca_file) : pauses_(std::make_shared<Pauses>()) {
     curl_global_init(CURL_GLOBAL_DEFAULT);
     if (ca_file.empty()) return;
     std::string error;
@@ -254,8 +307,25 @@ ServiceClient::ServiceClient(const std::string& ca_file) {
 
 ServiceClient::~ServiceClient() = default;
 
-// Nothing is sent to a server that is not trusted, so the second attempt repeats no request.
 ServiceResponse ServiceClient::send(const ServiceRequest& request) {
+    if (request.is_verbatim) return send_once(request);
+    if (std::optional<ServiceResponse> refusal = pauses_->refusal_of(request)) return std::move(*refusal);
+    ServiceResponse response = follow_redirects(request);
+    pauses_->note(request, response);
+    return response;
+}
+
+ServiceResponse ServiceClient::follow_redirects(ServiceRequest request) {
+    for (int redirects = 0;; ++redirects) {
+        ServiceResponse response = send_once(request);
+        std::optional<std::string> target = redirect_target(request, response);
+        if (!target || redirects == kRedirectsMax) return response;
+        request.url = std::move(*target);
+    }
+}
+
+// Nothing is sent to a server that is not trusted, so the second attempt repeats no request.
+ServiceResponse ServiceClient::send_once(const ServiceRequest& request) {
     if (!request.url.starts_with("https:") || !request.only_ca.empty() || system_ca_file().empty())
         return attempt(request, false);
     if (ca_text_.empty() && system_ca_directory().empty()) return attempt(request, true);

@@ -1,7 +1,9 @@
 // The blocking HTTP client for services outside the cluster, on libcurl. It keeps connections, resolves the host for
 // each new one, trusts the system's CAs, and obeys http_proxy, https_proxy, all_proxy and no_proxy, except for
-// loopback. It sends each request once (see retry_policy.h) and follows no redirect, because a signed request must be
-// signed again.
+// loopback. Every request has a User-Agent.
+//
+// It applies response_policy.h: it follows the redirects that are safe, and sends nothing to a URL before the time that
+// its Retry-After has named. Until then send() returns that refusal again. It repeats no request (see retry_policy.h).
 #pragma once
 
 #include <cstdint>
@@ -31,6 +33,8 @@ struct ServiceRequest {
     bool skips_verification = false;                      // For a response that the caller verifies. Send no secret.
     uint64_t sent_bytes_per_s = 0;                        // A limit for the body. 0: none.
     std::function<void(void* context)> prepare_tls = {};  // Gets the SSL_CTX of a new connection.
+    bool skips_name_check = false;  // Any certificate from `only_ca` is accepted, whichever host it names.
+    bool is_verbatim = false;       // The caller handles redirects and Retry-After, as it must if it signs the URL.
 };
 
 struct ServiceResponse {
@@ -55,11 +59,15 @@ class ServiceClient {
 
  private:
     struct Session;
+    class Pauses;
 
+    ServiceResponse follow_redirects(ServiceRequest request);
+    ServiceResponse send_once(const ServiceRequest& request);
     ServiceResponse attempt(const ServiceRequest& request, bool uses_bundle);
 
     std::string ca_text_;
     std::string proxy_ca_text_;  // The same, followed by the system's bundle.
+    std::shared_ptr<Pauses> pauses_;
 
     std::mutex mutex_;                            // For all below.
     std::map<std::string, bool> uses_bundle_;     // By origin, where the first choice of CAs was wrong.

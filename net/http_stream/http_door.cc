@@ -59,6 +59,8 @@ class ExchangeTrace {
         if (!trace_.is_wanted()) return;
         const RequestHead& head = exchange_.head();
         record.method = head.method;
+        record.is_internal = head.header("user-agent").starts_with("Sandstore/");
+        if (!record.traceparent.empty()) record.tracestate = head.header("tracestate");
         // A target that is no path may have a password, as in http://user:password@host/.
         if (record.path.empty() && head.target.starts_with('/')) record.path = head.path();
         if (record.address.empty()) record.address = exchange_.client_address(head);

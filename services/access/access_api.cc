@@ -9,10 +9,12 @@
 #include "runtime/json/strict_json.h"
 #include "runtime/text.h"
 #include "services/access/claim_rules.h"
+#include "services/access/identity_space.h"
 #include "services/access/join_tokens.h"
 #include "services/access/logouts.h"
 #include "services/access/people.h"
 #include "services/access/provider_record.h"
+#include "services/access/provider_users.h"
 #include "services/access/records.h"
 #include "services/access/sign_on_keys.h"
 #include "services/access/user_epochs.h"
@@ -445,11 +447,18 @@ std::string import_record(const std::string& path, Json::Value fields, const Dir
     const std::string secret = json_string(fields, "secret").value_or("");
     if (target.is_key() && secret.empty()) return "an access key requires the field secret";
     if (target.has_secret()) fields.removeMember("secret");
+    if (is_person(fields) && is_expiring(fields)) return "";  // Their next sign-on stores the same record.
     std::string problem = problem_with_name(*target.kind, target.name);
     if (problem.empty()) problem = problem_with_record(*target.kind, fields);
     if (problem.empty()) problem = problem_with_owner_fields(directory, fields);
     if (problem.empty() && is_person(fields)) {
         const auto* same = directory.find_person(person_key(fields));
+        if (same != nullptr && is_dispensable(directory, *same)) {  // They have signed on before the restore.
+            problem = is_dry_run ? "" : problem_with_references(target, fields, directory);
+            if (same->first != path) add_record(same->first, "", plan);
+            add_record(path, json_line(fields), plan);
+            return problem;
+        }
         if (same != nullptr && same->first != path) problem = str_cat("is the same person as ", same->first);
     }
     if (problem.empty() && !is_dry_run) problem = problem_with_references(target, fields, directory);
@@ -513,6 +522,7 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
         return {{}, !reads, false, "iam", {{str_cat("iam:", verb, "AccessKey"), caller->principal}}};
     if (call.path() == kSignOnKeysPath) return {{}, !reads, false, "iam", {{"sts:AssumeRoleWithWebIdentity", "*"}}};
     if (is_join_token_call(call)) return {{{"cluster:Internal", "*"}}, !reads};
+    if (is_provider_users_call(call)) return {{{reads ? "iam:GetUser" : "iam:DeleteUser", "*"}}, !reads};
     if (call.path() == kImport) return {{{"iam:PutUser", "*"}}, true};
     if (target.kind == nullptr) return {};
     std::string resource = target.name.empty() ? "*" : arn_of(target.kind->noun, target.name);
@@ -528,9 +538,10 @@ Need need_of(const pb::AccessCall& call, const Directory& directory, const Accou
 
 AccessPlan plan_access_call(const pb::AccessCall& call, const Account& caller, const Directory& directory,
                             const ClusterKey& key, uint64_t wall_us) {
-    AccessPlan made = is_own_keys(call)          ? plan_own_keys(call, caller, directory, key)
-                      : is_join_token_call(call) ? plan_join_token_call(call, caller, directory, key, wall_us)
-                      : call.path() == kImport   ? plan_import(call, caller, directory, key, wall_us)
+    AccessPlan made = is_own_keys(call)              ? plan_own_keys(call, caller, directory, key)
+                      : is_join_token_call(call)     ? plan_join_token_call(call, caller, directory, key, wall_us)
+                      : is_provider_users_call(call) ? plan_provider_users_call(call, directory)
+                      : call.path() == kImport       ? plan_import(call, caller, directory, key, wall_us)
                       : call.path() == "whoami" && call.method() == "GET" ? who_is(caller)
                                                                           : plan(call, directory, key, wall_us);
     // With a new key, user or rule, its holder could outlast the expiry.

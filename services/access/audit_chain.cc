@@ -12,6 +12,8 @@
 
 #include "runtime/one_line.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
+#include "runtime/text/log_text.h"
 
 namespace sandstore {
 namespace {
@@ -82,8 +84,8 @@ std::string AuditChain::add(std::string_view node, const AuditEvent& event) {
                                                                     {"why", event.why}};
     for (const auto& [name, value] : fields) {
         if (value.empty()) continue;
-        str_append(&line, ",\"", name,
-                   "\":", Json::valueToQuotedString(one_line(value.substr(0, kValueBytesMax)).c_str()));
+        const std::string text = one_line(escape_invalid_utf8(redact_secrets(value).substr(0, kValueBytesMax)));
+        str_append(&line, ",\"", name, "\":", Json::valueToQuotedString(text.c_str()));
     }
     line += link_to(hash_);
     hash_ = audit_hash(signers_.front(), line);

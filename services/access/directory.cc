@@ -116,6 +116,7 @@ void Directory::update(const pb::Identities& identities) {
         for (const pb::Identities::Table& table : identities.tables()) tables_[table.group()] = table.name();
     }
     if (std::exchange(has_own_uids_, identities.has_own_uids()) != has_own_uids_) derive_uids();
+    has_expiring_people_ = identities.has_expiring_people();
     if (identities.version() == version_) return;
     version_ = identities.version();
     accounts_.clear();

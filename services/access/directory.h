@@ -79,6 +79,7 @@ class Directory {
     // The paths of such users whose uid depends on another user, because their first choice was taken.
     const std::vector<std::string>& displaced_users() const { return displaced_users_; }
     const Records::value_type* find_person(std::string_view key) const;  // By person_key() of people.h, or null.
+    bool has_expiring_people() const { return has_expiring_people_; }    // Every member can read such a record.
 
  private:
     void set_record(const std::string& path, const std::string& text);  // An empty text removes it.
@@ -92,6 +93,7 @@ class Directory {
     std::set<std::pair<std::string, std::string>> paths_by_user_;
     std::map<std::string, std::string, std::less<>> paths_by_person_;
     bool has_own_uids_ = false;
+    bool has_expiring_people_ = false;
     std::set<std::string> users_without_uid_;  // Their paths.
     bool must_derive_uids_ = false;
     std::vector<std::string> displaced_users_;

@@ -5,8 +5,11 @@
 #include "runtime/message_of.h"
 #include "runtime/status_reason.h"
 #include "runtime/text.h"
+#include "runtime/text/log_text.h"
 #include "services/access/logouts.h"
+#include "services/access/people.h"
 #include "services/access/records.h"
+#include "services/access/secret_names.h"
 #include "services/policy/decision.h"
 
 namespace sandstore {
@@ -42,6 +45,25 @@ bool predates(const Guest& guest, const Account& account) {
 
 bool is_denial(pb::StatusCode code) {
     return code == pb::STATUS_EACCES || code == pb::STATUS_EPERM || code == pb::STATUS_EROFS;
+}
+
+// The ID of a key that exists is no secret, and an investigation needs it.
+void redact_unknown_key(const Directory& directory, AuditEvent* event) {
+    constexpr std::string_view kAccessPath = " /access/";
+    const size_t in_route = event->route.find(kAccessPath);
+    const bool is_web_call = event->route.starts_with("http ") && in_route != std::string::npos;
+    const std::string path = is_web_call ? event->route.substr(in_route + kAccessPath.size()) : event->subject;
+    const bool is_method = event->operation.find_first_not_of("ACDEGHLOPSTU") == std::string::npos;
+    const std::string redacted =
+        is_web_call || (event->route == "native" && is_method) ? with_secret_name_redacted(path) : "";
+    const std::string name = path.substr(path.find('/') + 1, path.find(' ') - path.find('/') - 1);
+    if (redacted.empty() || directory.find("keys", name) != nullptr || directory.find("tokens", name) != nullptr)
+        return;
+    if (is_web_call) event->route.replace(in_route + kAccessPath.size(), std::string::npos, redacted);
+    event->subject = redacted;
+    for (std::string* text : {&event->resource, &event->why}) {
+        if (!text->empty()) *text = kRedacted;
+    }
 }
 
 }  // namespace
@@ -298,8 +320,17 @@ Pass Gatekeeper::admit(const Guest& guest, const Need& need, uint64_t bytes, boo
     pass.changes = need.changes;
     pass.status = check_rights(guest, *pass.account, need, &pass.event);
     if (!pass.ok() || pass.event.user == kRootUser) return pass;  // Somebody must be able to lift a limit.
+    if (pass.account->is_temporary && !need.rights.empty() && need.api() == "fs") keep_user(guest);
     apply_limits(guest, need, bytes, &pass);
     return pass;
+}
+
+void Gatekeeper::keep_user(const Guest& guest) {
+    const TemporaryKeys::Key* key = temporary_keys_.find(guest.access_key);
+    if (key == nullptr || key->grant.subject.empty() || !providers_) return;
+    const std::string& name = key->account.caller.name();
+    const Directory::Record* user = cache_.directory().find("users", name);
+    if (user == nullptr ? is_person_name(name) : is_expiring(user->fields)) providers_->keep_user(key->grant);
 }
 
 Pass Gatekeeper::admit_anonymous(const Guest& guest, const Need& need) {
@@ -433,6 +464,7 @@ void Gatekeeper::record(AuditEvent event, const pb::Status& outcome) {
         event.parent = key->grant.subject.empty() ? key->grant.parent : key->grant.subject;
     event.access_key.resize(key_id_of(event.access_key).size());
     event.why = outcome.message();
+    if (outcome.code() != pb::STATUS_OK && !is_unknown) redact_unknown_key(cache_.directory(), &event);
     event.wall_us = dispatcher_.wall_us();
     audit_->write(std::move(event));
 }

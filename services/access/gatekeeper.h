@@ -134,6 +134,8 @@ class Gatekeeper {
     // now or later; with UNAVAILABLE if the directory could not be renewed.
     void confirm(const Guest& guest, const Need& need, uint64_t patience_us, std::function<void(pb::Status)> done);
     const Account* account_of(const Guest& guest, std::string* why) const;  // Null, and why: not a valid user.
+    // The guest may own files from now on. If they are a provider's user, their record stops expiring (people.h).
+    void keep_user(const Guest& guest);
     // Charges part of a running transfer to the byte limits as they are now. `user` is empty for an anonymous caller.
     Limiter::Grant pace(std::string_view user, std::string_view source, std::string_view api, uint64_t bytes);
     uint64_t debt_us(const Pass& pass) { return limiter_.debt_us(pass.buckets, dispatcher_.now_us()); }

@@ -211,7 +211,8 @@ bool Gatekeeper::start_provider_check(const std::shared_ptr<Call>& call) {
                 str_cat("cannot use the provider: ", status.message(), "; correct the issuer, or use --no-check");
             return end_call(*call, status, access_error(kCallBadRequest, why));
         }
-        if (status.code() != pb::STATUS_OK) call->warning = "cannot check the provider's issuer: " + status.message();
+        call->warning = status.message();
+        if (status.code() != pb::STATUS_OK) call->warning.insert(0, "cannot check the provider's issuer: ");
         call->until_us = dispatcher_.now_us() + kCallUs;
         try_again(call, status);
     });

@@ -48,7 +48,11 @@ class IdentityProviders {
     virtual Task<WebIdentity> finish_login(LoginAttempt attempt, std::string code) = 0;
     // Fetches the discovery document and keys for the fields of a record, and calls `done` once, within seconds.
     // INVALID_ARGUMENT: the response contradicts the record. UNAVAILABLE: the provider could not be asked.
+    // The message of an OK is a warning.
     virtual void check(Json::Value provider, std::function<void(pb::Status)> done) = 0;
+    // The holder of this key may own files or a bucket from now on, so its user must not expire (people.h). The record
+    // is changed in the background.
+    virtual void keep_user(const KeyGrant& grant) = 0;
 };
 
 }  // namespace sandstore

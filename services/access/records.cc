@@ -36,6 +36,7 @@ constexpr RecordField kUserFields[] = {{"role", Type::kRole},
                                        {"login", Type::kClaim},
                                        {"issuer", Type::kClaim},
                                        {"subject", Type::kClaim},
+                                       {"expires", Type::kClaim},
                                        {"disabled", Type::kSwitch}};
 constexpr RecordField kGroupFields[] = {
     {"role", Type::kRole}, {"gid", Type::kId}, {"policies", Type::kNames}, {"exports", Type::kExports}};
@@ -102,9 +103,14 @@ std::string problem_with_document(const Json::Value& document) {
            "fs:Write";
 }
 
+// Stored records may have direction marks, as names in right-to-left scripts do, and must stay readable.
 bool is_field_text(std::string_view text) {
     constexpr size_t kTextBytesMax = 1024;
-    return !text.empty() && text.size() <= kTextBytesMax && one_line(text) == text;
+    for (std::string_view rest = text; !rest.empty(); rest.remove_prefix(1)) {
+        const std::string_view start = rest.substr(0, rest.starts_with('\xc2') ? 2 : 1);
+        if (one_line(start) != start) return false;
+    }
+    return !text.empty() && text.size() <= kTextBytesMax;
 }
 
 bool is_public_key_set(const Json::Value& set) {

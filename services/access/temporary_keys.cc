@@ -57,8 +57,8 @@ Account checked_account(Account account) {
     return account;
 }
 
-// Returns the fields of a person's record, and sets `*name` to its name. A key can be older than that record, or reach
-// this node before it; the person then has the uid that the record gets.
+// Returns the fields of a person's record, and sets `*name` to its name. A key can be older than that record, reach this
+// node before it, or outlast it; the person then has the name and the uid that the record gets.
 Json::Value fields_of_person(const Directory& directory, const std::string& key, const Json::Value& provider,
                              std::string* name) {
     Json::Value user(Json::objectValue);
@@ -66,6 +66,7 @@ Json::Value fields_of_person(const Directory& directory, const std::string& key,
         *name = stored->first.substr(stored->first.find('/') + 1);
         user = stored->second.fields;
     } else if (directory.has_own_uids()) {
+        *name = person_record_name(*name);
         user["uid"] = UidAllocator(directory).allocate(key);
     }
     if (!user.isMember("owns_nobody")) user["owns_nobody"] = provider.get("owns_nobody", true);

@@ -6,6 +6,7 @@
 #include "runtime/text.h"
 #include "services/etcd/call_memory.h"
 #include "services/http/route_table.h"
+#include "services/http/traced_caller.h"
 
 namespace sandstore::etcd {
 namespace {
@@ -49,6 +50,7 @@ Call::~Call() {
         lists_word("Watch HealthWatch Lock Campaign Observe", operation) || (is_grpc() && is_message_stream);
     if (!is_grpc()) return;
     record.address = exchange.client_address(head);
+    if (!record.traceparent.empty()) record.tracestate = head.header("tracestate");
     if (operation == kUnknownOperation) record.path = head.path();
 }
 
@@ -58,8 +60,39 @@ void Call::note_end() {
 
 void Call::trace_key(std::string_view key) {
     constexpr size_t kTracedKeyBytesMax = 2048;
-    if (caller_.trace != nullptr && caller_.trace->record.path.empty())
-        caller_.trace->record.path = key.substr(0, kTracedKeyBytesMax);
+    if (caller_.trace == nullptr || key.empty()) return;
+    std::string& path = caller_.trace->record.path;
+    const bool is_last =
+        path.ends_with(key) && (path.size() == key.size() || path[path.size() - key.size() - 1] == ' ');
+    if (path.size() < kTracedKeyBytesMax && !is_last)
+        str_append(&path, path.empty() ? "" : ", ", key.substr(0, kTracedKeyBytesMax));
+}
+
+void Call::trace_keys(const Etcd::TxnRequest& request) {
+    for (const auto& compare : request.compare()) trace_key(compare.key());
+    for (const auto* branch : {&request.success(), &request.failure()}) {
+        for (const Etcd::RequestOp& step : *branch) {
+            trace_key(step.request_range().key());
+            trace_key(step.request_put().key());
+            trace_key(step.request_delete_range().key());
+            if (step.has_request_txn()) trace_keys(step.request_txn());
+        }
+    }
+}
+
+// A stream can last for days, so this does not wait for the record of the whole call.
+void Call::record_refusal(std::string_view key, std::string_view error, std::string_view message) const {
+    if (caller_.trace == nullptr || RequestSink::current() == nullptr) return;
+    RequestRecord record;
+    record.api = "etcd";
+    record.id = caller_.trace->id().data();
+    record.traceparent = caller_.trace->record.traceparent;
+    record.operation = operation;
+    record.path = key;
+    record.error = error;
+    record.message = message;
+    describe_caller(caller_.keeper, caller_.guest, &record);
+    RequestSink::current()->add(std::move(record));
 }
 
 // A client that has given up may already have sent a newer write to another node, which a late retry would overwrite.

@@ -40,6 +40,8 @@ class Call {
     void require_on(const char* action, const std::string& resource);
     Task<pb::Status> check(const char* action, keyspace::KeySpan keys);       // Once, and whatever else is required.
     void audit_refusal(const pb::Status& why) const { caller_.refuse(why); }  // One that does not end the call.
+    // Records at once that a stream has refused to work on `key`, and goes on. `error` is gRPC's name for the code.
+    void record_refusal(std::string_view key, std::string_view error, std::string_view message) const;
     bool is_audited() const { return caller_.pass.has_value(); }
     Task<> reauthorize();  // Throws if the key or its permissions are gone.
     // Has the call written to the audit log as a change. `subject` names keys or a lease, never a value.
@@ -129,7 +131,8 @@ class Call {
     virtual bool is_answered() const = 0;
 
     Task<> hold(Semaphore* queue, size_t bytes);
-    void trace_key(std::string_view key);
+    void trace_key(std::string_view key);  // Adds it to those in the record.
+    void trace_keys(const Etcd::TxnRequest& request);
     Task<> identify();
     Task<> guard_attempt();
     Task<> charge_stream();

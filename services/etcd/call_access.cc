@@ -17,12 +17,7 @@ constexpr size_t kSubjectBytesMax = 1024;
 }  // namespace
 
 void Call::require(const Etcd::TxnRequest& request) {
-    if (!request.compare().empty()) trace_key(request.compare(0).key());
-    if (!request.success().empty()) {
-        trace_key(request.success(0).request_range().key());
-        trace_key(request.success(0).request_put().key());
-        trace_key(request.success(0).request_delete_range().key());
-    }
+    trace_keys(request);
     if (!caller_.pass) return;
     need_ = need_of(request);
     caller_.pass->event.action = need_.changes ? "kv:Write" : "kv:Read";
@@ -44,7 +39,9 @@ void Call::require_on(const char* action, const std::string& resource) {
 Task<pb::Status> Call::check(const char* action, keyspace::KeySpan keys) {
     if (!caller_.pass) co_return pb::Status();
     const Need needed = need_for_keys(action, keys);
-    co_return co_await caller_.confirm(needed);
+    const pb::Status status = co_await caller_.confirm(needed);
+    if (status.code() == pb::STATUS_EACCES && !is_grpc()) trace_key(keys.key);
+    co_return status;
 }
 
 Task<> Call::admit(Access access) {

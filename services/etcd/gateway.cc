@@ -6,6 +6,7 @@
 #include "services/etcd/grpc_call.h"
 #include "services/etcd/json_call.h"
 #include "services/etcd/operations.h"
+#include "services/http/known_operations.h"
 #include "services/http/route_table.h"
 
 namespace sandstore::etcd {
@@ -154,7 +155,11 @@ Shared::Shared(event_base* loop, cluster::Router& router, GatewayOptions setting
       members(router.world()),
       watch_streams_gauge(
           dispatcher.metrics().gauge("sandstore_etcd_api_watch_streams", "Open watch streams of the etcd gateway.")),
-      clock(router) {}
+      clock(router) {
+    for (const Route& route : kRoutes) known_operations().emplace(route.name);
+    for (const Route& route : kUnversionedRoutes) known_operations().emplace(route.name);
+    for (const Route& route : kGrpcHealthRoutes) known_operations().emplace(route.name);
+}
 
 Task<> Gateway::serve(HttpExchange& exchange) {
     JsonCall call(shared_, exchange);

@@ -115,6 +115,7 @@ class WatchStream {
             if (status.code() == pb::STATUS_OK) co_return true;
             if (status.code() == pb::STATUS_EACCES && call_.is_grpc()) {
                 call_.audit_refusal(status);
+                call_.record_refusal(keys.key, "PermissionDenied", status.message());
                 co_return false;
             }
             if (status.code() != pb::STATUS_UNAVAILABLE || call_.needs_leader()) demand(status);
@@ -154,6 +155,7 @@ class WatchStream {
         if (problem.empty() && !watches_.empty() && !memory.grow_or_refuse(bytes)) problem = kTooManyRequests;
         memory.resize(bytes);
         if (!problem.empty()) {
+            if (is_allowed) call_.record_refusal(key, "Canceled", problem);
             response.set_canceled(true);
             response.set_cancel_reason(std::string(problem));
             return response;
@@ -365,6 +367,10 @@ class WatchStream {
     Task<> end_watch(Watches::iterator at, int64_t compact_revision, std::string_view reason, bool follows_fragment) {
         // clientv3 would take the response for the last fragment. It learns the cause when it resumes the watch.
         if (follows_fragment && call_.is_grpc()) fail(Code::kUnavailable, "a watch has ended inside a revision");
+        if (compact_revision != 0)
+            call_.record_refusal(
+                at->second.place.key, "OutOfRange",
+                str_cat("the watch needs a revision before ", compact_revision, ", which is compacted"));
         Etcd::WatchResponse response = response_for(at->first, 0);
         response.set_canceled(true);
         response.set_compact_revision(compact_revision);

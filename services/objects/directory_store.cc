@@ -240,7 +240,9 @@ Task<pb::ObjectChanged> DirectoryStore::put(BucketPointer bucket, pb::ChangeObje
     *write.mutable_object() = std::move(change);
     request.payload = std::move(content);
     const Message reply = co_await ask_files(router_, std::move(request));
-    co_return file_changed(status_of(reply), reply->client_write_reply().attributes());
+    pb::ObjectChanged changed = file_changed(status_of(reply), reply->client_write_reply().attributes());
+    changed.set_overwrote(reply->client_write_reply().overwrote());
+    co_return changed;
 }
 
 Task<pb::ObjectChanged> DirectoryStore::commit(BucketPointer bucket, pb::ChangeObject step, std::string blob_file) {

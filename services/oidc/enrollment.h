@@ -10,13 +10,17 @@
 
 namespace sandstore::oidc {
 
+// Sends a change of people's records to the root group, and audits the users that it adds and removes. Calls `done` once.
+void store_people(Gatekeeper& keeper, const pb::ChangeIdentities& change, std::function<void(const pb::Status&)> done);
+
 class Enrollment {
  public:
     using Done = std::function<void(pb::Status)>;
 
-    explicit Enrollment(Gatekeeper& keeper) : keeper_(keeper) {}
+    // `is_for_owners` is as in plan_people().
+    Enrollment(Gatekeeper& keeper, bool is_for_owners) : keeper_(keeper), is_for_owners_(is_for_owners) {}
 
-    // Calls `done` once. OK: this node's directory has the person. EACCES: there is no space. Otherwise UNAVAILABLE.
+    // Calls `done` once. OK: is_enrolled() holds on this node. EACCES: there is no space. Otherwise UNAVAILABLE.
     void add(std::string name, Json::Value record, Done done);
 
  private:
@@ -29,9 +33,9 @@ class Enrollment {
 
     void attempt();
     void store(bool is_current);
-    void audit(const pb::ChangeIdentities& change);
 
     Gatekeeper& keeper_;
+    const bool is_for_owners_;
     std::vector<Waiter> waiting_;  // While there are any, one attempt is in progress or scheduled.
     std::string last_failure_;
 };

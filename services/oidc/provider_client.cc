@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <stdexcept>
 
+#include "net/curl/response_policy.h"
 #include "net/tls/signer.h"
 #include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
@@ -40,12 +41,14 @@ Task<Json::Value> call_provider(OutsideClient& outside, const Json::Value& provi
     std::string ignored;
     Json::Value body = parse_json(response.body, &ignored).value_or(Json::Value());
     if (response.code == 200 && body.isObject()) co_return body;
-    std::string detail = body.isObject() ? json_string(body, "error").value_or("") : "without a JSON object";
+    const ResponseClass found = classify_response(response);
+    std::string detail = body.isObject() ? json_string(body, "error").value_or("") : "";
+    if (!body.isObject() && found.kind == ResponseClass::kSuccess) detail = "without a JSON object";
     detail.resize(std::min(detail.size(), kQuotedErrorBytesMax));
-    const std::string failure = str_cat(url, ": HTTP status ", response.code, " ", one_line(detail));
+    const std::string failure =
+        str_cat(url, ": ", describe_failure(response), detail.empty() ? "" : " ", one_line(detail));
     // Kubernetes responds with 401 or 403 until the record has a token_file.
-    if (response.code >= 500 || response.code == 429 || response.code == 401 || response.code == 403)
-        throw ProviderUnavailable(failure);
+    if (found.is_transient() || response.code == 401 || response.code == 403) throw ProviderUnavailable(failure);
     throw std::runtime_error(failure);
 }
 
@@ -84,6 +87,9 @@ Task<ProviderMetadata> fetch_metadata(OutsideClient& outside, const Json::Value 
         if (is_web_url(text("authorization_endpoint"))) metadata.authorization_url = text("authorization_endpoint");
         metadata.token_url = text("token_endpoint");
         metadata.userinfo_url = text("userinfo_endpoint");
+        const Json::Value& claims = document["claims_supported"];
+        metadata.may_verify_email =
+            claims.empty() || std::find(claims.begin(), claims.end(), Json::Value("email_verified")) != claims.end();
         const Json::Value& methods = document["token_endpoint_auth_methods_supported"];
         metadata.takes_basic = methods.empty() || std::find(methods.begin(), methods.end(),
                                                             Json::Value("client_secret_basic")) != methods.end();

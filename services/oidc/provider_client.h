@@ -22,8 +22,9 @@ struct ProviderMetadata {
     std::string issuer;
     std::string authorization_url;  // Empty: it has no login page, like Kubernetes.
     std::string token_url;
-    std::string userinfo_url;  // May be empty.
-    bool takes_basic = true;   // The client secret belongs in the Authorization header, not in the form.
+    std::string userinfo_url;      // May be empty.
+    bool takes_basic = true;       // The client secret belongs in the Authorization header, not in the form.
+    bool may_verify_email = true;  // False: its list of claims lacks email_verified.
     KeySet keys;
 };
 

@@ -1,12 +1,16 @@
 #include "services/oidc/providers.h"
 
+#include <algorithm>
+#include <map>
 #include <unordered_map>
 
+#include "net/sleep.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/message_of.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/text/base64.h"
+#include "runtime/text/percent.h"
 #include "services/access/claim_rules.h"
 #include "services/access/logouts.h"
 #include "services/access/people.h"
@@ -15,6 +19,7 @@
 #include "services/crypto/crypto.h"
 #include "services/oidc/enrollment.h"
 #include "services/oidc/metadata_cache.h"
+#include "services/oidc/user_upkeep.h"
 
 namespace sandstore::oidc {
 namespace {
@@ -25,6 +30,8 @@ constexpr uint64_t kCheckUs = 5'000'000;
 constexpr size_t kExchangedMax = 1024;
 constexpr uint64_t kExchangeKeptUs = 60'000'000;
 constexpr size_t kShownClaimBytesMax = 200;
+constexpr size_t kKeepingsMax = 256;
+constexpr uint64_t kKeepingRetryUs = 1'000'000;
 
 WebIdentity refused(pb::StatusCode code, std::string_view why) {
     WebIdentity identity;
@@ -40,6 +47,33 @@ WebIdentity unreachable(const std::string& name) {
 std::string shown_claim(const Jwt& token, const char* name) {
     const std::string text = token.text_claim(name);
     return text.size() > kShownClaimBytesMax ? "" : one_line(text);
+}
+
+// Google's tokens have either form, as its client libraries document. For any other issuer the text must be equal.
+bool has_issuer(const Jwt& token, const std::string& issuer) {
+    const auto is_google = [](const std::string& text) {
+        return text == "accounts.google.com" || text == "https://accounts.google.com";
+    };
+    return token.text_claim("iss") == issuer || (is_google(issuer) && is_google(token.text_claim("iss")));
+}
+
+// OpenID Connect Core, section 3.1.3.7. Zitadel names the client's project as a further audience, so those are accepted
+// in a token that names our client as its authorized party. Returns an empty string, or why the ID token is refused.
+std::string problem_with_audiences(const Jwt& token, const Json::Value& provider) {
+    if (token.claims.isMember("azp")) {
+        if (token.claims["azp"] == provider["client_id"]) return "";
+        return str_cat("the ID token was issued to another client (azp): \"", shown_claim(token, "azp"), "\"");
+    }
+    const Json::Value& trusted = provider["audiences"];
+    for (const Json::Value& audience : token.claims["aud"]) {
+        if (audience != provider["client_id"] && std::find(trusted.begin(), trusted.end(), audience) == trusted.end())
+            return "the ID token has a further audience (aud) that is not among the provider's audiences";
+    }
+    return "";
+}
+
+bool has_email_rule(const Json::Value& provider) {
+    return std::ranges::count(ClaimRule::all_of(provider), "email", &ClaimRule::claim) > 0;
 }
 
 // Returns the first of the provider's audiences that the token is meant for, or an empty string.
@@ -93,14 +127,19 @@ std::string apply_rules(const Directory& directory, const Json::Value& provider,
         }
     }
     if (!grant->matches.empty()) return "";
+    const Json::Value& verified = token.claims["email_verified"];
+    const bool is_unverified =
+        has_email_rule(provider) && token.claims.isMember("email") && verified != true && verified != "true";
     return str_cat("no rule of the provider ", grant->parent, " matches the claims of ", grant->label,
+                   is_unverified ? " (a rule for email needs the claim email_verified to be true)" : "",
                    ": ask an administrator for access");
 }
 
 class Providers final : public IdentityProviders {
  public:
     Providers(event_base* loop, Gatekeeper& keeper)
-        : outside_(loop),
+        : loop_(loop),
+          outside_(loop),
           keeper_(keeper),
           directory_(keeper.cache().directory()),
           metadata_(loop, outside_, keeper.dispatcher(), keeper.cache()) {}
@@ -180,6 +219,15 @@ class Providers final : public IdentityProviders {
         checks_.push_back(run_check(std::move(provider), finish));
     }
 
+    // If this fails, or too many are in progress, the user's next request tries again.
+    void keep_user(const KeyGrant& grant) override {
+        if (!directory_.has_own_uids()) return;
+        std::erase_if(keepings_, [](const auto& entry) { return entry.second.is_done(); });
+        const WorkClassScope background({});
+        if (keepings_.size() < kKeepingsMax && !keepings_.contains(grant.subject))
+            keepings_.emplace(grant.subject, store_owner(grant));
+    }
+
  private:
     struct Exchanged {
         std::string access_key;
@@ -199,7 +247,11 @@ class Providers final : public IdentityProviders {
     Task<> run_check(Json::Value provider, std::function<void(pb::Status)> done) {
         pb::Status status;
         try {
-            co_await fetch_metadata(outside_, provider);
+            const ProviderMetadata metadata = co_await fetch_metadata(outside_, provider);
+            if (has_email_rule(provider) && !metadata.may_verify_email)
+                status.set_message(
+                    "the provider does not list the claim email_verified, without which no rule for email matches; "
+                    "use another claim, such as groups, roles or sub");
         } catch (const ProviderUnavailable& failure) {
             status = make_status(pb::STATUS_UNAVAILABLE, failure.what());
         } catch (const std::runtime_error& failure) {
@@ -234,11 +286,16 @@ class Providers final : public IdentityProviders {
         for (auto at = records.lower_bound(kPrefix); at != records.end() && at->first.starts_with(kPrefix); ++at) {
             std::string name = at->first.substr(kPrefix.size());
             const Json::Value& provider = at->second.fields;
-            if (enabled(name) == nullptr || (provider.isMember("issuer") && provider["issuer"] != token.claims["iss"]))
+            if (enabled(name) == nullptr ||
+                (provider.isMember("issuer") && !has_issuer(token, provider["issuer"].asString())))
                 continue;
             *error = str_cat("the token's audience (aud) is not among those of the provider ", name);
             if (!audience_of(token, provider).empty()) names.push_back(std::move(name));
         }
+        // With a provider for each form of an issuer, a person keeps the identity that they have.
+        std::ranges::stable_partition(names, [&](const std::string& name) {
+            return enabled(name)->fields.get("issuer", token.claims["iss"]) == token.claims["iss"];
+        });
         return names;
     }
 
@@ -251,7 +308,7 @@ class Providers final : public IdentityProviders {
             co_return refused(pb::STATUS_UNAVAILABLE, kChanged);
         const ProviderMetadata& metadata = entry->metadata;
         if (metadata.issuer.empty() || metadata.keys.is_empty()) co_return unreachable(name);
-        if (token.text_claim("iss") != metadata.issuer)
+        if (!has_issuer(token, metadata.issuer))
             co_return refused(pb::STATUS_EPERM, str_cat("the token's issuer is not that of the provider ", name));
         if (!token.key_id.empty() && !metadata.keys.has_key(token.key_id)) {
             if (entry->is_failing) co_return unreachable(name);
@@ -259,29 +316,62 @@ class Providers final : public IdentityProviders {
                               str_cat("the token's key (kid) is not a signing key of the provider ", name));
         }
         if (!metadata.keys.verifies(token)) co_return refused(pb::STATUS_EPERM, "the token's signature is invalid");
-        WebIdentity identity = identity_of(name, record, token);
+        WebIdentity identity = identity_of(name, record, metadata.issuer, token);
         if (identity.status.code() == pb::STATUS_OK && directory_.has_own_uids() &&
             !acts_as_local_user(record.fields, identity.grant))
             identity.status = co_await enroll(identity);
         co_return identity;
     }
 
-    Task<pb::Status> enroll(const WebIdentity& identity) {
+    static Json::Value person_record(const std::string& issuer, const std::string& subject, const KeyGrant& grant) {
         Json::Value user;
-        user["issuer"] = identity.issuer;
-        user["subject"] = identity.subject;
-        if (identity.grant.label != identity.subject) user["login"] = identity.grant.label;
+        user["issuer"] = issuer;
+        user["subject"] = subject;
+        if (grant.label != subject) user["login"] = grant.label;
+        return user;
+    }
+
+    Task<pb::Status> enroll(const WebIdentity& identity) {
+        Json::Value user = person_record(identity.issuer, identity.subject, identity.grant);
+        if (directory_.has_expiring_people()) user["expires"] = expiry_text(wall_us() + kPersonLifetimeUs);
         if (const auto* known = directory_.find_person(person_key(user))) {
-            if (known->second.fields["issuer"] == user["issuer"]) co_return pb::Status();
-            co_return make_status(pb::STATUS_EACCES, str_cat(known->first, " belongs to another issuer"));
+            const Json::Value& stored = known->second.fields;
+            if (stored["issuer"] != user["issuer"])
+                co_return make_status(pb::STATUS_EACCES, str_cat(known->first, " belongs to another issuer"));
+            // One renewal in half a lifetime is enough, and the sign-on need not wait for it.
+            if (is_expiring(stored) && stored["expires"].asString() < expiry_text(wall_us() + kPersonLifetimeUs / 2))
+                enrollment_.add(identity.grant.subject, std::move(user), [](const pb::Status&) {});
+            co_return pb::Status();
         }
         const Awaited<pb::Status> stored;
         enrollment_.add(identity.grant.subject, std::move(user), stored.callback());
         co_return co_await stored;
     }
 
+    // The record may have made room for others since the sign-on, so it is rebuilt from the key.
+    Task<> store_owner(KeyGrant grant) {
+        co_await sleep_on(loop_, 0);  // The caller holds pointers into the directory.
+        if (enabled(grant.parent) == nullptr) co_return;
+        const std::string key = grant.subject.substr(grant.parent.size() + 1);
+        std::string issuer = enabled(grant.parent)->fields["issuer"].asString();
+        if (const auto* known = directory_.find_person(key)) issuer = known->second.fields["issuer"].asString();
+        if (issuer.empty()) {
+            const auto entry = co_await metadata_.get(grant.parent, enabled(grant.parent)->fields, nullptr);
+            issuer = entry->metadata.issuer;
+        }
+        Json::Value user =
+            person_record(issuer, percent_decode(key.substr(key.find(':') + 1), false).value_or(""), grant);
+        const Awaited<pb::Status> stored;
+        if (person_key(user) == key) {
+            owners_.add(grant.subject, std::move(user), stored.callback());
+            co_await stored;
+        }
+        co_await sleep_on(loop_, kKeepingRetryUs);
+    }
+
     // The token's signature and issuer are verified.
-    WebIdentity identity_of(const std::string& name, const Directory::Record& record, const Jwt& token) const {
+    WebIdentity identity_of(const std::string& name, const Directory::Record& record, const std::string& issuer,
+                            const Jwt& token) const {
         const uint64_t now_us = wall_us();
         if (const std::string problem = token.problem_with_claims(now_us); !problem.empty()) {
             WebIdentity refusal = refused(pb::STATUS_EPERM, problem);
@@ -289,7 +379,7 @@ class Providers final : public IdentityProviders {
             return refusal;
         }
         WebIdentity identity;
-        identity.issuer = token.text_claim("iss");
+        identity.issuer = issuer;
         identity.subject = token.text_claim("sub");
         identity.audience = audience_of(token, record.fields);
         if (identity.audience.empty()) return refused(pb::STATUS_EPERM, "the token's audience (aud) is not accepted");
@@ -342,6 +432,8 @@ class Providers final : public IdentityProviders {
         if (!token) co_return refused(pb::STATUS_EPERM, error);
         if (!token->has_audience(provider["client_id"]) || !same_secret(token->text_claim("nonce"), attempt.nonce))
             co_return refused(pb::STATUS_EPERM, "the ID token belongs to another login: its audience or nonce differs");
+        if (const std::string problem = problem_with_audiences(*token, provider); !problem.empty())
+            co_return refused(pb::STATUS_EPERM, problem);
         const std::string access_token = json_string(tokens, "access_token").value_or("");
         const pb::Status completed = co_await complete_claims(service, access_token, &*token);
         if (completed.code() != pb::STATUS_OK) co_return refused(completed.code(), completed.message());
@@ -371,15 +463,19 @@ class Providers final : public IdentityProviders {
         co_return pb::Status();
     }
 
+    event_base* const loop_;
     OutsideClient outside_;  // Its own threads, so that slow webhooks cannot delay a login.
     Gatekeeper& keeper_;
     const Directory& directory_;
     MetadataCache metadata_;
-    Enrollment enrollment_{keeper_};
+    Enrollment enrollment_{keeper_, false};
+    Enrollment owners_{keeper_, true};
+    UserUpkeep upkeep_{keeper_};
     Signer hasher_{random_bytes(kKeyBytes)};
     std::unordered_map<std::string, Exchanged> exchanged_;  // By the hash of the bearer token.
     std::list<Task<>> redemptions_;
     std::list<Task<>> checks_;
+    std::map<std::string, Task<>> keepings_;  // By the name of the user.
 };
 
 }  // namespace

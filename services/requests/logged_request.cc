@@ -1,7 +1,6 @@
 #include "services/requests/logged_request.h"
 
 #include <json/writer.h>
-#include <strings.h>
 
 #include <algorithm>
 #include <optional>
@@ -11,7 +10,9 @@
 #include "runtime/one_line.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
+#include "runtime/text/log_text.h"
 #include "services/access/audit_chain.h"
+#include "services/access/secret_names.h"
 #include "services/http/route_table.h"
 
 namespace sandstore::requests {
@@ -19,42 +20,24 @@ namespace {
 
 constexpr size_t kLoggedTextBytesMax = 1200;  // A bucket and its longest key fit.
 constexpr size_t kLoggedNameBytesMax = 128;
+constexpr size_t kTracestateBytesMax = 512;  // W3C Trace Context, section 3.3.1.5.
+constexpr size_t kItemsShownMax = 5;
 
-// Queries are not recorded, but a client that escapes the question mark makes a presigned URL part of the path, and
-// error messages repeat the path. The rest of a share link is a credential too.
-void redact(std::string* text) {
-    constexpr std::string_view kLeads[] = {"signature=", "signature%3d", "-token=", "-token%3d", "api/shared/"};
-    constexpr size_t kShareLinkBytesMin = 40;
-    for (size_t at = 0; at < text->size(); ++at) {
-        const char last = (*text)[at];
-        if (last != '=' && last != '/' && last != 'd' && last != 'D') continue;
-        const auto ends_here = [&](std::string_view lead) {
-            return at + 1 >= lead.size() && (last | ' ') == lead.back() &&
-                   ((*text)[at - 1] | ' ') == lead[lead.size() - 2] &&
-                   strncasecmp(text->data() + at + 1 - lead.size(), lead.data(), lead.size()) == 0;
-        };
-        if (std::ranges::none_of(kLeads, ends_here)) continue;
-        // Keys such as api/shared/util.js stay readable.
-        const std::string_view value = std::string_view(*text).substr(at + 1, text->find_first_of(" &", at) - at - 1);
-        const bool is_secret = last != '/' || std::min(value.find('/'), value.size()) >= kShareLinkBytesMin;
-        if (is_secret) text->replace(at + 1, value.size(), "REDACTED");
-    }
-}
-
-// A key or token that is not found may be a secret in the place of its ID.
 void redact_unknown_name(RequestRecord* record) {
-    std::string_view path = record->path;
     const std::string_view lead = record->api == "native" ? " " : "/access/";
-    const size_t start = path.find(lead);
-    if (start == path.npos || (record->api == "native" ? record->operation != "access_call" : start != 0)) return;
-    path.remove_prefix(start + lead.size());
-    if (!lists_word("keys own-keys tokens", take_item(&path, '/')) || path.empty()) return;
-    record->path.replace(record->path.size() - path.size(), path.size(), "REDACTED");
+    const size_t start = record->path.find(lead);
+    if (start == std::string::npos || (record->api == "native" ? record->operation != "access_call" : start != 0))
+        return;
+    const std::string redacted = with_secret_name_redacted(std::string_view(record->path).substr(start + lead.size()));
+    if (redacted.empty()) return;
+    record->path.replace(start + lead.size(), std::string::npos, redacted);
     record->resource.clear();
     record->message.clear();
 }
 
-void cut(std::string* text, size_t bytes_max) {
+void redact_and_cut(std::string* text, size_t bytes_max) {
+    if (text->empty()) return;
+    *text = redact_secrets(*text);
     if (text->size() > bytes_max) *text = str_cat(std::string_view(*text).substr(0, bytes_max), "...");
 }
 
@@ -64,10 +47,29 @@ void find_missing_permission(RequestRecord* record) {
         const std::string_view word = take_item(&rest, ' ');
         const size_t colon = word.find(':');
         if (colon == word.npos || !lists_word("cluster fs iam kv s3 search sts", word.substr(0, colon))) continue;
-        if (rest.starts_with("on arn:")) record->resource = rest.substr(3, rest.rfind(" for user ") - 3);
+        if (rest.starts_with("on arn:"))
+            record->resource = rest.substr(3, std::min({rest.rfind(" for user "), rest.rfind(" with an explicit deny"),
+                                                        rest.rfind(" with this key"), rest.rfind(" (denied")}) -
+                                                  3);
         if (rest.starts_with("on ") || rest.starts_with("for user ")) record->missing_permission = word;
         return;
     }
+}
+
+// Every front end's message ends with Decision::why(), which S3 puts into parentheses.
+std::string denier_in(std::string_view message, std::string_view api) {
+    constexpr std::string_view kLead = "denied by ";
+    const size_t at = message.rfind(kLead);
+    if (at == message.npos || message.find("denied: ", at) != message.npos) return "";
+    if (api == "s3" && at > 0 && message[at - 1] == '(' && message.ends_with(')')) message.remove_suffix(1);
+    return std::string(message.substr(at + kLead.size()));
+}
+
+// A shortened or redacted list could be malformed, so such a one is dropped.
+bool is_harmless_tracestate(const std::string& header) {
+    const auto is_printable = [](char letter) { return letter >= ' ' && letter <= '~'; };
+    return header.size() <= kTracestateBytesMax && std::ranges::all_of(header, is_printable) &&
+           redact_secrets(header) == header;
 }
 
 // W3C Trace Context, section 3.2. Later versions may append fields.
@@ -102,16 +104,17 @@ LoggedRequest::LoggedRequest(RequestRecord record, uint64_t ended_wall_us)
         if (const std::optional<Json::Value> body = parse_json(message, &ignored))
             message = json_string(*body, "error").value_or("");
     }
-    if ((status == 403 || error == "EACCES" || error == "PermissionDenied") && missing_permission.empty())
-        find_missing_permission(this);
-    if (has_failed() && api != "s3") redact_unknown_name(this);
-    for (std::string* text : {&path, &message, &resource}) {
-        redact(text);
-        cut(text, kLoggedTextBytesMax);
+    if (status == 403 || error == "EACCES" || error == "PermissionDenied") {
+        if (missing_permission.empty()) find_missing_permission(this);
+        denied_by = denier_in(message, api);
+        if (denied_by.starts_with("statement")) message.insert(0, "explicit Deny: ");
     }
-    for (std::string* name : {&operation, &method, &bucket, &user, &access_key, &error, &missing_permission})
-        cut(name, kLoggedNameBytesMax);
+    if (has_failed() && api != "s3") redact_unknown_name(this);
+    for (std::string* text : {&path, &message, &resource, &denied_by}) redact_and_cut(text, kLoggedTextBytesMax);
+    for (std::string* name : {&operation, &method, &bucket, &address, &user, &access_key, &error, &missing_permission})
+        redact_and_cut(name, kLoggedNameBytesMax);
     if (!traceparent.empty()) read_traceparent(std::exchange(traceparent, {}), this);
+    if (trace_id.empty() || !is_harmless_tracestate(tracestate)) tracestate = std::string();
 }
 
 bool LoggedRequest::is_miss() const {
@@ -119,21 +122,24 @@ bool LoggedRequest::is_miss() const {
            (!error.empty() && lists_word("ENOENT EEXIST ENOTEMPTY EAGAIN ECANCELED NotFound", error));
 }
 
+bool LoggedRequest::is_routine() const {
+    if (is_internal || item_number > kItemsShownMax) return true;
+    if (!is_miss() || is_slow()) return false;
+    // Clients ask whether a bucket or an index exists. One that just uses it has a wrong name.
+    if (lists_word("NoSuchBucket index_not_found_exception", error)) return method == "HEAD";
+    if (status == 409) return lists_word("BucketAlreadyOwnedByYou version_conflict_engine_exception EEXIST", error);
+    return !lists_word("ENOTEMPTY NoSuchUpload BucketDirectoryMissing", error);
+}
+
 size_t LoggedRequest::memory_bytes() const {
-    return sizeof(*this) + path.capacity() + message.capacity() + resource.capacity() + kLoggedNameBytesMax;
+    return sizeof(*this) + path.capacity() + message.capacity() + resource.capacity() + denied_by.size() +
+           tracestate.size() + kLoggedNameBytesMax;
 }
 
 void append_quoted(std::string* json, std::string_view text) {
     const auto is_plain = [](char letter) { return letter >= ' ' && letter <= '~' && letter != '"' && letter != '\\'; };
     if (std::ranges::all_of(text, is_plain)) return str_append(json, '"', text, '"');
-    std::string line = one_line(escape_invalid_utf8(text));
-    // Unicode's line breaks and changes of direction: U+2028 to U+202E, and U+2066 to U+2069.
-    for (size_t at = line.find('\xe2'); at != line.npos; at = line.find('\xe2', at + 1)) {
-        const unsigned code = 0x2000U | (line[at + 1] & 0x3fU) << 6 | (line[at + 2] & 0x3fU);
-        if ((code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069))
-            line.replace(at, 3, str_format("\\u%04x", code));
-    }
-    *json += Json::valueToQuotedString(line.c_str());
+    *json += Json::valueToQuotedString(one_line(escape_invalid_utf8(text)).c_str());
 }
 
 std::string LoggedRequest::json(std::string_view node) const {
@@ -151,6 +157,7 @@ std::string LoggedRequest::json(std::string_view node) const {
                                                                    {"error", error},
                                                                    {"message", message},
                                                                    {"missing_permission", missing_permission},
+                                                                   {"denied_by", denied_by},
                                                                    {"resource", resource},
                                                                    {"trace_id", trace_id}};
     for (const auto& [name, text] : texts) {
@@ -159,6 +166,8 @@ std::string LoggedRequest::json(std::string_view node) const {
         append_quoted(&line, text);
     }
     if (status != 0) str_append(&line, ",\"status\":", status);
+    if (item_number != 0) str_append(&line, ",\"item\":", item_number);
+    if (item_count != 0) str_append(&line, ",\"refused_items\":", item_count);
     str_append(&line, ",\"failed\":", has_failed(), ",\"slow\":", is_slow(), ",\"received_bytes\":", received_bytes,
                ",\"sent_bytes\":", sent_bytes, ",\"duration_ms\":", in_milliseconds(duration_us), ",\"time_ms\":{");
     for (size_t use = 0; use < kTimeUses; ++use) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/root/grant_conflicts.h"
 #include "runtime/text.h"
 #include "services/access/audit_subject.h"
 #include "services/http/traced_caller.h"
@@ -36,12 +37,18 @@ const pb::At& place_in(const pb::Envelope& request, const google::protobuf::Fiel
     return static_cast<const pb::At&>(*part);
 }
 
-// Returns the first row key of a request on a table, or null.
-const std::string* first_row_of(const pb::Envelope& request) {
-    if (request.query().has_read_rows()) return &request.query().read_rows().range().from();
-    if (request.mutation().change_rows().changes().empty()) return nullptr;
-    const pb::ChangeRows::Change& change = request.mutation().change_rows().changes(0);
-    return change.has_put() ? &change.put().key() : &change.remove().from();
+// Appends the row keys of a request on a table, as far as they fit. Returns false for any other request.
+bool append_rows(const pb::Envelope& request, std::string* path) {
+    if (request.query().has_read_rows()) {
+        path->append(request.query().read_rows().range().from(), 0, kNativePathBytesMax);
+        return true;
+    }
+    for (const pb::ChangeRows::Change& change : request.mutation().change_rows().changes()) {
+        if (path->size() >= kNativePathBytesMax) break;
+        if (!path->empty()) path->append(", ");
+        path->append(change.has_put() ? change.put().key() : change.remove().from(), 0, kNativePathBytesMax);
+    }
+    return !request.mutation().change_rows().changes().empty();
 }
 
 }  // namespace
@@ -92,6 +99,7 @@ void NativeRequests::on_request(const Inbound& client, const Message& request) {
     open.started_us = dispatcher_.now_us();
     open.deadline_us = request->deadline_us() != 0 ? request->deadline_us() : open.started_us + kNativeWaitMaxUs;
     open.received_bytes = request.payload.size();
+    open.is_node_probe = request->has_cluster_status_request() && !client.identity().nodes.empty();
     describe(request.envelope(), &open);
     if (expiry_ && !expiry_->is_done()) return;
     const WorkClassScope background({});
@@ -118,10 +126,9 @@ void NativeRequests::describe(const pb::Envelope& request, Open* open) {
             open->path.append(place.path(), 0, kNativePathBytesMax);
             return;
         }
-        if (const std::string* row = first_row_of(request)) {
+        if (append_rows(request, &open->path)) {
             open->lead = "group ";
             open->number = request.to_instance();
-            open->path.append(*row, 0, kNativePathBytesMax);
             return;
         }
     } else if (request.has_chunk_get() || request.has_chunk_put()) {
@@ -189,7 +196,12 @@ void NativeRequests::record(uint64_t id, const Open& open, const pb::Status& out
     record.sent_bytes = sent_bytes;
     record.duration_us = record.time_us[static_cast<size_t>(open.use)] = now_us - open.started_us;
     record.is_open_ended = open.is_open_ended;
-    sink_.add(std::move(record));
+    // The client library repeats a request that has met another client's delegation, and its user sees nothing.
+    record.is_internal =
+        outcome.message() == kGrantConflict || (open.is_node_probe && outcome.code() != pb::STATUS_EACCES);
+    // Lookups of missing names are too many to be worth a path.
+    const bool wants_path = record.is_slow() || (record.has_failed() && outcome.code() != pb::STATUS_ENOENT);
+    wants_path && !record.is_internal ? paths_.add(std::move(record)) : sink_.add(std::move(record));
 }
 
 // An actor may drop a request whose deadline has passed.

@@ -17,6 +17,7 @@
 #include "net/transport.h"
 #include "runtime/request_trace.h"
 #include "services/access/gatekeeper.h"
+#include "services/requests/inode_paths.h"
 
 namespace sandstore::requests {
 
@@ -45,6 +46,7 @@ class NativeRequests final : private ClientObserver {
         uint64_t received_bytes = 0;
         TimeUse use = TimeUse::kMetadata;
         bool is_open_ended = false;
+        bool is_node_probe = false;  // A node asks for the status of this one.
     };
     using Key = std::pair<uint64_t, uint64_t>;  // The connection and the request's ID.
     struct KeyHash {
@@ -67,6 +69,7 @@ class NativeRequests final : private ClientObserver {
     const Gatekeeper* const keeper_;
     RequestSink& sink_;
     const DelayedCalls::Sleep sleep_;
+    InodePaths paths_{dispatcher_, sink_, sleep_};
     std::array<std::vector<Shape>, 2> shapes_;  // Of Query and of Mutation, by field number.
     std::unordered_map<uint64_t, std::shared_ptr<const Guest>> clients_;
     OpenMap open_;

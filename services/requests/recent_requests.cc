@@ -10,20 +10,21 @@ namespace sandstore::requests {
 namespace {
 
 constexpr size_t kRingRecordsMax = 1000, kRingBytesMax = 1 << 20;
-constexpr size_t kOrdinaryRingFactor = 4;  // It has to hold all requests between two polls.
+constexpr size_t kLargeRingFactor = 4;  // For all requests between two polls, or the items of a few batches.
 
 }  // namespace
 
 RecentRequests::Kind RecentRequests::kind_of(const LoggedRequest& request) {
     const bool is_miss = request.is_miss();
-    if (request.has_failed() && !is_miss) return kFailed;
+    if (request.is_internal && request.has_failed()) return kMissed;
+    if (request.has_failed() && !is_miss) return request.is_routine() ? kItems : kFailed;
     if (request.is_slow()) return kSlow;
     return is_miss ? kMissed : kOrdinary;
 }
 
 void RecentRequests::add(RequestPointer request) {
     const Kind kind = kind_of(*request);
-    const size_t factor = kind == kOrdinary ? kOrdinaryRingFactor : 1;
+    const size_t factor = kind == kOrdinary || kind == kItems ? kLargeRingFactor : 1;
     Ring& ring = rings_[kind];
     ring.bytes += request->memory_bytes();
     ring.entries.push_back({std::move(request), added_++, ring.count++, kind});

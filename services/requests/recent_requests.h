@@ -1,5 +1,6 @@
-// The requests that one node keeps in memory. Each kind has its own ring, so that a flood of misses or of successful
-// requests does not push out a failure. A reader's cursor counts the requests of each kind, and so shows what was lost.
+// The requests that one node keeps in memory. Each kind has its own ring, so that a flood of misses, of successful
+// requests or of a batch's items does not push out a failure. A reader's cursor counts the requests of each kind, and so
+// shows what was lost.
 #pragma once
 
 #include <array>
@@ -33,7 +34,7 @@ class RecentRequests {
     Page read(const RequestQuery& query, size_t bytes_max) const;
 
  private:
-    enum Kind : uint8_t { kFailed, kMissed, kSlow, kOrdinary, kKinds };
+    enum Kind : uint8_t { kFailed, kMissed, kSlow, kItems, kOrdinary, kKinds };
     struct Entry {
         RequestPointer request;
         uint64_t order;  // Among all kinds.

@@ -26,17 +26,26 @@ bool is_monitoring(const LoggedRequest& request) {
             lists_word("/livez /readyz /healthz /health /metrics /cluster/requests", request.path));
 }
 
-Message reply_with(uint32_t code, std::string text) {
+Message reply_with(uint32_t code, std::string text, std::string warning = "") {
     pb::AccessReply reply;
+    reply.set_warning(std::move(warning));
     reply.set_code(code);
     reply.set_json(std::move(text));
     return message_of(std::move(reply));
+}
+
+Message refusal_with(std::string_view why) {
+    std::string json = R"({"error":)";
+    append_quoted(&json, why);
+    return reply_with(400, json + "}\n");
 }
 
 // Joins the pages of the nodes.
 struct Gathering {
     void add(const std::string& node, const Message& reply) {
         if (reply->access_reply().code() != 200) return add_failure(node, reply->request_failed().status());
+        unknown_filter = reply->access_reply().warning();
+        knows_filters |= unknown_filter.empty();
         std::string_view text = reply->access_reply().json(), head = take_item(&text, '\n');
         query.cursors[node] = take_item(&head, ' ');
         lost += parse_count(take_item(&head, ' ')).value_or(0);
@@ -67,6 +76,12 @@ struct Gathering {
         return text;
     }
 
+    // Nodes serve different interfaces, so a filter is wrong only if none knows it. One that is followed stays valid.
+    Message response() {
+        if (!knows_filters && !unknown_filter.empty() && !continues) return refusal_with(unknown_filter);
+        return reply_with(200, json());
+    }
+
     RequestQuery query;
     size_t awaited = 0;
     bool continues = !query.cursors.empty();
@@ -74,6 +89,8 @@ struct Gathering {
     std::string unanswered = {};
     uint64_t lost = 0;
     bool has_more = false;
+    bool knows_filters = false;
+    std::string unknown_filter = {};
 };
 
 }  // namespace
@@ -92,7 +109,13 @@ RequestLog::~RequestLog() {
 }
 
 void RequestLog::add(RequestRecord record) {
+    const size_t item_count = record.refused_items.size();
+    if (item_count != 0) add_items(record, std::exchange(record.refused_items, {}));
     const auto request = std::make_shared<LoggedRequest>(std::move(record), dispatcher_.wall_us());
+    request->item_count = item_count;
+    // Sandstore's own commands probe whether a port has TLS. Their other requests are an operator's.
+    if (request->api != "native")
+        request->is_internal = request->is_internal && request->status == 400 && is_monitoring(*request);
     const bool is_notable = request->has_failed() || request->is_slow();
     const bool is_hidden = (!request->has_failed() || request->status == 503) && is_monitoring(*request);
     if (options_.exporter && !is_hidden) options_.exporter->add(request);
@@ -100,18 +123,46 @@ void RequestLog::add(RequestRecord record) {
     if (is_hidden) return;
     if (!is_notable && dispatcher_.now_us() >= followed_until_us_) return skip();
     recent_.count_unrecorded(std::exchange(skipped_, 0));
+    words_.learn(*request);
     recent_.add(request);
+}
+
+// They get no spans, which would repeat that of their request.
+void RequestLog::add_items(const RequestRecord& whole, std::vector<RefusedItem> items) {
+    for (size_t i = 0; i < items.size(); ++i) {
+        RequestRecord record{.api = whole.api,
+                             .id = whole.id,
+                             .operation = whole.operation,
+                             .method = whole.method,
+                             .path = std::move(items[i].path),
+                             .bucket = std::move(items[i].bucket),
+                             .address = whole.address,
+                             .user = whole.user,
+                             .access_key = whole.access_key,
+                             .error = std::move(items[i].error),
+                             .message = std::move(items[i].message),
+                             .missing_permission = "",
+                             .resource = "",
+                             .traceparent = whole.traceparent,
+                             .tracestate = "",
+                             .status = items[i].status,
+                             .refused_items = {}};
+        const auto item = std::make_shared<LoggedRequest>(std::move(record), dispatcher_.wall_us());
+        item->item_number = i + 1;
+        if (options_.access_log) options_.access_log->add(item);
+        words_.learn(*item);
+        recent_.add(item);
+    }
 }
 
 void RequestLog::handle(Message message) {
     try {
         RequestQuery query(message->access_call().json());
         if (message->access_call().path() != "node") return ask_all_nodes(message, std::move(query));
-        dispatcher_.reply(reply_to(message), kRequestLogAddress, reply_with(200, own_page(query)));
+        dispatcher_.reply(reply_to(message), kRequestLogAddress,
+                          reply_with(200, own_page(query), words_.problem_with(query)));
     } catch (const std::invalid_argument& problem) {
-        std::string json = R"({"error":)";
-        append_quoted(&json, problem.what());
-        dispatcher_.reply(reply_to(message), kRequestLogAddress, reply_with(400, json + "}\n"));
+        dispatcher_.reply(reply_to(message), kRequestLogAddress, refusal_with(problem.what()));
     }
 }
 
@@ -141,7 +192,7 @@ void RequestLog::ask_all_nodes(const Message& request, RequestQuery query) {
                         [&dispatcher = dispatcher_, gathering, node, asker = reply_to(request)](const Message& reply) {
                             gathering->add(node, reply);
                             if (--gathering->awaited == 0)
-                                dispatcher.reply(asker, kRequestLogAddress, reply_with(200, gathering->json()));
+                                dispatcher.reply(asker, kRequestLogAddress, gathering->response());
                         });
     }
 }

@@ -3,16 +3,19 @@
 //
 //   path "cluster"    from a client that the gate has admitted, or from the REST API. It asks all nodes, and replies
 //                     with the response of GET /cluster/requests.
-//   path "node"       from such a call. The reply has a line "CURSOR LOST MORE", then one line for each record.
+//   path "node"       from such a call. The reply has a line "CURSOR LOST MORE", then one line for each record. Its
+//                     `warning` names a filter that the node does not know.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <vector>
 
 #include "runtime/dispatcher.h"
 #include "runtime/request_trace.h"
 #include "services/requests/access_log.h"
+#include "services/requests/filter_words.h"
 #include "services/requests/recent_requests.h"
 #include "services/requests/span_exporter.h"
 
@@ -33,6 +36,7 @@ class RequestLog final : public RequestSink, private Port {
     void add(RequestRecord record) override;
 
  private:
+    void add_items(const RequestRecord& whole, std::vector<RefusedItem> items);
     void handle(Message message) override;
     std::string own_page(const RequestQuery& query);
     void ask_all_nodes(const Message& request, RequestQuery query);
@@ -40,6 +44,7 @@ class RequestLog final : public RequestSink, private Port {
     Dispatcher& dispatcher_;
     const Options options_;
     RecentRequests recent_;
+    FilterWords words_;
     uint64_t followed_until_us_ = 0;
 };
 

@@ -1,5 +1,6 @@
 #include "services/requests/request_query.h"
 
+#include <arpa/inet.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -8,9 +9,11 @@
 #include <utility>
 
 #include "runtime/text.h"
+#include "runtime/text/log_text.h"
 #include "runtime/text/percent.h"
 #include "services/access/gatekeeper.h"
 #include "services/http/route_table.h"
+#include "services/requests/inode_paths.h"
 
 namespace sandstore::requests {
 namespace {
@@ -27,6 +30,21 @@ bool has_status(const LoggedRequest& request, const std::string& wanted) {
     if (equals_any_case(wanted, "failed")) return request.has_failed();
     return wanted == str_cat(request.status) || equals_any_case(wanted, str_cat(request.status / 100, "xx")) ||
            equals_any_case(wanted, request.error);
+}
+
+bool is_client_address(const std::string& text) {
+    in6_addr ignored{};
+    const auto is_ip = [&](const std::string& host) {
+        return inet_pton(AF_INET, host.c_str(), &ignored) == 1 || inet_pton(AF_INET6, host.c_str(), &ignored) == 1;
+    };
+    return is_ip(text) || is_ip(Guest(text, false).source);
+}
+
+// The resource names the key that was denied, where a request has several.
+bool has_path(const LoggedRequest& request, const std::string& wanted) {
+    if (request.path.find(wanted) != std::string::npos || may_be_unnamed_file(request.path, wanted)) return true;
+    const size_t name = request.resource.find(":::");
+    return name != std::string::npos && request.resource.find(wanted, name) != std::string::npos;
 }
 
 }  // namespace
@@ -72,15 +90,21 @@ RequestQuery::RequestQuery(std::string_view text) {
     demand_parameter(bucket.find_first_of(":/") == bucket.npos, "bucket", "a name without s3:// or a key");
     demand_parameter(api.empty() || lists_word("s3 search etcd http native", api), "api",
                      "s3, search, etcd, http or native");
+    demand_parameter(address.empty() || is_client_address(address), "address", "an IP address");
+    path = redact_secrets(path);  // As the records are.
+}
+
+bool RequestQuery::wants_routine() const {
+    return wants_all || !id.empty() || !path.empty() || !status.empty() || !bucket.empty() || !operation.empty();
 }
 
 bool RequestQuery::matches(const LoggedRequest& request) const {
-    return (id.empty() || equals_any_case(id, request.id) || equals_any_case(id, request.trace_id)) &&
+    return (wants_routine() || !request.is_routine()) &&
+           (id.empty() || equals_any_case(id, request.id) || equals_any_case(id, request.trace_id)) &&
            (user.empty() || user == request.user || (user == "-" && request.user.empty())) &&
            (bucket.empty() || bucket == request.bucket) && (api.empty() || api == request.api) &&
-           (operation.empty() || equals_any_case(operation, request.operation)) &&
-           request.path.find(path) != std::string::npos && request.duration_us / 1000 >= min_ms &&
-           (status.empty() || has_status(request, status)) &&
+           (operation.empty() || equals_any_case(operation, request.operation)) && has_path(request, path) &&
+           request.duration_us / 1000 >= min_ms && (status.empty() || has_status(request, status)) &&
            (address.empty() || address == request.address || address == Guest(request.address, false).source);
 }
 

@@ -18,6 +18,8 @@ struct RequestQuery {
     explicit RequestQuery(std::string_view text);
 
     bool matches(const LoggedRequest& request) const;  // Except for `node`.
+    // Whether it looks for certain requests, or for all, and so also gets those that are routine.
+    bool wants_routine() const;
 
     std::string id, node, user, bucket, operation, address, api, path, status;  // Empty: any.
     uint64_t min_ms = 0;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "net/curl/response_policy.h"
 #include "runtime/hex.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/metrics.h"
@@ -37,6 +38,7 @@ void add_span(std::string* json, const LoggedRequest& request, uint64_t id) {
     str_append(json, json->ends_with('[') ? "" : ",", R"({"traceId":")", request.trace_id, R"(","spanId":")",
                to_hex(big_endian(id)), R"(","parentSpanId":")", request.parent_span_id, R"(","kind":2,"name":)");
     append_quoted(json, str_cat(request.api, " ", request.operation));
+    if (!request.tracestate.empty()) append_quoted(&json->append(R"(,"traceState":)"), request.tracestate);
     str_append(json, R"(,"startTimeUnixNano":")", (request.wall_us - request.duration_us) * 1000,
                R"(","endTimeUnixNano":")", request.wall_us * 1000, R"(","attributes":[)");
     add_text_attribute(json, "sandstore.request_id", request.id);
@@ -48,6 +50,7 @@ void add_span(std::string* json, const LoggedRequest& request, uint64_t id) {
     add_text_attribute(json, "error.type", request.error);
     add_text_attribute(json, "sandstore.message", request.message);
     add_text_attribute(json, "sandstore.missing_permission", request.missing_permission);
+    add_text_attribute(json, "sandstore.denied_by", request.denied_by);
     add_number_attribute(json, "http.response.status_code", static_cast<uint64_t>(request.status));
     add_number_attribute(json, "sandstore.received_bytes", request.received_bytes);
     add_number_attribute(json, "sandstore.sent_bytes", request.sent_bytes);
@@ -116,14 +119,14 @@ Task<> SpanExporter::send_queued() {
         const size_t spans = std::min(queue_.size(), kBatchSpansMax);
         const Task<ServiceResponse> sending = options_.send(call_for(spans));
         const ServiceResponse response = co_await sending;
-        const int code = response.code;
-        const uint64_t rejected = code / 100 == 2 ? std::min<uint64_t>(rejected_spans_in(response.body), spans) : spans;
-        const std::string problem = code == 0 ? response.error : str_cat("HTTP status ", code, ", spans rejected");
+        const ResponseClass found = classify_response(response);
+        const uint64_t rejected =
+            found.kind == ResponseClass::kSuccess ? std::min<uint64_t>(rejected_spans_in(response.body), spans) : spans;
+        const std::string problem = describe_failure(response) + (response.code == 0 ? "" : ", spans rejected");
         report_delivery(dispatcher_, "otlp_export", rejected == 0 ? "" : "--otlp-endpoint: " + problem, &is_failing_);
-        // OTLP allows retries only for these.
-        const bool is_retryable = code == 0 || code == 429 || code == 502 || code == 503 || code == 504;
-        retry_us = is_retryable ? std::clamp(2 * retry_us, kSpanBatchPauseUs, kExportRetryMaxUs) : 0;
-        if (is_retryable) continue;
+        // OTLP forbids repeating a batch that may itself be the cause, as after a 500.
+        retry_us = found.is_outage() ? std::clamp(2 * retry_us, kSpanBatchPauseUs, kExportRetryMaxUs) : 0;
+        if (found.is_outage()) continue;
         lost_.add(rejected);
         for (size_t i = 0; i < spans; ++i, queue_.pop_front()) queued_bytes_ -= queue_.front().request->memory_bytes();
     }

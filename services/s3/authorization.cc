@@ -122,6 +122,7 @@ FileCaller Authorization::file_caller(bool writes) const {
         return caller;
     }
     if (!gateway_.options().keeper) return std::nullopt;
+    if (writes) gateway_.options().keeper->keep_user(guest_);
     const Account* user = account();
     const Permission permission{writes ? "fs:Write" : "fs:Read", "*", {}, std::nullopt};
     const bool has_file_access = user != nullptr && allows(*user, permission, nullptr, nullptr);

@@ -134,6 +134,8 @@ Task<Json::Value> change_all(Call& call, const std::vector<BatchItem>& items) {
     Json::Value results;
     for (int i = 0; i < steps.size(); ++i) {
         call.audit_key(steps[i].key(), "", steps[i].has_put() ? "s3:PutObject" : "s3:DeleteObject", nullptr);
+        if (steps[i].has_remove()) call.gateway().traffic().count_delete(*call.bucket);
+        if (changed.steps(i).overwrote()) call.gateway().traffic().count_overwrite(*call.bucket);
         results.append(result_of(steps[i].key(), steps[i].put().object(), changed.steps(i).version()));
     }
     co_return results;

@@ -75,13 +75,21 @@ void BucketTraffic::count(const std::string& name, const Bucket* bucket, int sta
     one.set_received_bytes(received_bytes);
     one.set_sent_bytes(sent_bytes);
     Counted* counted = find_or_add(name, bucket);
-    add_counts(one, counted != nullptr && counted->series ? &*counted->series : &other_);
+    add_counts(one, &series_of(counted).requests);
     is_ranked_ = false;
     if (counted == nullptr) return;
     add_counts(one, &counted->total);
     counted->recent += 1;
     if (bucket != nullptr) counted->found_us = router_.now_us();
     is_reported_ = false;
+}
+
+void BucketTraffic::count_delete(const Bucket& bucket) {
+    ++series_of(find_or_add(bucket.settings.name(), &bucket)).deletes;
+}
+
+void BucketTraffic::count_overwrite(const Bucket& bucket) {
+    ++series_of(find_or_add(bucket.settings.name(), &bucket)).overwrites;
 }
 
 void BucketTraffic::forget(const std::string& name) {
@@ -112,7 +120,7 @@ void BucketTraffic::rank() {
     }
     std::ranges::sort(busiest, std::greater<>());
     for (size_t place = 0; place < busiest.size(); ++place) {
-        std::optional<RequestCounts>& series = buckets_.at(busiest[place].second).series;
+        std::optional<Series>& series = buckets_.at(busiest[place].second).series;
         if (place >= kLabeledBucketsMax) series.reset();
         if (place < kLabeledBucketsMax && !series) series.emplace();
         if (busiest.size() == kCountedMax && place >= kCountedMax - kLabeledBucketsMax)
@@ -132,9 +140,11 @@ void BucketTraffic::publish() {
     constexpr const char* kRequests = "sandstore_s3_bucket_requests_total";
     constexpr const char* kErrors = "sandstore_s3_bucket_errors_total";
     constexpr const char* kBytes = "sandstore_s3_bucket_body_bytes_total";
+    constexpr const char* kChanges = "sandstore_s3_bucket_object_changes_total";
     MetricsRegistry& metrics = router_.world().dispatcher.metrics();
-    for (const char* name : {kRequests, kErrors, kBytes}) metrics.clear(name);
-    const auto add_series = [&](const std::string& label, const RequestCounts& counts) {
+    for (const char* name : {kRequests, kErrors, kBytes, kChanges}) metrics.clear(name);
+    const auto add_series = [&](const std::string& label, const Series& series) {
+        const RequestCounts& counts = series.requests;
         const auto errors = [&](const char* code) -> Counter& {
             return metrics.counter(kErrors, "Failed S3 requests by bucket.", {{"bucket", label}, {"code", code}});
         };
@@ -146,6 +156,12 @@ void BucketTraffic::publish() {
         errors("5xx").add(counts.server_errors());
         bytes("received").add(counts.received_bytes());
         bytes("sent").add(counts.sent_bytes());
+        const auto changes = [&](const char* change) -> Counter& {
+            return metrics.counter(kChanges, "Objects that S3 clients have deleted or overwritten, by bucket.",
+                                   {{"bucket", label}, {"change", change}});
+        };
+        changes("delete").add(series.deletes);
+        changes("overwrite").add(series.overwrites);
     };
     add_series(kOtherBuckets, other_);
     for (const auto& [name, counted] : buckets_) {

@@ -40,6 +40,9 @@ class BucketTraffic {
     // Counts a request that has ended. `bucket` is null if the request failed before it had found the bucket `name`;
     // only a bucket that was found is ever added.
     void count(const std::string& name, const Bucket* bucket, int status, uint64_t received_bytes, uint64_t sent_bytes);
+    // Counts an object that a client has deleted or overwritten. These counts exist only as metrics.
+    void count_delete(const Bucket& bucket);
+    void count_overwrite(const Bucket& bucket);
     void forget(const std::string& name);  // The bucket does not exist.
     // Forgets the deleted buckets among the names in (after, last of `page`], or all behind `after` if it is empty.
     void keep_listed(const std::string& after, const std::vector<BucketPointer>& page, uint64_t listed_us);
@@ -53,20 +56,26 @@ class BucketTraffic {
     Task<const ClusterTraffic*> of_cluster();
 
  private:
+    struct Series {
+        RequestCounts requests;
+        uint64_t deletes;
+        uint64_t overwrites;
+    };
     struct Counted {
         std::string id;
         RequestCounts total;
-        std::optional<RequestCounts> series;  // Since it got its label.
-        double recent = 0;                    // Requests, decaying with each rank().
+        std::optional<Series> series;  // Since it got its label.
+        double recent = 0;             // Requests, decaying with each rank().
         uint64_t found_us = 0;
     };
 
     Counted* find_or_add(const std::string& name, const Bucket* bucket);
+    Series& series_of(Counted* counted) { return counted != nullptr && counted->series ? *counted->series : other_; }
 
     Router& router_;
     std::map<std::string, Counted> buckets_;  // By name.
     size_t labeled_ = 0;
-    RequestCounts other_;
+    Series other_ = {};
     bool is_reported_ = true;
     bool is_ranked_ = true;
     Mutex reading_;

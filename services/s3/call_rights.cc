@@ -2,6 +2,7 @@
 #include "runtime/request_trace.h"
 #include "services/access/records.h"
 #include "services/access/user_epochs.h"
+#include "services/http/refused_items.h"
 #include "services/policy/missing_action.h"
 #include "services/s3/call.h"
 #include "services/s3/condition_keys.h"
@@ -60,6 +61,17 @@ Task<> Call::log_in(std::optional<Claim> claim) {
 }
 
 void Call::audit_key(std::string_view key, std::string_view version, std::string_view action, const Error* failure) {
+    if (failure != nullptr && access_.trace != nullptr) {
+        // deny() has described this key in the record of the whole request.
+        RequestRecord& whole = access_.trace->record;
+        const std::string why = std::exchange(whole.message, {});
+        whole.missing_permission.clear();
+        whole.resource.clear();
+        add_refused_item(
+            access_.trace,
+            {str_cat("/", request.bucket, "/", key), request.bucket, std::string(failure->code.name),
+             why.empty() ? failure->what() : str_cat(failure->what(), " (", why, ")"), failure->code.http});
+    }
     if (!options.keeper || (user_.empty() && failure != nullptr)) return;
     Pass one;
     one.changes = true;
@@ -184,6 +196,7 @@ uint64_t Call::authorize_document(uint64_t bytes_max) {
     // A short list is still answered key by key: an object's ACL can allow a read, and DeleteObjects lists denials.
     if (names_keys && exchange.head().content_length.value_or(0) <= kUnauthorizedListBytesMax)
         return std::min(bytes_max, kUnauthorizedListBytesMax);
+    has_right(action, bucket.get(), names_keys ? "*" : request.key);  // Finds the statement that denies it, if any.
     pass_.event.action = action;
     pass_.event.resource = resource + (names_keys ? "*" : "");
     deny();
@@ -215,6 +228,8 @@ void Call::deny() const {
     const Account* account = options.keeper && !user_.empty() ? options.keeper->account_of(guest_, &ignored) : nullptr;
     const char* hint =
         account != nullptr && account->has_boundary() ? " with this key, whose inline policy must allow it too" : "";
+    if (pass_.event.why.starts_with("denied by statement"))
+        hint = " with an explicit deny in a policy";  // As AWS says.
     fail(kAccessDenied, user_.empty() ? "Access Denied"
                                       : str_cat("User ", user_, " is not authorized to perform ", pass_.event.action,
                                                 " on ", pass_.event.resource, hint));

@@ -297,6 +297,7 @@ void add_expiry_header(Call& call, const pb::ObjectVersion& object) {
 }
 
 void add_headers_of_new(Call& call, pb::ObjectVersion* object, const pb::ObjectChanged& changed) {
+    if (changed.overwrote()) call.gateway().traffic().count_overwrite(*call.bucket);
     object->set_modified_us(changed.modified_us());
     if (changed.version() != kNullVersion) call.add_version(changed.version());
     if (!object->storage_class().empty()) call.add_header("x-amz-storage-class", object->storage_class());

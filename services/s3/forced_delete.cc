@@ -24,6 +24,7 @@ Task<> force_version(Call& call, const pb::ObjectEntry& entry) {
     step.mutable_remove()->set_version(version_of(entry.object()));
     const pb::ObjectChanged changed = co_await call.store.change(call.bucket, key, std::move(step));
     demand(changed.refusal());
+    call.gateway().traffic().count_delete(*call.bucket);
     call.audit_key(key, id, action, nullptr);
 }
 

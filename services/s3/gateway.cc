@@ -61,7 +61,9 @@ Gateway::Gateway(ObjectStore& store, GatewayOptions options)
       dialect_(store, options_.keeper.get(), options_.is_minio_server ? pb::DIALECT_MINIO : pb::DIALECT_AWS),
       requests_(from_big_endian(store.router().world().random(sizeof(requests_)))),
       received_bytes_(body_bytes(dispatcher_, "received")),
-      sent_bytes_(body_bytes(dispatcher_, "sent")) {}
+      sent_bytes_(body_bytes(dispatcher_, "sent")) {
+    announce_operations();
+}
 
 bool Gateway::acts_as_minio(const Bucket* bucket) const {
     if (options_.is_minio_server) return true;

@@ -1,5 +1,6 @@
 #include "services/s3/operations.h"
 
+#include "services/http/known_operations.h"
 #include "services/s3/protocol/dialect_names.h"
 
 namespace sandstore::s3 {
@@ -103,6 +104,13 @@ constexpr Operation kOperations[] = {
 };
 
 }  // namespace
+
+void announce_operations() {
+    for (const Operation& operation : kOperations) known_operations().emplace(operation.name);
+    known_operations().emplace(kAbsent.name);
+    known_operations().emplace(kPreflight.name);
+    known_operations().insert({"AssumeRole", "AssumeRoleWithWebIdentity", "GetCallerIdentity"});
+}
 
 const Operation& operation_of(const Request& request) {
     const Operation::Target target = request.bucket.empty() ? kService : request.key.empty() ? kBucket : kObject;

@@ -23,6 +23,7 @@ struct Operation {
 };
 
 const Operation& operation_of(const Request& request);  // Or NotImplemented, or MethodNotAllowed.
+void announce_operations();                             // Adds them to known_operations().
 
 // bucket_operations.cc
 Task<> list_buckets(Call& call);

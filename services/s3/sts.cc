@@ -104,7 +104,7 @@ class StsCall {
             const std::string name = form_decode(take_until(&pair, "="));
             const bool is_known = is_among(
                 "Action Version RoleArn RoleSessionName DurationSeconds Policy WebIdentityToken "
-                "WebIdentityAccessToken ProviderId ExternalId SourceIdentity",
+                "WebIdentityAccessToken ProviderId ExternalId SourceIdentity MinimumSessionTokenSize",
                 name);
             if (!is_known && (pair.empty() || name.starts_with("Tags.") || name.starts_with("TransitiveTagKeys.")))
                 continue;

@@ -83,6 +83,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
     SANDSTORE_CHECK(!call.bucket.guard().expired(), "deleting ", key, " without a second permission check");
     const pb::ObjectChanged changed = co_await call.store.change(call.bucket, std::move(key), std::move(step));
     demand(changed.refusal());
+    call.gateway().traffic().count_delete(*call.bucket);
     co_return changed;
 }
 

@@ -137,6 +137,9 @@ Task<> get_many_documents(Call& call) {
     const auto parse = [&] { reads = parse_multi_get(std::exchange(body, {}), defaults); };
     co_await call.compute(count * kMultiGetItemBytes / 4, parse);
     const size_t bytes = co_await read_documents(call, &reads);
+    for (const DocumentRead& read : reads) {
+        if (read.error) call.note_refused_item(read.index_name, read.id, *read.error);
+    }
     Json response;
     const auto render = [&] {
         Json& items = response.add("docs", Json::array());

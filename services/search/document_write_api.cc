@@ -143,6 +143,10 @@ Task<> write_bulk(Call& call) {
     }
     parser.finish();
     co_await writer.run();
+    for (size_t number = 0; number < writer.size(); ++number) {
+        if (const Error* error = writer.error(number))
+            call.note_refused_item(writer.index_name(number), writer.write(number).item.id, *error);
+    }
     const uint64_t took_ms = call.elapsed_ms();
     const bool is_filtered = call.parameter("filter_path") != nullptr;
     Json response;

@@ -4,6 +4,7 @@
 #include "net/http_stream/http_door.h"
 #include "runtime/metrics.h"
 #include "search/base/json_memory.h"
+#include "services/http/known_operations.h"
 #include "services/objects/object_store.h"
 #include "services/search/admin/routes.h"
 #include "services/search/routes.h"
@@ -41,11 +42,16 @@ Gateway::Gateway(s3::ObjectStore& store, std::shared_ptr<WorkerPool> pool, Gatew
       catalog_(store.router(), catalog_options(pool_.get())),
       shards_(store.router(), std::bind_front(add_dynamic_fields, &catalog_, pool_.get())),
       shared_{store.router(), store, catalog_, shards_, *pool_, options_.keeper.get(), options_.buffered_bytes_max} {
-    routes_.add(document_routes());
-    routes_.add(search_routes());
-    routes_.add(script_routes());
-    routes_.add(cat_count_routes());
-    routes_.add(admin_routes());
+    add_routes(document_routes());
+    add_routes(search_routes());
+    add_routes(script_routes());
+    add_routes(cat_count_routes());
+    add_routes(admin_routes());
+}
+
+void Gateway::add_routes(std::span<const Route> routes) {
+    routes_.add(routes);
+    for (const Route& route : routes) known_operations().emplace(route.name);
 }
 
 // The API has no pages of its own, so a browser may only open a URL that its user has typed. Over plain HTTP browsers

@@ -40,7 +40,7 @@ class Gateway {
     Task<> serve(HttpExchange& exchange);
 
     // For the parts of the API that are built on this folder. `routes` must outlive the gateway.
-    void add_routes(std::span<const Route> routes) { routes_.add(routes); }
+    void add_routes(std::span<const Route> routes);
     Shared& shared() { return shared_; }
 
  private:

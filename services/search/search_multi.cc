@@ -6,6 +6,7 @@
 #include "search/index/stored_scripts.h"
 #include "services/cluster/router.h"
 #include "services/search/catalog/catalog.h"
+#include "services/search/core/errors.h"
 #include "services/search/search_neural.h"
 #include "services/search/search_runner.h"
 
@@ -113,7 +114,9 @@ Task<> run_multi_search_item(Call& call, const Metadata& metadata, MultiSearchIt
         item->response.pop_back();
         item->response += ",\"status\":200}";
     } catch (...) {
-        item->response = error_response(current_error()).dump();
+        const Error error = current_error();
+        call.note_refused_item(item->expression.value_or(call.path_value("index")), "", error);
+        item->response = error_response(error).dump();
     }
     call.release(held_bytes);
     call.hold(item->response.size());

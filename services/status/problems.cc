@@ -175,6 +175,12 @@ class NodeProblems {
                     str_cat(id_, " cannot fetch the signing keys of the identity provider ", report.subject()),
                     "Check the provider; the node's log gives the cause. Existing keys and sessions still work.");
                 break;
+            case pb::ReportedProblem::IDENTITIES_FILLING:
+                add("identities_filling", report.detail(),
+                    "Remove unused users, those of one provider with `sandstore provider remove-users NAME`. Give "
+                    "build "
+                    "jobs that write files one shared user, by a rule with `user:`.");
+                break;
             case pb::ReportedProblem::DRIVE_OFFLINE:
                 add("drive_offline", str_cat("the drive ", report.subject(), " is offline: ", report.detail()),
                     "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
@@ -299,6 +305,10 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
         add_suspended_probation(status, node, &all);
         add_feed_problems(node, &all);
     }
+    bool has_identities = false;  // Every node reports them, and not all at the same size.
+    std::erase_if(all, [&has_identities](const Problem& problem) {
+        return problem.kind == "identities_filling" && std::exchange(has_identities, true);
+    });
     std::set<std::string> drives;  // Every node of a server reports the same ones.
     std::erase_if(all, [&drives](const Problem& problem) {
         return problem.kind == "drive_offline" && !drives.insert(problem.message).second;

@@ -21,7 +21,7 @@ inline constexpr std::string_view kProblemKinds[] = {
     "node_not_ready",   "node_unreliable",     "poor_link",        "provider_unreachable",
     "redundancy_unmet", "service_errors",      "slow_disk",        "slow_scrub",
     "unavailable",      "under_replicated",    "warning",          "command_unfinished",
-    "removal_pending",
+    "removal_pending",  "identities_filling",
 };
 
 // One of kProblemKinds. Any other name does not compile.

@@ -4,6 +4,7 @@
 #include "runtime/planted.h"
 #include "runtime/text/escape_utf8.h"
 #include "services/feed/jobs/replication_rule.h"
+#include "services/feed/jobs/upload_retries.h"
 
 namespace sandstore::feed {
 namespace {
@@ -183,6 +184,7 @@ Task<> KeyQueue::sync(bool is_large, std::string key) {
     if (failure && failing() <= kKeysSetAsideMax) std::rethrow_exception(failure);
     if (failure) ++dropped_;
     wanted.has_waited = false;
+    wanted.throttling_patience.reset();
     wanted.attempt_id.clear();
     if (!wanted.receipts.empty()) co_return;
     place(key, 0, std::nullopt);
@@ -190,13 +192,18 @@ Task<> KeyQueue::sync(bool is_large, std::string key) {
     unsent_.note_done(key);
 }
 
-// A refusal is the key's own only if the target still serves other requests.
+// A refusal is the key's own only if the target still serves other requests, and has not just asked for a retry.
 Task<KeyQueue::Step> KeyQueue::try_step(std::string key, bool is_large) {
     if (is_stopped_) throw Outage("the source was restored or recovered");
     std::exception_ptr refused;
     try {
         co_return co_await step(key, is_large);
-    } catch (const RemoteRefusal&) {
+    } catch (const RemoteRefusal& refusal) {
+        if (refusal.kind == ResponseClass::kThrottled) {
+            std::optional<Deadline>& patience = wanted_.at(key).throttling_patience;
+            if (!patience) patience.emplace(running_.site.router, kTargetPatienceUs);
+            if (!patience->has_passed()) throw Outage(refusal.what());
+        }
         refused = std::current_exception();
     }
     try {

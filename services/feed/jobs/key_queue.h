@@ -47,7 +47,8 @@ class KeyQueue {
         std::optional<DataTraits> data;  // That the source has for the key.
         std::string attempt_id;
         bool has_waited = false;
-        bool is_refused = false;  // By the target.
+        bool is_refused = false;                      // By the target.
+        std::optional<Deadline> throttling_patience;  // Starts when the target first asks for a later attempt.
     };
     struct Waiting {
         DataTraits data;

@@ -36,7 +36,7 @@ s3::Element remote_error_in(const ServiceResponse& response) {
 std::string refusal_text(const ServiceResponse& response) {
     const s3::Element error = remote_error_in(response);
     const std::string why =
-        error ? str_cat(error["Code"].text, ": ", error["Message"].text) : str_cat("HTTP status ", response.code);
+        error ? str_cat(error["Code"].text, ": ", error["Message"].text) : describe_failure(response);
     return str_cat(
         "the target responds with ", why.substr(0, kRemoteErrorBytesMax),
         error["Code"].text == "MetadataTooLarge" ? " (a replica has about 100 bytes more than its source)" : "");
@@ -47,6 +47,7 @@ std::string refusal_text(const ServiceResponse& response) {
 RemoteRefusal::RemoteRefusal(const ServiceResponse& response)
     : std::runtime_error(refusal_text(response)),
       code(response.code),
+      kind(s3::classify_reply({response.code, response.headers, response.body}, 0).kind),
       region(value_in(response.headers, "x-amz-bucket-region")) {
     if (region.empty()) region = remote_error_in(response)["Region"].text;
 }
@@ -88,7 +89,8 @@ OutsideCall RemoteBucket::call_on(const s3::BucketRoute& route, const std::strin
     OutsideCall call{{.method = request->method,
                       .url = route.origin,
                       .response_bytes_max = kRemoteResponseBytesMax,
-                      .sent_bytes_per_s = rule_.bandwidth},
+                      .sent_bytes_per_s = rule_.bandwidth,
+                      .is_verbatim = true},
                      std::move(request->body),
                      rule_.ca};
     if (head.is_read()) call.request.silence_ms = kRemoteReadSilenceMs;
@@ -119,17 +121,21 @@ Task<ServiceResponse> RemoteBucket::send(RemoteRequest* request) {
         const s3::BucketRoute route = route_;
         const std::string path = route.path_of(rule_.target_bucket, request->key ? prefix_ + *request->key : "");
         ServiceResponse response = co_await site_.send(call_on(route, path, request));
+        // These operations may send their 200 before they know how they end.
+        const bool answers_early = request->method == "POST" || request->headers.contains(kCopySourceHeader);
+        if (response.code / 100 == 2 && !answers_early) co_return response;
+        s3::Reply refusal{response.code, response.headers, response.body};
+        if (refusal.code == 200) s3::correct_early_status(&refusal);
+        response.code = refusal.code;
         if (response.code / 100 == 2) co_return response;
-        const s3::Reply refusal{response.code, response.headers, response.body};
         if (response.code == s3::kWrongCluster && !known_.cluster.empty()) {
             has_failed_ = true;
             throw Outage(str_cat(route.origin, " belongs to another cluster now"));
         }
-        if (s3::is_transient(refusal)) {
+        if (const ResponseClass found = s3::classify_reply(refusal, site_.router.wall_us()); found.is_transient()) {
             has_failed_ = true;
             route_ = {origin(), rule_.region};  // A redirect may have been temporary.
-            paused_until_us_ =
-                std::max(paused_until_us_, site_.router.now_us() + s3::retry_after_s(refusal) * s3::kSecondUs);
+            paused_until_us_ = std::max(paused_until_us_, site_.router.now_us() + found.retry_after_us);
         }
         if (response.code == 0) throw RemoteSilence(route.origin, response);
         const std::optional<s3::BucketRoute> next = route.after(refusal, rule_.target_bucket, path);
@@ -156,8 +162,7 @@ Task<ServiceResponse> RemoteBucket::call(RemoteRequest request) {
         was_missing_ = true;
     const bool may_be_missing = request.method == "HEAD" || request.method == "DELETE";
     if (response.code == s3::kNoSuchKey.http && may_be_missing) co_return response;
-    if (response.code / 100 != 2 || (request.method == "POST" && remote_error_in(response)))
-        throw RemoteRefusal(response);
+    if (response.code / 100 != 2) throw RemoteRefusal(response);
     co_return response;
 }
 

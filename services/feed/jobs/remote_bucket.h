@@ -3,6 +3,7 @@
 // known by its identity, and probe() finds it at another of its addresses if the one in use fails.
 #pragma once
 
+#include "net/curl/response_policy.h"
 #include "runtime/async/job_runner.h"
 #include "services/feed/jobs/replica.h"
 #include "services/feed/jobs/replication_state.h"
@@ -16,7 +17,10 @@ namespace sandstore::feed {
 struct RemoteRefusal : std::runtime_error {
     explicit RemoteRefusal(const ServiceResponse& response);
 
+    bool is_transient() const { return ResponseClass{kind}.is_transient(); }
+
     int code;
+    ResponseClass::Kind kind;
     std::string region;  // That the service expects. Empty: it names none.
 };
 

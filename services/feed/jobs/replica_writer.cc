@@ -8,6 +8,7 @@
 #include "runtime/text.h"
 #include "services/feed/jobs/replication_rule.h"
 #include "services/feed/jobs/spare_keys.h"
+#include "services/feed/jobs/upload_retries.h"
 #include "services/objects/blobs.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
@@ -15,8 +16,6 @@
 namespace sandstore::feed {
 namespace {
 
-constexpr uint64_t kPartPatienceUs = 600'000'000;  // An upload waits out an outage of this length.
-constexpr uint64_t kPartRetryMinUs = 250'000, kPartRetryMaxUs = 5'000'000;
 constexpr uint64_t kTargetReadBytes = 1 << 20;
 constexpr uint32_t kSpareMode = 0600;
 
@@ -131,8 +130,7 @@ Task<std::optional<std::string>> ReplicaWriter::try_copy(RemoteRequest request, 
         co_return co_await write_object(std::move(request), from.data.size, std::move(condition), copy);
     } catch (const RemoteRefusal& refusal) {
         // A failed condition means that an object has changed, so the key is compared again.
-        const bool is_transient = refusal.code >= s3::kInternalError.http && refusal.code != s3::kNotImplemented.http;
-        if (is_transient || refusal.code == s3::kPreconditionFailed.http) throw;
+        if (refusal.is_transient() || refusal.code == s3::kPreconditionFailed.http) throw;
     }
     co_return std::nullopt;
 }
@@ -156,30 +154,26 @@ Task<std::string> ReplicaWriter::write_in_parts(RemoteRequest create, uint64_t s
     co_await running_.target.abort_uploads(create.key.value());  // Of earlier attempts.
     create.method = "POST";
     create.query["uploads"] = "";
-    const ServiceResponse created = co_await write(create);
-    const std::string upload = s3::Element::parse(created.body, "").needed("UploadId").text;
+    const UploadStep begin = [&]() -> Task<std::string> {
+        const ServiceResponse created = co_await write(create);
+        co_return s3::Element::parse(created.body, "").needed("UploadId").text;
+    };
+    const std::string upload = co_await retry_upload_step(running_.site.router, begin);
     const uint64_t part_bytes = part_bytes_for(size);
     s3::XmlWriter parts("CompleteMultipartUpload");
     for (uint64_t offset = 0, number = 1; offset < size; offset += part_bytes, ++number) {
         const RemoteRequest part{"PUT", create.key, {{"uploadId", upload}, {"partNumber", str_cat(number)}}};
-        for (Backoff backoff(Deadline(running_.site.router, kPartPatienceUs), kPartRetryMinUs, kPartRetryMaxUs);;) {
-            try {
-                const std::string etag = co_await write_part(part, offset, std::min(part_bytes, size - offset));
-                parts.open("Part").add("PartNumber", number).add("ETag", etag).close();
-                break;
-            } catch (const Outage&) {
-                if (backoff.deadline.has_passed()) throw;
-            } catch (const RemoteRefusal& refusal) {
-                if (refusal.code < s3::kInternalError.http || backoff.next_us() == kPartRetryMaxUs) throw;
-            }
-            co_await backoff.pause();
-        }
+        const UploadStep send = [&] { return write_part(part, offset, std::min(part_bytes, size - offset)); };
+        const std::string etag = co_await retry_upload_step(running_.site.router, send);
+        parts.open("Part").add("PartNumber", number).add("ETag", etag).close();
     }
     const RemoteRequest complete{"POST", create.key, {{"uploadId", upload}}, condition, parts.finish()};
-    const ServiceResponse completed = co_await write(complete);
-    // An early 200 may have been cut short.
-    const s3::Element result = s3::Element::parse(completed.body, "CompleteMultipartUploadResult");
-    co_return result["ETag"].text;
+    // If an attempt has succeeded unseen, the next one is refused, and the key is compared again.
+    const UploadStep finish = [&]() -> Task<std::string> {
+        const ServiceResponse completed = co_await write(complete);
+        co_return s3::Element::parse(completed.body, "CompleteMultipartUploadResult")["ETag"].text;
+    };
+    co_return co_await retry_upload_step(running_.site.router, finish);
 }
 
 Task<> ReplicaWriter::read_source(const SourceObject* object, uint64_t offset, uint64_t length, std::string* bytes) {
@@ -217,7 +211,7 @@ Task<std::string> ReplicaWriter::copy_bytes(const Replica* equal, RemoteRequest 
     if (length != equal->data.size)
         request.headers["x-amz-copy-source-range"] = str_cat("bytes=", offset, "-", offset + length - 1);
     const ServiceResponse copied = co_await write(std::move(request));
-    co_return s3::Element::parse(copied.body, "").needed("ETag").text;  // A 200 may have an error instead.
+    co_return s3::Element::parse(copied.body, "").needed("ETag").text;
 }
 
 Task<ServiceResponse> ReplicaWriter::write(RemoteRequest request) {

@@ -1,5 +1,6 @@
 // Delivers the events of all buckets that name one target: at least once, and for each key in order. The events of a
 // key that the target keeps refusing move from the journal to rows of their own, so that the journal can be trimmed.
+#include "net/curl/response_policy.h"
 #include "runtime/async/job_runner.h"
 #include "runtime/check.h"
 #include "runtime/hex.h"
@@ -209,12 +210,13 @@ class WebhookJob final : public Job {
                          events.front().body,
                          target_.ca};
         const ServiceResponse response = co_await site_.send(std::move(call));
-        if (response.code == 0) throw Outage("the webhook is not responding: " + response.error);
-        if (response.code / 100 != 2) {
-            const std::string why = str_cat("the webhook responds with HTTP status ", response.code);
-            for (const int code : {401, 429, 502, 503, 504}) {
-                if (response.code == code) throw Outage(why);
-            }
+        if (const ResponseClass found = classify_response(response, site_.router.wall_us());
+            found.kind != ResponseClass::kSuccess) {
+            const std::string why =
+                str_cat(response.code == 0 ? "the webhook is not responding: " : "the webhook responds with ",
+                        describe_failure(response));
+            // A wrong token or URL concerns every event.
+            if (found.is_outage() || found.kind == ResponseClass::kRedirect || response.code == 401) throw Outage(why);
             if (deliveries_.is_set_aside(key)) co_await store(&events);
             throw std::runtime_error(why);
         }

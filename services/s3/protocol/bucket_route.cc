@@ -1,5 +1,6 @@
 #include "services/s3/protocol/bucket_route.h"
 
+#include "net/curl/response_policy.h"
 #include "runtime/text.h"
 #include "services/s3/protocol/words.h"
 
@@ -20,7 +21,9 @@ std::string region_named_by(const Reply& refusal, const Element& error) {
 
 std::optional<BucketRoute> BucketRoute::after(const Reply& refusal, const std::string& bucket,
                                               const std::string& path) const {
-    const bool is_redirect = refusal.code == 301 || refusal.code == 302 || refusal.code == 307 || refusal.code == 308;
+    // A 303 names the result of the request, not another place for it.
+    const bool is_redirect =
+        classify_response(refusal.code, {}, 0).kind == ResponseClass::kRedirect && refusal.code != 303;
     if (!is_redirect && refusal.code != 400 && refusal.code != 403) return std::nullopt;
     const Element error = error_in(refusal);
     BucketRoute next = *this;

@@ -8,7 +8,7 @@
 
 namespace sandstore::s3 {
 
-inline constexpr int kDetoursMax = 5;  // Redirects and changes of region in a row.
+inline constexpr int kDetoursMax = kRedirectsMax;  // Redirects and changes of region in a row.
 
 struct BucketRoute {
     // Returns the route that a refusal of a request for `path` recommends, or nothing if it names no other. A route

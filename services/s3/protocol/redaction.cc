@@ -1,13 +1,12 @@
 #include "services/s3/protocol/redaction.h"
 
 #include "runtime/text.h"
+#include "runtime/text/log_text.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
 namespace {
-
-constexpr std::string_view kRedacted = "REDACTED";
 
 bool is_secret_s3_field(std::string_view name) {
     return name.starts_with("x-amz-") && (name.ends_with("-customer-key") || name.ends_with("-token"));

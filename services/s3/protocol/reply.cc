@@ -6,11 +6,10 @@
 namespace sandstore::s3 {
 namespace {
 
-constexpr int kRequestTimedOut = 408;
-constexpr int kTooManyRequests = 429;
-constexpr int kBadGateway = 502;
-constexpr int kGatewayTimeout = 504;
-constexpr uint64_t kRetryAfterMaxS = 60;
+// The codes of botocore's retry rules that S3 services use.
+constexpr std::string_view kThrottlingCodes =
+    "SlowDown RequestTimeout RequestTimeoutException Throttling ThrottlingException RequestThrottled "
+    "RequestLimitExceeded BandwidthLimitExceeded TooManyRequests TooManyRequestsException PriorRequestNotComplete";
 
 }  // namespace
 
@@ -37,11 +36,12 @@ void correct_early_status(Reply* reply) {
     }
 }
 
-bool is_transient(const Reply& reply) {
+ResponseClass classify_reply(const Reply& reply, uint64_t wall_us) {
+    const ResponseClass found = classify_response(reply.code, reply.headers, wall_us);
+    if (reply.code < kInvalidRequest.http) return found;
     const std::string code = error_in(reply)["Code"].text;
-    return reply.code == 0 || reply.code == kRequestTimedOut || reply.code == kTooManyRequests ||
-           reply.code == kInternalError.http || (reply.code >= kBadGateway && reply.code <= kGatewayTimeout) ||
-           code == kSlowDown.name || code == "RequestTimeout";
+    if (code.empty() || !is_among(kThrottlingCodes, code)) return found;
+    return {ResponseClass::kThrottled, retry_after_us_in(reply.headers, wall_us)};
 }
 
 bool may_blame_keys(const Reply& reply) {
@@ -50,10 +50,6 @@ bool may_blame_keys(const Reply& reply) {
     return reply.body.empty() ||
            is_among("ExpiredToken InvalidAccessKeyId InvalidToken InvalidTokenId TokenRefreshRequired",
                     error_in(reply)["Code"].text);
-}
-
-uint64_t retry_after_s(const Reply& reply) {
-    return std::min(whole_number(value_in(reply.headers, "retry-after")).value_or(0), kRetryAfterMaxS);
 }
 
 }  // namespace sandstore::s3

@@ -1,6 +1,7 @@
 // The response of another S3 service, and what it means for the next attempt of a command or of replication.
 #pragma once
 
+#include "net/curl/response_policy.h"
 #include "net/http_stream/request_parser.h"
 #include "services/s3/protocol/xml.h"
 
@@ -17,9 +18,9 @@ struct Reply {
 // Gives a 200 response of a long operation the status that its body stands for, if that is an error or is incomplete.
 void correct_early_status(Reply* reply);
 
-Element error_in(const Reply& reply);        // An element without a name if the body is not an S3 error.
-bool is_transient(const Reply& reply);       // The same request may succeed later.
-bool may_blame_keys(const Reply& reply);     // The request may succeed with renewed credentials.
-uint64_t retry_after_s(const Reply& reply);  // The pause that the service asks for, up to a minute. 0: none.
+Element error_in(const Reply& reply);  // An element without a name if the body is not an S3 error.
+// As classify_response(), but also by the error code, because S3 asks for some retries with the status 400.
+ResponseClass classify_reply(const Reply& reply, uint64_t wall_us);
+bool may_blame_keys(const Reply& reply);  // The request may succeed with renewed credentials.
 
 }  // namespace sandstore::s3

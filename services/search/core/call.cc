@@ -7,6 +7,7 @@
 #include "runtime/text/edit_distance.h"
 #include "search/base/values.h"
 #include "services/cluster/router.h"
+#include "services/http/refused_items.h"
 #include "services/search/catalog/catalog.h"
 #include "services/search/core/call_access.h"
 #include "services/search/core/filter_path.h"
@@ -65,6 +66,13 @@ Call::~Call() {
         trace->record.path = path_;
     }
     access_->finish(status_, sent_bytes_ + (body_ ? body_->bytes() : 0));
+}
+
+void Call::note_refused_item(std::string_view index, std::string_view id, const Error& error) {
+    RequestTrace* trace = exchange_ == nullptr ? nullptr : exchange_->trace();
+    if (!keeps_refused_item(trace, error.status)) return;
+    add_refused_item(trace,
+                     {str_cat("/", index, id.empty() ? "" : "/_doc/", id), "", error.type, error.reason, error.status});
 }
 
 // --- The Gateway's steps

@@ -136,6 +136,8 @@ class Call {
     // Runs `work`, which handles about `bytes`: at once up to kInlineBytesMax, and otherwise on the WorkerPool.
     Task<> compute(size_t bytes, std::function<void()> work);
     void demand_client() const;  // For long waits: throws ConnectionLost if the client has gone.
+    // Gives a failed item of a batch a record in the request log. `id` is empty if the item is about a whole index.
+    void note_refused_item(std::string_view index, std::string_view id, const Error& error);
     std::string address_for_client(const std::string& address) const;  // As HttpExchange's.
 
     Shared& shared;

@@ -35,6 +35,11 @@ std::string with_server_message(const EmbeddingReply& reply) {
     return reply.server_message.empty() ? reply.error : str_cat(reply.error, ": ", reply.server_message);
 }
 
+// Other users see this, so it has the server's message only where that is about a quota, and not about the texts.
+std::string cause_of(const EmbeddingReply& reply) {
+    return reply.outcome == Outcome::kBusy ? with_server_message(reply) : reply.error;
+}
+
 Task<> store_reply(Task<EmbeddingReply> given, EmbeddingReply* reply) {
     const Task<EmbeddingReply> request = std::move(given);
     *reply = co_await request;
@@ -164,8 +169,8 @@ Task<std::vector<std::vector<float>>> Embeddings::embed_queries(std::string clie
     }
     if (reply.outcome != Outcome::kVectors) {
         if (outage_.empty() && contact_us_ > start_us)
-            fail(503, kEmbeddingsError, "the embeddings server fails on this query: ", reply.error);
-        note_outage(reply.error);
+            fail(503, kEmbeddingsError, "the embeddings server fails on this query: ", cause_of(reply));
+        note_outage(cause_of(reply));
     }
     demand_server();
     for (const IndexPointer& index : indices) {
@@ -179,7 +184,7 @@ Task<std::vector<std::vector<float>>> Embeddings::embed_queries(std::string clie
 Task<EmbeddingReply> Embeddings::embed_documents(std::vector<std::string> texts, const EmbeddingModel& model) {
     EmbeddingReply reply = co_await embed_batch(std::move(texts), model, kDocumentTimeoutFactor * options_.timeout_us);
     if (reply.outcome == Outcome::kBusy)
-        throw Outage(str_cat("the embeddings server at ", server_->address(), " is busy: ", reply.error));
+        throw Outage(str_cat("the embeddings server at ", server_->address(), " is busy: ", cause_of(reply)));
     co_return reply;
 }
 

@@ -28,7 +28,7 @@ export function shown(bytes) {
   const text = textOf(bytes) ?? bytes.replace(/[\x80-\xff]/g, (byte) => `\\x${hex(byte)}`);
   return text
     .replace(/\p{Cc}/gu, (character) => `\\x${hex(character)}`)
-    .replace(/[\u202a-\u202e\u2066-\u2069]/g, (character) => `\\u${hex(character)}`);
+    .replace(/[\p{Bidi_Control}\u2028\u2029]/gu, (character) => `\\u${hex(character).padStart(4, "0")}`);
 }
 
 /** The same for a text. @param {string} text */

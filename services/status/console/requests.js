@@ -10,7 +10,7 @@ import { badge, blank, button, facts, heading, table } from "./widgets.js";
 
 /**
  * @typedef {"user" | "access_key" | "method" | "path" | "error" | "message" | "missing_permission" | "resource"
- *   | "trace_id"} OptionalText
+ *   | "trace_id" | "denied_by"} OptionalText
  * @typedef {Record<"time" | "node" | "id" | "api" | "operation" | "address", string>
  *   & Partial<Record<OptionalText, string> & Record<"status" | "received_bytes" | "sent_bytes", number>>
  *   & {duration_ms: number, failed: boolean, slow: boolean, time_ms?: Record<string, number>}} RequestRecord
@@ -47,6 +47,13 @@ const milliseconds = (ms) => `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
 const resultOf = ({ status, error, failed }) => [status, error].filter(Boolean).join(" ") || (failed ? "failed" : "OK");
 
 /** @param {RequestRecord} record */
+function denialOf({ missing_permission: action, denied_by: source }) {
+  if (!action) return "";
+  if (!source) return `lacks ${action}`;
+  return source.startsWith("statement") ? `Deny of ${action} in ${source}` : `${action} is denied by ${source}`;
+}
+
+/** @param {RequestRecord} record */
 function showRecord(record) {
   const parts = Object.entries(record.time_ms ?? {}).sort(([, one], [, other]) => other - one);
   /** @type {[string, string | undefined][]} */
@@ -61,7 +68,8 @@ function showRecord(record) {
     ["Request", [record.method, record.path].filter(Boolean).join(" ")],
     ["Result", resultOf(record)],
     ["Message", record.message],
-    ["Missing permission", record.missing_permission],
+    [record.denied_by ? "Denied permission" : "Missing permission", record.missing_permission],
+    ["Denied by", record.denied_by],
     ["Resource", record.resource],
     ["Traffic", `${size(record.received_bytes ?? 0)} received, ${size(record.sent_bytes ?? 0)} sent`],
   ];
@@ -98,7 +106,7 @@ const COLUMNS = [
     cell: (record) => [
       h("span", record.failed ? "name problem" : "name", printable(resultOf(record)), " "),
       record.slow && badge("slow", "warn"),
-      h("small", "name", record.missing_permission && `lacks ${printable(record.missing_permission)}`),
+      h("small", "name", printable(denialOf(record))),
     ],
   },
   { title: "Duration", cell: (record) => milliseconds(record.duration_ms), style: "number wide-only" },

@@ -81,6 +81,7 @@ std::vector<HeldProblem> held_warnings() {
         {"broken_link", [](Cluster& status) { link_to_third(status).set_route(pb::PeerView::RELAYED); }},
         {"poor_link", [](Cluster& status) { link_to_third(status).set_poor_link(true); }},
         {"certificate_expires", reported(Report::CERTIFICATE_EXPIRES)},
+        {"identities_filling", reported(Report::IDENTITIES_FILLING)},
         {"provider_unreachable", reported(Report::PROVIDER_UNREACHABLE)},
         {"redundancy_unmet", reported(Report::REDUNDANCY_UNMET)},
         {"clock_offset", [=](Cluster& status) { measures(status)->set_clock_disputed(true); }},
