@@ -432,6 +432,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_transfers s3/transfers_test.py)
         sandstore_process_test(s3_records s3/records_test.py)
         sandstore_process_test(s3_request_log s3/request_log_test.py)
+        sandstore_process_test(s3_outside s3/outside_test.py)
         sandstore_process_test(s3_identity s3/identity_test.py)
         sandstore_process_test(s3_dialect s3/dialect_test.py)
         sandstore_process_test(s3_people s3/people_test.py)
@@ -471,6 +472,7 @@ endif()
 
 # Alert rules, dashboards and the page of all metrics, without any node.
 sandstore_script_test(monitoring unit monitoring/monitoring_test.py)
+sandstore_script_test(monitoring_anomalies unit monitoring/anomaly_test.py)
 
 # The files that the container image is made from; the image itself is tested in tests/containers/.
 sandstore_script_test(image_files tidy images/image_files_test.py)

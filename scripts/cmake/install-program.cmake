@@ -10,7 +10,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION ${CMAKE_INSTALL_DATAROOT
         RENAME copyright COMPONENT development)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT runtime)
 set(monitoring ${PROJECT_SOURCE_DIR}/scripts/deploy/monitoring)
-install(FILES ${monitoring}/alert_rules.yml ${monitoring}/recording_rules.yml
+install(FILES ${monitoring}/alert_rules.yml ${monitoring}/anomaly_rules.yml ${monitoring}/recording_rules.yml
         DESTINATION ${CMAKE_INSTALL_DATADIR}/sandstore/monitoring COMPONENT runtime)
 # In a directory of its own, because Prometheus reads monitoring/*.yml as rules.
 install(FILES ${monitoring}/alertmanager.yml

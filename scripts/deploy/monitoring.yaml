@@ -18,6 +18,7 @@ services:
       - ./scripts/deploy/monitoring/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./scripts/deploy/monitoring/recording_rules.yml:/etc/prometheus/recording_rules.yml:ro
       - ./scripts/deploy/monitoring/alert_rules.yml:/etc/prometheus/alert_rules.yml:ro
+      - ./scripts/deploy/monitoring/anomaly_rules.yml:/etc/prometheus/anomaly_rules.yml:ro
       - prometheus:/prometheus
     ports:
       - ${PUBLISH_ADDRESS:-127.0.0.1}:${PROMETHEUS_PORT:-9090}:9090

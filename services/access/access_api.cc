@@ -447,12 +447,13 @@ std::string import_record(const std::string& path, Json::Value fields, const Dir
     const std::string secret = json_string(fields, "secret").value_or("");
     if (target.is_key() && secret.empty()) return "an access key requires the field secret";
     if (target.has_secret()) fields.removeMember("secret");
-    if (is_person(fields) && is_expiring(fields)) return "";  // Their next sign-on stores the same record.
     std::string problem = problem_with_name(*target.kind, target.name);
     if (problem.empty()) problem = problem_with_record(*target.kind, fields);
     if (problem.empty()) problem = problem_with_owner_fields(directory, fields);
     if (problem.empty() && is_person(fields)) {
         const auto* same = directory.find_person(person_key(fields));
+        // A sign-on has stored the same record, or will.
+        if (is_expiring(fields) && (same != nullptr || !directory.has_expiring_people())) return "";
         if (same != nullptr && is_dispensable(directory, *same)) {  // They have signed on before the restore.
             problem = is_dry_run ? "" : problem_with_references(target, fields, directory);
             if (same->first != path) add_record(same->first, "", plan);

@@ -94,7 +94,7 @@ class ProviderHandler(http.server.BaseHTTPRequestHandler):
         else:
             self.reply(200, {"issuer": provider.url, "jwks_uri": f"{provider.url}/keys",
                              "authorization_endpoint": f"{provider.url}/login".replace("127.0.0.1", "localhost"),
-                             "token_endpoint": f"{provider.url}/token",
+                             "token_endpoint": f"{provider.url}/token", "claims_supported": ["sub", "email", "groups"],
                              "userinfo_endpoint": f"{provider.url}/userinfo"})
 
     def do_POST(self):

@@ -254,6 +254,70 @@ class Providers(ProviderTest):
             self.do("provider", "set", "sso", flag)
             self.assert_ended(member)
 
+    def test_a_user_expires_until_they_use_files_or_are_changed(self):
+        self.begin_with_provider()
+        self.do("group", "set", "staff", "--exports=/:rw")
+        self.do("fs", "mkdir", "/served")
+        self.do("fs", "chmod", "777", "/served")
+        self.s3.serve("served", "/served")
+
+        def users():
+            return {user["subject"]: user for user in self.call("GET /access/users")}
+        jobs = {name: self.assume(sub=name) for name in ("objects", "writer", "console", "changed", "late" * 50)}
+        self.assertTrue(all("expires" in user for user in users().values()))
+        jobs["objects"].put("photos/b")
+        self.do("user", "set", users()["changed"]["name"], "--disabled")
+        jobs["writer"].put("served/a")
+        self.call("GET /api/files/stat?path=/served", None, who(jobs["console"]))
+        wait_until("the owners are kept", lambda: sum("expires" in user for user in users().values()) == 2)
+        self.assertIn("expires", users()["objects"])
+
+        before = users()
+        self.assertIn("Would remove 4 users, and keep 1", self.do("provider", "remove-users", "sso"))
+        self.assertEqual(users(), before)
+        self.refused("no such provider", self.root, "provider", "remove-users", "ss")
+        self.refused("iam:GetUser", self.user("ada", "--role=operator"), "provider", "remove-users", "sso")
+        self.do("user", "remove", "ada")
+        self.assertIn("Removed 4 users, and kept 1", self.do("provider", "remove-users", "sso", "--force"))
+        self.assertEqual(list(users()), ["changed"])
+        jobs["late" * 50].put("served/b")  # A key outlasts its record, and stores it again.
+        wait_until("the late owner is kept", lambda: "late" * 50 in users())
+        del before["late" * 50]["expires"]
+        self.assertEqual(users()["late" * 50], before["late" * 50])
+
+    def test_health_warns_long_before_the_identities_are_full(self):
+        self.begin()
+
+        def await_warning(is_reported):
+            wait_until("the status follows", lambda: is_reported == any(
+                each["kind"] == "identities_filling" for each in self.call("GET /status")["problems"]))
+        large = {"document": policy(statement("Allow", "s3:*", *(f"bucket/{number:0150}" for number in range(110))))}
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda number: self.call(f"PUT /access/policies/p{number}", large), range(51)))
+            await_warning(True)
+            list(pool.map(lambda number: self.call(f"DELETE /access/policies/p{number}"), range(4)))
+        await_warning(False)
+
+    def test_tokens_as_real_providers_issue_them(self):
+        self.begin_with_provider()
+        for claims, is_valid in (({"aud": ["store", "other"]}, False), ({"azp": "other"}, False),
+                                 ({"aud": ["store", "project"], "azp": "store"}, True)):
+            target, cookie = self.begin_login(**claims)
+            answer = self.web(self.node, "GET", target, Cookie=cookie)
+            self.assertEqual((answer[0] == 303, b"ID token" in answer[1]), (is_valid, not is_valid), answer[1])
+        self.stranger.assume(WebIdentityToken=self.provider.token(), MinimumSessionTokenSize=100)
+        self.do("provider", "add", "google", "--issuer=https://accounts.google.com", "--audiences=store",
+                f"--jwks-url={self.provider.url}/keys", "--rules=email=ada@a.test => group:staff")
+        claims = {"email": "ada@a.test", "email_verified": True}
+        names = {self.call("GET /access/whoami", None, who(self.assume(iss=issuer, **claims)))["name"]
+                 for issuer in ("https://accounts.google.com", "accounts.google.com")}
+        self.assertEqual(len(names), 1)
+        token = self.provider.token(iss="accounts.google.com", email="ada@a.test")
+        self.assertIn(b"email_verified", self.stranger.sts("AssumeRoleWithWebIdentity", WebIdentityToken=token).body)
+        done = self.ask(self.root, "provider", "add", "entra", f"--issuer={self.provider.url}", "--audiences=other",
+                        "--rules=email=ada@a.test => group:staff")
+        self.assertEqual((done.returncode, b"email_verified" in done.stderr), (0, True), done.stderr)
+
     def test_unsafe_settings_are_refused(self):
         self.begin_with_provider()
         for why, flag in (("audiences or client_id", "--client-id="), ("allow_http", "--jwks-url=http://127.0.0.2/k"),

@@ -1,8 +1,10 @@
 """`sandstore requests`, the access log and OpenTelemetry spans, on every interface."""
+import html
 import http.server
 import json
 import os
 import queue
+import re
 import signal
 import threading
 import time
@@ -14,11 +16,17 @@ from s3_kit import KEY, S3, SECRET, b64
 import harness
 from access_kit import AccessTest
 from etcd_kit import Gateway
+from frames import field
 from harness import PATIENCE_S, wait_until
 from interfaces_kit import Search, metrics_of, start_with_all_interfaces
 
 TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 SLOW_S = 1.05
+FILES_ACTOR, QUERY, LIST_DIRECTORY = 5, 74, 11  # From messages/*.proto.
+
+
+def delete_request(*keys):
+    return "<Delete>" + "".join(f"<Object><Key>{html.escape(key)}</Key></Object>" for key in keys) + "</Delete>"
 
 
 def key_of(who):
@@ -221,6 +229,132 @@ class RequestLog(AccessTest):
                        link["url"][-20:-1]):
             self.assertNotIn(secret.encode(), shown + logged)
 
+    def test_a_secret_in_any_text_reaches_no_log_record_or_span(self):
+        collector = Collector()
+        self.addCleanup(collector.server_close)
+        self.addCleanup(collector.shutdown)
+        self.begin(**{"access-log": "DIR.access", "audit-file": "DIR.audit", "log-level": "debug",
+                      "otlp-endpoint": f"http://127.0.0.1:{collector.server_port}"})
+        mark, ada = "Zq7" * 15, self.user("ada", "--role=operator")
+        search = Search(self.node.search_port, Authorization="Basic " + b64(f"{KEY}:{SECRET}".encode()))
+        etcd = Gateway(self.node.etcd_port, Authorization="Basic " + b64(":".join(key_of(ada)).encode()))
+        for client in (search, etcd):
+            self.addCleanup(client.close)
+        for text in (f"a?X-Amz-Signature={mark}", f"a%3FSignature%3D{mark}", f"a&X-Amz-Security-Token={mark}",
+                     f"https://ada:{mark}@host", f"Bearer {mark}", f"eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiIxIn0.{mark}",
+                     f"ASIA{'A' * 16}~{mark}", f"api/shared/{mark}", "\u202e\u200f\u009b\x1b[2J"):
+            quoted = urllib.parse.quote(text, safe="")
+            for s3 in (self.s3, S3(self.node.s3_port, *key_of(ada))):
+                s3.ask("PUT", f"films/{text}")
+                s3.send("PUT", f"/{quoted}")
+                s3.ask("DELETE", "films/a", {"versionId": text})
+                s3.ask("PUT", "films/a", x_amz_copy_source=f"films/{quoted}", tracestate=f"a={quoted}",
+                       traceparent=f"00-{TRACE}-{PARENT}-01")
+                s3.ask("POST", "films", "delete", delete_request(text.replace("\x1b", "")))
+            self.s3.send("POST", f"/?Action=AssumeRole&{quoted}=1")
+            search.request("PUT", f"/{quoted}/_doc/{quoted}", {"a": 1})
+            search.request("POST", "/_bulk", json.dumps({"update": {"_index": "none", "_id": text}}) + '\n{"doc":{}}\n')
+            etcd.post("kv/put", {"key": b64(text.encode())})
+            for who in (self.root, ada):
+                self.web(self.node, "PUT", f"/access/users/{quoted}", who, {"groups": [text]})
+                self.web(self.node, "GET", f"/api/files/stat?path=/{quoted}", who)
+                self.ask(who, "fs", "mv", f"/{text}", f"/b/{text}")
+        for who in (self.root, ada):  # A bare secret in place of an ID.
+            self.ask(who, "key", "remove", mark)
+            for collection in ("keys", "own-keys", "tokens"):
+                self.web(self.node, "DELETE", f"/access/{collection}/{mark}", who)
+        self.s3.put("films/last")
+        collector.await_span("/films/last")
+        places = {"records": self.ok(self.root, "requests", "--status=failed", "--limit=1000").decode(),
+                  "spans": json.dumps(collector.spans, ensure_ascii=False)}
+        self.node.terminate()
+        for name in ("access", "audit"):
+            with open(f"{self.node.data_dir}.{name}") as file:
+                places[name] = "\n".join(json.dumps(json.loads(line), ensure_ascii=False) for line in file)
+        for name, text in places.items():
+            self.assertIn("REDACTED", text, name)
+        for name, text in {**places, "log": self.node.log()}.items():
+            self.assertEqual(re.findall(f".{{0,200}}(?:{mark[:9]}|[\u202e\u200f\u009b\x1b])", text), [], name)
+
+    def test_a_refusal_within_a_batch_or_stream_is_found_by_its_key(self):
+        self.begin()
+        statements = [{"Effect": "Allow", "Action": ["s3:*", "search:*", "kv:*"], "Resource": "*"},
+                      {"Sid": "Keep", "Effect": "Deny", "Action": ["s3:DeleteObject", "search:*", "kv:*"],
+                       "Resource": ["arn:aws:s3:::films/kept*", "arn:aws:search:::index/kept",
+                                    "arn:aws:kv:::etcd.keyspace/kept*"]}]
+        self.web(self.node, "PUT", "/access/policies/most", self.root,
+                 {"document": {"Version": "2012-10-17", "Statement": statements}})
+        ada = self.user("ada", "--policies=most")
+        denied = {"user": "ada", "failed": True, "denied_by": 'statement 2 ("Keep") of most'}
+        keys = [f"kept-{number:03}" for number in range(300)]
+        S3(self.node.s3_port, *key_of(ada)).ok("POST", "films", "delete", delete_request("free", *keys))
+        self.assertRecord("--path=kept-299", **denied, path="/films/kept-299", missing_permission="s3:DeleteObject",
+                          resource="arn:aws:s3:::films/kept-299", status=403)
+        self.assertEqual(self.records("--path=free"), [])
+        self.assertEqual(len(self.records("--user=ada")), 5)
+        self.assertIn(b"denied s3:DeleteObject by the Deny in statement 2", self.ok(self.root, "requests"))
+
+        search = Search(self.node.search_port, Authorization="Basic " + b64(":".join(key_of(ada)).encode()))
+        self.addCleanup(search.close)
+        search.request("PUT", "/free/_doc/1", {})
+        search.request("POST", "/_bulk", "".join(f'{{"index":{{"_index":"{name}","_id":"7"}}}}\n{{}}\n'
+                                                 for name in ("free", "kept")))
+        self.assertRecord("--path=kept/_doc/7", **denied, item=1)
+        search.request("POST", "/_mget", {"docs": [{"_index": name, "_id": "8"} for name in ("free", "kept")]})
+        self.assertRecord("--path=kept/_doc/8", **denied)
+        search.request("POST", "/_msearch", '{"index":"free"}\n{}\n{"index":"absent"}\n{}\n')
+        self.assertRecord("--path=absent", error="index_not_found_exception")
+
+        self.etcdctl(self.node, ada, "watch", "kept-watched")
+        self.assertRecord("--path=kept-watched", **denied, operation="Watch", missing_permission="kv:Read")
+        etcd = Gateway(self.node.etcd_port, Authorization="Basic " + b64(":".join(key_of(ada)).encode()))
+        self.addCleanup(etcd.close)
+        etcd.post("kv/txn", {"success": [{"request_put": {"key": b64(key)}} for key in (b"a", b"kept-second")]})
+        self.assertRecord("--path=kept-second", **denied, path="a, kept-second")
+
+    def test_a_refusal_by_inode_is_found_by_its_path(self):
+        self.begin()
+        self.ok(self.root, "fs", "mkdir", "-p", "/team/reports")
+        self.ok(self.root, "fs", "put", __file__, "/team/reports/export.csv")
+        inode = json.loads(self.ok(self.root, "fs", "stat", "--json", "/team/reports/export.csv"))["inode"]
+        client = self.raw(self.node)
+        self.assertEqual(client.log_in(self.root), 0)
+        client.ask(FILES_ACTOR, QUERY, field(LIST_DIRECTORY, field(1, field(1, inode))))  # As a mount names a file.
+        self.assertRecord("--path=/team/reports/export.csv", "--status=ENOTDIR", path="/team/reports/export.csv")
+
+    def test_the_default_view_has_no_ordinary_misses_and_a_misspelt_filter_is_an_error(self):
+        self.begin()
+        self.s3.put("films/a")
+        self.ask(self.root, "fs", "stat", "/none")
+        for method, path in (("GET", "films/none"), ("HEAD", "absent"), ("PUT", "absent/a"), ("DELETE", "films")):
+            self.s3.ask(method, path)
+        self.assertRecord("--status=BucketNotEmpty")
+        self.assertEqual([record["error"] for record in self.records() if not record["slow"]],
+                         ["NoSuchBucket", "BucketNotEmpty"])
+        self.assertEqual([record["error"] for record in self.records("--path=none")], ["ENOENT", "NoSuchKey"])
+        for why, flag in (("did you mean failed", "--status=faild"), ("did you mean EACCES", "--status=EACCESS"),
+                          ("unknown status", "--status=4033"), ("did you mean GetObject", "--operation=GetObjekt"),
+                          ("an IP address", "--address=localhost")):
+            self.refused(why, self.root, "requests", flag)
+        for flag in ("--status=edquot", "--status=SlowDown", "--status=5XX", "--operation=uploadpart",
+                     "--operation=LeaseGrant", "--operation=rename"):
+            self.assertEqual(self.records(flag), [])
+
+    def test_deletes_and_overwrites_are_counted_by_bucket(self):
+        self.begin()
+        self.ok(self.root, "fs", "mkdir", "/served")
+        self.s3.serve("served", "/served")
+        for bucket in ("films", "served"):
+            for key, content in (("a", b"1"), ("b", b"1"), ("c", b"1"), ("a", b"2"), ("a", bytes(1 << 20))):
+                self.s3.put(f"{bucket}/{key}", content)
+            self.s3.put(f"{bucket}/b", x_amz_copy_source=f"{bucket}/a")
+            self.s3.complete(f"{bucket}/c", *self.s3.begin_upload(f"{bucket}/c", [b"3"]))
+            self.s3.ok("DELETE", f"{bucket}/a")
+            self.s3.ok("POST", bucket, "delete", delete_request("b", "c"))
+            metrics = metrics_of(self.node)
+            self.assertEqual([metrics[f'sandstore_s3_bucket_object_changes_total{{bucket="{bucket}",change="{change}"}}']
+                              for change in ("overwrite", "delete")], [4, 3], bucket)
+
     def test_a_follower_sees_every_request_once_or_learns_what_it_lost(self):
         self.begin(authenticates=False)
         self.assertEqual(self.web(self.node, "GET", "/cluster/requests")[0], 403)
@@ -315,8 +449,9 @@ class RequestLog(AccessTest):
         self.addCleanup(collector.is_awake.set)
         self.begin(**{"otlp-endpoint": f"http://127.0.0.1:{collector.server_port}", "otlp-sample": "0"})
         self.s3.ask("GET", "films/unsampled", traceparent=f"00-{TRACE}-{PARENT}-00")
-        self.s3.put("films/traced", traceparent=f"00-{TRACE}-{PARENT}-01")
+        self.s3.put("films/traced", traceparent=f"00-{TRACE}-{PARENT}-01", tracestate="a=1,b=2")
         span = collector.await_span("/films/traced")
+        self.assertEqual(span["traceState"], "a=1,b=2")
         self.assertEqual([span[name] for name in ("traceId", "parentSpanId", "name", "http.response.status_code")],
                          [TRACE, PARENT, "s3 PutObject", "200"])
         self.assertLess(int(span["startTimeUnixNano"]), int(span["endTimeUnixNano"]))

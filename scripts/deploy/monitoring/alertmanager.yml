@@ -5,18 +5,22 @@ receivers:
 
 route:
   receiver: operator
-  group_by: [alertname]
+  group_by: [cluster, alertname]
   group_wait: 30s
   group_interval: 5m
   repeat_interval: 12h
 
 # A node that is down is reported once, without the redundancy that is missing as a result. So send SandstoreNodeDown
-# to the receiver of critical alerts. Alerts about unavailable data are never inhibited.
+# to the receiver of critical alerts. Alerts about unavailable data are never inhibited, and neither are those of
+# another cluster, which the external label in prometheus.yml tells apart.
 inhibit_rules:
   - source_matchers: [alertname = SandstoreNodeDown]
+    equal: [cluster]
     target_matchers:
       - alertname =~ "Sandstore(MembersMissing|NoFailureTolerated|PeerLag|UnderReplicatedRanges|UnderReplicatedChunks)"
   - source_matchers: [alertname = SandstoreNodeDown]
+    equal: [cluster]
     target_matchers: [alertname = SandstoreProblem, kind = node_down]
   - source_matchers: [alertname = SandstoreNodeDown]
+    equal: [cluster]
     target_matchers: [alertname = SandstoreProblem, kind = under_replicated, level = warning, member = ""]

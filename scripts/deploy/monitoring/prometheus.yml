@@ -3,10 +3,14 @@
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
+  # Every alert carries this label. Give each cluster its own name if several share an Alertmanager.
+  external_labels:
+    cluster: sandstore
 
 rule_files:
   - recording_rules.yml
   - alert_rules.yml
+  - anomaly_rules.yml
 
 alerting:
   alertmanagers:

@@ -6,6 +6,7 @@
 #include "runtime/async/job_runner.h"
 #include "runtime/text.h"
 #include "services/feed/jobs/replica.h"
+#include "services/feed/jobs/upload_retries.h"
 #include "tests/sim/search/sim_gateways.h"
 
 namespace sandstore::feed {
@@ -36,6 +37,18 @@ class SimRemoteBucket : public testing::Test {
     std::string call(const char* method, const char* body = "") {
         worlds_.finish(target_->call({.method = method, .key = "key", .body = body}));
         return sent.back().url.substr(0, sent.back().url.find('?'));
+    }
+    // Completes an upload as the replica's writer does.
+    void complete() {
+        const UploadStep step = [this]() -> Task<std::string> {
+            const RemoteRequest request{.method = "POST", .key = "key"};
+            const ServiceResponse response = co_await target_->call(request);
+            co_return response.body;
+        };
+        worlds_.finish(retry_upload_step(site_->router, step));
+    }
+    static ServiceResponse error(int code, const char* name) {
+        return {.code = code, .body = str_cat("<Error><Code>", name, "</Code></Error>")};
     }
     uint64_t now_us() const { return site_->router.now_us(); }
 
@@ -77,6 +90,18 @@ TEST_F(SimRemoteBucket, nothing_is_sent_before_retry_after) {
     call("PUT", "data");
     EXPECT_GE(now_us(), refused_us + 7'000'000);
     EXPECT_EQ(sent.size(), 2U);
+}
+
+TEST_F(SimRemoteBucket, a_step_of_an_upload_is_repeated_only_after_a_transient_failure) {
+    script = {
+        error(200, "InternalError"), {.code = 200, .body = "<Complete"}, error(400, "RequestTimeout"), {429}, {0}};
+    script.insert(script.end(), 4, error(503, "SlowDown"));
+    script.push_back({.code = 200, .body = "<CompleteMultipartUploadResult/>"});
+    complete();
+    EXPECT_EQ(sent.size(), script.size());
+    script.push_back(error(200, "InvalidPart"));
+    EXPECT_THROW(complete(), RemoteRefusal);
+    EXPECT_EQ(sent.size(), script.size());
 }
 
 // These texts are stored at users' targets, and must never be edited.

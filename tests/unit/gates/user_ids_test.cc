@@ -5,6 +5,7 @@
 
 #include "actors/fs/acting_user.h"
 #include "runtime/text.h"
+#include "services/access/identity_space.h"
 #include "services/access/people.h"
 #include "tests/unit/gates/api_kit.h"
 
@@ -80,6 +81,58 @@ TEST_F(UserIds, two_providers_of_one_issuer_share_a_record) {
     std::map<std::string, Json::Value> people;
     for (const char* provider : {"one", "two"}) add_person(provider, "ann", &people);
     EXPECT_EQ(plan_people(directory, people).records_size(), 1);
+}
+
+TEST_F(UserIds, jobs_displace_only_their_own_expiring_records) {
+    raise_level();
+    const auto enroll = [this](const std::string& provider, int from, int to) {
+        std::map<std::string, Json::Value> people;
+        for (int i = from; i < to; ++i) add_person(provider, str_cat(provider, i, std::string(200, 'a')), &people);
+        for (auto& [name, record] : people)
+            record["expires"] = expiry_text(kPersonLifetimeUs + uint64_t{1'000'000} * from);
+        commit(plan_people(directory, people));
+        for (const auto& [name, record] : people) ASSERT_TRUE(is_enrolled(directory, record)) << name;
+    };
+    enroll("staff", 0, 3);
+    const std::string limited = directory.records().begin()->first;
+    ASSERT_EQ(call("POST", "limits/user:" + limited.substr(limited.find('/') + 1), R"({"requests": 1})"), 201U);
+    for (int from = 0; from < 5000; from += 500) enroll("jobs", from, from + 500);
+    EXPECT_LE(IdentitySpace(directory).expiring_bytes, IdentityTable::kBytesMax / 4);
+    EXPECT_EQ(IdentitySpace(directory).warning(), "");
+    call("GET", "providers/staff/users");
+    EXPECT_EQ(plan.reply.json(), "{\"kept\":1,\"removable\":2}\n");
+
+    EXPECT_EQ(plan_expiry(directory, kPersonLifetimeUs - 1).records_size(), 0);
+    EXPECT_EQ(plan_expiry(directory, kPersonLifetimeUs).records_size(), 2);
+    for (int page = 0; page < 4; ++page) commit(plan_expiry(directory, 2 * kPersonLifetimeUs));
+    EXPECT_EQ(std::ranges::distance(directory.records_in("users")), 1);
+    EXPECT_TRUE(directory.records().contains(limited));
+}
+
+TEST_F(UserIds, the_largest_provider_leaves_space_for_the_others) {
+    raise_level();
+    for (const char* name : {"providers/jobs", "providers/staff"})
+        ASSERT_EQ(call("POST", name, R"({"issuer": "https://id.test", "audiences": ["a"]})"), 201U);
+    std::map<std::string, Json::Value> jobs, staff;
+    add_person("jobs", "first", &jobs);
+    commit(plan_people(directory, jobs));
+    for (int i = 0; i < 5000; ++i) add_person("jobs", str_cat(std::string(250, 'a'), i), &jobs);
+    commit(plan_people(directory, jobs));
+    EXPECT_EQ(plan_people(directory, jobs).records_size(), 0);
+    EXPECT_NE(IdentitySpace(directory).warning().find("the provider jobs take 83 %"), std::string::npos);
+    for (int i = 0; i < 1000; ++i) add_person("staff", str_cat(i), &staff);
+    EXPECT_EQ(plan_people(directory, staff).records_size(), 1000);
+    for (int page = 0; page < 4; ++page) call("DELETE", "providers/jobs/users");
+    EXPECT_EQ(IdentitySpace(directory).lasting_bytes_by_provider.size(), 0U);
+}
+
+TEST_F(UserIds, a_stored_name_may_have_a_direction_mark) {
+    const auto add = [this](const char* name) {
+        return call("PUT", "providers/a",
+                    str_cat(R"({"issuer": "https://id.test", "audiences": ["a"], "display_name": ")", name, "\"}"));
+    };
+    EXPECT_EQ(add(R"(a\u200f)"), 201U);
+    EXPECT_EQ(add(R"(a\u009b)"), 400U);
 }
 
 TEST_F(UserIds, people_leave_space_for_administrators) {
