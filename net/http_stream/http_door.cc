@@ -50,6 +50,7 @@ class ExchangeTrace {
           slot_(slot),
           is_open_ended_(is_open_ended) {
         *slot_ = &trace_;
+        if (!trace_.record.traceparent.empty()) trace_.record.tracestate = exchange.head().header("tracestate");
     }
     ExchangeTrace(const ExchangeTrace&) = delete;
     ~ExchangeTrace() {
@@ -60,7 +61,6 @@ class ExchangeTrace {
         const RequestHead& head = exchange_.head();
         record.method = head.method;
         record.is_internal = head.header("user-agent").starts_with("Sandstore/");
-        if (!record.traceparent.empty()) record.tracestate = head.header("tracestate");
         // A target that is no path may have a password, as in http://user:password@host/.
         if (record.path.empty() && head.target.starts_with('/')) record.path = head.path();
         if (record.address.empty()) record.address = exchange_.client_address(head);

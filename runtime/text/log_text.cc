@@ -57,6 +57,12 @@ size_t end_of_value(std::string_view text, size_t from) {
     return std::min(text.find_first_of(" &\"\n", from), text.size());
 }
 
+// Deciding by the start of a value keeps the time linear, whatever the text.
+std::string_view start_of_value(std::string_view text, size_t from, size_t bytes_max) {
+    const std::string_view start = text.substr(from, bytes_max);
+    return start.substr(0, end_of_value(start, 0));
+}
+
 // Whether the parameter at the end of `text` follows a question mark or an ampersand.
 bool is_in_query(std::string_view text) {
     for (size_t bytes = 0; bytes <= kParameterNameBytesMax && !text.empty(); ++bytes, text.remove_suffix(1)) {
@@ -77,12 +83,12 @@ std::optional<SecretSpan> parameter_value_at(std::string_view text, size_t at) {
     };
     if (std::ranges::none_of(kSecretNames, is_end) && std::ranges::none_of(kSecretQueryNames, is_whole))
         return std::nullopt;
-    const SecretSpan value{at, end_of_value(text, at)};
-    const std::string_view bytes = text.substr(at, value.to - at);
+    const std::string_view bytes = start_of_value(text, at, kBareSecretBytesMin);
     // Base64 has slashes, but so has the rest of an object's key.
     const bool is_of_signing = is_end("signature") || is_end("-token") || is_end("-key");
     const size_t length = is_of_signing ? bytes.size() : std::min(bytes.size(), bytes.find('/'));
-    return is_in_query(name) || length >= kBareSecretBytesMin ? std::optional(value) : std::nullopt;
+    if (length < kBareSecretBytesMin && !is_in_query(name)) return std::nullopt;
+    return SecretSpan{at, end_of_value(text, at)};
 }
 
 // Keys such as api/shared/util.js stay readable.
@@ -91,46 +97,65 @@ std::optional<SecretSpan> share_link_at(std::string_view text, size_t at) {
     if (!take_last(&before, '/', "2f") || !ends_in_any_case(before, "shared")) return std::nullopt;
     before.remove_suffix(std::string_view("shared").size());
     if (!take_last(&before, '/', "2f") || !ends_in_any_case(before, "api")) return std::nullopt;
-    const size_t end = end_of_value(text, at);
-    if (std::min(end, text.find('/', at)) - at < kShareLinkBytesMin) return std::nullopt;
-    return SecretSpan{at, end};
+    const std::string_view start = start_of_value(text, at, kShareLinkBytesMin);
+    if (start.size() < kShareLinkBytesMin || start.find('/') != start.npos) return std::nullopt;
+    return SecretSpan{at, end_of_value(text, at)};
 }
 
 std::optional<SecretSpan> url_password_at(std::string_view text, size_t at) {
-    if (!text.substr(0, at).ends_with("://")) return std::nullopt;
-    const std::string_view authority = text.substr(at, text.find_first_of("/ \"", at) - at);
-    const size_t colon = authority.find(':'), end = authority.rfind('@');
-    if (end == authority.npos || colon > end) return std::nullopt;
-    return SecretSpan{at + colon + 1, at + end};
+    std::string_view scheme = text.substr(0, at);
+    const bool is_encoded = !scheme.ends_with('/');
+    if (!take_last(&scheme, '/', "2f")) return std::nullopt;
+    take_last(&scheme, '/', "2f");  // A file's path has lost the second slash.
+    if (!take_last(&scheme, ':', "3a")) return std::nullopt;
+    SecretSpan password;
+    for (size_t end = at + 1; end <= text.size() && text[end - 1] != ' ' && text[end - 1] != '/'; ++end) {
+        std::string_view start = text.substr(0, end);
+        if (is_encoded && take_last(&start, '/', "2f")) break;
+        if (password.from == 0 && take_last(&start, ':', "3a")) {
+            password.from = end;
+        } else if (password.from != 0 && take_last(&start, '@', "40")) {
+            password.to = start.size();
+        }
+    }
+    return password.to > password.from ? std::optional(password) : std::nullopt;
 }
 
 std::optional<SecretSpan> authorization_at(std::string_view text, size_t at) {
     std::string_view scheme = text.substr(0, at);
     if (!take_last(&scheme, ' ', "20") || !(scheme.ends_with("Bearer") || scheme.ends_with("Basic")))
         return std::nullopt;
-    const size_t end = end_of_value(text, at);
+    const std::string_view start = start_of_value(text, at, kSessionTokenBytesMin);
     // A file may be called "Basic Accounting-Principles.pdf".
-    const bool is_base64 = std::ranges::all_of(text.substr(at, end - at), [](char c) {
-        return is_alphanumeric(c) || c == '+' || c == '/' || c == '=' || c == '%';
-    });
-    if (end - at < kBareSecretBytesMin || (scheme.ends_with("Basic") && !is_base64)) return std::nullopt;
-    return SecretSpan{at, end};
+    const bool is_base64 = std::ranges::all_of(
+        start, [](char c) { return is_alphanumeric(c) || c == '+' || c == '/' || c == '=' || c == '%'; });
+    if (start.size() < kBareSecretBytesMin || (scheme.ends_with("Basic") && !is_base64)) return std::nullopt;
+    return SecretSpan{at, end_of_value(text, at)};
+}
+
+size_t end_of_token(std::string_view text, size_t from) {
+    while (from < text.size() && (is_word_byte(text[from]) || text[from] == '.' || text[from] == '%')) ++from;
+    return from;
 }
 
 // Both the header and the claims of a JSON Web Token begin with an encoded brace and quotation mark.
-std::optional<SecretSpan> token_at(std::string_view text, size_t at) {
-    const std::string_view rest = text.substr(at);
-    const bool may_be_jwt = rest.starts_with("eyJ");
-    if (!may_be_jwt && !rest.starts_with("ASIA")) return std::nullopt;
-    const std::string_view start = rest.substr(0, kParameterNameBytesMax * kParameterNameBytesMax);
-    const auto is_token_byte = [](char c) { return is_word_byte(c) || c == '.' || c == '~' || c == '%'; };
-    const std::string_view head(start.begin(), std::ranges::find_if_not(start, is_token_byte));
-    const bool is_token = may_be_jwt ? head.find(".eyJ") != head.npos
-                                     : head.size() >= kSessionTokenBytesMin &&
-                                           (head[kSessionKeyIdBytes] == '~' || head[kSessionKeyIdBytes] == '%');
-    if (!is_token) return std::nullopt;
-    return SecretSpan{at + (may_be_jwt ? 0 : kSessionKeyIdBytes + 1),
-                      at + static_cast<size_t>(std::ranges::find_if_not(rest, is_token_byte) - rest.begin())};
+std::optional<SecretSpan> web_token_at(std::string_view text, size_t at) {
+    if (!text.substr(at).starts_with("eyJ")) return std::nullopt;
+    size_t end = at + 1;
+    for (; end < text.size() && is_word_byte(text[end]); ++end) {
+        if (text.substr(end).starts_with("eyJ")) return std::nullopt;  // The search starts again there.
+    }
+    if (!text.substr(end).starts_with(".eyJ")) return std::nullopt;
+    return SecretSpan{at, end_of_token(text, end)};
+}
+
+std::optional<SecretSpan> session_token_at(std::string_view text, size_t at) {
+    const std::string_view start = text.substr(at, kSessionTokenBytesMin);
+    if (!start.starts_with("ASIA") || start.size() < kSessionTokenBytesMin) return std::nullopt;
+    const char separator = start[kSessionKeyIdBytes];
+    if ((separator != '~' && separator != '%') || end_of_token(start, kSessionKeyIdBytes + 1) < start.size())
+        return std::nullopt;
+    return SecretSpan{at + kSessionKeyIdBytes + 1, end_of_token(text, at + kSessionKeyIdBytes + 1)};
 }
 
 // The access log passes every request through this, so most bytes must cost only a few comparisons.
@@ -155,7 +180,8 @@ std::optional<SecretSpan> secret_at(std::string_view text, size_t at) {
         default:
             break;
     }
-    return found || (text[at] != 'e' && text[at] != 'A') ? found : token_at(text, at);
+    if (!found && text[at] == 'e') return web_token_at(text, at);
+    return !found && text[at] == 'A' ? session_token_at(text, at) : found;
 }
 
 }  // namespace

@@ -16,6 +16,9 @@ namespace {
 constexpr LocalAddress kRequestLogAddress{pb::ACTOR_REQUESTS};
 constexpr uint64_t kFollowedForUs = 10'000'000;  // After a query for all requests.
 constexpr size_t kResponseBytesMax = 2 << 20;    // Of all nodes' records. One more from each must still fit a frame.
+// Release 0.6 refuses the parameter `brief`, so between programs the method stands for it. `sandstore requests` has
+// always sent this one, and the REST API none.
+constexpr std::string_view kBriefMethod = "GET";
 
 // Probes and the log's own readers would bury the rest. A probe's 503 is its answer, and no failure.
 bool is_monitoring(const LoggedRequest& request) {
@@ -158,6 +161,7 @@ void RequestLog::add_items(const RequestRecord& whole, std::vector<RefusedItem> 
 void RequestLog::handle(Message message) {
     try {
         RequestQuery query(message->access_call().json());
+        query.is_brief |= message->access_call().method() == kBriefMethod;
         if (message->access_call().path() != "node") return ask_all_nodes(message, std::move(query));
         dispatcher_.reply(reply_to(message), kRequestLogAddress,
                           reply_with(200, own_page(query), words_.problem_with(query)));
@@ -185,7 +189,12 @@ void RequestLog::ask_all_nodes(const Message& request, RequestQuery query) {
     }
     pb::AccessCall call;
     call.set_path("node");
-    call.set_json(str_cat(request->access_call().json(), "&nodes=", nodes.size()));
+    if (query.is_brief) call.set_method(std::string(kBriefMethod));
+    for (std::string_view rest = request->access_call().json(); !rest.empty();) {
+        const std::string_view parameter = take_item(&rest, '&');
+        if (!parameter.starts_with("brief=")) str_append(call.mutable_json(), parameter, "&");
+    }
+    str_append(call.mutable_json(), "nodes=", nodes.size());
     const auto gathering = std::make_shared<Gathering>(Gathering{std::move(query), nodes.size()});
     for (const std::string& node : nodes) {
         dispatcher_.ask({node, pb::ACTOR_REQUESTS}, message_of(call), options_.node_timeout_us,

@@ -73,9 +73,9 @@ RequestQuery::RequestQuery(std::string_view text) {
         } else if (name == "limit") {
             limit = number.value_or(0);
             demand_parameter(limit >= 1 && limit <= kLimitMax, name, str_cat("a number from 1 to ", kLimitMax));
-        } else if (name == "all") {
+        } else if (name == "all" || name == "brief") {
             demand_parameter(lists_word("true false", *value), name, "true or false");
-            wants_all = *value == "true";
+            (name == "all" ? wants_all : is_brief) = *value == "true";
         } else if (name == "cursor") {
             for (std::string_view list = *value; !list.empty();) {
                 std::string_view position = take_item(&list, ',');
@@ -95,7 +95,8 @@ RequestQuery::RequestQuery(std::string_view text) {
 }
 
 bool RequestQuery::wants_routine() const {
-    return wants_all || !id.empty() || !path.empty() || !status.empty() || !bucket.empty() || !operation.empty();
+    return !is_brief || wants_all || !id.empty() || !path.empty() || !status.empty() || !bucket.empty() ||
+           !operation.empty();
 }
 
 bool RequestQuery::matches(const LoggedRequest& request) const {

@@ -18,13 +18,14 @@ struct RequestQuery {
     explicit RequestQuery(std::string_view text);
 
     bool matches(const LoggedRequest& request) const;  // Except for `node`.
-    // Whether it looks for certain requests, or for all, and so also gets those that are routine.
+    // Routine requests are left out only with `is_brief`, and unless the query looks for certain requests or for all.
     bool wants_routine() const;
 
     std::string id, node, user, bucket, operation, address, api, path, status;  // Empty: any.
     uint64_t min_ms = 0;
     uint64_t limit = 100;
     bool wants_all = false;
+    bool is_brief = false;
     std::map<std::string, std::string> cursors;  // By node.
     uint64_t nodes = 1;                          // Between nodes: how many share the size of one response.
 };

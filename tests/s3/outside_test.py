@@ -7,6 +7,7 @@ import http.server
 import json
 import pathlib
 import re
+import ssl
 import subprocess
 import threading
 import time
@@ -104,8 +105,13 @@ class Services(http.server.ThreadingHTTPServer):
         self.arrivals: dict[tuple[str, int], list[float]] = collections.defaultdict(list)
         self.served: set[tuple[str, int]] = set()
         self.agents: set[str | None] = set()
+        self.tls: ssl.SSLContext | None = None
         self.keys: list[dict[str, str]] = []
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def get_request(self) -> tuple[Any, Any]:
+        connection, address = super().get_request()
+        return self.tls.wrap_socket(connection, server_side=True) if self.tls else connection, address
 
     def handle_error(self, *_: Any) -> None:
         """The node has stopped during a request."""
@@ -180,6 +186,23 @@ class Outside(AccessTest):
                 first, second, *_ = self.services.arrivals[name, number]
                 self.assertGreaterEqual(second - first, fault.pause_s, (name, fault))
         self.assertRegex(" ".join(map(str, self.services.agents)), r"^Sandstore/[\w.-]+$")
+
+    def test_the_audit_webhook_uses_the_cluster_ca_and_the_node_certificate(self) -> None:
+        self.prepare(size=1)
+        folder, node = f"{self.nodes.folder}/tls", self.nodes.nodes[0]
+        self.ok({}, "cert", "cluster", f"--dir={folder}", f"--nodes={node.node_id},collector", "--client=admin")
+        services = self.enterContext(Services())
+        self.addCleanup(services.shutdown)
+        # Its certificate does not name the address by which it is called.
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=f"{folder}/ca.crt")
+        context.load_cert_chain(f"{folder}/collector.crt", f"{folder}/collector.key")
+        context.verify_mode, services.tls = ssl.CERT_REQUIRED, context
+        node.flags.update({"cluster-key-file": self.key_file, "tls": "optional", "tls-ca": f"{folder}/ca.crt",
+                           "tls-cert": f"{folder}/{node.node_id}.crt", "tls-key": f"{folder}/{node.node_id}.key",
+                           "audit-webhook": f"https://127.0.0.1:{services.server_port}/audit"})
+        self.nodes.start()
+        self.ok(self.root, "fs", "mkdir", "/auditmark3")
+        wait_until("the line arrives", lambda: ("audit", 3) in services.served)
 
 
 if __name__ == "__main__":

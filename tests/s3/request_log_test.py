@@ -1,5 +1,4 @@
 """`sandstore requests`, the access log and OpenTelemetry spans, on every interface."""
-import html
 import http.server
 import json
 import os
@@ -25,8 +24,9 @@ SLOW_S = 1.05
 FILES_ACTOR, QUERY, LIST_DIRECTORY = 5, 74, 11  # From messages/*.proto.
 
 
-def delete_request(*keys):
-    return "<Delete>" + "".join(f"<Object><Key>{html.escape(key)}</Key></Object>" for key in keys) + "</Delete>"
+def delete_objects(s3, bucket, *keys):
+    answer = s3.delete_many(bucket, [{"Key": key} for key in keys])
+    assert answer.status == 200, answer.body
 
 
 def key_of(who):
@@ -250,7 +250,7 @@ class RequestLog(AccessTest):
                 s3.ask("DELETE", "films/a", {"versionId": text})
                 s3.ask("PUT", "films/a", x_amz_copy_source=f"films/{quoted}", tracestate=f"a={quoted}",
                        traceparent=f"00-{TRACE}-{PARENT}-01")
-                s3.ask("POST", "films", "delete", delete_request(text.replace("\x1b", "")))
+                delete_objects(s3, "films", text.replace("\x1b", "").replace("&", "?"))
             self.s3.send("POST", f"/?Action=AssumeRole&{quoted}=1")
             search.request("PUT", f"/{quoted}/_doc/{quoted}", {"a": 1})
             search.request("POST", "/_bulk", json.dumps({"update": {"_index": "none", "_id": text}}) + '\n{"doc":{}}\n')
@@ -280,14 +280,14 @@ class RequestLog(AccessTest):
         self.begin()
         statements = [{"Effect": "Allow", "Action": ["s3:*", "search:*", "kv:*"], "Resource": "*"},
                       {"Sid": "Keep", "Effect": "Deny", "Action": ["s3:DeleteObject", "search:*", "kv:*"],
-                       "Resource": ["arn:aws:s3:::films/kept*", "arn:aws:search:::index/kept",
+                       "Resource": ["arn:aws:s3:::films/kept*", "arn:aws:search:::kept",
                                     "arn:aws:kv:::etcd.keyspace/kept*"]}]
-        self.web(self.node, "PUT", "/access/policies/most", self.root,
-                 {"document": {"Version": "2012-10-17", "Statement": statements}})
+        self.ok(self.root, "policy", "add", "most", "-",
+                input=json.dumps({"Version": "2012-10-17", "Statement": statements}).encode())
         ada = self.user("ada", "--policies=most")
         denied = {"user": "ada", "failed": True, "denied_by": 'statement 2 ("Keep") of most'}
         keys = [f"kept-{number:03}" for number in range(300)]
-        S3(self.node.s3_port, *key_of(ada)).ok("POST", "films", "delete", delete_request("free", *keys))
+        delete_objects(S3(self.node.s3_port, *key_of(ada)), "films", "free", *keys)
         self.assertRecord("--path=kept-299", **denied, path="/films/kept-299", missing_permission="s3:DeleteObject",
                           resource="arn:aws:s3:::films/kept-299", status=403)
         self.assertEqual(self.records("--path=free"), [])
@@ -316,7 +316,7 @@ class RequestLog(AccessTest):
         self.begin()
         self.ok(self.root, "fs", "mkdir", "-p", "/team/reports")
         self.ok(self.root, "fs", "put", __file__, "/team/reports/export.csv")
-        inode = json.loads(self.ok(self.root, "fs", "stat", "--json", "/team/reports/export.csv"))["inode"]
+        inode = int(re.search(rb"Inode: (\d+)", self.ok(self.root, "fs", "stat", "/team/reports/export.csv"))[1])
         client = self.raw(self.node)
         self.assertEqual(client.log_in(self.root), 0)
         client.ask(FILES_ACTOR, QUERY, field(LIST_DIRECTORY, field(1, field(1, inode))))  # As a mount names a file.
@@ -331,6 +331,8 @@ class RequestLog(AccessTest):
         self.assertRecord("--status=BucketNotEmpty")
         self.assertEqual([record["error"] for record in self.records() if not record["slow"]],
                          ["NoSuchBucket", "BucketNotEmpty"])
+        for query, has_miss in (({}, True), ({"brief": "true"}, False)):
+            self.assertEqual("NoSuchKey" in [record.get("error") for record in self.page(**query)["requests"]], has_miss)
         self.assertEqual([record["error"] for record in self.records("--path=none")], ["ENOENT", "NoSuchKey"])
         for why, flag in (("did you mean failed", "--status=faild"), ("did you mean EACCES", "--status=EACCESS"),
                           ("unknown status", "--status=4033"), ("did you mean GetObject", "--operation=GetObjekt"),
@@ -350,7 +352,7 @@ class RequestLog(AccessTest):
             self.s3.put(f"{bucket}/b", x_amz_copy_source=f"{bucket}/a")
             self.s3.complete(f"{bucket}/c", *self.s3.begin_upload(f"{bucket}/c", [b"3"]))
             self.s3.ok("DELETE", f"{bucket}/a")
-            self.s3.ok("POST", bucket, "delete", delete_request("b", "c"))
+            delete_objects(self.s3, bucket, "b", "c")
             metrics = metrics_of(self.node)
             self.assertEqual([metrics[f'sandstore_s3_bucket_object_changes_total{{bucket="{bucket}",change="{change}"}}']
                               for change in ("overwrite", "delete")], [4, 3], bucket)

@@ -146,7 +146,8 @@ export async function requestsPage(route) {
   const { query, signal } = route;
   const filters = Object.fromEntries([...FILTERS.map(({ name }) => name), "all"].map((name) => [name, query[name]]));
   /** @param {string} [cursor] @returns {Promise<Batch>} */
-  const load = (cursor) => get(withQuery("/cluster/requests", { ...filters, limit: RECORDS_MAX, cursor }), signal);
+  const load = (cursor) =>
+    get(withQuery("/cluster/requests", { ...filters, brief: "true", limit: RECORDS_MAX, cursor }), signal);
   const warnings = h("div", { class: "notice", role: "alert" });
   const list = h("div");
   /** @type {RequestRecord[]} */

@@ -109,6 +109,22 @@ TEST_F(UserIds, jobs_displace_only_their_own_expiring_records) {
     EXPECT_TRUE(directory.records().contains(limited));
 }
 
+// This text is stored in users' clusters, and must never be edited.
+TEST_F(UserIds, a_stored_expiring_record_is_read) {
+    raise_level();
+    pb::ChangeIdentities change;
+    change.set_version(directory.version());
+    change.add_records()->set_path("users/sso-f4eb02b0:1234");
+    change.mutable_records(0)->set_json(
+        R"({"expires":"2027-01-12T17:47:06Z","issuer":"http://127.0.0.1:25974","login":"erin","subject":"1234",)"
+        R"("uid":2120894753})");
+    commit(change);
+    EXPECT_NE(directory.find_person("f4eb02b0:1234"), nullptr);
+    constexpr uint64_t kExpiresUs = uint64_t{1'799'776'026} * 1'000'000;
+    EXPECT_EQ(plan_expiry(directory, kExpiresUs - 1).records_size(), 0);
+    EXPECT_EQ(plan_expiry(directory, kExpiresUs).records_size(), 1);
+}
+
 TEST_F(UserIds, the_largest_provider_leaves_space_for_the_others) {
     raise_level();
     for (const char* name : {"providers/jobs", "providers/staff"})

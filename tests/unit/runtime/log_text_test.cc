@@ -21,6 +21,7 @@ TEST(LogText, every_form_of_a_credential_is_redacted) {
                                                          {"/oauth_callback?code=", "&state=1"},
                                                          {"aws_secret_access_key=", ""},
                                                          {"https://ada:", "@host/path"},
+                                                         {"https%3A%2F%2Fada%3A", "%40host%2Fa%40b"},
                                                          {"Authorization: Bearer ", ""},
                                                          {"Authorization: Basic ", ""},
                                                          {"/ASIA0123456789ABCDEF~", "/rest"},
