@@ -6,7 +6,7 @@
 
 namespace sandstore {
 
-// Control characters, C1 in UTF-8 among them, are shown as in C (\r, \x1b), so that none reaches a terminal.
+// Control characters and those that change the direction of text are shown as in C (\r, \x1b, \u202e).
 std::string one_line(std::string_view text);
 
 }  // namespace sandstore

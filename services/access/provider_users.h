@@ -4,8 +4,8 @@
 //   GET     providers/NAME/users   returns {"removable": N, "kept": N}
 //   DELETE  providers/NAME/users   removes a page of the removable ones, and adds "removed" to what is left then
 //
-// A user is kept if an administrator has changed or disabled them, or if their next sign-on would give them another uid.
-// So a removal grants nothing and takes no file from its owner, and it need not end keys and sessions.
+// A user is kept if an administrator has changed or disabled them, or if their next sign-on would give them another
+// uid. So a removal grants nothing and takes no file from its owner, and it need not end keys and sessions.
 #pragma once
 
 #include "services/access/access_api.h"

@@ -57,8 +57,8 @@ Account checked_account(Account account) {
     return account;
 }
 
-// Returns the fields of a person's record, and sets `*name` to its name. A key can be older than that record, reach this
-// node before it, or outlast it; the person then has the name and the uid that the record gets.
+// Returns the fields of a person's record, and sets `*name` to its name. A key can be older than that record, reach
+// this node before it, or outlast it; the person then has the name and the uid that the record gets.
 Json::Value fields_of_person(const Directory& directory, const std::string& key, const Json::Value& provider,
                              std::string* name) {
     Json::Value user(Json::objectValue);

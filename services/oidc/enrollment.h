@@ -10,7 +10,7 @@
 
 namespace sandstore::oidc {
 
-// Sends a change of people's records to the root group, and audits the users that it adds and removes. Calls `done` once.
+// Sends a change of people's records to the root group, and audits the users that it adds and removes.
 void store_people(Gatekeeper& keeper, const pb::ChangeIdentities& change, std::function<void(const pb::Status&)> done);
 
 class Enrollment {

@@ -48,9 +48,8 @@ void find_missing_permission(RequestRecord* record) {
         const size_t colon = word.find(':');
         if (colon == word.npos || !lists_word("cluster fs iam kv s3 search sts", word.substr(0, colon))) continue;
         if (rest.starts_with("on arn:"))
-            record->resource = rest.substr(3, std::min({rest.rfind(" for user "), rest.rfind(" with an explicit deny"),
-                                                        rest.rfind(" with this key"), rest.rfind(" (denied")}) -
-                                                  3);
+            record->resource = rest.substr(
+                3, std::min({rest.rfind(" for user "), rest.rfind(" with this key"), rest.rfind(" (denied")}) - 3);
         if (rest.starts_with("on ") || rest.starts_with("for user ")) record->missing_permission = word;
         return;
     }

@@ -36,8 +36,8 @@ struct LoggedRequest : RequestRecord {
 };
 using RequestPointer = std::shared_ptr<const LoggedRequest>;  // Other threads read it too.
 
-// Appends a JSON string. Control and direction characters and bytes that are not UTF-8 become escapes as in C, so that the text is
-// also harmless after it has been parsed and printed.
+// Appends a JSON string. Control and direction characters and bytes that are not UTF-8 become escapes as in C, so that
+// the text is also harmless after it has been parsed and printed.
 void append_quoted(std::string* json, std::string_view text);
 
 }  // namespace sandstore::requests

@@ -1,6 +1,6 @@
 // The requests that one node keeps in memory. Each kind has its own ring, so that a flood of misses, of successful
-// requests or of a batch's items does not push out a failure. A reader's cursor counts the requests of each kind, and so
-// shows what was lost.
+// requests or of a batch's items does not push out a failure. A reader's cursor counts the requests of each kind, and
+// so shows what was lost.
 #pragma once
 
 #include <array>

@@ -228,8 +228,6 @@ void Call::deny() const {
     const Account* account = options.keeper && !user_.empty() ? options.keeper->account_of(guest_, &ignored) : nullptr;
     const char* hint =
         account != nullptr && account->has_boundary() ? " with this key, whose inline policy must allow it too" : "";
-    if (pass_.event.why.starts_with("denied by statement"))
-        hint = " with an explicit deny in a policy";  // As AWS says.
     fail(kAccessDenied, user_.empty() ? "Access Denied"
                                       : str_cat("User ", user_, " is not authorized to perform ", pass_.event.action,
                                                 " on ", pass_.event.resource, hint));

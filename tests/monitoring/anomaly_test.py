@@ -1,5 +1,5 @@
-"""The anomaly rules on two generated weeks: a daily cycle, a weekend, a nightly backup and a weekly clean-up stay quiet,
-and each fault of the following day fires its own alert within 15 minutes."""
+"""The anomaly rules on two generated weeks: a daily cycle, a weekend, a nightly backup and a weekly clean-up stay
+quiet, and each fault of the following day fires its own alert within 15 minutes."""
 import itertools
 import json
 import math
@@ -67,7 +67,12 @@ def histogram(name: str, labels: str, per_second: Curve, seconds: Curve) -> list
 def drive(host: int, usual_s: float) -> list[dict[str, str]]:
     def seconds(time: int) -> float:
         return usual_s * (5 if in_backup(time) else 1) * (10 if host == 2 and during("slow drive", time) else 1)
-    return histogram("sandstore_wal_fsync_duration_seconds", f'instance="host-{host}",drive="/d1"', lambda _: 20, seconds)
+    labels = f'instance="host-{host}",drive="/d1"'
+    return histogram("sandstore_wal_fsync_duration_seconds", labels, lambda _: 20, seconds)
+
+
+def read_seconds(time: int) -> float:
+    return 0.2 if during("latency", time) else 0.06 if in_backup(time) else 0.01 * (1 + load(time))
 
 
 def series() -> Iterator[dict[str, str]]:
@@ -81,8 +86,7 @@ def series() -> Iterator[dict[str, str]]:
     yield constant('sandstore_s3_bucket_objects{job="sandstore",bucket="photos"}', 10**6)
     for host in (1, 2, 3, 4):
         yield from drive(host, 0.004)
-    yield from histogram(S3, 'op="GetObject",code="200"', lambda time: 200 * load(time),
-                         lambda time: 0.2 if during("latency", time) else 0.06 if in_backup(time) else 0.01 * (1 + load(time)))
+    yield from histogram(S3, 'op="GetObject",code="200"', lambda time: 200 * load(time), read_seconds)
     yield from histogram(S3, 'op="PutObject",code="200"', lambda time: 50 if in_backup(time) else 20 * load(time),
                          lambda time: 0.9 if in_backup(time) else 0.03)
     yield counter(f"{S3}_count", 'op="PutObject",code="503"', lambda time: 5 * in_backup(time))

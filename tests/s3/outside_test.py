@@ -125,7 +125,8 @@ class Outside(AccessTest):
         self.prepare(size=1)
         self.nodes.nodes[0].flags.update({
             "cluster-key-file": self.key_file, "audit-webhook": f"{url}/audit", "otlp-endpoint": f"{url}/spans",
-            "otlp-sample": "0", "search-tika-url": f"{url}/tika", "search-embeddings-url": f"{url}/embeddings/v1beta/openai/"})
+            "otlp-sample": "0", "search-tika-url": f"{url}/tika",
+            "search-embeddings-url": f"{url}/embeddings/v1beta/openai/"})
         self.port = start_with_all_interfaces(self.nodes).nodes[0].s3_port
         site = Site(self.port)
         for bucket in ("events", "source"):
@@ -156,7 +157,8 @@ class Outside(AccessTest):
     def fetch_keys(self, mark: str) -> None:
         self.ok(self.root, "provider", "add", mark, f"--issuer=https://{mark}.test", "--audiences=store", "--no-check",
                 f"--jwks-url={self.services.url}/keys/{mark}")
-        Signer(self.port).sts("AssumeRoleWithWebIdentity", WebIdentityToken=self.provider.token(iss=f"https://{mark}.test"))
+        token = self.provider.token(iss=f"https://{mark}.test")
+        Signer(self.port).sts("AssumeRoleWithWebIdentity", WebIdentityToken=token)
 
     def callers(self) -> dict[str, Callable[[str], object]]:
         """What makes each send a request that contains the mark."""
@@ -169,7 +171,6 @@ class Outside(AccessTest):
             "tika": lambda mark: self.put_file(f"/documents/{mark}.doc", b"\xd0\xcf\x11\xe0\x00" + mark.encode()),
             "embeddings": lambda mark: self.put_file(f"/notes/{mark}.txt", mark.encode()),
             "command": lambda mark: self.copy(f"s3://command/{mark}", AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b"),
-            # A command waits only a few seconds for a service that has never answered, so this one asks for no pause.
             "credentials": lambda mark: self.copy(
                 "s3://plain/a", AWS_CONTAINER_CREDENTIALS_FULL_URI=f"{self.services.url}/credentials/{mark}"),
         }
@@ -177,7 +178,9 @@ class Outside(AccessTest):
     def test_every_caller_outlasts_every_transient_fault_and_keeps_its_pause(self) -> None:
         self.begin()
         for number, fault in enumerate(FAULTS):
-            callers = {name: start for name, start in self.callers().items() if name != "credentials" or not fault.pause_s}
+            callers = self.callers()
+            if fault.pause_s:  # A command waits only 3 s before its S3 service has answered once.
+                del callers["credentials"]
             with ThreadPoolExecutor(len(callers)) as pool:
                 for started in [pool.submit(start, f"{name}mark{number}") for name, start in callers.items()]:
                     started.result()

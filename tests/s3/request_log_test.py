@@ -332,7 +332,8 @@ class RequestLog(AccessTest):
         self.assertEqual([record["error"] for record in self.records() if not record["slow"]],
                          ["NoSuchBucket", "BucketNotEmpty"])
         for query, has_miss in (({}, True), ({"brief": "true"}, False)):
-            self.assertEqual("NoSuchKey" in [record.get("error") for record in self.page(**query)["requests"]], has_miss)
+            errors = [record.get("error") for record in self.page(**query)["requests"]]
+            self.assertEqual("NoSuchKey" in errors, has_miss)
         self.assertEqual([record["error"] for record in self.records("--path=none")], ["ENOENT", "NoSuchKey"])
         for why, flag in (("did you mean failed", "--status=faild"), ("did you mean EACCES", "--status=EACCESS"),
                           ("unknown status", "--status=4033"), ("did you mean GetObject", "--operation=GetObjekt"),
@@ -354,8 +355,8 @@ class RequestLog(AccessTest):
             self.s3.ok("DELETE", f"{bucket}/a")
             delete_objects(self.s3, bucket, "b", "c")
             metrics = metrics_of(self.node)
-            self.assertEqual([metrics[f'sandstore_s3_bucket_object_changes_total{{bucket="{bucket}",change="{change}"}}']
-                              for change in ("overwrite", "delete")], [4, 3], bucket)
+            series = f'sandstore_s3_bucket_object_changes_total{{bucket="{bucket}",change='
+            self.assertEqual([metrics[f'{series}"{change}"}}'] for change in ("overwrite", "delete")], [4, 3], bucket)
 
     def test_a_follower_sees_every_request_once_or_learns_what_it_lost(self):
         self.begin(authenticates=False)

@@ -117,10 +117,8 @@ Task<> CallAccess::admit(const Route& route) {
     if (may_use_some_index(permission)) co_return;
     pass_->event.resource = str_cat(kIndexArnPrefix, "*");
     const AccessRequest request = access_request(pass_->account->principal, pass_->event.action, kIndexArnPrefix);
-    if (decide_for_prefix(request, pass_->account->policies, nullptr) == Decision::kExplicitDeny) {
-        const pb::Status denial = shared_.keeper->recheck(access_.guest, search_need(permission, "*"));
-        if (denial.message().find("denied by") != std::string::npos) demand_access(denial);  // It names the statement.
-    }
+    if (decide_for_prefix(request, pass_->account->policies, nullptr) == Decision::kExplicitDeny)
+        demand_access(decide(permission, "*"));  // This names the statement.
     demand_access(make_status(pb::STATUS_EACCES, str_cat("no policy allows ", pass_->event.action,
                                                          " on any index for user ", pass_->event.user)));
 }
