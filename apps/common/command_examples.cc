@@ -136,6 +136,7 @@ constexpr CommandExample kCommandExamples[] = {
      "issuer audiences rules client-id secret-file ca lifetime disabled"},
     {"provider list", ""},
     {"provider remove", "sso"},
+    {"provider remove-users", "sso --force"},
     {"provider set", "sso --lifetime=1h", "issuer audiences rules client-id secret-file ca lifetime disabled"},
     {"provider show", "sso"},
     {"quota set", "--bytes=100GiB /projects"},

@@ -129,6 +129,8 @@ class Api(WithApi):
                            ("providers/sso", {"issuer": "https://127.0.0.1:1", "audiences": ["store"]}),
                            ("policies/all", {"document": policy}), ("limits/api:kv", {"requests": 5})):
             kind, name = path.split("/")[0], self.call(f"POST /access/{path}", 201, body)["name"]
+            for method in ("GET", "DELETE") if kind == "providers" else ():
+                self.assertEqual(self.call(f"{method} /access/{path}/users")["removable"], 0)
             self.assertIn(self.call(f"GET /access/{kind}/{name}"), self.call(f"GET /access/{kind}"))
             for method in ("PUT", "PATCH", "DELETE"):
                 self.call(f"{method} /access/{kind}/{name}", body=body)
