@@ -264,6 +264,7 @@ class CopyExecutor {
         const Copier::Metadata metadata = has_content && options_.migrates ? copier_->compare_metadata(file) : kSame;
         if (has_content && metadata != kOtherHeaders) {
             if (metadata == kOtherTags && acts_) copier_->copy_tags(file);
+            if (options_.inspect) options_.inspect(file);
             file.progress(file.source.size);
             return report_.add(metadata == kSame ? CopyReport::kUnchanged : CopyReport::kCopied, step.name);
         }
@@ -322,6 +323,7 @@ class CopyExecutor {
         if (acts_) copier_->copy(file);
         if (acts_ && options_.migrates && !copier_->have_same_content(file))
             throw std::runtime_error("the copy differs from its source");
+        if (options_.inspect) options_.inspect(file);
         // With the time from before the copy, a file that has changed since is copied again by the next run.
         if (acts_ && keeps_facts_) set_facts(file, !options_.in_place, file.source.modified());
         done(CopyReport::kCopied, step, file);

@@ -10,6 +10,8 @@
 
 namespace sandstore {
 
+struct FileCopy;
+
 // How a file of equal size is found to be up to date.
 enum class CopyComparison { kNever, kTime, kContent, kTimeOrContent, kBytes };
 
@@ -35,6 +37,8 @@ struct CopyOptions {
     std::string content_type = {};  // Of new objects. Empty: that of the source, or by the name.
     std::string exclude = {};
     std::string include = {};
+    // Called for each object that was copied or is up to date, on any thread. What it throws fails that object.
+    std::function<void(const FileCopy&)> inspect = {};
 };
 
 struct CopyJob {

@@ -7,8 +7,10 @@
 #include "apps/fs/addresses.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/s3/bucket_tree.h"
+#include "apps/s3/left_behind.h"
 #include "apps/s3/s3_commands.h"
 #include "apps/terminal/units.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 DEFINE_bool(dryrun, false, "the same as --dry-run");
@@ -82,6 +84,11 @@ Endpoint::Options source_from_flags() {
             options.ca_file};
 }
 
+void warn_of(const std::vector<std::string>& losses) {
+    std::fflush(stdout);
+    for (const std::string& loss : losses) std::fprintf(stderr, "warning: %s\n", one_line(loss).c_str());
+}
+
 // The two buckets are all the state that it has: so it goes on wherever it was stopped.
 void migrate(Endpoint& target, const Arguments&) {
     Endpoint source(source_from_flags());
@@ -91,7 +98,9 @@ void migrate(Endpoint& target, const Arguments&) {
     options.comparison = FLAGS_read_back ? CopyComparison::kBytes : CopyComparison::kContent;
     options.migrates = true;
     options.keeps_newer = !FLAGS_overwrite;
-    from.list_first_key();  // No bucket is created for a source that cannot be read.
+    // No bucket is created for a source that cannot be read.
+    LeftBehind left(from.as_directory(), to.as_directory(), from.list_first_key());
+    options.inspect = std::bind_front(&LeftBehind::inspect, &left);
     try {
         to.list_first_key();
     } catch (const Refused& refused) {
@@ -99,7 +108,14 @@ void migrate(Endpoint& target, const Arguments&) {
         if (!options.dry_run) make_bucket(to);
         if (options.dry_run) options.comparison = CopyComparison::kNever;  // There is nothing to list.
     }
-    const CopyCounts counts = command.copy_contents(origin.open(from.text()), command.open(to.text()), options);
+    CopyCounts counts;
+    try {
+        counts = command.copy_contents(origin.open(from.text()), command.open(to.text()), options);
+    } catch (const IncompleteJob&) {
+        warn_of(left.finish());
+        throw;
+    }
+    warn_of(left.finish());
     const char* verb = options.dry_run ? ") would be copied, " : ") copied and verified, ";
     std::puts(
         str_cat(counts.copied, " objects (", format_bytes(counts.bytes), verb, counts.unchanged, " already present")
@@ -187,7 +203,8 @@ int sandstore::migrate_command(int argc, char** argv) {
         .name = "migrate",
         .summary =
             "Copy the current objects of a bucket between S3 services, with metadata and tags, and verify each. Run it "
-            "again to resume. No object is deleted. With --from-etcd, import a running etcd instead.",
+            "again to resume. No object is deleted. It names what it leaves behind, such as versions and locks. With "
+            "--from-etcd, import a running etcd instead.",
         .usage =
             "sandstore migrate --from s3://BUCKET --to s3://BUCKET [--from-endpoint-url URL] [flags]\n"
             "       sandstore migrate --from-etcd URL [--switch] [flags]",

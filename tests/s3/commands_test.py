@@ -91,6 +91,26 @@ class Commands(InShell):
                 self.assertEqual(old.headers[name], new.headers[name])
         self.assertEqual(self.s3.get("new", "uploads").all("Upload/UploadId"), [foreign])
 
+    def test_migrate_counts_what_it_leaves_behind(self):
+        old = f"{self.bucket}-old"
+        self.s3.put(old, x_amz_bucket_object_lock_enabled="true")
+        lock = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": "2099-01-01T00:00:00Z"}
+        for key, headers in [("ledger", lock), ("ledger", lock), ("held", {"x_amz_object_lock_legal_hold": "ON"}),
+                             ("public", {"x_amz_acl": "public-read"}), ("gone", {}),
+                             ("summed", {"x_amz_checksum_algorithm": "SHA256", "x_amz_storage_class": "STANDARD_IA"})]:
+            self.s3.put(f"{old}/{key}", b"data", **headers)
+        self.s3.ok("DELETE", f"{old}/gone")
+        self.s3.put(f"{old}/long", bytes(9 * MIB))
+        self.s3.begin_upload(f"{old}/unfinished")
+        expected = ["2 noncurrent versions", "1 delete markers", "5 current versions", "1 objects .* retention",
+                    "1 objects .* legal hold", "1 objects .* ACL", "1 objects .* checksum", "1 objects .* storage class",
+                    "5 objects .* modification time", "1 objects .* new ETag", "1 unfinished uploads",
+                    "2 bucket settings .*: versioning, object-lock"]
+        checks = "; ".join(f"grep '^warning: {line}' said" for line in expected)
+        for _ in range(2):  # A run that copies nothing says the same.
+            self.shell(f"sandstore migrate --from s3://{old} --to s3://$B 2>said; cat said; {checks}; "
+                       f"[ $(wc -l <said) = {len(expected)} ]")
+
     def test_fs_shows_a_bucket_where_keys_allow_it(self):
         for key in ("empty/hidden", "deep//x", "../x", "deep/", "x" * 256):
             self.s3.put(f"{self.bucket}/{key}")
