@@ -168,8 +168,9 @@ sandstore_library(apps/s3 COLD USES apps/backup apps/etcd_import apps/fs net/cur
 sandstore_library(apps/access COLD USES apps/common services/access LINK ZLIB::ZLIB NEEDS openssl)
 sandstore_library(apps/gateways COLD USES apps/common services/api services/console services/etcd services/oidc
                   NEEDS openssl)
+sandstore_library(apps/s3_import COLD USES apps/access apps/gateways apps/s3 NEEDS openssl)
 sandstore_library(apps/requests COLD USES apps/common NEEDS openssl)
-sandstore_library(apps/minio COLD USES apps/access apps/gateways apps/node apps/s3 NEEDS openssl)
+sandstore_library(apps/minio COLD USES apps/node apps/s3_import NEEDS openssl)
 sandstore_library(apps/setup COLD USES apps/minio NEEDS openssl)
 sandstore_library(apps/search COLD USES apps/common apps/node services/search/files services/search/lifecycle
                   services/search/snapshots net/curl NEEDS search)

@@ -191,6 +191,9 @@ test-clients: build test-search-clients test-etcd-clients ## test real clients; 
 	@[ -x build/vaults/bin/mc ] || micromamba install -qy -p $(CURDIR)/build/vaults -c conda-forge minio-client
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/feed_clients_test.py
 	@SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin python3 -B tests/s3/minio_differential_test.py
+	@tests/s3/clients/fetch-moved build/moved-clients
+	@for suite in import_clients minio_go; do SANDSTORE_TEST_MINIO=$(CURDIR)/build/vaults/bin \
+	    SANDSTORE_TEST_MOVED_CLIENTS=$(CURDIR)/build/moved-clients python3 -B tests/s3/$${suite}_test.py || exit; done
 	@build/clients/bin/python3 -B tests/s3/api_model.py >build/clients/api_model.txt
 	@SANDSTORE_S3_MODEL=$(CURDIR)/build/clients/api_model.txt python3 -B tests/s3/model_test.py
 

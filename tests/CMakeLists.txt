@@ -435,6 +435,7 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_identity s3/identity_test.py)
         sandstore_process_test(s3_dialect s3/dialect_test.py)
         sandstore_process_test(s3_people s3/people_test.py)
+        sandstore_process_test(s3_import s3/import_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_drives s3/drives_test.py)
         sandstore_process_test(s3_auto_coding s3/auto_coding_test.py)

@@ -7,6 +7,7 @@
 #include "actors/objects/stored_blob.h"
 #include "actors/table/row_tag.h"
 #include "runtime/check.h"
+#include "runtime/features/imports.h"
 #include "runtime/features/objects.h"
 #include "runtime/planted.h"
 
@@ -22,6 +23,14 @@ using Found = KeyRows::Found;
 constexpr size_t kAmendmentBytesMax = size_t{32} << 10;
 constexpr size_t kRequestBytesMax = RowTable::kValueBytesMax - 4 * kAmendmentBytesMax;
 
+bool is_valid_import(const Request& request, const Occasion& when) {
+    const pb::ImportedVersion& version = request.import().version();
+    const bool appends = request.has_put() || (request.has_remove() && request.remove().version() == kCurrentVersion);
+    return when.level >= feature::kImportedVersions && (appends || request.has_remove() || request.has_amend()) &&
+           request.import().has_version() == appends && version.number() != kNullVersion &&
+           version.id().empty() == (version.number() == 0) && request.put().version() == 0;
+}
+
 Outcome check(const Request& request, const Occasion& when) {
     if (request.key().empty() || request.key().size() > kObjectKeyBytesMax) {
         return {pb::STATUS_EINVAL, "an object key must be 1 to 1024 bytes long"};
@@ -33,7 +42,8 @@ Outcome check(const Request& request, const Occasion& when) {
     const bool is_other_blob =
         request.put().has_unregistered() && (when.level < kBlobBlocksLevel || object.parts_size() != 1 ||
                                              object.parts(0).blob() != request.put().unregistered().blob());
-    const bool is_wrong = is_other_blob || request.step_case() == Request::STEP_NOT_SET ||
+    const bool is_wrong = is_other_blob || (request.has_import() && !is_valid_import(request, when)) ||
+                          request.step_case() == Request::STEP_NOT_SET ||
                           (request.has_put_part() && (part == 0 || part > kPartsMax)) ||
                           (request.has_reserve() && request.reserve().size() != kBlobIdBytes) ||
                           (is_too_new && when.level < kBucketQuotaLevel) || !request.begin_upload().parts().empty();
@@ -82,6 +92,7 @@ class Step {
         const bool exists = current && !current->object.marker();
         if (request_.has_if_match() && !exists) return pb::REFUSAL_NO_SUCH_KEY;
         if (exists && (put.if_absent() || !matches(current->object))) return pb::REFUSAL_PRECONDITION;
+        if (!is_import_in_order()) return pb::REFUSAL_PRECONDITION;
         if (would_replace_locked()) return pb::REFUSAL_LOCKED;
         if (when_.inline_full && object.data().size() > kAlwaysInlineBytes) return pb::REFUSAL_INLINE_FULL;
         const uint64_t named = when_.level >= kBucketQuotaLevel ? put.version() : 0;
@@ -95,6 +106,20 @@ class Step {
         }
         add(std::move(object), named);
         return pb::REFUSAL_NONE;
+    }
+
+    // An append that arrives twice, or after its successor, changes nothing.
+    bool is_import_in_order() const {
+        if (!request_.has_import() || planted("import-order-unchecked")) return true;
+        const std::optional<Found> current = key_.find(kCurrentVersion);
+        const uint64_t number = std::max(request_.import().version().number(), kNullVersion);
+        return (current ? version_of(current->object) : 0) == request_.import().after() && !key_.find(number);
+    }
+
+    // Whether a new version gets an id.
+    bool names_version() const {
+        if (request_.has_import()) return request_.import().version().number() != 0;
+        return request_.versioning() == pb::VERSIONING_ENABLED;
     }
 
     bool is_still_newest(uint64_t named, const std::optional<Found>& current) const {
@@ -114,7 +139,8 @@ class Step {
         // A gateway may have yet to hear that the bucket keeps versions.
         const bool keeps =
             request_.versioning() != pb::VERSIONING_OFF || (found && found->object.named()) || key_.newest_noncurrent();
-        if (wanted.version() == kCurrentVersion && keeps) {
+        if (wanted.version() == kCurrentVersion && (keeps || request_.has_import())) {
+            if (!is_import_in_order()) return pb::REFUSAL_PRECONDITION;
             if (would_replace_locked()) return pb::REFUSAL_LOCKED;
             pb::ObjectVersion marker;
             marker.set_marker(true);
@@ -124,7 +150,7 @@ class Step {
         result_->set_version(wanted.version());
         if (!found) return pb::REFUSAL_NONE;
         if (is_locked(found->object)) return pb::REFUSAL_LOCKED;
-        result_->set_marker(found->object.marker());
+        describe_in_result(found->object);
         destroy(*found);
         if (found->row == home_) promote();
         return pb::REFUSAL_NONE;
@@ -159,8 +185,14 @@ class Step {
         if (wanted.has_legal_hold()) object.set_legal_hold(wanted.legal_hold());
         if (wanted.has_acl()) object.set_acl(wanted.acl());
         write_version(found->row, *found);
-        result_->set_version(version_of(object));
+        describe_in_result(object);
         return pb::REFUSAL_NONE;
+    }
+
+    void describe_in_result(const pb::ObjectVersion& object) {
+        result_->set_version(version_of(object));
+        result_->set_marker(object.marker());
+        if (!object.imported().id().empty()) result_->set_imported_id(object.imported().id());
     }
 
     bool matches(const pb::ObjectVersion& object) const {
@@ -170,16 +202,19 @@ class Step {
 
     bool is_retained(const pb::ObjectVersion& object) const {
         const bool bypasses = object.retention().mode() == pb::Retention::GOVERNANCE && request_.bypass_governance();
-        return object.retention().until_us() > when_.time_us && !bypasses;
+        return object.retention().until_us() > when_.time_us && !bypasses && !is_being_imported(object);
     }
     bool is_locked(const pb::ObjectVersion& object) const {
-        return (object.legal_hold() && !planted("legal-hold-ignored")) || is_retained(object);
+        const bool is_held = object.legal_hold() && !planted("legal-hold-ignored") && !is_being_imported(object);
+        return is_held || is_retained(object);
+    }
+    // The source still decides about its locks. The seal keeps such steps from a bucket that has been opened.
+    bool is_being_imported(const pb::ObjectVersion& object) const {
+        return request_.has_import() && object.has_imported();
     }
 
     // What a new version takes the place of for good.
-    std::optional<Found> replaced() const {
-        return request_.versioning() == pb::VERSIONING_ENABLED ? std::nullopt : key_.find(kNullVersion);
-    }
+    std::optional<Found> replaced() const { return names_version() ? std::nullopt : key_.find(kNullVersion); }
     bool would_replace_locked() const {
         const std::optional<Found> found = replaced();
         return found && is_locked(found->object);
@@ -189,31 +224,37 @@ class Step {
     uint64_t next_sequence() const { return when_.clock_us + rows_->version_at(when_.index) + kNullVersion; }
 
     uint64_t sequence_after(const std::optional<Found>& current) const {
-        return std::max(next_sequence(), current ? current->object.sequence() + 1 : 0);
+        uint64_t sequence = std::max(next_sequence(), current ? current->object.sequence() + 1 : 0);
+        // A version from another Sandstore cluster has an id of the same kind.
+        while (current && names_version() && key_.find(sequence)) ++sequence;
+        return sequence;
     }
 
     void add(pb::ObjectVersion object, uint64_t named = 0) {
         std::optional<Found> current = key_.find(kCurrentVersion);
         object.set_sequence(named != 0 ? named : sequence_after(current));
-        object.set_named(request_.versioning() == pb::VERSIONING_ENABLED);
-        object.set_modified_us(when_.time_us);
+        object.set_named(names_version());
+        object.set_modified_us(request_.has_import() ? request_.import().modified_us() : when_.time_us);
+        object.clear_imported();
+        if (request_.has_import()) *object.mutable_imported() = request_.import().version();
         const std::optional<Found> null = replaced();
         if (null) destroy(*null);
-        if (current && !(null && null->row == home_)) demote(std::move(*current));
-        result_->set_version(version_of(object));
-        result_->set_marker(object.marker());
+        if (current && !(null && null->row == home_)) demote(std::move(*current), object.modified_us());
+        describe_in_result(object);
         result_->set_modified_us(object.modified_us());
         write_version(home_, {"", std::move(object)});
     }
 
-    void demote(Found found) {
+    static bool needs_alias(const pb::ObjectVersion& object) { return !object.named() || object.has_imported(); }
+
+    void demote(Found found, uint64_t replaced_us) {
         pb::ObjectVersion& object = found.object;
-        object.set_replaced_us(when_.time_us);
+        object.set_replaced_us(replaced_us);
         write_version(row_of(home_, RowKind::kVersion, object.sequence()), found);
-        if (object.named()) return;
+        if (!needs_alias(object)) return;
         pb::ObjectVersion which;
         which.set_sequence(object.sequence());
-        write(row_of(home_, RowKind::kNull), which);
+        write(key_.alias_row(version_of(object)), which);
     }
 
     void promote() {
@@ -226,7 +267,7 @@ class Step {
 
     void take_out(const Found& found) {
         erase(found.row);
-        if (!found.object.named()) erase(row_of(home_, RowKind::kNull));
+        if (needs_alias(found.object)) erase(key_.alias_row(version_of(found.object)));
     }
 
     void write_version(const std::string& row, const Found& version) {
@@ -380,7 +421,7 @@ class Step {
 // On a copy, which costs nothing, and takes the place of the rows when no step was refused.
 Outcome take_batch(const Request& request, const Occasion& when, RowTable* rows, pb::ObjectChanged* result) {
     const auto is_step = [&when](const Request& step) {
-        return (step.has_put() || step.has_remove()) && check(step, when).ok();
+        return (step.has_put() || step.has_remove()) && !step.has_import() && check(step, when).ok();
     };
     if (request.batch().steps_size() > kBatchKeysMax || !std::ranges::all_of(request.batch().steps(), is_step)) {
         return {pb::STATUS_EINVAL, "a batch may contain at most 100 puts and deletes"};

@@ -74,6 +74,7 @@ std::string_view common_prefix(std::string_view key, std::string_view prefix, st
 }
 
 uint64_t version_of(const pb::ObjectVersion& object) {
+    if (object.imported().number() != 0) return object.imported().number();
     return object.named() ? object.sequence() : kNullVersion;
 }
 

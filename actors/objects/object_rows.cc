@@ -62,8 +62,9 @@ class Listing {
     std::string first_row(const std::string& from) const {
         if (list_.behind() == 0 && !list_.behind_null()) return from;
         const KeyRows key(rows_, from);
-        const auto null = list_.behind_null() ? key.find(kNullVersion) : std::nullopt;
-        const uint64_t behind = null ? null->object.sequence() : list_.behind();
+        // The id of an imported version is not its sequence.
+        const auto named = key.find(list_.behind_null() ? kNullVersion : list_.behind());
+        const uint64_t behind = named ? named->object.sequence() : list_.behind();
         const auto current = key.find(kCurrentVersion);
         if (behind == 0 || !current || current->object.sequence() < behind) return from;
         return row_of(from, RowKind::kVersion, behind - 1);
@@ -244,10 +245,14 @@ void KeyRows::Found::add_all_parts() {
 std::optional<KeyRows::Found> KeyRows::find(uint64_t version) const {
     std::optional<Found> found = at(home_);
     if (!found || version == kCurrentVersion || version == version_of(found->object)) return found;
-    const std::optional<Found> null = version == kNullVersion ? at(row_of(home_, RowKind::kNull)) : std::nullopt;
-    found = at(row_of(home_, RowKind::kVersion, null ? null->object.sequence() : version));
+    const std::optional<Found> alias = at(alias_row(version));
+    found = at(row_of(home_, RowKind::kVersion, alias ? alias->object.sequence() : version));
     if (found && version != version_of(found->object)) return std::nullopt;
     return found;
+}
+
+std::string KeyRows::alias_row(uint64_t version) const {
+    return version == kNullVersion ? row_of(home_, RowKind::kNull) : row_of(home_, RowKind::kNull, version);
 }
 
 std::optional<KeyRows::Found> KeyRows::newest_noncurrent() const {

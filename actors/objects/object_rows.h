@@ -41,6 +41,8 @@ class KeyRows {
     Outcome check_place() const;
     std::optional<Found> find(uint64_t version) const;
     std::optional<Found> newest_noncurrent() const;
+    // The row with the sequence of a noncurrent version whose id is not its sequence: the null one, or an imported one.
+    std::string alias_row(uint64_t version) const;
     std::optional<Found> upload(uint64_t id) const { return at(row_of(home_, RowKind::kUpload, id)); }
     // At most so many, by number, into upload->parts.
     void read_parts(uint32_t after, uint32_t limit, pb::ObjectVersion* upload) const;

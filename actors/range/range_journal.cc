@@ -75,6 +75,7 @@ void record_step(JournalStore* store, const pb::ChangeObject& step, const pb::Ob
     record.set_sequencer(rows.version_at(when.index));
     record.set_time_us(when.time_us);
     record.set_version(result.version());
+    record.set_imported_id(result.imported_id());
     *record.mutable_origin() = step.origin();
     for (const std::string& name : keys_after(*store, kSubscriptionKeys)) append(store, name, record, when.clock_us);
 }

@@ -19,6 +19,7 @@
 #include "actors/root/group_table.h"
 #include "actors/table/search_tables.h"
 #include "runtime/features/coding.h"
+#include "runtime/features/imports.h"
 #include "runtime/features/membership.h"
 #include "runtime/features/objects.h"
 #include "runtime/features/replication.h"
@@ -406,6 +407,7 @@ Outcome check_operation(const pb::Mutation& mutation) {
 
 uint32_t level_needed(const pb::Mutation& mutation) {
     if (mutation.has_first_dialect()) return feature::kFirstDialect;
+    if (mutation.change_object().has_import()) return feature::kImportedVersions;
     if (coding_of(mutation.set_attributes().coding()) == kAutoCoding || mutation.start_job().kind() == pb::JOB_RECODE ||
         mutation.leader_notes().has_stable_members())
         return feature::kAutoCoding;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 
@@ -23,14 +24,16 @@ namespace {
 constexpr size_t kExportBytesMax = 64 << 20;
 constexpr size_t kImportBatchBytes = 16 << 10;  // One more record still fits a call.
 
+bool is_built_in_policy(std::string_view name) {
+    constexpr std::string_view kNames[] = {"consoleAdmin", "diagnostics", "readonly", "readwrite", "writeonly"};
+    return std::ranges::count(kNames, name) > 0;
+}
+
 // Returns an object with a member for each file, such as "users", each of which maps names to objects.
-Json::Value read_iam_export(const std::string& path) {
+Json::Value parse_iam_export(std::string_view archive) {
     constexpr std::string_view kFolder = "iam-assets/", kEnding = ".json";
-    std::string error = "it is too large";
-    const std::optional<std::string> archive = read_input_bytes(path, kExportBytesMax + 1, &error);
-    if (!archive || archive->size() > kExportBytesMax) throw std::runtime_error(error);
     Json::Value files(Json::objectValue);
-    for (const auto& [name, text] : unzip(*archive, kExportBytesMax)) {
+    for (const auto& [name, text] : unzip(archive, kExportBytesMax)) {
         if (!name.starts_with(kFolder) || !name.ends_with(kEnding)) continue;
         Json::Value& file = files[name.substr(kFolder.size(), name.size() - kFolder.size() - kEnding.size())];
         const auto is_object = [](const Json::Value& each) { return each.isObject(); };
@@ -43,6 +46,13 @@ Json::Value read_iam_export(const std::string& path) {
                 str_cat(kFolder, name, ".json is missing; expected the zip of `mc admin cluster iam export`"));
     }
     return files;
+}
+
+Json::Value read_iam_export(const std::string& path) {
+    std::string error = "it is too large";
+    const std::optional<std::string> archive = read_input_bytes(path, kExportBytesMax + 1, &error);
+    if (!archive || archive->size() > kExportBytesMax) throw std::runtime_error(error);
+    return parse_iam_export(*archive);
 }
 
 // Why one record is left out. Other exceptions end the import.
@@ -101,15 +111,29 @@ class MinioImport {
                       .c_str());
     }
 
+    MinioImportResult result() const {
+        MinioImportResult result{.weakened = weakened_.size()};
+        for (const char* collection : kOrder) result.added += planned_[collection].size();
+        for (const Json::Value& user : planned_["users"]) result.disabled_users += user.isMember("disabled");
+        return result;
+    }
+
  private:
     static constexpr const char* kOrder[] = {"policies", "groups", "users", "keys"};
 
     static void print(std::string_view line) { std::puts(one_line(line).c_str()); }
 
-    static Json::Value translate(std::string_view label, const Json::Value& policy) {
+    void note_weakened(std::string label) {
+        constexpr std::string_view kNoun = "policy ";
+        if (!label.starts_with(kNoun) || !is_built_in_policy(label.substr(kNoun.size())))
+            weakened_.insert(std::move(label));
+    }
+
+    Json::Value translate(std::string_view label, const Json::Value& policy) {
         try {
             const TranslatedPolicy translated = translate_minio_policy(policy);
             for (const std::string& notice : translated.notices) print(str_cat(label, ": ", notice));
+            if (!translated.notices.empty()) note_weakened(std::string(label));
             return translated.document;
         } catch (const std::runtime_error& error) {
             throw SkippedRecord(error.what());
@@ -118,6 +142,7 @@ class MinioImport {
 
     void skip(std::string_view noun, std::string_view name, std::string_view why) {
         ++skipped_;
+        note_weakened(str_cat(noun, " ", name));
         print(str_cat("skipped ", noun, " ", name, ": ", why));
     }
 
@@ -299,6 +324,7 @@ class MinioImport {
     std::map<std::string, std::string> policy_names_;  // By MinIO's name. Empty: the policy has no effect.
     std::map<std::string, std::vector<std::string>> groups_of_;
     std::vector<std::string> unmarked_users_;
+    std::set<std::string> weakened_;  // Such as "policy NAME".
     bool has_root_user_ = false;
     size_t unchanged_ = 0;
     size_t skipped_ = 0;
@@ -317,6 +343,21 @@ void import_minio_identities(const std::string& path, const AccessCaller& call, 
     MinioImport job(std::move(files), call, root_user);
     job.plan();
     job.apply(is_dry_run);
+}
+
+MinioImportResult import_minio_archive(std::string_view archive, const AccessCaller& call, const std::string& root_user,
+                                       bool is_dry_run) {
+    MinioImport job(parse_iam_export(archive), call, root_user);
+    job.plan();
+    job.apply(is_dry_run);
+    return job.result();
+}
+
+bool has_minio_identities(std::string_view archive) {
+    Json::Value files = parse_iam_export(archive), policies;
+    files.removeMember("policies", &policies);
+    return !std::ranges::all_of(policies.getMemberNames(), is_built_in_policy) ||
+           std::any_of(files.begin(), files.end(), [](const Json::Value& file) { return !file.empty(); });
 }
 
 }  // namespace sandstore

@@ -5,8 +5,10 @@
 
 #include <json/value.h>
 
+#include <cstddef>
 #include <functional>
 #include <string>
+#include <string_view>
 
 namespace sandstore {
 
@@ -21,5 +23,17 @@ inline constexpr const char* kMinioRootUser = "minio-root";
 // repeated. Throws std::runtime_error for an unreadable file, before any change, and for a failed call.
 void import_minio_identities(const std::string& path, const AccessCaller& call, const std::string& root_user,
                              bool is_dry_run);
+
+struct MinioImportResult {
+    size_t added = 0;
+    size_t weakened = 0;  // Skipped, or with other permissions. MinIO's built-in policies do not count.
+    size_t disabled_users = 0;
+};
+
+// The same for the bytes of an export.
+MinioImportResult import_minio_archive(std::string_view archive, const AccessCaller& call, const std::string& root_user,
+                                       bool is_dry_run);
+// Whether the export has more than MinIO's built-in policies. Throws std::runtime_error if it is unreadable.
+bool has_minio_identities(std::string_view archive);
 
 }  // namespace sandstore

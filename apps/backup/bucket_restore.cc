@@ -84,6 +84,7 @@ std::string as_delete_marker(const std::string& value) {
     marker.set_marker(true);
     marker.set_sequence(object.sequence());
     marker.set_named(object.named());
+    if (object.has_imported()) *marker.mutable_imported() = object.imported();
     marker.set_modified_us(object.modified_us());
     marker.set_replaced_us(object.replaced_us());
     return marker.SerializeAsString();

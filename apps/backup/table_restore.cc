@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "actors/objects/object_keys.h"
+#include "actors/table/field_scanner.h"
 #include "actors/table/row_tag.h"
 #include "apps/backup/bucket_restore.h"
 #include "apps/backup/table_export.h"
+#include "runtime/features/imports.h"
 #include "runtime/features/objects.h"
 
 namespace sandstore {
@@ -52,6 +54,12 @@ ClientStatus TableRestore::begin(bool* is_new) {
     return ClientStatus(pb::STATUS_EEXIST, "another client wrote to it after the restore had started");
 }
 
+static bool is_imported_version(const pb::TableRow& row) {
+    const RowKind kind = kind_of(row.key());
+    return (kind == RowKind::kCurrent || kind == RowKind::kVersion) &&
+           !FieldScanner(row.value()).bytes(pb::ObjectVersion::kImportedFieldNumber).empty();
+}
+
 ClientStatus TableRestore::add(std::string_view piece, uint64_t* rows) {
     pb::RowsRead all;
     if (!all.ParseFromArray(piece.data(), static_cast<int>(piece.size()))) {
@@ -60,6 +68,11 @@ ClientStatus TableRestore::add(std::string_view piece, uint64_t* rows) {
     pb::RowsRead batch;
     size_t bytes = 0;
     for (pb::TableRow& row : *all.mutable_rows()) {
+        if (unguarded_ && is_imported_version(row) && feature_level() < feature::kImportedVersions) {
+            return ClientStatus(pb::STATUS_EINVAL,
+                                str_cat("imported versions need feature level ", feature::kImportedVersions,
+                                        "; upgrade all nodes, and run `sandstore cluster raise-features`"));
+        }
         if (unguarded_ && !adapt_to_level(&row)) continue;
         const size_t more = 2 * row.key().size() + row.value().size();
         if (batch.rows_size() == kRowsAtOnce || (bytes > 0 && bytes + more > kBytesAtOnce)) {
@@ -73,17 +86,21 @@ ClientStatus TableRestore::add(std::string_view piece, uint64_t* rows) {
     return insert(std::move(batch));
 }
 
+uint32_t TableRestore::feature_level() {
+    if (level_) return *level_;
+    level_ = 0;
+    if (const Result<pb::ClusterStatus> status = unguarded_->cluster_status(); status.ok()) {
+        for (const pb::NodeStatus& node : status->nodes())
+            level_ = std::max(*level_, node.raft().configuration().feature_level());
+    }
+    return *level_;
+}
+
 // Tags and part indices only save work, so they are dropped unless the level is known to allow them.
 bool TableRestore::adapt_to_level(pb::TableRow* row) {
     const bool is_index = kind_of(row->key()) == RowKind::kIndex;
     if (!is_index && !is_tagged(row->value())) return true;
-    if (!takes_tags_) {
-        const Result<pb::ClusterStatus> status = unguarded_->cluster_status();
-        takes_tags_ = status.ok() && std::ranges::any_of(status->nodes(), [](const pb::NodeStatus& node) {
-                          return node.raft().configuration().feature_level() >= feature::kTaggedRows;
-                      });
-    }
-    if (*takes_tags_) return true;
+    if (feature_level() >= feature::kTaggedRows) return true;
     row->set_value(without_tag(row->value()));
     return !is_index;
 }

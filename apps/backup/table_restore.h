@@ -38,12 +38,13 @@ class TableRestore {
     static constexpr size_t kBytesAtOnce = size_t{1} << 19;
 
     bool adapt_to_level(pb::TableRow* row);  // Of a bucket. False: the row is left out.
+    uint32_t feature_level();                // The cluster's. 0: it is unknown.
     ClientStatus insert(pb::RowsRead rows);
     ClientStatus drop_existing(pb::RowsRead* rows);
 
     // For a bucket's table. The cluster's guard would refuse rows that `kv put --force` had written to it.
     std::unique_ptr<Client> unguarded_;
-    std::optional<bool> takes_tags_;  // Whether the cluster's feature level allows tagged rows, once that matters.
+    std::optional<uint32_t> level_;  // Of feature_level(), once that matters.
     Table table_;
     const std::string mark_;
     std::string foreign_backup_;

@@ -19,8 +19,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kBatchStepsMax = 1000;
-constexpr uint64_t kBatchBytesMax = 1 << 30;   // A move needs about so much space twice.
-constexpr uint64_t kLargeFileBytes = 8 << 20;  // Larger files are copied one at a time, with their parts in parallel.
+constexpr uint64_t kBatchBytesMax = 1 << 30;  // A move needs about so much space twice.
 // A writer that cannot be seen, as on another machine, has this long to show itself before its file is deleted.
 constexpr std::chrono::seconds kQuietPeriod(1);
 // How long a move waits for the mounts to report their writers. A later report still brings the file back.
@@ -105,7 +104,7 @@ class CopyExecutor {
         const size_t threads = job_.has_bucket() ? options_.threads : 1;
         const auto is_small = [&](const CopyStep& step) {
             return threads == 1 ||
-                   (job_.is_tree && step.source.size <= kLargeFileBytes && step.phase != CopyStep::kFinish);
+                   (job_.is_tree && step.source.size <= options_.large_file_bytes && step.phase != CopyStep::kFinish);
         };
         const size_t small = steps.size() - std::ranges::stable_partition(steps, is_small).size();
         in_parallel(small, threads, [&](size_t i) { attempt(work, steps[i], 1); });

@@ -32,9 +32,10 @@ struct CopyOptions {
     bool dry_run = false;
     bool quiet = false;
     bool verbose = false;
-    bool summarizes = false;        // Prints totals for a directory, unless a bucket is involved.
-    size_t threads = 8;             // Used only with buckets.
-    std::string content_type = {};  // Of new objects. Empty: that of the source, or by the name.
+    bool summarizes = false;              // Prints totals for a directory, unless a bucket is involved.
+    size_t threads = 8;                   // Used only with buckets.
+    uint64_t large_file_bytes = 8 << 20;  // Larger files are copied one at a time, with their parts in parallel.
+    std::string content_type = {};        // Of new objects. Empty: that of the source, or by the name.
     std::string exclude = {};
     std::string include = {};
     // Called for each object that was copied or is up to date, on any thread. What it throws fails that object.

@@ -17,7 +17,8 @@
 #include "runtime/text.h"
 
 DEFINE_string(from_etcd, "", "client URLs of the etcd to import, comma-separated; replaces --from and --to");
-DEFINE_bool(migrate_switch, false, "end the import: make etcd refuse writes, copy the last changes, and admit clients");
+DEFINE_bool(migrate_switch, false,
+            "end the import: copy the last changes, and admit clients; etcd is made to refuse writes");
 DEFINE_bool(keep_source_writable, false, "with --switch: leave etcd unchanged, for a rehearsal");
 DEFINE_string(from_cacert, "", "CA file that verifies etcd; empty: the system's CAs");
 DEFINE_string(from_cert, "", "client certificate file for etcd");

@@ -104,6 +104,7 @@ RowContent content_of(const pb::TableRow& row) {
         content.is_object = true;
     } else if ((kind == RowKind::kCurrent || kind == RowKind::kVersion) && object.ParseFromString(row.value())) {
         content.version = object.named() ? to_hex(big_endian(object.sequence())) : "null";
+        if (!object.imported().id().empty()) content.version = object.imported().id();
         content.is_object = !object.marker();
     }
     for (const pb::ObjectPart& part : object.parts()) {

@@ -6,9 +6,10 @@
 
 #include "apps/access/minio_import.h"
 #include "apps/access/minio_policy.h"
-#include "apps/gateways/minio_identities.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/minio/mc_setup.h"
+#include "apps/operator/access_call.h"
+#include "apps/s3_import/identities.h"
 #include "runtime/input_text.h"
 #include "runtime/json/strict_json.h"
 #include "runtime/one_line.h"
@@ -120,19 +121,11 @@ class McAdmin {
 
  private:
     Json::Value call(const std::string& method, const std::string& path, const Json::Value& body = {}) {
-        pb::AccessCall asked;
-        asked.set_method(method);
-        asked.set_path(path);
-        if (!body.isNull()) asked.set_json(json_line(body));
-        const std::string key = mc_admin_key(who_.secret), sealed = seal(key, "call", asked.SerializeAsString());
-        const auto bytes =
-            unseal(key, "reply", endpoint_.call("", "", {"PUT", {{kMcAdminParameter, ""}}, {}, sealed}).body);
-        pb::AccessReply reply;
-        Json::Value result;
-        if (!bytes || !reply.ParseFromString(*bytes) || !Json::Reader().parse(reply.json(), result))
-            throw std::runtime_error(endpoint_.url() + " is not a `sandstore server`");
-        if (reply.code() / 100 != 2) throw s3::Refused(static_cast<int>(reply.code()), "", result["error"].asString());
-        return result;
+        try {
+            return s3_import::access_call_on_s3_port(endpoint_, who_.secret, method, path, body);
+        } catch (const AccessRefused& refusal) {
+            throw s3::Refused(static_cast<int>(refusal.code), "", refusal.what());
+        }
     }
 
     Json::Value find(const std::string& path) {  // Null: there is no such record.

@@ -15,6 +15,7 @@
 #include "apps/gateways/node_s3.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/s3/s3_commands.h"
+#include "apps/s3_import/command.h"
 #include "apps/setup/join_service.h"
 #include "apps/setup/node_upkeep.h"
 #include "apps/setup/setup_commands.h"
@@ -105,7 +106,7 @@ std::vector<Command> commands() {
     all.push_back({"audit", audit_command, "verify the integrity of an audit log"});
     all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
     all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
-    all.push_back({"migrate", migrate_command, "copy a bucket between S3 services, or import a running etcd"});
+    all.push_back({"migrate", migrate_command, "copy a bucket, move a whole S3 server, or import a running etcd"});
     all.push_back({"server", server_command, "run a single server in place of `minio server`"});
     return all;
 }

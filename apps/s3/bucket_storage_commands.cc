@@ -147,6 +147,7 @@ ClientStatus derive_settings(Table& table, pb::Bucket* bucket) {
         if (!object.ParseFromString(row.value())) return ClientStatus(pb::STATUS_CORRUPTED, "invalid object record");
         has_versions = has_versions || kind == RowKind::kVersion || object.named() || object.marker();
         has_locks = has_locks || object.legal_hold() || object.retention().mode() != pb::Retention::NONE;
+        if (object.has_imported()) bucket->mutable_import()->set_is_open(true);  // Requests may name foreign IDs.
         has_acls = has_acls || object.acl() != pb::ACL_PRIVATE;
         return ClientStatus();
     });

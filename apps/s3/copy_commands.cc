@@ -69,21 +69,6 @@ void remove_objects(Endpoint& endpoint, const Arguments& given) {
 
 // --- migrate
 
-Endpoint::Options source_from_flags() {
-    Endpoint::Options options = endpoint_from_flags();
-    if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
-        throw std::invalid_argument("--from-access-key and --from-secret-key must be set together");
-    if (!FLAGS_from_endpoint_url.empty()) options.url = FLAGS_from_endpoint_url;
-    if (!FLAGS_from_endpoint_url.empty()) options.is_direct = false;
-    if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
-    if (!FLAGS_from_endpoint_url.empty()) options.session_token = FLAGS_from_session_token;
-    if (FLAGS_from_access_key.empty()) return options;
-    return {options.url,
-            {FLAGS_from_access_key, FLAGS_from_secret_key, options.who.region},
-            FLAGS_from_session_token,
-            options.ca_file};
-}
-
 void warn_of(const std::vector<std::string>& losses) {
     std::fflush(stdout);
     for (const std::string& loss : losses) std::fprintf(stderr, "warning: %s\n", one_line(loss).c_str());
@@ -91,7 +76,7 @@ void warn_of(const std::vector<std::string>& losses) {
 
 // The two buckets are all the state that it has: so it goes on wherever it was stopped.
 void migrate(Endpoint& target, const Arguments&) {
-    Endpoint source(source_from_flags());
+    Endpoint source(source_from_flags(FLAGS_from_endpoint_url));
     const Place from = remote_place(FLAGS_migrate_from, source), to = remote_place(FLAGS_migrate_to, target);
     AwsCommand origin(source), command(target);
     CopyOptions& options = command.options;
@@ -195,23 +180,41 @@ std::unique_ptr<Tree> open_buckets(ClusterTree& cluster, bool has_cluster_path) 
     return bucket_tree(std::make_unique<Endpoint>(endpoint_from_flags(has_cluster_path)), cluster);
 }
 
-}  // namespace sandstore::s3
+Endpoint::Options source_from_flags(const std::string& url) {
+    Endpoint::Options options = endpoint_from_flags();
+    if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
+        throw std::invalid_argument("--from-access-key and --from-secret-key must be set together");
+    if (!url.empty()) options.url = url;
+    if (!url.empty()) options.is_direct = false;
+    if (!url.empty()) options.find_gateway = {};  // It would lead to the destination.
+    if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
+    if (!url.empty()) options.session_token = FLAGS_from_session_token;
+    if (FLAGS_from_access_key.empty()) return options;
+    return {options.url,
+            {FLAGS_from_access_key, FLAGS_from_secret_key, options.who.region},
+            FLAGS_from_session_token,
+            options.ca_file};
+}
 
-int sandstore::migrate_command(int argc, char** argv) {
-    if (etcd_import::is_requested(argc, argv)) return etcd_import::run(argc, argv);
+int migrate_bucket_command(int argc, char** argv, FlagGroup server_flags) {
     const CommandSpec spec{
         .name = "migrate",
         .summary =
             "Copy the current objects of a bucket between S3 services, with metadata and tags, and verify each. Run it "
-            "again to resume. No object is deleted. It names what it leaves behind, such as versions and locks. With "
-            "--from-etcd, import a running etcd instead.",
+            "again to resume. No object is deleted. It names what it leaves behind, such as versions and locks. "
+            "With --from-server, move a whole server with its history instead. With --from-etcd, import a running "
+            "etcd.",
         .usage =
             "sandstore migrate --from s3://BUCKET --to s3://BUCKET [--from-endpoint-url URL] [flags]\n"
+            "       sandstore migrate --from-server URL [BUCKET...] [--dry-run | --switch | --compare] [flags]\n"
             "       sandstore migrate --from-etcd URL [--switch] [flags]",
         .groups = {{"What", {"from=migrate_from", "to=migrate_to", "read_back", "overwrite"}},
                    {"Source",
                     {"from_endpoint_url", "from_region", "from_access_key", "from_secret_key", "from_session_token"}},
+                   std::move(server_flags),
                    etcd_import::import_flags()},
         .required = {"from", "to"}};
-    return s3::run_filtered(spec, argc, argv, s3::migrate);
+    return run_filtered(spec, argc, argv, migrate);
 }
+
+}  // namespace sandstore::s3

@@ -82,7 +82,7 @@ BucketRoute Endpoint::route_of(const std::string& bucket) const {
 }
 
 // Sets `keys` to those that it has signed with.
-Reply Endpoint::attempt(Request request, std::string_view body, const BucketRoute& route, AwsKeys* keys) {
+Reply Endpoint::attempt(Request request, const Ask& ask, const BucketRoute& route, AwsKeys* keys) {
     try {
         *keys = current_keys();
     } catch (const std::runtime_error& why) {
@@ -90,14 +90,15 @@ Reply Endpoint::attempt(Request request, std::string_view body, const BucketRout
     }
     if (!keys->session_token.empty()) request.headers["x-amz-security-token"] = keys->session_token;
     const std::string& origin = route.origin;
-    const std::string target = sign(&request, body, {keys->access_key, keys->secret, route.region}, wall_us());
+    const std::string target = sign(&request, ask.body, {keys->access_key, keys->secret, route.region}, wall_us());
     if (keys->access_key.empty()) request.headers.erase("authorization");
     // These operations may send their 200 before they know how they end.
     const bool answers_early = request.method == "POST" || request.headers.contains("x-amz-copy-source");
     ServiceResponse response = client_.send({.method = request.method,
                                              .url = origin + target,
                                              .headers = std::move(request.headers),
-                                             .body = body,
+                                             .body = ask.body,
+                                             .stream = ask.stream.read ? &ask.stream : nullptr,
                                              .response_bytes_max = kPartBytesMax,
                                              .is_direct = options_.is_direct,
                                              .skips_verification = skips_verification});
@@ -134,16 +135,17 @@ Reply Endpoint::call(const std::string& bucket, const std::string& key, const As
     // Under Object Lock, AWS requires a checksum even of an empty upload.
     const bool is_upload =
         !ask.body.empty() || (ask.method == "PUT" && !key.empty() && !ask.headers.contains("x-amz-copy-source"));
-    const std::string checksum = is_upload ? base64_encode(Hash().add(ask.body).finish()) : "";
+    const bool adds_md5 = is_upload && value_in(ask.headers, "x-amz-content-sha256") != kUnsignedPayload;
+    const std::string checksum = adds_md5 ? base64_encode(Hash().add(ask.body).finish()) : "";
     BucketRoute route = route_of(bucket);
     Retries retries(policy_);
     bool has_renewed = false;
     for (int detours = 0;;) {
         if (ask.before_attempt) ask.before_attempt();
         Request request = request_on(route, bucket, key, ask);
-        if (is_upload) request.headers["content-md5"] = checksum;
+        if (adds_md5) request.headers["content-md5"] = checksum;
         AwsKeys keys;
-        Reply reply = attempt(request, ask.body, route, &keys);
+        Reply reply = attempt(request, ask, route, &keys);
         if (reply.code / 100 == 2) {
             policy_.note_success();
             has_reported_outage_ = false;
@@ -161,7 +163,7 @@ Reply Endpoint::call(const std::string& bucket, const std::string& key, const As
             detours = 1;
             has_renewed = false;
         } else {
-            throw Refused(reply.code, error_in(reply)["Code"].text, why_of(reply));
+            throw Refused(reply.code, error_in(reply)["Code"].text, why_of(reply), reply.headers);
         }
     }
 }

@@ -22,10 +22,11 @@ namespace sandstore::s3 {
 inline constexpr uint64_t kPartBytesMax = uint64_t{1} << 30;
 
 struct Refused : std::runtime_error {
-    Refused(int http, std::string s3_code, const std::string& why)
-        : std::runtime_error(why), code(http), name(std::move(s3_code)) {}
+    Refused(int http, std::string s3_code, const std::string& why, Fields of_response = {})
+        : std::runtime_error(why), code(http), name(std::move(s3_code)), headers(std::move(of_response)) {}
     int code;
     std::string name;  // S3's error code, such as "NoSuchKey". Empty: the response has none.
+    Fields headers;    // Of the response.
 };
 
 struct Ask {
@@ -34,6 +35,8 @@ struct Ask {
     Fields headers = {};
     std::string_view body = {};
     std::function<void()> before_attempt = {};  // May throw, to stop a request that has become unsafe or useless.
+    // Replaces `body`. It needs UNSIGNED-PAYLOAD as x-amz-content-sha256, with which no Content-MD5 is added either.
+    StreamedBody stream = {};
 };
 
 bool is_from_sandstore(const Fields& response_headers);
@@ -63,7 +66,7 @@ class Endpoint {
  private:
     AwsKeys current_keys() const;
     BucketRoute route_of(const std::string& bucket) const;
-    Reply attempt(Request request, std::string_view body, const BucketRoute& route, AwsKeys* keys);
+    Reply attempt(Request request, const Ask& ask, const BucketRoute& route, AwsKeys* keys);
     bool wait_after(const Reply& failure, Retries* retries);
     std::string gateway_after(const Reply& failure, const std::string& origin);
 

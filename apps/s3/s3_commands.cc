@@ -323,6 +323,7 @@ int run_command(CommandSpec spec, int argc, char** argv, const std::function<voi
     spec.command_line_only = {"force", "delete", "recursive", "bytes", "objects", "switch"};
     spec.command_line_only.emplace_back("dry_run");
     spec.command_line_only.insert(spec.command_line_only.end(), {"wait", "events", "prefix", "suffix"});
+    spec.command_line_only.insert(spec.command_line_only.end(), {"accept", "compare", "abandon"});
     const auto needs_servers = [] { return configured_endpoint().url.empty(); };
     const ParsedCommandLine parsed = parse_with_optional_variables(
         argc, argv, spec, {"SANDSTORE_SERVERS", "SANDSTORE_ADDR", "SANDSTORE_TIMEOUT", "SANDSTORE_TLS"}, needs_servers);

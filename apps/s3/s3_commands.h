@@ -9,7 +9,6 @@ namespace sandstore {
 class ClusterTree;
 
 int s3_command(int argc, char** argv);
-int migrate_command(int argc, char** argv);
 
 namespace s3 {
 
@@ -44,6 +43,8 @@ int move_command(int argc, char** argv);
 int sync_command(int argc, char** argv);
 int sync_missing_command(int argc, char** argv);  // The same, but it overwrites nothing.
 int remove_command(int argc, char** argv);
+int migrate_bucket_command(int argc, char** argv, FlagGroup server_flags);  // Its help lists these flags too.
+Endpoint::Options source_from_flags(const std::string& url);  // Of `migrate`. An empty `url` is the destination's.
 // The buckets at endpoint_from_flags(), for `sandstore cp` and its like. Throws as that function does.
 std::unique_ptr<Tree> open_buckets(ClusterTree& cluster, bool has_cluster_path);
 void remove_all(const Place& directory);

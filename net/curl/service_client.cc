@@ -114,7 +114,9 @@ class ServiceExchange {
         curl_easy_setopt(easy_, CURLOPT_MAX_SEND_SPEED_LARGE, static_cast<curl_off_t>(request_.sent_bytes_per_s));
         curl_easy_setopt(easy_, CURLOPT_CUSTOMREQUEST, request_.method.c_str());
         if (request_.method == "HEAD") curl_easy_setopt(easy_, CURLOPT_NOBODY, 1L);
-        if (request_.method == "PUT" || request_.method == "POST" || !request_.body.empty()) {
+        if (request_.stream != nullptr) {
+            set_stream();
+        } else if (request_.method == "PUT" || request_.method == "POST" || !request_.body.empty()) {
             curl_easy_setopt(easy_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.body.size()));
             curl_easy_setopt(easy_, CURLOPT_POSTFIELDS, request_.body.empty() ? "" : request_.body.data());
         }
@@ -124,6 +126,30 @@ class ServiceExchange {
             if (!request_.headers.contains(name)) add_header(str_cat(name, ":"));
         }
         curl_easy_setopt(easy_, CURLOPT_HTTPHEADER, headers_.get());
+    }
+
+    void set_stream() {
+        curl_easy_setopt(easy_, CURLOPT_POST, 1L);
+        curl_easy_setopt(easy_, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request_.stream->bytes));
+        curl_easy_setopt(easy_, CURLOPT_READFUNCTION, &give_body);
+        curl_easy_setopt(easy_, CURLOPT_READDATA, this);
+        curl_easy_setopt(easy_, CURLOPT_SEEKFUNCTION, &seek_body);
+        curl_easy_setopt(easy_, CURLOPT_SEEKDATA, this);
+    }
+
+    static size_t give_body(char* buffer, size_t /*size*/, size_t bytes, void* exchange) {
+        auto& self = *static_cast<ServiceExchange*>(exchange);
+        if (self.streamed_bytes_ >= self.request_.stream->bytes) return 0;
+        const size_t copied = self.request_.stream->read(self.streamed_bytes_).copy(buffer, bytes);
+        self.streamed_bytes_ += copied;
+        if (copied == 0) self.fail(Failure::kCancelled, "the request's body could not be read");
+        return copied == 0 ? CURL_READFUNC_ABORT : copied;
+    }
+
+    // libcurl sends the request again if a connection that it has reused turns out to be closed.
+    static int seek_body(void* exchange, curl_off_t offset, int /*origin*/) {
+        static_cast<ServiceExchange*>(exchange)->streamed_bytes_ = static_cast<uint64_t>(offset);
+        return CURL_SEEKFUNC_OK;
     }
 
     void add_header(const std::string& line) {
@@ -212,6 +238,7 @@ class ServiceExchange {
     std::unique_ptr<curl_slist, void (*)(curl_slist*)> headers_{nullptr, curl_slist_free_all};
     ServiceResponse response_;
     size_t header_bytes_ = 0;
+    uint64_t streamed_bytes_ = 0;
     char error_[CURL_ERROR_SIZE] = "";
 };
 

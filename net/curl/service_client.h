@@ -17,11 +17,20 @@ namespace sandstore {
 
 using ServiceHeaders = std::map<std::string, std::string, std::less<>>;  // Names are in lower case.
 
+// A request body that is produced while it is sent.
+struct StreamedBody {
+    uint64_t bytes = 0;
+    // Returns some of the bytes from `offset` on, which stay valid until the next call. Nothing cancels the request. A
+    // repeated request starts at 0 again. It must not throw.
+    std::function<std::string_view(uint64_t offset)> read = {};
+};
+
 struct ServiceRequest {
     std::string method = "GET";
     std::string url = {};  // http:// or https://. Its path is sent as it is.
     ServiceHeaders headers = {};
     std::string_view body = {};
+    const StreamedBody* stream = nullptr;  // Replaces `body`.
     uint64_t response_bytes_max = uint64_t{1} << 20;
     uint64_t silence_ms = 60'000;  // The request fails after this long without a byte in either direction.
     uint64_t timeout_ms = 0;       // For the whole request. 0: none.

@@ -9,6 +9,7 @@
 #include "services/s3/authorization.h"
 #include "services/s3/condition_keys.h"
 #include "services/s3/dialect.h"
+#include "services/s3/protocol/imports.h"
 
 namespace sandstore::console {
 namespace {
@@ -145,7 +146,8 @@ Task<> read_bucket_and_object(Call& call, Trial* trial) {
     if (!trial->key.empty() && depends_on_stored_object(trial->action)) {
         s3::check_key(trial->key);
         const RequestContext::Values* named = trial->given.find("s3:versionid");
-        const uint64_t version = named == nullptr ? kCurrentVersion : s3::version_argument(named->front());
+        const uint64_t version =
+            named == nullptr ? kCurrentVersion : s3::version_argument_in(trial->bucket->settings, named->front());
         trial->hides_tags = !caller_may(call, *trial, "s3:GetObjectTagging", trial->resource);
         if (trial->is_own_request || !trial->hides_tags) {
             const pb::ObjectsRead read = co_await store.get(*trial->bucket, trial->key, version, false);

@@ -3,6 +3,7 @@
 #include "services/access/records.h"
 #include "services/console/handlers.h"
 #include "services/s3/authorization.h"
+#include "services/s3/protocol/imports.h"
 
 namespace sandstore::console {
 namespace {
@@ -46,12 +47,12 @@ Task<> check_shared_object(Call& call, const std::string& bucket, const std::str
     if (!s3::is_bucket_name(bucket) || key.empty())
         fail(cluster::kInvalidArgument, "expected either a valid bucket and a key, or a path");
     s3::check_key(key);
-    const uint64_t number = version.empty() ? kCurrentVersion : s3::version_argument(version);
     Need need;
     need.door = "s3";
     co_await call.authorize(need);
     s3::ObjectStore& store = call.api.gateway.store();
     const s3::BucketPointer found = co_await store.buckets().find(bucket);
+    const uint64_t number = version.empty() ? kCurrentVersion : s3::version_argument_in(found->settings, version);
 
     s3::Authorization authorization(call.api.gateway, call.guest);
     const Account* account = call.account();

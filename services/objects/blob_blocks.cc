@@ -8,6 +8,7 @@
 #include "runtime/async/waiting.h"
 #include "runtime/hex.h"
 #include "services/objects/blob_registration.h"
+#include "services/objects/bucket_import.h"
 #include "services/objects/chunk_writer.h"
 
 namespace sandstore::s3 {
@@ -23,7 +24,7 @@ constexpr size_t kRotationsMax = 64;
 constexpr size_t kBlocksPerRotation = 2;  // One takes puts while the other is closed.
 
 bool is_unapplied(const Error& error) {
-    return error.code == kInsufficientStorage || error.code == kAccessDenied;
+    return error.code == kInsufficientStorage || error.code == kAccessDenied || error.code == kImportRefused;
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "actors/state/state_hasher.h"
 #include "runtime/message_of.h"
 #include "services/objects/blobs.h"
+#include "services/objects/bucket_import.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -112,6 +113,7 @@ Task<std::optional<BucketView::Found>> BucketView::child(Found found, std::strin
     if (!found.bucket) {
         found.name.bucket = name;
         found.bucket = co_await store_.buckets().find(name);
+        if (is_closed(found.bucket->settings)) throw Errno{pb::STATUS_EBUSY};
         co_return found;
     }
     found.name.key += name;

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "messages/buckets.pb.h"
+#include "services/objects/bucket_import.h"
 
 namespace sandstore::s3 {
 
@@ -12,9 +13,9 @@ struct Expiry {
     std::string_view rule;        // The id of the one that says so.
 };
 
-// MinIO's dialect aborts the uploads that no rule covers.
+// MinIO's dialect aborts the uploads that no rule covers. Nothing expires before an import has ended.
 inline bool has_lifecycle(const pb::Bucket& bucket) {
-    return !bucket.lifecycle().empty() || bucket.dialect() == pb::DIALECT_MINIO;
+    return (!bucket.lifecycle().empty() || bucket.dialect() == pb::DIALECT_MINIO) && !is_closed(bucket);
 }
 
 class Lifecycle {

@@ -5,6 +5,7 @@
 #include "runtime/check.h"
 #include "runtime/text.h"
 #include "services/objects/anti_entropy.h"
+#include "services/objects/bucket_import.h"
 #include "services/objects/change_origin.h"
 
 namespace sandstore::s3 {
@@ -27,7 +28,7 @@ void follow_settings(const pb::Bucket& bucket, uint64_t wall_us, pb::ChangeObjec
                     "a lifecycle rule would bypass the lock of ", step->key());
     step->set_epoch(bucket.epoch());
     step->set_versioning(bucket.versioning());
-    if (step->has_put() && !step->put().object().has_retention() && bucket.default_days() != 0) {
+    if (step->has_put() && !step->put().object().has_retention() && bucket.default_days() != 0 && !step->has_import()) {
         pb::Retention& retention = *step->mutable_put()->mutable_object()->mutable_retention();
         retention.set_mode(bucket.default_mode());
         retention.set_until_us(wall_us + bucket.default_days() * kRetentionDayUs);
@@ -72,7 +73,11 @@ Task<> seal_ranges(Router& router, std::string table, uint64_t epoch) {
 
 Task<pb::ObjectChanged> ObjectStore::send(const Bucket& bucket, const pb::ChangeObject& step) {
     Message request;
-    *request->mutable_mutation()->mutable_change_object() = step;
+    pb::ChangeObject& sent = *request->mutable_mutation()->mutable_change_object() = step;
+    if (sent.has_import()) {
+        sent.mutable_import()->clear_run();
+        sent.mutable_origin()->set_is_import(true);
+    }
     const Message reply = co_await ask_bucket(router_, bucket.table(), row_of(step.key()), std::move(request));
     co_return reply->mutation_result().object();
 }
@@ -97,6 +102,8 @@ Task<pb::ObjectChanged> ObjectStore::change(BucketPointer bucket, std::string ke
     for (int attempt = 1;; ++attempt) {
         if (!step.has_release()) co_await bucket.confirm(step.key());
         bucket = co_await buckets_.renew(bucket);
+        if (!admits_step(bucket->settings, step)) bucket = co_await buckets_.reread(bucket);
+        if (!admits_step(bucket->settings, step)) refuse_step(bucket->settings, step);
         follow_settings(bucket->settings, router_.wall_us(), &step);
         const bool may_grow = step.has_put() || step.has_put_part() || step.has_batch();
         const Task<pb::ObjectChanged> sending = may_grow ? send_within_quota(bucket, step) : send(*bucket, step);

@@ -1,6 +1,7 @@
 // ACLs, tags, retention and legal holds. What a body asks for is put where a PUT would have it, among the headers,
 // before the right is looked at: so one condition of a policy holds for both ways.
 #include "services/s3/content.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/settings.h"
@@ -16,12 +17,13 @@ Task<> amend(Call& call, pb::ChangeObject step) {
     check_acl(step.amend().acl(), call.bucket->settings);
     // The version by whose tags it was allowed; of a null version at least its content.
     step.set_if_match(etag_of(object));
-    step.mutable_amend()->set_version(object.named() ? object.sequence() : call.version());
+    step.mutable_amend()->set_version(object.named() ? version_of(object) : call.version());
+    add_import(call, &step);
     const pb::ObjectChanged changed = co_await call.store.change(call.bucket, call.request.key, std::move(step));
     if (changed.refusal() == pb::REFUSAL_PRECONDITION)
         fail({409, "OperationAborted"}, "The object was overwritten by a concurrent request. Try again.");
     demand(changed.refusal());
-    call.add_version(changed.version());
+    call.add_version(changed.version(), changed.imported_id());
     const int code = call.request.method == "DELETE" ? kNoContent : kOk;
     co_await call.answer(code);
 }
@@ -70,7 +72,7 @@ Task<> get_tagging(Call& call) {
     xml.open("TagSet");
     for (const pb::NamedValue& tag : call.object.tags())
         xml.open("Tag").add("Key", tag.name()).add("Value", tag.value()).close();
-    call.add_version(version_of(call.object));
+    call.add_version(version_of(call.object), call.object.imported().id());
     return call.answer_document(xml.finish());
 }
 
@@ -105,7 +107,7 @@ Task<> put_retention(Call& call) {
         xml["RetainUntilDate"].text;
     if (!xml.children.empty()) {
         retention_mode_in(xml);
-        retention = retention_of(mode, until, call.wall_us());
+        retention = retention_of(mode, until, retention_start_us(call));
     }
     co_await amend(call, std::move(step));
 }

@@ -37,6 +37,7 @@ Json::Value result_of(const std::string& key, const pb::ObjectVersion& object, u
     json["key"] = key;
     if (!object.etag().empty()) json["etag"] = etag_of(object);
     if (version > kNullVersion) json["version"] = id_text(version);
+    if (!object.imported().id().empty()) json["version"] = object.imported().id();
     return json;
 }
 

@@ -3,6 +3,7 @@
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
 #include "services/s3/forced_delete.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
@@ -64,6 +65,7 @@ bool has_settings_of(const Bucket& existing, const pb::Bucket& wanted) {
     if (wanted.acl() != existing.settings.acl() || (wanted.object_lock() && !existing.settings.object_lock()))
         return false;
     if (wanted.has_directory() && wanted.directory().inode() != existing.settings.directory().inode()) return false;
+    if (wanted.has_import() && wanted.import().source() != existing.settings.import().source()) return false;
     const auto& documents = wanted.documents();
     if (documents.contains("ownershipControls") && wanted.acls_disabled() != existing.settings.acls_disabled())
         return false;
@@ -144,6 +146,7 @@ Task<> create_bucket(Call& call) {
         apply_bucket_configuration(call, configuration, &bucket);
         if (configuration["Directory"]) co_await bind_directory(call, configuration["Directory"].text, &bucket);
     }
+    co_await describe_import(call, &bucket);
     const BucketPointer other = co_await call.store.buckets().create(bucket);
     if (other && (other->settings.creator() != call.user() || other->settings.creator_epoch() < call.user_epoch()))
         fail({409, follows_minio(*other) ? "BucketAlreadyOwnedByYou" : "BucketAlreadyExists"},

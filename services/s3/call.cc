@@ -4,6 +4,7 @@
 #include "runtime/request_trace.h"
 #include "runtime/text/utf8.h"
 #include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -22,7 +23,9 @@ Call::Call(Gateway& gateway, HttpExchange& on, std::string id)
 }
 
 uint64_t Call::version() const {
-    return request.query.contains("versionId") ? version_argument(request.parameter("versionId")) : kCurrentVersion;
+    if (!request.query.contains("versionId")) return kCurrentVersion;
+    const std::string_view id = request.parameter("versionId");
+    return bucket ? version_argument_in(bucket->settings, id) : version_argument(id);
 }
 
 // --- The body
@@ -90,9 +93,9 @@ void Call::add_header(std::string_view name, const TextPiece& value) {
     headers_.append(name).append(": ").append(value.text()).append("\r\n");
 }
 
-void Call::add_version(uint64_t version) {
+void Call::add_version(uint64_t version, std::string_view imported_id) {
     if (version > kNullVersion || (version == kNullVersion && bucket->settings.versioning() != pb::VERSIONING_OFF)) {
-        add_header("x-amz-version-id", id_text(version));
+        add_header("x-amz-version-id", imported_id.empty() ? id_text(version) : std::string(imported_id));
     }
 }
 

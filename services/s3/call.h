@@ -117,7 +117,8 @@ class Call {
     void add_header(std::string_view name, const TextPiece& value);
     void add_headers(std::string_view lines) { headers_ += lines; }
     void clear_headers() { headers_.clear(); }
-    void add_version(uint64_t version);  // Where the bucket has versions.
+    // Where the bucket has versions. `imported_id` is that of the version, or empty.
+    void add_version(uint64_t version, std::string_view imported_id);
     Task<> answer(int code) { return answer(code, 0, Payload()); }
     Task<> answer(int code, uint64_t length, Payload first);
     Task<> answer_document(std::string text, std::string_view type = "application/xml", int code = kOk);

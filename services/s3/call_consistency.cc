@@ -2,6 +2,7 @@
 #include "services/access/records.h"
 #include "services/s3/call.h"
 #include "services/s3/forced_delete.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -21,6 +22,7 @@ Task<> Call::find_bucket(bool is_needed, bool only_reads) {
     }
     if (is_needed) bucket = co_await store.buckets().find(request.bucket, &settings_reading);
     bucket.set_guard(authorization_);
+    if (bucket) demand_admitted(*this, *bucket);
     authorization_->set_stale_settings(settings_reading.level == pb::CONSISTENCY_ONE);
     if (operation == "DeleteObjects" || (request.method == "DELETE" && bucket && is_forced_delete(*this)))
         authorization_->set_independent_keys();

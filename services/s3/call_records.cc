@@ -2,6 +2,7 @@
 #include "runtime/request_trace.h"
 #include "services/s3/call.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/imports.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -37,6 +38,8 @@ Call::~Call() {
 void Call::describe_in(AuditEvent* event) {
     const std::string_view source = request.header("x-amz-copy-source").substr(0, kAuditedNameBytesMax);
     if (!source.empty()) str_append(&guest_.route, " from ", source);
+    if (const std::string_view step = request.header(kImportHeader); !step.empty())
+        str_append(&guest_.route, " import ", step.substr(0, kAuditedNameBytesMax));
     event->route = guest_.route;
     event->operation = operation == "Unknown" ? requested_operation(request) : operation;
     event->subject = str_cat(std::string_view(request.bucket).substr(0, kAuditedNameBytesMax), "/", request.key);

@@ -7,6 +7,7 @@
 #include "services/s3/condition_keys.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/directory_headers.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -250,7 +251,7 @@ Task<pb::ObjectVersion> Call::open(BucketPointer in, std::string key, uint64_t v
     demand(found.refusal());
     if (is_there) co_return std::move(*found.mutable_object());
     const std::string headers =
-        str_cat("x-amz-delete-marker: true\r\nx-amz-version-id: ", id_text(version_of(found.object())), "\r\n");
+        str_cat("x-amz-delete-marker: true\r\nx-amz-version-id: ", version_id_of(found.object()), "\r\n");
     if (version == kCurrentVersion) fail(kNoSuchKey, "The specified key does not exist.", "", headers);
     if (request.headers.contains("x-amz-copy-source")) fail(kInvalidRequest, "A delete marker cannot be copied.");
     fail(kMethodNotAllowed, "The specified version is a delete marker.", "", headers + "Allow: DELETE\r\n");

@@ -8,6 +8,7 @@
 #include "runtime/text.h"
 #include "services/policy/condition_values.h"
 #include "services/s3/protocol/attributes.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/words.h"
 
 namespace sandstore::s3 {
@@ -70,7 +71,7 @@ class ConditionValues {
             std::string_view source = request_.header("x-amz-copy-source");
             take_until(&source, "?versionId=");
             const bool was_found = checked_.existing != nullptr && checked_.existing->sequence() != 0;
-            values_.add("s3:VersionId", was_found ? id_text(version_of(*checked_.existing)) : std::string(source));
+            values_.add("s3:VersionId", was_found ? version_id_of(*checked_.existing) : std::string(source));
             return;
         }
         const bool takes_version =

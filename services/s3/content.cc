@@ -6,8 +6,10 @@
 #include "runtime/text/base64.h"
 #include "services/objects/lifecycle.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/protocol/byte_range.h"
 #include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 #include "services/s3/request_checks.h"
 
@@ -33,7 +35,7 @@ void describe_lock(Call& call, pb::ObjectVersion* object) {
     if (!mode.empty() || !until.empty()) {
         demand_object_lock(call);
         call.demand_right("s3:PutObjectRetention");
-        *object->mutable_retention() = retention_of(mode, until, call.wall_us());
+        *object->mutable_retention() = retention_of(mode, until, retention_start_us(call));
     }
     const std::string_view hold = call.request.header("x-amz-object-lock-legal-hold");
     if (hold.empty()) return;
@@ -75,6 +77,7 @@ pb::ObjectVersion describe_new(Call& call) {
     check_encryption(call);
     pb::ObjectVersion object;
     *object.mutable_headers() = metadata_in(request.headers);
+    keep_imported_metadata(call, &object);
     *object.mutable_tags() = tags_in(request.header("x-amz-tagging"));
     object.set_storage_class(storage_class_in(request.headers));
     object.set_key_check(customer_key(call).make_check());
@@ -90,6 +93,7 @@ pb::ObjectVersion describe_new(Call& call) {
 pb::ChangeObject put_step(const Call& call, pb::ObjectVersion object) {
     pb::ChangeObject step;
     *step.mutable_put()->mutable_object() = std::move(object);
+    add_import(call, &step);
     if (call.request.headers.contains("if-match"))
         step.set_if_match(std::string(unquoted(call.request.header("if-match"))));
     if (!call.request.headers.contains("if-none-match")) return step;
@@ -122,7 +126,6 @@ Task<CopySource> open_copy_source(Call& call) {
     CopySource source;
     const bool has_version = named.find("?versionId=") != std::string_view::npos;
     const std::string path = url_decode(take_until(&named, "?versionId="));
-    if (has_version) source.version = version_argument(named);
     std::string_view rest = std::string_view(path).substr(path.starts_with('/'));
     const std::string bucket(take_until(&rest, "/"));
     source.key = rest;
@@ -130,6 +133,8 @@ Task<CopySource> open_copy_source(Call& call) {
         fail(kInvalidArgument, "Copy Source must mention the source bucket and key: sourcebucket/sourcekey");
     check_key(source.key);
     source.bucket = co_await call.store.buckets().find(bucket);
+    demand_admitted(call, *source.bucket);
+    if (has_version) source.version = version_argument_in(source.bucket->settings, named);
     std::optional<pb::PartSelection> parts;
     if (call.request.query.contains("uploadId")) parts = parts_of_range(call.request.header("x-amz-copy-source-range"));
     source.object = co_await call.open(source.bucket, source.key, source.version, "s3:GetObject", true, parts);
@@ -142,7 +147,7 @@ Task<CopySource> open_copy_source(Call& call) {
         fail_condition(has_etag ? "x-amz-copy-source-if-none-match" : "x-amz-copy-source-if-modified-since");
     }
     if (source.bucket->settings.versioning() != pb::VERSIONING_OFF) {
-        call.add_header("x-amz-copy-source-version-id", id_text(version_of(source.object)));
+        call.add_header("x-amz-copy-source-version-id", version_id_of(source.object));
     }
     co_return source;
 }
@@ -298,7 +303,7 @@ void add_expiry_header(Call& call, const pb::ObjectVersion& object) {
 
 void add_headers_of_new(Call& call, pb::ObjectVersion* object, const pb::ObjectChanged& changed) {
     object->set_modified_us(changed.modified_us());
-    if (changed.version() != kNullVersion) call.add_version(changed.version());
+    if (changed.version() != kNullVersion) call.add_version(changed.version(), changed.imported_id());
     if (!object->storage_class().empty()) call.add_header("x-amz-storage-class", object->storage_class());
     add_encryption_headers(call);
     add_expiry_header(call, *object);

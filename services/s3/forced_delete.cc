@@ -1,6 +1,7 @@
 #include "services/s3/forced_delete.h"
 
 #include "runtime/check.h"
+#include "services/s3/protocol/imports.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -13,7 +14,7 @@ Task<> force_version(Call& call, const pb::ObjectEntry& entry) {
                     call.request.key, " reaches ", key);
     const bool has_versions = call.bucket->settings.versioning() != pb::VERSIONING_OFF || entry.object().named();
     const std::string_view action = has_versions ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
-    const std::string id = id_text(version_of(entry.object()));
+    const std::string id = version_id_of(entry.object());
     call.request.query["versionId"] = id;  // For policies.
     const bool is_allowed =
         call.has_right("s3:DeleteObject", call.bucket.get(), key) && call.has_right(action, call.bucket.get(), key);

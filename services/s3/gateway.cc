@@ -2,6 +2,7 @@
 
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/cluster_header.h"
@@ -156,6 +157,7 @@ Task<> Gateway::dispatch(Call& call) {
     call.allow_origin();
     if (call.is_from_foreign_page()) co_await call.check_origin();
     check_expected_owner(request);
+    check_import_header(call);
     apply_dialect(call);
     if (has_plus_signs(request)) co_await resolve_plus_signs(call);
     if (request.headers.contains("x-amz-copy-source")) co_await apply_dialect_to_copy_source(call);

@@ -4,12 +4,14 @@
 #include "runtime/loop_scheduler.h"
 #include "services/s3/content.h"
 #include "services/s3/directory_buckets.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/listed_metadata.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/change_time_header.h"
 #include "services/s3/protocol/cluster_header.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/error_fields.h"
+#include "services/s3/protocol/imports.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -115,6 +117,13 @@ class Page {
     List list;
 
  private:
+    // AWS lists whole seconds. A tool that has compared an imported object's time must find the same one here.
+    bool lists_milliseconds(const pb::ObjectVersion& object) const {
+        if (object.has_imported()) return true;
+        return list.kind() == List::VERSIONS && !object.has_file() &&
+               (follows_minio(*call_.bucket) || call_.request.headers.contains(kChangeTimeHeader));
+    }
+
     void add_entry(const pb::ObjectEntry& entry, bool with_owner) {
         constexpr std::string_view kElements[] = {"Contents", "Version", "Upload"};
         const pb::ObjectVersion& object = entry.object();
@@ -124,16 +133,17 @@ class Page {
             add_upload(object, &xml.add("Initiated", xml_time(object.modified_us())));
         } else {
             if (list.kind() == List::VERSIONS)
-                xml.add("VersionId", id_text(version_of(object))).add("IsLatest", entry.latest());
+                xml.add("VersionId", version_id_of(object)).add("IsLatest", entry.latest());
             const bool lists_changes = object.has_file() && call_.request.headers.contains(kChangeTimeHeader);
             const uint64_t time_us = lists_changes ? object.file().change_time_us() : object.modified_us();
-            xml.add("LastModified", xml_time(whole_seconds(time_us)));
+            xml.add("LastModified", xml_time(lists_milliseconds(object) ? time_us : whole_seconds(time_us)));
             if (!object.marker())
                 xml.add("ETag", in_quotes(etag_of(object)))
                     .add("Size", object.size())
                     .add("StorageClass", storage_class_of(object));
         }
         if (has_metadata_) add_listed_metadata(call_, entry, &xml);
+        add_listed_import(call_, object, &xml);
         if (with_owner) add_owner(&xml);
         xml.close();
     }
@@ -183,9 +193,11 @@ Task<> list_versions(Call& call) {
     std::string within;
     if (!version.empty()) {
         if (marker.empty()) fail(kInvalidArgument, "A version-id marker cannot be specified without a key marker.");
-        version == "null" ? page.list.set_behind_null(true) : page.list.set_behind(version_argument(version));
+        const uint64_t behind = version_argument_in(call.bucket->settings, version);
+        behind == kNullVersion ? page.list.set_behind_null(true) : page.list.set_behind(behind);
         within = row_of(marker);
     }
+    page.list.set_with_tags(is_import(call));
     page.add_key("KeyMarker", marker);
     page.xml.add("VersionIdMarker", version);
     co_await page.read(marker, within);

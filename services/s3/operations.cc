@@ -1,6 +1,8 @@
 #include "services/s3/operations.h"
 
+#include "services/s3/import_operations.h"
 #include "services/s3/protocol/dialect_names.h"
+#include "services/s3/protocol/imports.h"
 
 namespace sandstore::s3 {
 namespace {
@@ -94,6 +96,10 @@ constexpr Operation kOperations[] = {
     {"PutDialect", "PUT", kService, "sandstore-dialect", "cluster:Internal", put_dialect},
     {"GetBucketDialect", "GET", kBucket, "sandstore-dialect", "s3:ListBucket", get_dialect},
     {"ListPublicGrants", "GET", kBucket, "sandstore-public", "s3:GetBucketPolicy", list_public_grants},
+    {"GetImportSupport", "GET", kService, "sandstore-import", "cluster:Internal", get_import_support, kItself},
+    {"GetBucketImport", "GET", kBucket, "sandstore-import", "cluster:Internal", get_import, kItself},
+    {"PutBucketImport", "PUT", kBucket, "sandstore-import", "cluster:Internal", advance_import, kItself},
+    {"DeleteBucketImport", "DELETE", kBucket, "sandstore-import", "cluster:Internal", delete_import, kItself},
     {"Batch", "POST", kBucket, "batch", "s3:PutObject", batch, kItself},
     {"GetBucketQuota", "GET", kBucket, "quota", "s3:ListBucket", get_bucket_quota, kItself},
     {"PutBucketQuota", "PUT", kBucket, "quota", "cluster:SetQuota", put_bucket_quota, kItself},
@@ -114,7 +120,7 @@ const Operation& operation_of(const Request& request) {
     }
     if (target != kObject && request.method == "GET") {
         if (target == kBucket && is_among("accelerate logging replication requestPayment", subresource)) return kAbsent;
-        for (const char* name : {kDialectParameter, kPublicParameter}) {
+        for (const char* name : {kDialectParameter, kPublicParameter, kImportParameter}) {
             if (request.query.contains(name)) subresource = name;
         }
     }

@@ -3,6 +3,7 @@
 #include "runtime/json/strict_json.h"
 #include "services/s3/listed_metadata.h"
 #include "services/s3/operations.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -47,7 +48,7 @@ Task<> list_public_grants(Call& call) {
     for (const pb::ObjectEntry& entry : page.entries()) {
         if (entry.object().acl() == pb::ACL_PRIVATE) continue;
         xml.open("Grant").add("Acl", name_of_acl(entry.object().acl())).add("Key", url_encode(entry.key(), true));
-        if (!entry.latest()) xml.add("VersionId", id_text(version_of(entry.object())));
+        if (!entry.latest()) xml.add("VersionId", version_id_of(entry.object()));
         xml.close();
     }
     if (!page.next().empty()) xml.add("NextContinuationToken", to_hex(page.next()));

@@ -45,6 +45,17 @@ std::optional<ByteRange> range_of(Call& call) {
     return range;
 }
 
+// After range_of(). An object that was put in one piece is its own first part.
+void add_part_checksum(Call& call) {
+    const pb::ObjectVersion& object = call.object;
+    const uint64_t number = number_argument("partNumber", call.request.parameter("partNumber"), 1, kPartsMax);
+    const auto index = static_cast<int>(number - 1 - object.parts_before());
+    const std::string& checksum = object.parts_count() == 0 ? object.checksum() : object.parts(index).checksum();
+    if (object.checksum_kind() == pb::CHECKSUM_NONE || checksum.empty()) return;
+    call.add_header(names_of(object.checksum_kind()).header, base64_encode(checksum));
+    call.add_header("x-amz-checksum-type", checksum_type(object));
+}
+
 void add_metadata(Call& call) {
     add_type_by_name(call.request.key, &call.object);
     Fields headers = {{"content-type", "binary/octet-stream"}};
@@ -139,7 +150,7 @@ Task<> send_object(Call& call, bool has_all_parts = false) {
     key.demand_fits(object);
     call.add_header("ETag", in_quotes(etag_of(object)));
     call.add_header("Last-Modified", http_date(object.modified_us()));
-    call.add_version(version_of(object));
+    call.add_version(version_of(object), object.imported().id());
     add_metadata(call);
     if (!is_wanted(call.request, "if-", object)) {
         co_await call.answer(kNotModified);
@@ -164,6 +175,8 @@ Task<> send_object(Call& call, bool has_all_parts = false) {
         call.add_header(names_of(object.checksum_kind()).header, checksum_text(object));
         call.add_header("x-amz-checksum-type", checksum_type(object));
     }
+    if (call.request.query.contains("partNumber") && call.request.header("x-amz-checksum-mode") == "ENABLED")
+        add_part_checksum(call);
     // The first piece comes before the head: what cannot be read at all is an error, and no short body.
     BlobReader reader(call.store, call.bucket, object, range.offset, call.request.method == "HEAD" ? 0 : range.length,
                       call.reading.level);
@@ -231,7 +244,7 @@ Task<> get_attributes(Call& call) {
     if (std::erase(wanted, "ObjectSize") > 0) xml.add("ObjectSize", object.size());
     if (!wanted.empty()) fail(kInvalidArgument, "Invalid attribute name specified.");
     call.add_header("Last-Modified", http_date(object.modified_us()));
-    call.add_version(version_of(object));
+    call.add_version(version_of(object), object.imported().id());
     return call.answer_document(xml.finish());
 }
 

@@ -5,6 +5,7 @@
 #include "runtime/features.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/customer_key.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/settings.h"
 
 namespace sandstore::s3 {
@@ -14,9 +15,10 @@ constexpr uint32_t kApiLevel = feature::kS3Options;
 
 Task<bool> object_exists(Call& call, const ObjectName& name) {
     if (name.key.size() > kObjectKeyBytesMax) co_return false;
-    const uint64_t version = name.version.empty() ? kCurrentVersion : version_argument(name.version);
     try {
         const BucketPointer bucket = co_await call.store.buckets().find(name.bucket, &call.settings_reading);
+        const uint64_t version =
+            name.version.empty() ? kCurrentVersion : version_argument_in(bucket->settings, name.version);
         FileCaller caller = bucket->is_directory() ? call.file_caller(false) : std::nullopt;
         const pb::ObjectsRead found =
             co_await call.store.get(*bucket, name.key, version, false, &call.reading, std::move(caller));

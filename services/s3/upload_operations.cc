@@ -184,6 +184,7 @@ Task<std::string> finish_upload(Call& call, const std::vector<NamedPart>& named,
         object = found.object();
         if (object.upload() == upload_of(call) && object.etag() == etag_of_parts(named)) changed.clear_refusal();
         changed.set_version(version_of(object));
+        changed.set_imported_id(object.imported().id());
         changed.set_modified_us(object.modified_us());
         // An early 200 must not have named another version than the one that a concurrent request has made.
         const uint64_t announced = call.exchange.is_answered() ? step->put().version() : 0;

@@ -4,12 +4,14 @@
 #include "services/s3/copy_content.h"
 #include "services/s3/directory_buckets.h"
 #include "services/s3/forced_delete.h"
+#include "services/s3/import_operations.h"
 #include "services/s3/long_operation.h"
 #include "services/s3/minio_requests.h"
 #include "services/s3/operations.h"
 #include "services/s3/protocol/conditions.h"
 #include "services/s3/protocol/directory_headers.h"
 #include "services/s3/protocol/form.h"
+#include "services/s3/protocol/imports.h"
 #include "services/s3/protocol/request_rules.h"
 #include "services/s3/protocol/website_settings.h"
 #include "services/s3/request_checks.h"
@@ -76,6 +78,7 @@ Task<pb::ObjectChanged> remove_version(Call& call, std::string key, uint64_t ver
     step.mutable_remove()->set_version(version);
     step.mutable_remove()->set_moved(call.bucket->is_directory() && call.request.header(kMovedHeader) == "true");
     step.set_bypass_governance(call.bypasses_governance(key));
+    add_import(call, &step);
     if (if_match) step.set_if_match(std::string(unquoted(*if_match)));
     if (!call.has_right(version == kCurrentVersion ? "s3:DeleteObject" : "s3:DeleteObjectVersion", call.bucket.get(),
                         key))
@@ -94,7 +97,7 @@ Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_q
     XmlWriter xml;
     try {
         check_key(key);
-        const uint64_t version = id.empty() ? kCurrentVersion : version_argument(id);
+        const uint64_t version = id.empty() ? kCurrentVersion : version_argument_in(call.bucket->settings, id);
         call.request.query.erase("versionId");  // Policies are to see this one's.
         if (!id.empty()) call.request.query["versionId"] = id;
         std::optional<std::string> if_match;
@@ -104,7 +107,7 @@ Task<std::string> remove_one_of_many(Call& call, const Element& named, bool is_q
         call.audit_key(key, id, action, nullptr);
         if (is_quiet) co_return "";
         xml.open("Deleted");
-        if (changed.marker()) xml.add("DeleteMarker", true).add("DeleteMarkerVersionId", id_text(changed.version()));
+        if (changed.marker()) xml.add("DeleteMarker", true).add("DeleteMarkerVersionId", version_id_of(changed));
     } catch (const Error& error) {
         call.audit_key(key.substr(0, kObjectKeyBytesMax), id, action, &error);
         xml.open("Error").add("Code", error.code.name).add("Message", error.what());
@@ -264,7 +267,9 @@ Task<> delete_object(Call& call) {
         if (is_supported) call.add_header(kMovedHeader, "true");
     }
     if (changed.marker()) call.add_header("x-amz-delete-marker", "true");
-    call.add_version(changed.version());
+    // The range does not know the imported ID of a version that is already gone.
+    const std::string_view named = call.request.parameter("versionId");
+    call.add_version(changed.version(), named.empty() ? std::string_view(changed.imported_id()) : named);
     co_await call.answer(kNoContent);
 }
 

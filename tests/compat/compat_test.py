@@ -16,6 +16,7 @@ import make_grants
 import make_held_deletes
 import make_hosts
 import make_identities
+import make_imports
 import make_journals
 import make_mirror
 import make_mounts
@@ -455,6 +456,21 @@ class StoredData(CompatTest):
                 self.assertEqual(s3.get("data/open", upload).all("Part/Size"), ["10"])
                 s3.ok("DELETE", "data/open", upload)
                 self.assertEqual(s3.get("data", "uploads").all("Upload/Key"), [])
+
+    def test_state_with_imported_versions_opens(self):
+        ids = make_imports.IDS
+        for variant in make_grants.VARIANTS:
+            with self.subTest(variant):
+                s3 = s3_of(start(self.cluster_from(make_imports.NAME, variant, 1, s3=True)))
+                for bucket, refusal in ("opened", 403), ("closed", 409):
+                    listed = s3.get(bucket, "versions")
+                    self.assertEqual(listed.all("*/VersionId"), ids[::-1])
+                    self.assertEqual(set(listed.all("*/LastModified")), {make_imports.TIME})
+                    for version in ids[:-1]:
+                        self.assertEqual(s3.get(f"{bucket}/key", {"versionId": version}).body.decode(), version)
+                        self.assertEqual(s3.ask("DELETE", f"{bucket}/key", {"versionId": version}).status, refusal)
+                s3.ok("DELETE", "opened/key", {"versionId": ids[-1]})
+                self.assertEqual(s3.get("opened/key").headers["x-amz-version-id"], ids[-2])
 
     def test_single_node_without_raft_opens(self):
         for release in RELEASES:

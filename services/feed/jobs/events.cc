@@ -57,6 +57,7 @@ Json::Value object_json(const Change& record, bool is_file) {
     object["key"] = key;
     object["sequencer"] = str_format("%016lX", record.sequencer());
     if (record.version() > kNullVersion) object["versionId"] = s3::id_text(record.version());
+    if (!record.imported_id().empty()) object["versionId"] = record.imported_id();
     if (record.size() != 0) object["size"] = record.size();
     if (record.etag().empty()) return object;
     object["eTag"] = record.etag();
@@ -107,7 +108,7 @@ bool EventFilter::selects(const Change& record, size_t* steps) const {
         return wanted.ends_with('*') ? name.starts_with(wanted.substr(0, wanted.size() - 1)) : name == wanted;
     };
     *steps += events_.size();
-    if (std::ranges::none_of(events_, names_it)) return false;
+    if (record.origin().is_import() || std::ranges::none_of(events_, names_it)) return false;
     // The removal of a tree stands for any key below it.
     if (record.has_tree()) return prefix_.can_match_prefix(record.key());
     return prefix_.matches(record.key(), {}, steps) && suffix_.matches(record.key(), {}, steps);

@@ -357,7 +357,8 @@ std::string string_to_sign(std::string_view time, std::string_view scope, std::s
 
 std::string sign(Request* request, std::string_view body, const Credential& who, uint64_t wall_us) {
     const std::string time = request->headers["x-amz-date"] = amz_time(wall_us);
-    const std::string payload = request->headers["x-amz-content-sha256"] = sha256_hex(body);
+    std::string& payload = request->headers["x-amz-content-sha256"];
+    if (payload != kUnsignedPayload) payload = sha256_hex(body);
     request->headers.emplace("authorization", str_cat(kAlgorithm, " Credential=", who.access_key, "/",
                                                       scope_at(time, who), ", SignedHeaders=", header_names(*request),
                                                       ", Signature=", signature_of(*request, payload, time, who)));

@@ -1,0 +1,36 @@
+"""Runs minio-go's functional tests against `sandstore server`.
+
+SANDSTORE_TEST_MOVED_CLIENTS is the directory that clients/fetch-moved has filled. The tests for SSE-C and SSE-KMS do not
+run, because the server has no TLS here."""
+import json
+import os
+import pathlib
+
+from import_kit import ImportTest
+from s3_kit import KEY, SECRET
+
+# isort: split
+import harness
+
+PROGRAM = pathlib.Path(os.environ["SANDSTORE_TEST_MOVED_CLIENTS"]) / "bin" / "minio-go-tests"
+TIMEOUT_S = 1800
+# By test: why it differs from MinIO.
+DIFFERENT: dict[str, str] = {}
+
+
+class MinioGo(ImportTest):
+    def test_the_functional_tests_pass(self) -> None:
+        site = self.server()
+        done = harness.run([PROGRAM], text=True, timeout=TIMEOUT_S, cwd=self.home, env=harness.clean_environment(
+            SERVER_ENDPOINT=f"127.0.0.1:{site.port}", ACCESS_KEY=KEY, SECRET_KEY=SECRET, ENABLE_HTTPS="0", ENABLE_KMS="0",
+            MINT_MODE="full", RUN_ON_FAIL="1", TMPDIR=str(self.home)))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        results = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
+        others = {each["name"].removeprefix("minio-go: "): each for each in results if each["status"] != "PASS"}
+        print(f"{len(results)} results", *others.values(), sep="\n")
+        self.assertEqual(sorted(others), sorted(DIFFERENT))
+        self.assertGreater(len(results), 100)
+
+
+if __name__ == "__main__":
+    harness.main(private_network=True)
