@@ -1,5 +1,5 @@
-// Makes the target's history of a key equal to the source's: it removes what the source has lost, amends tags and locks,
-// and appends the rest, oldest first. A version that appears in the middle rewrites those after it.
+// Makes the target's history of a key equal to the source's: it removes what the source has lost, amends tags and
+// locks, and appends the rest, oldest first. A version that appears in the middle rewrites those after it.
 //
 // Unless it is being rewritten, a version is removed only after the source has denied having it, and has then proven to
 // be the server for which the bucket was created.

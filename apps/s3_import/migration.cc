@@ -17,7 +17,7 @@ namespace {
 using State = TargetBucket::State;
 
 constexpr int kCopyPassesMax = 10;
-// One copies what is left, one finds nothing, and one is spare for a key that was written just before the writers stopped.
+// One copies what is left, one finds nothing, and one is spare for a write that was still in progress.
 constexpr int kSwitchPassesMax = 3;
 
 std::string describe_survey(const Survey& survey) {

@@ -1,5 +1,5 @@
-// Moves the buckets of a server with their history, settings and identities (docs/design/server-migration.md). The closed
-// buckets at the destination are its only state, so every method can be repeated after any interruption. All of them
+// Moves the buckets of a server with their history, settings and identities (docs/design/server-migration.md). The
+// closed buckets at the destination are its only state, so every method can be repeated after any interruption. All
 // print to stdout, and throw std::runtime_error unless they have done all that they promise.
 #pragma once
 

@@ -15,7 +15,7 @@ struct PassResult {
     uint64_t took_us = 0;
 };
 
-// The target must have begun a run. It prints its progress to stderr. Throws std::runtime_error if the whole pass fails.
+// The target must have begun a run. Progress goes to stderr. Throws std::runtime_error if the whole pass fails.
 PassResult run_pass(const SurveyTerms& terms, const TargetBucket& target, bool allows_plaintext);
 
 }  // namespace sandstore::s3_import

@@ -28,8 +28,8 @@ struct SurveyTerms {
     size_t threads = 1;
 };
 
-// Lists the bucket once, and visits each key with the history that its copy should have. A hidden key gets an empty one,
-// because only its current version can be found. Throws std::runtime_error, also if the bucket's identity has changed.
+// Lists the bucket once, and visits each key with the history that its copy should have. A hidden key gets an empty
+// one, because only its current version can be found. Throws std::runtime_error, also if the identity has changed.
 Survey survey_bucket(const SurveyTerms& terms, const SourceBucket::Visitor& visit);
 
 }  // namespace sandstore::s3_import

@@ -33,7 +33,7 @@ def fill(cluster: Cluster) -> None:
         for _ in range(200):  # Refused puts fill the log, and change no row.
             assert s3.ask("PUT", "opened/absent", None, bytes(4000), if_match="*").status == 404
         return bool(set(data.glob("group-2/snapshots/*.snap")) - snapshots)
-    wait_until("the opened bucket has a snapshot", has_new_snapshot)
+    wait_until("the opened bucket has a snapshot", has_new_snapshot, 300)
 
 
 def main() -> None:

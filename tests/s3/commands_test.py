@@ -103,9 +103,9 @@ class Commands(InShell):
         self.s3.put(f"{old}/long", bytes(9 * MIB))
         self.s3.begin_upload(f"{old}/unfinished")
         expected = ["2 noncurrent versions", "1 delete markers", "5 current versions", "1 objects .* retention",
-                    "1 objects .* legal hold", "1 objects .* ACL", "1 objects .* checksum", "1 objects .* storage class",
-                    "5 objects .* modification time", "1 objects .* new ETag", "1 unfinished uploads",
-                    "2 bucket settings .*: versioning, object-lock"]
+                    "1 objects .* legal hold", "1 objects .* ACL", "1 objects .* checksum",
+                    "1 objects .* storage class", "5 objects .* modification time", "1 objects .* new ETag",
+                    "1 unfinished uploads", "2 bucket settings .*: versioning, object-lock"]
         checks = "; ".join(f"grep '^warning: {line}' said" for line in expected)
         for _ in range(2):  # A run that copies nothing says the same.
             self.shell(f"sandstore migrate --from s3://{old} --to s3://$B 2>said; cat said; {checks}; "

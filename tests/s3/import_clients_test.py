@@ -3,7 +3,6 @@
 SANDSTORE_TEST_MINIO is the directory of `minio` and `mc`. SANDSTORE_TEST_MOVED_CLIENTS is the one that
 clients/fetch-moved has filled. rclone, restic and git are the system's."""
 import contextlib
-import hashlib
 import http.client
 import json
 import os
@@ -15,7 +14,7 @@ import threading
 import time
 
 from import_kit import PARTS, ImportTest, Site, configure, fill, put, put_parts, snapshot, tagging, versions_of
-from s3_kit import KEY, MIB, S3, SECRET, b64, xml
+from s3_kit import KEY, S3, SECRET, b64
 
 # isort: split
 import harness
@@ -101,8 +100,9 @@ class FromMinio(ImportTest):
             self.mc(old, "admin", "policy", "create", "old", name, self.home / "policy")
             self.mc(old, "admin", "user", "add", "old", name, SECRET)
             self.mc(old, "admin", "policy", "attach", "old", name, f"--user={name}")
-            self.assertRegex(self.migrate(old, new, "--dry-run", f"--from-access-key={name}", f"--from-secret-key={SECRET}",
-                                          status=1), "cannot read the .* of s3://vault/held: AccessDenied")
+            key = f"--from-access-key={name}", f"--from-secret-key={SECRET}"
+            self.assertRegex(self.migrate(old, new, "--dry-run", *key, status=1),
+                             "cannot read the .* of s3://vault/held: AccessDenied")
 
     def test_a_history_that_spans_pages_keeps_its_order(self) -> None:
         old, new = self.minio(), self.server()
@@ -175,9 +175,10 @@ class FromMinio(ImportTest):
 
         def rclone(source: object, target: str, *flags: str) -> str:
             remotes = {f"RCLONE_CONFIG_{remote}_{name}": value for remote, site in (("OLD", old), ("NEW", new))
-                       for name, value in {"TYPE": "s3", "PROVIDER": "Minio", "ENV_AUTH": "true", "ENDPOINT": site.url}.items()}
-            return self.command(old, "rclone", "sync", "-v", "--stats=0", "--s3-upload-cutoff=6M", source, target, *flags,
-                                **remotes)
+                       for name, value in {"TYPE": "s3", "PROVIDER": "Minio", "ENV_AUTH": "true",
+                                           "ENDPOINT": site.url}.items()}
+            return self.command(old, "rclone", "sync", "-v", "--stats=0", "--s3-upload-cutoff=6M", source, target,
+                                *flags, **remotes)
 
         def client(name: str, *words: object) -> str:
             program = CLIENTS / "bin" / name

@@ -1,5 +1,5 @@
-"""For tests of `sandstore migrate --from-server`: servers, a history with every oddity, and a reader that is independent
-of the command."""
+"""For tests of `sandstore migrate --from-server`: servers, a history with every oddity, and a reader that is
+independent of the command."""
 import hashlib
 import pathlib
 import random
@@ -99,7 +99,7 @@ def snapshot(s3: S3, bucket: str) -> list[dict[str, Any]]:
     """All that a client can see of each version, in the order of the listing."""
     seen = []
     for listed in versions_of(s3, bucket):
-        entry: dict[str, Any] = {name: listed[name] for name in ("Kind", "Key", "VersionId", "LastModified", "IsLatest")}
+        entry: dict[str, Any] = {name: listed[name] for name in "Kind Key VersionId LastModified IsLatest".split()}
         if listed["Kind"] == "Version":
             path, version = f"{bucket}/{listed['Key']}", {"versionId": listed["VersionId"]}
             got, tags = s3.get(path, version, x_amz_checksum_mode="ENABLED"), s3.get(path, {**version, "tagging": ""})
@@ -120,7 +120,8 @@ class RawImport:
         self.run = self.advance("begin").one("Run")
 
     def advance(self, action: str) -> Answer:
-        return self.s3.ask("PUT", self.bucket, PARAMETER, xml(Import={"Action": action, "Source": "old", "Run": self.run}))
+        document = xml(Import={"Action": action, "Source": "old", "Run": self.run})
+        return self.s3.ask("PUT", self.bucket, PARAMETER, document)
 
     def header(self, version: str = "", after: str = "", time_us: int = 1_500_000_000_123_000) -> dict[str, str]:
         return {HEADER: f"run={self.run}&id={version}&after={after}&time-us={time_us}&fingerprint=print"}
@@ -164,8 +165,8 @@ class ImportTest(S3Test):
         return Site(process, port, folder / "data", servers)
 
     def environment(self, site: Site, **more: str) -> dict[str, str]:
-        return clean_environment(**{"AWS_ENDPOINT_URL": site.url, "AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET,
-                                    "AWS_EC2_METADATA_DISABLED": "true", **more})
+        return clean_environment(**{"AWS_ENDPOINT_URL": site.url, "AWS_ACCESS_KEY_ID": KEY,
+                                    "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_EC2_METADATA_DISABLED": "true", **more})
 
     def command(self, site: Site, *words: object, status: int = 0, **variables: str) -> str:
         done: subprocess.CompletedProcess[str] = run(
