@@ -4,7 +4,7 @@
 //   KEY                        the current version, or a delete marker     pb::ObjectVersion
 //   KEY 0 'b' BLOB             a blob that is part of nothing              pb::LooseBlob
 //   KEY 0 'i' SEQUENCE ...     the index of a version with many parts      pb::ObjectVersion
-//   KEY 0 'n'                  which noncurrent version is the null one    pb::ObjectVersion, its sequence alone
+//   KEY 0 'n' [NUMBER]         finds a noncurrent null or imported version pb::ObjectVersion, its sequence alone
 //   KEY 0 'p' UPLOAD NUMBER    a part                                      pb::ObjectPart
 //   KEY 0 'r' BLOB             a blob that awaits its registration         pb::StoredBlob
 //   KEY 0 'u' UPLOAD           an upload                                   pb::ObjectVersion

@@ -1,8 +1,8 @@
 // The life of a bucket that receives another server's versions with their IDs, times and locks
 // (docs/design/server-migration.md). It is created closed, and is opened once and for good.
 //
-// While it is closed, only steps of the current run change its objects, and they may remove locked versions. Beginning a
-// run and opening the bucket both replace the run in the bucket's row, raise the epoch there, and then seal the ranges.
+// While it is closed, only steps of the current run change its objects, and may remove locked versions. Beginning a run
+// and opening the bucket both replace the run in the bucket's row, raise the epoch there, and then seal the ranges.
 // A gateway sends a step only with the epoch of a row that has the step's run. So once either call has returned, no
 // step of an earlier run takes effect, however late it arrives. Everything here throws Error.
 #pragma once
