@@ -8,7 +8,7 @@
 
 namespace sandstore::s3_import {
 
-// `drives` needs one drive of each erasure set. A key can be visited once for each drive. Throws std::runtime_error if a
+// `drives` needs one drive of each erasure set. A key can be visited once per drive. Throws std::runtime_error if a
 // drive lacks the bucket or cannot be read.
 void find_hidden_keys(const std::vector<std::string>& drives, const std::string& bucket,
                       const std::function<void(const std::string& key)>& visit);

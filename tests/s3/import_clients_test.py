@@ -18,7 +18,7 @@ from s3_kit import KEY, S3, SECRET, b64
 
 # isort: split
 import harness
-from harness import PATIENCE_S, SANDSTORE, spawn, wait_until
+from harness import PATIENCE_S, SANDSTORE, spawn
 
 MINIO = pathlib.Path(os.environ["SANDSTORE_TEST_MINIO"])
 CLIENTS = pathlib.Path(os.environ["SANDSTORE_TEST_MOVED_CLIENTS"])
