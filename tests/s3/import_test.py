@@ -15,6 +15,7 @@ from import_kit import (
     Site,
     configure,
     fill,
+    md5_of,
     put,
     put_parts,
     snapshot,
@@ -118,6 +119,22 @@ class Command(ImportTest):
         for pattern in patterns:
             self.assertRegex(output, f"difference: .*{pattern}")
         self.assertIn(f": {len(patterns)} differences", output)
+
+    def test_a_version_with_a_customer_key_does_not_uncover_an_older_one(self) -> None:
+        old, new = self.server(), self.server()
+        prefix, key = "x_amz_server_side_encryption_customer_", bytes(32)
+        secret = {prefix + "algorithm": "AES256", prefix + "key": b64(key), prefix + "key_md5": md5_of(key)}
+        for bucket in "mixed", "plain":
+            old.s3.put(bucket)
+        old.s3.versioning("mixed")
+        for headers in {}, secret:
+            for bucket in "mixed", "plain":
+                put(old.s3, f"{bucket}/key", **headers)
+            self.migrate(old, new)
+        self.assertIn("not accepted: sse-c.", self.migrate(old, new, "--switch", ACCEPT, status=1))
+        self.migrate(old, new, "--switch", "--accept=users,sse-c")
+        self.assertEqual(new.s3.keys("mixed") + new.s3.keys("plain"), [])
+        self.assertEqual([each["Kind"] for each in versions_of(new.s3, "mixed")], ["DeleteMarker", "Version"])
 
     def test_another_server_at_the_address_removes_nothing(self) -> None:
         old, new, other = self.server(), self.server(), self.server()
