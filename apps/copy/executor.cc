@@ -19,8 +19,7 @@ namespace sandstore {
 namespace {
 
 constexpr size_t kBatchStepsMax = 1000;
-constexpr uint64_t kBatchBytesMax = 1 << 30;   // A move needs about so much space twice.
-constexpr uint64_t kLargeFileBytes = 8 << 20;  // Larger files are copied one at a time, with their parts in parallel.
+constexpr uint64_t kBatchBytesMax = 1 << 30;  // A move needs about so much space twice.
 // A writer that cannot be seen, as on another machine, has this long to show itself before its file is deleted.
 constexpr std::chrono::seconds kQuietPeriod(1);
 // How long a move waits for the mounts to report their writers. A later report still brings the file back.
@@ -105,7 +104,7 @@ class CopyExecutor {
         const size_t threads = job_.has_bucket() ? options_.threads : 1;
         const auto is_small = [&](const CopyStep& step) {
             return threads == 1 ||
-                   (job_.is_tree && step.source.size <= kLargeFileBytes && step.phase != CopyStep::kFinish);
+                   (job_.is_tree && step.source.size <= options_.large_file_bytes && step.phase != CopyStep::kFinish);
         };
         const size_t small = steps.size() - std::ranges::stable_partition(steps, is_small).size();
         in_parallel(small, threads, [&](size_t i) { attempt(work, steps[i], 1); });
@@ -264,6 +263,7 @@ class CopyExecutor {
         const Copier::Metadata metadata = has_content && options_.migrates ? copier_->compare_metadata(file) : kSame;
         if (has_content && metadata != kOtherHeaders) {
             if (metadata == kOtherTags && acts_) copier_->copy_tags(file);
+            if (options_.inspect) options_.inspect(file);
             file.progress(file.source.size);
             return report_.add(metadata == kSame ? CopyReport::kUnchanged : CopyReport::kCopied, step.name);
         }
@@ -322,6 +322,7 @@ class CopyExecutor {
         if (acts_) copier_->copy(file);
         if (acts_ && options_.migrates && !copier_->have_same_content(file))
             throw std::runtime_error("the copy differs from its source");
+        if (options_.inspect) options_.inspect(file);
         // With the time from before the copy, a file that has changed since is copied again by the next run.
         if (acts_ && keeps_facts_) set_facts(file, !options_.in_place, file.source.modified());
         done(CopyReport::kCopied, step, file);

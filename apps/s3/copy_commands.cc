@@ -7,8 +7,10 @@
 #include "apps/fs/addresses.h"
 #include "apps/fs/selection_flags.h"
 #include "apps/s3/bucket_tree.h"
+#include "apps/s3/left_behind.h"
 #include "apps/s3/s3_commands.h"
 #include "apps/terminal/units.h"
+#include "runtime/one_line.h"
 #include "runtime/text.h"
 
 DEFINE_bool(dryrun, false, "the same as --dry-run");
@@ -67,31 +69,23 @@ void remove_objects(Endpoint& endpoint, const Arguments& given) {
 
 // --- migrate
 
-Endpoint::Options source_from_flags() {
-    Endpoint::Options options = endpoint_from_flags();
-    if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
-        throw std::invalid_argument("--from-access-key and --from-secret-key must be set together");
-    if (!FLAGS_from_endpoint_url.empty()) options.url = FLAGS_from_endpoint_url;
-    if (!FLAGS_from_endpoint_url.empty()) options.is_direct = false;
-    if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
-    if (!FLAGS_from_endpoint_url.empty()) options.session_token = FLAGS_from_session_token;
-    if (FLAGS_from_access_key.empty()) return options;
-    return {options.url,
-            {FLAGS_from_access_key, FLAGS_from_secret_key, options.who.region},
-            FLAGS_from_session_token,
-            options.ca_file};
+void warn_of(const std::vector<std::string>& losses) {
+    std::fflush(stdout);
+    for (const std::string& loss : losses) std::fprintf(stderr, "warning: %s\n", one_line(loss).c_str());
 }
 
 // The two buckets are all the state that it has: so it goes on wherever it was stopped.
 void migrate(Endpoint& target, const Arguments&) {
-    Endpoint source(source_from_flags());
+    Endpoint source(source_from_flags(FLAGS_from_endpoint_url));
     const Place from = remote_place(FLAGS_migrate_from, source), to = remote_place(FLAGS_migrate_to, target);
     AwsCommand origin(source), command(target);
     CopyOptions& options = command.options;
     options.comparison = FLAGS_read_back ? CopyComparison::kBytes : CopyComparison::kContent;
     options.migrates = true;
     options.keeps_newer = !FLAGS_overwrite;
-    from.list_first_key();  // No bucket is created for a source that cannot be read.
+    // No bucket is created for a source that cannot be read.
+    LeftBehind left(from.as_directory(), to.as_directory(), from.list_first_key());
+    options.inspect = std::bind_front(&LeftBehind::inspect, &left);
     try {
         to.list_first_key();
     } catch (const Refused& refused) {
@@ -99,7 +93,14 @@ void migrate(Endpoint& target, const Arguments&) {
         if (!options.dry_run) make_bucket(to);
         if (options.dry_run) options.comparison = CopyComparison::kNever;  // There is nothing to list.
     }
-    const CopyCounts counts = command.copy_contents(origin.open(from.text()), command.open(to.text()), options);
+    CopyCounts counts;
+    try {
+        counts = command.copy_contents(origin.open(from.text()), command.open(to.text()), options);
+    } catch (const IncompleteJob&) {
+        warn_of(left.finish());
+        throw;
+    }
+    warn_of(left.finish());
     const char* verb = options.dry_run ? ") would be copied, " : ") copied and verified, ";
     std::puts(
         str_cat(counts.copied, " objects (", format_bytes(counts.bytes), verb, counts.unchanged, " already present")
@@ -179,22 +180,41 @@ std::unique_ptr<Tree> open_buckets(ClusterTree& cluster, bool has_cluster_path) 
     return bucket_tree(std::make_unique<Endpoint>(endpoint_from_flags(has_cluster_path)), cluster);
 }
 
-}  // namespace sandstore::s3
+Endpoint::Options source_from_flags(const std::string& url) {
+    Endpoint::Options options = endpoint_from_flags();
+    if (FLAGS_from_access_key.empty() != FLAGS_from_secret_key.empty())
+        throw std::invalid_argument("--from-access-key and --from-secret-key must be set together");
+    if (!url.empty()) options.url = url;
+    if (!url.empty()) options.is_direct = false;
+    if (!url.empty()) options.find_gateway = {};  // It would lead to the destination.
+    if (!FLAGS_from_region.empty()) options.who.region = FLAGS_from_region;
+    if (!url.empty()) options.session_token = FLAGS_from_session_token;
+    if (FLAGS_from_access_key.empty()) return options;
+    return {options.url,
+            {FLAGS_from_access_key, FLAGS_from_secret_key, options.who.region},
+            FLAGS_from_session_token,
+            options.ca_file};
+}
 
-int sandstore::migrate_command(int argc, char** argv) {
-    if (etcd_import::is_requested(argc, argv)) return etcd_import::run(argc, argv);
+int migrate_bucket_command(int argc, char** argv, FlagGroup server_flags) {
     const CommandSpec spec{
         .name = "migrate",
         .summary =
             "Copy the current objects of a bucket between S3 services, with metadata and tags, and verify each. Run it "
-            "again to resume. No object is deleted. With --from-etcd, import a running etcd instead.",
+            "again to resume. No object is deleted. It names what it leaves behind, such as versions and locks. "
+            "With --from-server, move a whole server with its history instead. With --from-etcd, import a running "
+            "etcd.",
         .usage =
             "sandstore migrate --from s3://BUCKET --to s3://BUCKET [--from-endpoint-url URL] [flags]\n"
+            "       sandstore migrate --from-server URL [BUCKET...] [--dry-run | --switch | --compare] [flags]\n"
             "       sandstore migrate --from-etcd URL [--switch] [flags]",
         .groups = {{"What", {"from=migrate_from", "to=migrate_to", "read_back", "overwrite"}},
                    {"Source",
                     {"from_endpoint_url", "from_region", "from_access_key", "from_secret_key", "from_session_token"}},
+                   std::move(server_flags),
                    etcd_import::import_flags()},
         .required = {"from", "to"}};
-    return s3::run_filtered(spec, argc, argv, s3::migrate);
+    return run_filtered(spec, argc, argv, migrate);
 }
+
+}  // namespace sandstore::s3
