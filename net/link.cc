@@ -11,6 +11,9 @@
 namespace sandstore {
 namespace {
 
+// Of TransportOptions::retry_min_us: the first and the longest pause after a peer has said that it is starting.
+constexpr uint64_t kStartingRetryFactor = 16, kStartingRetryFactorMax = 128;
+
 std::string_view kind_name(const LinkConfig& config) {
     switch (config.kind) {
         case pb::Hello::PEER_CONTROL:
@@ -58,13 +61,13 @@ void Link::set_address(const std::string& address) {
     grace_end_us_ = net_.host.now_us() + options_.peer_start_grace_us;
     if (changed) leave(str_cat("the address changed to ", address));
     backoff_us_ = options_.retry_min_us;
-    if (config_.keep_up) dial();
+    if (config_.keep_up && (changed || !config_.starts_idle)) dial();
 }
 
 void Link::retry_now() {
     // An attempt from before the peer came back may be waiting to repeat its SYN.
     if (std::exchange(has_timed_out_, false) && state_ == State::kDialing) return dial();
-    if (state_ == State::kWaiting) dial();
+    if (state_ == State::kWaiting || (state_ == State::kIdle && config_.starts_idle && !address_.empty())) dial();
 }
 
 void Link::leave_ousted_peer() {
@@ -116,6 +119,10 @@ void Link::on_dialed(Dialer::Result result) {
             give_back(std::move(message), "not_connected", pb::STATUS_EACCES, result.error);
         }
     }
+    // Each refusal costs both nodes a TLS handshake, and the peer calls this node as soon as it has started.
+    const bool is_peer_starting = result.reply.status().code() == pb::STATUS_UNAVAILABLE;
+    starting_backoff_us_ =
+        is_peer_starting ? std::clamp(2 * starting_backoff_us_, kStartingRetryFactor * options_.retry_min_us, kStartingRetryFactorMax * options_.retry_min_us) : 0;
     if (!result.connection) return dial_failed(result.error, result.peer_absent);
     server_storage_ = result.reply.storage();
     if (names_.ousted_storages.contains(server_storage_)) {
@@ -162,7 +169,7 @@ void Link::wait_and_retry() {
         return;
     }
     state_ = State::kWaiting;
-    const uint64_t half_us = backoff_us_ / 2;
+    const uint64_t half_us = std::max(backoff_us_, starting_backoff_us_) / 2;
     retry_timer_.start_us(half_us + jitter_.below(half_us + 1));
     backoff_us_ = std::min(backoff_us_ * 2, config_.retry_max_us);
 }

@@ -33,6 +33,7 @@ struct LinkConfig {
     pb::Hello::Kind kind = pb::Hello::CLIENT;
     bool for_requests = false;        // As in Hello.
     bool keep_up = true;              // Dials by itself, again and again.
+    bool starts_idle = false;         // With keep_up: the first dial waits for retry_now() or a message.
     bool wait_for_connection = true;  // Messages wait while it dials; otherwise they come back.
     std::string expected_node_id;     // Who must answer; empty: anybody.
     uint64_t retry_max_us = 2'000'000;
@@ -104,6 +105,7 @@ class Link : private ConnectionOwner {
     LoopTimer retry_timer_;
     RandomStream jitter_;
     uint64_t backoff_us_;
+    uint64_t starting_backoff_us_ = 0;  // 0: the peer did not say that it is starting.
     std::string problem_;  // The last one, so that each is logged once.
     bool is_refused_ = false;
     bool has_failed_handshake_ = false;

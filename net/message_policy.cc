@@ -305,7 +305,8 @@ std::string refuse_from_peer(const pb::Envelope& envelope) {
     const Travels travels = between_nodes(envelope.body_case());
     if (envelope.reply_to() != 0 && travels != Travels::kNever && is_actor(envelope.to_actor())) return "";
     if (envelope.reply_to() == 0 && travels == Travels::kFreely && is_open_to_peers(envelope.to_actor())) return "";
-    if (envelope.reply_to() == 0 && envelope.has_access_call() && envelope.to_actor() == pb::ACTOR_REQUESTS) return "";
+    const bool takes_calls = envelope.to_actor() == pb::ACTOR_REQUESTS || envelope.to_actor() == pb::ACTOR_HOST;
+    if (envelope.reply_to() == 0 && envelope.has_access_call() && takes_calls) return "";
     return not_for(envelope, "another node");
 }
 

@@ -413,6 +413,7 @@ std::unique_ptr<Link> Transport::make_peer_link(const std::string& id, pb::Hello
     config.kind = kind;
     config.for_requests = for_requests;
     config.keep_up = true;
+    config.starts_idle = !control;          // The control link finds out whether the peer is there.
     config.wait_for_connection = !control;  // Raft sends again by itself, and rather something newer.
     config.expected_node_id = id;
     config.retry_max_us = control ? options_.control_retry_max_us : options_.bulk_retry_max_us;

@@ -212,7 +212,7 @@ void Transport::note_peer_hello(const Inbound& inbound, const pb::Hello& hello) 
         (hello.for_requests() ? peer.inbound_requests : peer.inbound_bulk) = inbound.number();
     // Who calls is there: no need to wait for the next attempt.
     peer.control->retry_now();
-    peer.bulk->retry_now();
+    if (!peer.bulk->idle()) peer.bulk->retry_now();
     if (peer.requests) peer.requests->retry_now();
 }
 
@@ -244,7 +244,7 @@ void Transport::on_inbound_message(Inbound& inbound, Message message) {
     const std::string refusal =
         inbound.is_client() ? refuse_from_client(message.envelope()) : refuse_from_peer(message.envelope());
     if (!refusal.empty()) return refuse_message(inbound, message, refusal);
-    if (message->has_access_call() && message->to_actor() != pb::ACTOR_REQUESTS) {
+    if (message->has_access_call() && message->to_actor() == pb::ACTOR_STATUS) {
         return refuse_message(inbound, message,
                               "authentication is not enabled on this node: it runs without --cluster-key-file");
     }

@@ -69,6 +69,7 @@ constexpr ActorNames kActorNames[] = {
     {pb::ACTOR_CLIENT, "client", "ClientActor"},
     {pb::ACTOR_MOUNT, "mount", "MountActor"},
     {pb::ACTOR_REQUESTS, "requests", "RequestLog"},
+    {pb::ACTOR_HOST, "host", "HostVoice"},
     {pb::ACTOR_EXTERNAL, "external", "External"},
     {pb::PORT_TRANSPORT, "transport", "Transport"},
     {pb::PORT_LOG_DISK, "log-disk", "LogDisk"},

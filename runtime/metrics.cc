@@ -171,19 +171,23 @@ static void render_histogram(std::string* out, const std::string& name, const st
     str_append(out, name, "_count", with_labels(labels), " ", histogram.count(), "\n");
 }
 
-std::string MetricsRegistry::render() const {
+std::string MetricsRegistry::render(const MetricLabels& common) const {
+    const std::string first = render_labels(common);
+    const auto all = [&first](const std::string& own) {
+        return first.empty() || own.empty() ? first + own : str_cat(first, ",", own);
+    };
     for (const std::function<void()>& refresh : refreshes_) refresh();
     std::string out;
     for (const auto& [name, family] : families_) {
         str_append(&out, "# HELP ", name, " ", escape_help(family->help), "\n# TYPE ", name, " ", family->type, "\n");
         for (const auto& [labels, counter] : family->counters) {
-            str_append(&out, name, with_labels(labels), " ", counter.value(), "\n");
+            str_append(&out, name, with_labels(all(labels)), " ", counter.value(), "\n");
         }
         for (const auto& [labels, gauge] : family->gauges) {
             const std::string value = std::isnan(gauge.value()) ? "NaN" : str_format("%.17g", gauge.value());
-            str_append(&out, name, with_labels(labels), " ", value, "\n");
+            str_append(&out, name, with_labels(all(labels)), " ", value, "\n");
         }
-        for (const auto& [labels, histogram] : family->histograms) render_histogram(&out, name, labels, histogram);
+        for (const auto& [labels, histogram] : family->histograms) render_histogram(&out, name, all(labels), histogram);
     }
     return out;
 }

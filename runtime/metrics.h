@@ -75,7 +75,8 @@ class MetricsRegistry {
     void clear(std::string_view name);
     // Called before each render(): for what is only looked at when somebody asks.
     void before_render(std::function<void()> refresh) { refreshes_.push_back(std::move(refresh)); }
-    std::string render() const;
+    std::string render() const { return render({}); }
+    std::string render(const MetricLabels& common) const;  // Every series also gets these labels, before its own.
 
     // For the node's own history: the sum over all labels; 0 and empty when there is no such metric (yet).
     uint64_t counter_total(std::string_view name) const;

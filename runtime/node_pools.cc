@@ -4,23 +4,32 @@
 #include <set>
 
 #include "runtime/members.h"
+#include "runtime/node_profile.h"
 #include "runtime/text.h"
 
 namespace sandstore {
 
 namespace {
 
+bool counts_range_pool(const pb::RaftConfiguration& members) {
+    return std::ranges::any_of(members.profiles(), &pb::NodeProfile::metadata_drive) ||
+           std::ranges::count(members.expected_nodes(), kRangePool, &pb::NodePool::name) > 0;
+}
+
 PoolSizes count_pools(const pb::RaftConfiguration& members, const std::set<std::string>& nodes) {
     std::map<std::string_view, const pb::NodeProfile*> profiles;
     for (const pb::NodeProfile& profile : members.profiles()) profiles[profile.id()] = &profile;
     const auto voters = static_cast<uint32_t>(members.voters_size() + members.rejoining_size());
     PoolSizes sizes{{kVoterPool, voters}, {kMasterPool, 0}, {kDataPool, 0}, {kWitnessPool, 0}, {search_pool(""), 0}};
+    const bool has_range_pool = counts_range_pool(members);
+    if (has_range_pool) sizes[kRangePool] = 0;
     for (const std::string& node : nodes) {
         if (node == members.standby()) continue;
         const auto found = profiles.find(node);
         const pb::NodeProfile& profile = found == profiles.end() ? pb::NodeProfile::default_instance() : *found->second;
         if (!profile.no_master()) ++sizes[kMasterPool];
-        if (!profile.no_data()) ++sizes[kDataPool];
+        if (stores_chunks(profile)) ++sizes[kDataPool];
+        if (has_range_pool && !profile.no_data()) ++sizes[kRangePool];
         if (!profile.no_master() || !profile.no_data()) ++sizes[kWitnessPool];
         if (profile.no_data() || profile.no_search()) continue;
         ++sizes[search_pool("")];
@@ -43,6 +52,10 @@ std::string placement_inputs(const pb::RaftConfiguration& configuration) {
 
 std::string search_pool(std::string_view tier) {
     return str_cat("search", tier.empty() ? "" : "-", tier);
+}
+
+const char* range_pool(const pb::RaftConfiguration& members) {
+    return counts_range_pool(members) ? kRangePool : kDataPool;
 }
 
 uint32_t pool_size(const PoolSizes& sizes, const std::string& pool) {

@@ -20,11 +20,15 @@ inline constexpr uint32_t kExpectedNodesLevel = feature::kExpectedNodes;
 // These names are stored in the log.
 inline constexpr char kVoterPool[] = "voters";  // Of the root group. A draining node keeps its vote.
 inline constexpr char kMasterPool[] = "masters";
-inline constexpr char kDataPool[] = "data";
+inline constexpr char kDataPool[] = "data";  // Without metadata drives.
+inline constexpr char kRangePool[] = "data-and-metadata";  // With them. Only a cluster that has had one counts it.
 inline constexpr char kWitnessPool[] = "masters-and-data";
 
 // The data nodes that can hold search shards: those of one storage tier, or all if `tier` is empty.
 std::string search_pool(std::string_view tier);
+
+// The pool of the nodes that can hold table ranges: kRangePool if the cluster counts it, and otherwise kDataPool.
+const char* range_pool(const pb::RaftConfiguration& members);
 
 using PoolSizes = std::map<std::string, uint32_t>;
 using RecordedPools = google::protobuf::RepeatedPtrField<pb::NodePool>;

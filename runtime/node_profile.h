@@ -38,7 +38,7 @@ inline bool has_all_roles(const pb::NodeProfile& profile) {
 inline bool have_same_flags(const pb::NodeProfile& a, const pb::NodeProfile& b) {
     return a.no_master() == b.no_master() && a.no_data() == b.no_data() && a.no_coordination() == b.no_coordination() &&
            a.tier() == b.tier() && a.max_shards() == b.max_shards() && a.zone() == b.zone() && a.rack() == b.rack() &&
-           a.host() == b.host();
+           a.host() == b.host() && a.metadata_drive() == b.metadata_drive();
 }
 
 // Compares everything but the id.
@@ -52,13 +52,28 @@ inline const pb::NodeProfile& profile_of(const pb::RaftConfiguration& configurat
     return found == configuration.profiles().end() ? pb::NodeProfile::default_instance() : *found;
 }
 
-// Whether the node may hold chunks and table ranges.
+// A metadata drive has the data role, but only for table ranges and search shards.
+inline bool stores_chunks(const pb::NodeProfile& profile) {
+    return !profile.no_data() && !profile.metadata_drive();
+}
+
+// Whether the node may hold chunks, and therefore table ranges too.
 inline bool is_data_node(const pb::RaftConfiguration& configuration, std::string_view node) {
-    return !profile_of(configuration, node).no_data() && (node.empty() || node != configuration.standby());
+    return stores_chunks(profile_of(configuration, node)) && (node.empty() || node != configuration.standby());
 }
 
 // The members for which is_data_node() holds, including those that are leaving.
 inline std::set<std::string> data_nodes_of(const pb::RaftConfiguration& configuration) {
+    std::set<std::string> nodes = members_of(configuration);
+    nodes.erase(configuration.standby());
+    for (const pb::NodeProfile& profile : configuration.profiles()) {
+        if (!stores_chunks(profile)) nodes.erase(profile.id());
+    }
+    return nodes;
+}
+
+// The members that may hold table ranges: the data nodes and the metadata drives.
+inline std::set<std::string> range_nodes_of(const pb::RaftConfiguration& configuration) {
     std::set<std::string> nodes = members_of(configuration);
     nodes.erase(configuration.standby());
     for (const pb::NodeProfile& profile : configuration.profiles()) {

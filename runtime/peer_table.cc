@@ -13,6 +13,9 @@ void PeerTable::set(pb::PeerView view) {
     has_detours_ = std::ranges::any_of(view_.peers(), [](const pb::PeerView::Peer& peer) {
         return peer.route() == pb::PeerView::RELAYED || peer.route() == pb::PeerView::SILENT;
     });
+    reaches_metadata_drive_ = std::ranges::any_of(view_.peers(), [this](const pb::PeerView::Peer& peer) {
+        return peer.metadata_drive() && rank_for_replicas(peer.id()) <= Rank::kHealthy;
+    });
 }
 
 const pb::PeerView::Peer& PeerTable::peer(std::string_view node) const {

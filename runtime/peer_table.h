@@ -28,7 +28,16 @@ class PeerTable {
     Rank rank_for_chunks(std::string_view node) const;
     // For the replica of a Raft group, which also falls behind on a full disk.
     Rank rank_for_replicas(std::string_view node) const;
-    bool trusts_own_replicas() const { return rank_for_replicas(view_.node_id()) == Rank::kSelf; }
+    bool trusts_own_replicas() const {
+        return rank_for_replicas(view_.node_id()) == Rank::kSelf && !trails_metadata_drives(view_.node_id());
+    }
+    bool is_metadata_drive(std::string_view node) const {
+        return node == view_.node_id() ? view_.metadata_drive() : peer(node).metadata_drive();
+    }
+    // The node's replicas follow those on faster drives, so a read there would wait for its own disk.
+    bool trails_metadata_drives(std::string_view node) const {
+        return reaches_metadata_drive_ && !is_metadata_drive(node);
+    }
     bool should_not_lead() const { return rank_for_chunks(view_.node_id()) != Rank::kSelf; }
 
     // The round trip to the farthest peer, or 0 if all are in one data center.
@@ -44,6 +53,7 @@ class PeerTable {
     pb::PeerView view_;
     uint64_t version_ = 0;
     bool has_detours_ = false;
+    bool reaches_metadata_drive_ = false;
 };
 
 }  // namespace sandstore

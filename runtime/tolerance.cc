@@ -23,7 +23,7 @@ uint32_t promised_failures(const pb::RaftConfiguration& configuration) {
 size_t metadata_replicas(const pb::RaftConfiguration& configuration) {
     const size_t promised = promised_failures(configuration);
     if (promised == 0) return kRootVotersWanted;
-    const size_t nodes = std::max<size_t>(pool_size(expected_nodes(configuration), kDataPool), kRootVotersWanted);
+    const size_t nodes = std::max<size_t>(pool_size(expected_nodes(configuration), range_pool(configuration)), kRootVotersWanted);
     return 2 * std::min(promised, (nodes - 1) / 2) + 1;
 }
 
@@ -47,7 +47,7 @@ std::string problem_with_tolerance(const pb::RaftConfiguration& configuration, u
 
 std::string tolerance_text(const pb::RaftConfiguration& configuration) {
     const uint32_t promised = promised_failures(configuration);
-    const size_t nodes = pool_size(expected_nodes(configuration), kDataPool);
+    const size_t nodes = pool_size(expected_nodes(configuration), range_pool(configuration));
     std::string text = promised == 0 ? "tolerate: not set"
                                      : str_cat("tolerate: ", promised, promised == 1 ? " drive" : " drives",
                                                configuration.tolerate() == 0 ? " (the default with --host)" : "");

@@ -97,12 +97,16 @@ UsableCapacity::Estimate UsableCapacity::estimate(const pb::Coding& coding, uint
     Estimate found{total_bytes(copies), free_bytes(copies)};
     const auto measured = static_cast<uint64_t>(std::ranges::count_if(nodes_, &Node::is_measured));
     uint64_t filled = found.total_bytes * std::min<uint64_t>(copies, measured);
-    bool has_fitted = false;
+    // The space that is filled belongs to the form that holds most; among equals, to the widest stripe.
+    bool is_coded = false;
     for (uint32_t data = coding.data(); data >= kNarrowestData; --data) {
         const uint64_t fragment = fragment_bytes(&Node::total, data, coding.parity());
-        found.total_bytes = std::max(found.total_bytes, fragment * data);
+        if (fragment != 0 && (is_coded ? fragment * data > found.total_bytes : fragment * data >= found.total_bytes)) {
+            is_coded = true;
+            found.total_bytes = fragment * data;
+            filled = fragment * (data + coding.parity());
+        }
         found.free_bytes = std::max(found.free_bytes, fragment_bytes(&Node::free, data, coding.parity()) * data);
-        if (fragment != 0 && !std::exchange(has_fitted, true)) filled = fragment * (data + coding.parity());
         if (!coding.narrows()) break;
     }
     for (const Node& node : nodes_) found.stranded_bytes += node.total;

@@ -23,7 +23,7 @@ class UsableCapacity {
     struct Estimate {
         uint64_t total_bytes = 0;  // Of file data: what would fit on empty disks,
         uint64_t free_bytes = 0;   // and what still fits.
-        // Disk space that cannot be filled with the scheme or factor, because the other nodes or domains are too small.
+        // Disk space that stays empty when `total_bytes` are stored, because the other nodes or domains are too small.
         uint64_t stranded_bytes = 0;
     };
 

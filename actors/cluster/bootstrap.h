@@ -179,6 +179,8 @@ class Bootstrap final : public Actor {
     RequestId cluster_request_ = 0;
     std::deque<pb::Member> to_ask_;  // The one asked now is the first.
     std::string asked_problems_;     // Why nobody has told the cluster so far.
+    uint32_t asking_rounds_ = 0;
+    uint32_t leaderless_answers_ = 0;  // In this round.
     TimerId ask_timer_ = 0;
     std::vector<pb::Member> seeds_;      // Masters that are known by address only.
     std::string told_cluster_id_;        // By the member that is being asked,

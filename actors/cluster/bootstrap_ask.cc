@@ -14,6 +14,10 @@ namespace {
 
 constexpr uint64_t kClusterTimeoutUs = 1'000'000;
 constexpr uint64_t kAskAgainUs = 500'000;
+// While a large cluster starts, each node would connect to all others only to hear that they are waiting too. So most
+// rounds end after a few such responses. The others find a leader that these few members are cut off from.
+constexpr uint32_t kLeaderlessAnswersMax = 3;
+constexpr uint32_t kRoundsPerFullRound = 20;
 
 }  // namespace
 
@@ -22,6 +26,8 @@ void Bootstrap::ask_for_cluster(Context& context) {
     step_ = Step::kAskingForCluster;
     context.cancel_timer(ask_timer_);
     asked_problems_.clear();
+    ++asking_rounds_;
+    leaderless_answers_ = 0;
     to_ask_.assign(seeds_.begin(), seeds_.end());
     for (const pb::Member& member : view_->members()) {
         if (member.id() != node_.node_id()) to_ask_.push_back(member);
@@ -58,6 +64,7 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (answer.status().code() != pb::STATUS_OK) return first_member_failed(answer.status().message(), context);
     // One that has only just begun may be about to find out that it is in the wrong place itself.
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
+        if (++leaderless_answers_ >= kLeaderlessAnswersMax && asking_rounds_ % kRoundsPerFullRound != 0) to_ask_.resize(1);
         return first_member_failed("no leader is known yet", context);
     }
     if (node_.cluster_id().empty() && !node_.new_cluster_id().empty() &&

@@ -14,6 +14,7 @@
 #include "actors/raft/feature_level.h"
 #include "actors/root/service_tables.h"
 #include "actors/table/search_tables.h"
+#include "actors/raft/raft_options.h"
 #include "runtime/check.h"
 #include "runtime/disk/page_format.h"
 #include "runtime/message_of.h"
@@ -488,8 +489,10 @@ void GroupHost::start(const pb::Group& group, Context& context) {
     // The operator chooses the root group's leader; the other leaders are spread over the nodes above priority 0.
     // Placement ignores priorities, so a group may have no live replica on such a node.
     constexpr uint32_t kLastResortPriority = 11;  // Just above a witness, which cannot serve its shard.
+    const bool is_metadata_drive = raft.election_priority() > kMetadataDrivePriority;
     if (raft.election_priority() != 0) raft.clear_election_priority();
     if (raft.has_election_priority()) raft.set_election_priority(kLastResortPriority);
+    if (is_metadata_drive) raft.set_election_priority(kMetadataDrivePriority);
     if (group.has_shard()) adapt_to_shard(group, &raft);
     if (raft.reports_usage()) {
         pb::GroupsChanged started;

@@ -9,11 +9,6 @@
 
 namespace sandstore {
 
-namespace {
-// Reported as the number of led groups, so that nodes of every release transfer no leadership here.
-constexpr uint32_t kWantsNoLeadership = 1u << 30;
-}  // namespace
-
 void GroupHost::beat(Context& context) {
     const uint64_t set_us = settings_->raft().election_timeout_max_ms() * 1000;
     const uint64_t beat_us = std::min((set_us == 0 ? kElectionTimeoutUs : set_us) / kBeatsInTimeout, kBeatMaxUs);
@@ -110,7 +105,7 @@ void GroupHost::spread_leaders(Context& context) {
     if (context.now_us() - spread_at_us_ < kSpreadEveryUs) return;
     spread_at_us_ = context.now_us();
     pass_on_witness_leads(context);
-    for (const GroupPulse::HandOver& move : pulse_.too_many(settings_->node_id(), led_, wanted_, kSpreadAtOnce)) {
+    for (const GroupPulse::HandOver& move : pulse_.too_many(settings_->node_id(), led_, wanted_, kSpreadAtOnce, peers_)) {
         if (peers_.view().slow_sync_us() > 0 || peers_.rank_for_replicas(move.node) > PeerTable::Rank::kHealthy)
             continue;
         pb::TransferLeadership transfer;

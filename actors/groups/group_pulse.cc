@@ -1,6 +1,8 @@
 #include "actors/groups/group_pulse.h"
 
 #include <algorithm>
+#include <utility>
+
 #include "actors/keyspace/keyspace_table.h"
 
 namespace sandstore {
@@ -30,14 +32,21 @@ std::vector<std::string> GroupPulse::newly_silent(uint64_t now_us, uint64_t pati
 
 std::vector<GroupPulse::HandOver> GroupPulse::too_many(const std::string& self, const std::set<uint32_t>& led,
                                                        const std::map<uint32_t, pb::Group>& groups,
-                                                       size_t at_most) const {
+                                                       size_t at_most, const PeerTable& peers) const {
     std::map<std::string, uint32_t> counts;
     for (const auto& [node, neighbour] : neighbours_) {
         if (!neighbour.is_silent) counts[node] = neighbour.led;
     }
     std::vector<HandOver> moves;
     size_t own = led.size();
-    if (std::ranges::none_of(counts, [own](const auto& count) { return count.second + 2 <= own; })) return moves;
+    const bool is_own_drive_fast = peers.is_metadata_drive(self);
+    const auto should_take_over = [&](const auto& count) {
+        const bool is_fast = peers.is_metadata_drive(count.first);
+        if (is_fast == is_own_drive_fast) return count.second + 2 <= own;
+        return is_fast && count.second < kWantsNoLeadership;
+    };
+    const auto rank = [&](const std::string& node) { return std::pair(!peers.is_metadata_drive(node), counts.at(node)); };
+    if (std::ranges::none_of(counts, should_take_over)) return moves;
     for (const uint32_t id : led) {
         const auto group = groups.find(id);
         // Moving the keyspace would undo `etcdctl move-leader`.
@@ -48,8 +57,8 @@ std::vector<GroupPulse::HandOver> GroupPulse::too_many(const std::string& self, 
             const bool can_lead =
                 replica.phase() == pb::GroupReplica::STAYS && replica.node() != self && !replica.witness();
             const auto count = counts.find(replica.node());
-            if (!can_lead || count == counts.end() || count->second + 2 > own) continue;
-            if (best == nullptr || count->second < counts.at(*best)) best = &replica.node();
+            if (!can_lead || count == counts.end() || !should_take_over(*count)) continue;
+            if (best == nullptr || rank(replica.node()) < rank(*best)) best = &replica.node();
         }
         if (best == nullptr) continue;
         moves.push_back({id, *best});

@@ -10,8 +10,12 @@
 #include <vector>
 
 #include "messages/table.pb.h"
+#include "runtime/peer_table.h"
 
 namespace sandstore {
+
+// Reported as the number of led groups, so that nodes of every release transfer no leadership here.
+inline constexpr uint32_t kWantsNoLeadership = 1u << 30;
 
 class GroupPulse {
  public:
@@ -30,13 +34,14 @@ class GroupPulse {
     std::vector<std::string> newly_silent(uint64_t now_us, uint64_t patience_us);
 
     // Of the groups that are led here one that another node should lead, since it leads fewer: at least two fewer, or
-    // it would go back and forth. Nothing: all is even.
+    // it would go back and forth. Nothing: all is even. A metadata drive takes over from other drives, and never
+    // hands over to them.
     struct HandOver {
         uint32_t group = 0;
         std::string node;
     };
     std::vector<HandOver> too_many(const std::string& self, const std::set<uint32_t>& led,
-                                   const std::map<uint32_t, pb::Group>& groups, size_t at_most) const;
+                                   const std::map<uint32_t, pb::Group>& groups, size_t at_most, const PeerTable& peers = {}) const;
 
  private:
     std::map<std::string, Neighbour> neighbours_;

@@ -60,7 +60,8 @@ class GroupsJudge {
         : members_(members),
           data_nodes_(nodes_for_tables(members)),
           masters_(nodes_for_catalog(members)),
-          demanded_(policy.replicas) {
+          demanded_(policy.replicas),
+ range_pool_(policy.pool) {
         for (const pb::GroupsCensus::Node& line : census.nodes()) {
             CensusNode& node = census_[line.node_id()];
             node.line = &line;
@@ -101,7 +102,7 @@ class GroupsJudge {
             count_shard_replicas(group);
         } else {
             count_replicas(group, is_catalog ? wanted_of_catalog_ : wanted_);
-            add_demand(group, pb::NodeDemand::RANGES, is_catalog ? kMasterPool : kDataPool,
+            add_demand(group, pb::NodeDemand::RANGES, is_catalog ? kMasterPool : range_pool_.c_str(),
                        is_catalog ? std::max(wanted_of_catalog_, kGroupReplicasMin) : demanded_);
         }
         for (const JudgedReplica& judged : replicas_) add_to_node(group, *judged.replica, serves && !lacks_documents);
@@ -393,6 +394,7 @@ class GroupsJudge {
     const GroupNodes data_nodes_;
     const GroupNodes masters_;
     const size_t demanded_;
+    const std::string range_pool_;
     std::map<std::string, CensusNode> census_;
     size_t wanted_ = 0;
     size_t wanted_of_catalog_ = 0;

@@ -16,6 +16,8 @@ namespace {
 
 constexpr uint64_t kRoundsPerReport = 4;
 constexpr size_t kRoundsPerPadding = 8;
+constexpr size_t kProbesPerRound = 16;  // Of peers that are well, unless that would exceed
+constexpr size_t kRoundsPerProbeMax = 4;
 constexpr uint64_t kOwnStatusTimeoutUs = 5'000'000;
 
 constexpr pb::ActorKind kPeerTrackers[] = {pb::ACTOR_FILES, pb::ACTOR_CHUNKS, pb::ACTOR_REPAIRER,
@@ -65,6 +67,7 @@ void PeerMonitor::receive(Message message, Context& context) {
             return on_probe(message->from_node(), message->peer_probe(), context);
         case pb::Envelope::kDrain:
             condition_.set_stopping(true);
+            plan_probes();
             send_probes("", context);
             return publish(true, context);
         default:
@@ -120,6 +123,10 @@ void PeerMonitor::on_own_status(const pb::NodeStatus& own) {
     const pb::RaftConfiguration& configuration = own.raft().configuration();
     members_ = members_of(configuration);
     voters_ = {configuration.voters().begin(), configuration.voters().end()};
+    metadata_drives_.clear();
+    for (const pb::NodeProfile& profile : configuration.profiles()) {
+        if (profile.metadata_drive()) metadata_drives_.insert(profile.id());
+    }
     for (const std::string& member : members_) {
         if (member != settings_.node_id()) peers_.try_emplace(member);
     }
@@ -146,8 +153,10 @@ void PeerMonitor::begin_round(Context& context) {
         query.set_clock_only(true);
         context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kOwnStatusTimeoutUs);
     }
+    plan_probes();
     for (auto& [node, peer] : peers_) {
         if (peer.is_connected && (!peer.takes_probes || planted("silent-peer-not-noticed"))) continue;
+        if (peer.rests) continue;
         if (++peer.unanswered_rounds <= settings_.silent_rounds() || !peer.is_connected) continue;
         if (!std::exchange(peer.is_silent, true) && peer.reply.is_reply())
             score_outage(peer, HealthScore::Outage::kSilence);
@@ -158,6 +167,25 @@ void PeerMonitor::begin_round(Context& context) {
     judge_disks(context);
     send_probes("", context);
     publish(is_report_due, context);
+}
+
+bool PeerMonitor::Peer::is_well() const {
+    constexpr double kCleanScore = 0.01;  // One late reply exceeds it.
+    return route == pb::PeerView::DIRECT && is_probed() && reply.is_reply() && unanswered_rounds == 0 &&
+           score.value() < kCleanScore && score.probation() == pb::PROBATION_NONE && verdict == pb::PROBATION_NONE &&
+           verdict_on_us == pb::PROBATION_NONE && !is_impaired(condition);
+}
+
+// While this node is unwell, and when its condition changes, it needs to reach all peers at once.
+void PeerMonitor::plan_probes() {
+    const size_t period = std::clamp<size_t>((peers_.size() + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
+    const bool has_news =
+        std::exchange(announced_condition_, condition_.SerializeAsString()) != condition_.SerializeAsString();
+    uint64_t turn = rounds_;
+    for (auto& [node, peer] : peers_) {
+        const bool is_due = ++turn % period == 0;
+        peer.rests = !is_due && peer.is_well() && !has_news && !is_impaired(condition_);
+    }
 }
 
 pb::PeerProbe PeerMonitor::describe_self(const Context& context) const {
@@ -184,6 +212,7 @@ void PeerMonitor::send_probes(const std::string& only, Context& context) {
     for (const auto& [node, peer] : peers_) {
         const bool is_padded = ++turn % std::max(kRoundsPerPadding, peers_.size()) == 0 && !peer.is_silent;
         if (!peer.is_connected || !peer.takes_probes || (!only.empty() && node != only)) continue;
+        if (only.empty() && peer.rests && !is_padded) continue;
         const Address monitor(node, pb::ACTOR_PEERS);
         probe.set_probation(peer.verdict);
         probe.set_over_bulk(false);
@@ -324,6 +353,7 @@ pb::PeerView PeerMonitor::make_view() const {
     view.set_node_id(settings_.node_id());
     *view.mutable_condition() = condition_;
     view.set_slow_sync_us(slow_sync_us());
+    view.set_metadata_drive(metadata_drives_.contains(settings_.node_id()));
     size_t lost_voters = 0;
     size_t relayed_voters = 0;
     for (const auto& [node, peer] : peers_) {
@@ -331,6 +361,7 @@ pb::PeerView PeerMonitor::make_view() const {
         line.set_id(node);
         line.set_route(peer.route);
         line.set_via(peer.via);
+        line.set_metadata_drive(metadata_drives_.contains(node));
         line.set_lost(!peer.is_reachable() && peer.unanswered_rounds > settings_.silent_rounds() + kRecentRounds);
         if (peer.is_reachable()) *line.mutable_condition() = peer.condition;
         line.set_probation(peer.verdict);

@@ -13,6 +13,9 @@
 //      PeerUp, PeerDown  to the actors that track peers. A silent peer is down. A relayed one is down only for Raft.
 //      PeerProbe, DiskRequest, ClusterStatusRequest
 //
+// In a large cluster, a peer that is well is probed only in every second to fourth round, so that the cost of an idle
+// node grows slowly with the cluster. One that misses a probe is probed in every round.
+//
 // Silence is counted in rounds, not in time, so a node that was itself paused blames nobody. Apart from the time, the
 // view only steers requests: no guarantee depends on it. It persists nothing.
 #pragma once
@@ -41,6 +44,7 @@ class PeerMonitor final : public Actor {
         bool takes_probes = false;
         bool is_silent = false;  // Until both connections answer again, or a new one is made.
         uint32_t unanswered_rounds = 0;
+        bool rests = false;  // It is not probed in this round.
         pb::PeerProbe reply;  // The last one over the control connection.
         pb::NodeCondition condition;
         RecentSamples round_trips;
@@ -59,6 +63,7 @@ class PeerMonitor final : public Actor {
         bool is_probed() const { return is_connected && takes_probes && !is_silent; }
         bool responds() const { return is_probed() && unanswered_rounds <= kRecentRounds; }
         bool has_poor_link() const;
+        bool is_well() const;  // Neither node has anything against the other, and no probe is unanswered.
         void set_condition(const pb::NodeCondition& next);  // A graceful restart clears the score.
     };
 
@@ -68,6 +73,7 @@ class PeerMonitor final : public Actor {
     void on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context& context);
     void on_own_status(const pb::NodeStatus& own);
     void begin_round(Context& context);
+    void plan_probes();
     void send_probes(const std::string& only, Context& context);
     pb::PeerProbe describe_self(const Context& context) const;
 
@@ -94,9 +100,11 @@ class PeerMonitor final : public Actor {
     std::map<std::string, Peer> peers_;  // The other members, and any other connected node.
     std::set<std::string> members_;
     std::set<std::string> voters_;
+    std::set<std::string> metadata_drives_;
     RequestId status_request_ = 0;
     std::string zone_;
     pb::NodeCondition condition_;
+    std::string announced_condition_;  // As of the last round.
     HealthScore disk_score_;
     DiskProbes disks_;
     MajorityClock clock_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "runtime/members.h"
+#include "runtime/node_profile.h"
 
 namespace sandstore {
 
@@ -34,7 +35,7 @@ void ChunkNodes::set_configuration(const pb::RaftConfiguration& configuration) {
     for (const std::string& id : configuration.leaving()) nodes_[id].is_leaving = true;
     if (!configuration.standby().empty()) nodes_[configuration.standby()].is_leaving = true;
     for (const pb::NodeProfile& profile : configuration.profiles()) {
-        if (profile.no_data()) nodes_[profile.id()].is_leaving = true;  // Whatever it still holds moves away.
+        if (!stores_chunks(profile)) nodes_[profile.id()].is_leaving = true;  // Whatever it still holds moves away.
     }
     for (const pb::RaftMember& member : configuration.addresses()) {
         Node& node = nodes_[member.id()];

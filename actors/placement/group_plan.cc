@@ -7,9 +7,12 @@
 
 #include "actors/placement/failure_domains.h"
 #include "actors/placement/shard_plan.h"
+#include "actors/placement/vote_plan.h"
 #include "actors/table/search_tables.h"
+#include "runtime/features/membership.h"
 #include "runtime/members.h"
 #include "runtime/message.h"
+#include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
 #include "runtime/planted.h"
 #include "runtime/status_reason.h"
@@ -75,11 +78,16 @@ struct Layout {
         size_t load = 0;
     };
 
-    // Crowding, and then whether the location is on the host that is not to have the majority.
-    using Cost = std::pair<Crowding, bool>;
+    // Crowding, then whether the location is on the host that is not to have the majority, and then whether it is not
+    // among the metadata drives.
+    using Cost = std::tuple<Crowding, bool, bool>;
     Cost cost(const Location& location, const Locations& others) const {
         return {rule.crowding(location, others),
-                !policy.majority_host.empty() && location.host != policy.majority_host};
+                !policy.majority_host.empty() && location.host != policy.majority_host,
+                is_second_choice(location)};
+    }
+    bool is_second_choice(const Location& location) const {
+        return !metadata_drives.empty() && !metadata_drives.contains(location.node);
     }
 
     const RangePolicy& policy;
@@ -87,6 +95,7 @@ struct Layout {
     SpreadRule rule;
     std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each domain.
     size_t hosts = 0;             // Of the targets.
+    std::set<std::string_view> metadata_drives = {};  // Those that are homes.
 };
 
 size_t count_hosts(const Locations& locations) {
@@ -101,14 +110,15 @@ Layout layout_of(GroupList groups, const GroupNodes& nodes, const RangePolicy& p
     Layout layout{policy, loads_of(groups, nodes), FailureDomains(members).rule_for_voters(voters), {}};
     std::vector<Layout::Target> homes;
     for (const auto& [id, node] : nodes) {
+        if (node.is_home() && node.is_metadata_drive) layout.metadata_drives.insert(id);
         if (node.is_home() && node.is_up && !node.is_full)
             homes.push_back({{id, node.zone, node.rack, node.host}, layout.loads.at(id)});
     }
     std::ranges::stable_sort(homes, {}, &Layout::Target::load);
-    std::map<std::tuple<std::string_view, std::string_view, std::string_view>, size_t> seen;
+    std::map<std::tuple<std::string_view, std::string_view, std::string_view, bool>, size_t> seen;
     for (const Layout::Target& home : homes) {
         const Location& at = home.location;
-        if (++seen[{at.zone, at.rack, at.host}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
+        if (++seen[{at.zone, at.rack, at.host, layout.is_second_choice(at)}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
     }
     Locations targets;
     for (const Layout::Target& target : layout.targets) targets.push_back(target.location);
@@ -251,6 +261,9 @@ std::optional<GroupMove> mend(const pb::Group& group, const GroupNodes& nodes, c
 
 // A quick test that spares most groups the search for a better location.
 bool may_spread_better(const Locations& replicas, bool is_overloaded, const Layout& layout) {
+    const auto second_choices = static_cast<size_t>(
+        std::ranges::count_if(replicas, [&layout](const Location& at) { return layout.is_second_choice(at); }));
+    if (second_choices > 0 && replicas.size() - second_choices < layout.metadata_drives.size()) return true;
     const std::string& majority_host = layout.policy.majority_host;
     if (majority_host.empty() || layout.rule.by_zone || layout.rule.by_rack) {
         return is_overloaded ||
@@ -288,6 +301,8 @@ std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& no
         }
     }
     if (from == nullptr) return std::nullopt;
+    if (where.empty() && layout.is_second_choice(*from) && !layout.is_second_choice(*to))
+        return move_of(group, std::string(from->node), std::string(to->node), str_cat(to->node, " is a metadata drive"));
     return move_of(group, std::string(from->node), std::string(to->node),
                    where.empty() ? std::string("two of its replicas share a host")
                                  : str_cat(count, " of its ", replicas.size(), " replicas are ", where));
@@ -384,7 +399,7 @@ std::optional<GroupMove> plan_table_move(GroupList groups, const GroupNodes& nod
             if (splitting.contains(group->id()) || is_moving(*group) || group->gone_at_us() != 0) continue;
             if (immovable.contains(group->id())) continue;
             if (std::optional<GroupMove> move = trim_range(*group, nodes, layout)) return move;
-            if (!layout.rule.has_domains()) continue;
+            if (!layout.rule.has_domains() && layout.metadata_drives.empty()) continue;
             if (std::optional<GroupMove> move = spread_out(*group, nodes, layout)) return move;
         }
     }
@@ -419,6 +434,7 @@ void GroupNode::set_profile(const pb::NodeProfile& profile) {
     tier = profile.tier();
     max_shards = profile.max_shards();
     host = profile.host();
+    is_metadata_drive = profile.metadata_drive();
 }
 
 size_t RangePolicy::replicas_on(size_t nodes) const {
@@ -429,6 +445,7 @@ size_t RangePolicy::replicas_on(size_t nodes) const {
 RangePolicy range_policy(const pb::RaftConfiguration& members) {
     RangePolicy policy{.replicas =
                            planted("ranges-keep-three-replicas") ? kGroupReplicasMin : metadata_replicas(members)};
+    policy.pool = range_pool(members);
     if (!has_host_labels(members)) return policy;
     const std::set<std::string> ids = members_of(members);
     Locations staying;
@@ -521,7 +538,8 @@ std::string group_exposure(const pb::Group& group, const GroupNodes& nodes) {
     return where.empty() ? "" : str_cat(count, " of its ", voters.size(), " replicas are ", where);
 }
 
-std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes) {
+std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes,
+                            const pb::RaftConfiguration& configuration) {
     Locations locations;
     locations.reserve(voters.size());
     for (const std::string& voter : voters) locations.push_back(location_of_node(nodes, voter));
@@ -534,12 +552,20 @@ std::string voters_exposure(const std::vector<std::string>& voters, const GroupN
     const std::string fact = str_cat(count, " of its ", voters.size(), " voters are ", where);
     const GroupNodes masters = nodes_for_catalog(nodes);
     const Locations candidates = staying_members(masters);
+    const bool is_automatic =
+        promised_failures(configuration) != 0 && configuration.feature_level() >= feature::kVoterReplacement;
+    Locations spares = candidates;
+    std::erase_if(spares, [&](const Location& at) { return is_operators_learner(configuration, at.node); });
+    if (is_automatic && better_exchange(locations, spares, rule))
+        return fact + "; a vote moves automatically once the voters and a node elsewhere are up and have free space";
     if (const auto exchange = better_exchange(locations, candidates, rule)) {
         return str_cat(fact, "; promote ", exchange->second.node, " and demote ", exchange->first.node);
     }
     // Four voters in three zones lose their majority with the zone that has two. Three voters would not.
     constexpr size_t kFewestVoters = 3;
     if (domains.rule_for_voters(kFewestVoters).capacity(candidates, kFewestVoters) < kFewestVoters) return "";
+    // The leader would undo a demotion.
+    if (is_automatic) return fact + "; add a node elsewhere, and a vote moves there automatically";
     return str_cat(fact, "; keep three voters that share no zone or rack, or add voters elsewhere");
 }
 

@@ -30,6 +30,7 @@ struct GroupNode {
     std::string tier = {};
     uint32_t max_shards = 0;  // 0: no limit.
     std::string host = {};    // Empty: the node has a host to itself.
+    bool is_metadata_drive = false;  // Preferred among the nodes that spread a group equally well.
     void set_profile(const pb::NodeProfile& profile);
     Location location(std::string_view id) const { return {id, zone, rack, host}; }
     bool is_home() const { return is_member && !is_leaving && !is_away; }
@@ -46,6 +47,7 @@ struct RangePolicy {
     // Of exactly two hosts, the one with a majority of the root group. It gets the majority of each range too, so
     // that the other one may fail. Empty: there is none.
     std::string majority_host = {};
+    std::string pool = "data";  // Of the nodes that can hold ranges (runtime/node_pools.h).
 
     // The replicas that a range grows to on so many nodes. Beyond three that is an odd number: one more would tolerate
     // no further failure, and could give one host half of the votes.
@@ -93,12 +95,13 @@ std::string choose_survivor(const pb::Group& group, const std::map<std::string, 
 std::string group_exposure(const pb::Group& group, const GroupNodes& nodes);
 
 // The same for the root group. The clause ends with the operator's remedy: "2 of its 3 voters are in zone a; promote
-// node-5 and demote node-1". In a cluster with a promise, vote_plan.h applies it automatically.
-std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes);
+// node-5 and demote node-1". Where the leader spreads the votes (vote_plan.h), it says what that waits for.
+std::string voters_exposure(const std::vector<std::string>& voters, const GroupNodes& nodes,
+                            const pb::RaftConfiguration& configuration = {});
 
 // The next change: a successor for a replica whose node is no home any more, another one where there are too few, a
-// move out of a zone or rack that holds a group's majority (failure_domains.h), or, when all is well, a step towards
-// even shares. `why` is a sentence for the log. Nothing: all is as it should be, or there is no node to do better with.
+// move out of a zone or rack that holds a group's majority (failure_domains.h), a move onto a metadata drive, or,
+// when all is well, a step towards even shares. `why` is a sentence for the log. Nothing: all is as it should be, or there is no node to do better with.
 struct GroupMove {
     pb::ChangeGroup change;
     std::string why;

@@ -196,6 +196,7 @@ ShardPlanner::ShardPlanner(std::span<const pb::Group* const> shards, const Group
     }
     for (const auto& [id, node] : nodes) {
         if (node.is_up && may_keep(node, false)) least_data_ = std::min(least_data_, loads_.at(id).data);
+        has_metadata_drives_ = has_metadata_drives_ || node.is_metadata_drive;
     }
 }
 
@@ -213,10 +214,10 @@ size_t ShardPlanner::load_of_index(const std::string& node, const pb::Group& sha
 // The data replicas are spread among themselves first, because a witness is no copy of the documents.
 std::string ShardPlanner::best_data_node(const Draft& draft) const {
     std::string best;
-    std::tuple<Crowding, size_t, size_t> best_rank;
+    std::tuple<Crowding, bool, size_t, size_t> best_rank;
     for (const auto& [id, node] : nodes_) {
         if (!node.is_up || !draft.suits(node, false) || !has_room(id) || draft.has(id)) continue;
-        const std::tuple rank(draft.crowding(id, true), load_of_index(id, draft.shard()), loads_.at(id).data);
+        const std::tuple rank(draft.crowding(id, true), !node.is_metadata_drive, load_of_index(id, draft.shard()), loads_.at(id).data);
         if (!best.empty() && rank >= best_rank) continue;
         best = id;
         best_rank = rank;
@@ -226,10 +227,10 @@ std::string ShardPlanner::best_data_node(const Draft& draft) const {
 
 std::string ShardPlanner::best_witness(const Draft& draft) const {
     std::string best;
-    std::tuple<Crowding, bool, bool, size_t> best_rank;
+    std::tuple<Crowding, bool, bool, bool, size_t> best_rank;
     for (const auto& [id, node] : nodes_) {
         if (!node.is_up || node.is_full || !draft.suits(node, true) || draft.has(id)) continue;
-        const std::tuple rank(draft.crowding(id, false), !node.is_master, node.is_data, loads_.at(id).witnesses);
+        const std::tuple rank(draft.crowding(id, false), !node.is_metadata_drive, !node.is_master, node.is_data, loads_.at(id).witnesses);
         if (!best.empty() && rank >= best_rank) continue;
         best = id;
         best_rank = rank;
@@ -378,7 +379,7 @@ std::optional<GroupMove> ShardPlanner::remove_data(const pb::Group& shard) const
     const std::string& worst = *std::ranges::max_element(data, {}, [&](const std::string& id) {
         const GroupNode& node = node_in(nodes_, id);
         const bool is_known = loads_.contains(id);
-        return std::tuple(!may_keep(node, false), !draft.suits(node, false), !node.is_up, draft.crowding(id, true),
+        return std::tuple(!may_keep(node, false), !draft.suits(node, false), !node.is_up, draft.crowding(id, true), !node.is_metadata_drive,
                           is_known ? load_of_index(id, shard) : 0, is_known ? loads_.at(id).data : 0);
     });
     // A node that leaves goes without a successor only if the cluster has no node left to be one.
@@ -408,7 +409,7 @@ std::optional<GroupMove> ShardPlanner::improve(const pb::Group& shard) const {
 }
 
 // Each move lowers the first of these measures that it changes, so moves come to an end: the crowding of data replicas,
-// that of all voters, the excess over --max-shards, the imbalance of the index, that of all shards.
+// that of all voters, the excess over --max-shards, the replicas outside metadata drives, the imbalance of the index, that of all shards.
 std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb::GroupReplica& replica) const {
     const std::string& from = replica.node();
     const bool witness = replica.witness();
@@ -425,13 +426,17 @@ std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb
     // Most replicas are settled here, without a look at the other nodes.
     const bool may_be_uneven =
         !witness && (is_over_limit || index_load >= 2 || load - std::min(load, least_data_) >= 2);
-    if (!may_be_uneven && before == std::pair(Crowding{}, Crowding{})) return std::nullopt;
+    const bool is_on_metadata_drive = nodes_.at(from).is_metadata_drive;
+    const bool is_second_choice = has_metadata_drives_ && !is_on_metadata_drive;
+    if (!may_be_uneven && !is_second_choice && before == std::pair(Crowding{}, Crowding{})) return std::nullopt;
     const std::string to = witness ? best_witness(draft) : best_data_node(draft);
     if (to.empty() || crowding(to) > before) return std::nullopt;
     std::string why;
     if (crowding(to) < before) {
         why = str_cat(from, " shares a zone, rack or host with another replica");
-    } else if (!may_be_uneven) {
+    } else if (is_second_choice && nodes_.at(to).is_metadata_drive) {
+        why = str_cat(to, " is a metadata drive");
+    } else if (!may_be_uneven || (is_on_metadata_drive && !nodes_.at(to).is_metadata_drive && !is_over_limit)) {
         return std::nullopt;
     } else if (is_over_limit) {
         why = str_cat(from, " has more shards than --max-shards=", limit);

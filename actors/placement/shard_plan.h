@@ -46,7 +46,7 @@ class ShardPlanner {
     // Replaces, adds or removes replicas so that the shard matches its placement.
     std::optional<GroupMove> repair(const pb::Group& shard) const;
     // For a shard that needs no repair: moves a replica out of a crowded zone or rack, off a node that is over its
-    // limit, or to a node that has at least two fewer of the index or of all shards.
+    // limit, onto a metadata drive, or to a node that has at least two fewer of the index or of all shards.
     std::optional<GroupMove> improve(const pb::Group& shard) const;
 
  private:
@@ -71,6 +71,7 @@ class ShardPlanner {
     FailureDomains domains_;
     std::map<std::string, Load> loads_;  // Of every node in `nodes_`.
     size_t least_data_ = SIZE_MAX;       // The fewest data replicas on a data node that is up.
+    bool has_metadata_drives_ = false;
 };
 
 }  // namespace sandstore

@@ -15,6 +15,10 @@
 namespace sandstore {
 namespace {
 
+bool lists(const google::protobuf::RepeatedPtrField<std::string>& ids, std::string_view id) {
+    return std::ranges::count(ids, id) > 0;
+}
+
 struct VoteGoal {
     std::vector<std::string> gain;  // The nodes that get a vote,
     std::string loses;              // and the one that gives its vote up. Empty: none does.
@@ -37,6 +41,7 @@ class VotePlanner {
             }
         }
         domains_ = FailureDomains(masters);
+        has_majority_host_ = !range_policy(members).majority_host.empty();
     }
 
     std::optional<VoteStep> plan() const {
@@ -44,26 +49,18 @@ class VotePlanner {
         if (!goal && has_promise_) goal = grow();
         if (!goal && has_promise_) goal = replace_draining();
         if (!goal && has_promise_) goal = spread();
+        if (!goal && has_promise_) goal = use_metadata_drive();
         return step_towards(goal.value_or(VoteGoal{.gain = {}, .loses = "", .why = "no vote needs to move"}));
     }
 
  private:
     using Change = pb::ChangeMembership::Change;
 
-    static bool lists(const google::protobuf::RepeatedPtrField<std::string>& ids, std::string_view id) {
-        return std::ranges::count(ids, id) > 0;
-    }
-
     const GroupNode& node_at(const Location& location) const { return nodes_.at(std::string(location.node)); }
-
-    bool is_operators_learner(std::string_view id) const {
-        return lists(members_.learners(), id) && !lists(members_.recruits(), id) && !lists(members_.candidates(), id) &&
-               !lists(members_.rejoining(), id);
-    }
 
     // A node records its directory together with its roles and labels. Until then they are unknown.
     bool is_spare(const std::string& id, const GroupNode& node) const {
-        if (is_operators_learner(id) && !planted("demoted-learner-gets-vote")) return false;
+        if (is_operators_learner(members_, id) && !planted("demoted-learner-gets-vote")) return false;
         return node.is_home() && node.is_up && node.is_master && !node.is_full && directory_of(members_, id) != 0;
     }
 
@@ -73,14 +70,14 @@ class VotePlanner {
         return others;
     }
 
-    // Among equally good locations the one on `host`, and then one that has the log already.
+    // Among equally good locations a metadata drive, then the one on `host`, and then one that has the log already.
     const Location* best_spare(const SpreadRule& rule, const Locations& others, std::string_view host) const {
         const Location* best = nullptr;
-        std::tuple<Crowding, bool, bool, bool> best_rank;
+        std::tuple<Crowding, bool, bool, bool, bool, bool> best_rank;
         for (const Location& spare : spares_) {
             if (std::ranges::count(others, spare.node, &Location::node) > 0) continue;
             const bool is_elsewhere = host.empty() || spare.host != host || planted("vote-leaves-its-host");
-            const std::tuple rank(rule.crowding(spare, others), is_elsewhere, !lists(members_.recruits(), spare.node),
+            const std::tuple rank(rule.crowding(spare, others), has_majority_host_ && is_elsewhere, !node_at(spare).is_metadata_drive, is_elsewhere, !lists(members_.recruits(), spare.node),
                                   !lists(members_.candidates(), spare.node));
             if (best != nullptr && rank >= best_rank) continue;
             best = &spare;
@@ -127,7 +124,7 @@ class VotePlanner {
 
     // `cluster replace` adds a learner before it drains the voter, and moves the vote itself.
     std::optional<VoteGoal> replace_draining() const {
-        if (std::ranges::any_of(members_.learners(), [this](const auto& id) { return is_operators_learner(id); }))
+        if (std::ranges::any_of(members_.learners(), [this](const auto& id) { return is_operators_learner(members_, id); }))
             return std::nullopt;
         for (const Location& seat : seats_) {
             if (!node_at(seat).is_leaving) continue;
@@ -150,12 +147,15 @@ class VotePlanner {
         return goal;
     }
 
-    // Moves the most crowded vote to the least crowded location, if that is an improvement. A group that is short of a
-    // voter is not burdened with a move as well.
-    std::optional<VoteGoal> spread() const {
+    // A group that is short of a voter is not burdened with a move that only improves it.
+    bool are_all_seats_well() const {
         const auto is_well = [this](const Location& seat) { return node_at(seat).is_up && node_at(seat).is_home(); };
-        if (!members_.rejoining().empty() || !std::ranges::all_of(seats_, is_well) || planted("crowded-voters-stay"))
-            return std::nullopt;
+        return members_.rejoining().empty() && std::ranges::all_of(seats_, is_well);
+    }
+
+    // Moves the most crowded vote to the least crowded location, if that is an improvement.
+    std::optional<VoteGoal> spread() const {
+        if (!are_all_seats_well() || planted("crowded-voters-stay")) return std::nullopt;
         const SpreadRule rule = domains_.rule_for_voters(seats_.size());
         std::optional<VoteGoal> found;
         Crowding most{};
@@ -171,6 +171,22 @@ class VotePlanner {
             }
         }
         return found;
+    }
+
+    // The leader's own vote follows once it has handed over to a metadata drive, which has the higher priority.
+    std::optional<VoteGoal> use_metadata_drive() const {
+        if (!are_all_seats_well()) return std::nullopt;
+        const SpreadRule rule = domains_.rule_for_voters(seats_.size());
+        for (const Location& seat : seats_) {
+            if (node_at(seat).is_metadata_drive) continue;
+            const Locations others = seats_without(seat);
+            const Location* spare = best_spare(rule, others, seat.host);
+            if (spare == nullptr || !node_at(*spare).is_metadata_drive) continue;
+            if (rule.crowding(*spare, others) > rule.crowding(seat, others)) continue;
+            if (has_majority_host_ && spare->host != seat.host) continue;
+            if (std::optional<VoteGoal> goal = replace(seat, "is no metadata drive")) return goal;
+        }
+        return std::nullopt;
     }
 
     std::optional<VoteStep> step_towards(const VoteGoal& goal) const {
@@ -201,12 +217,18 @@ class VotePlanner {
     const GroupNodes& nodes_;
     const std::string& leader_;
     const bool has_promise_;
+    bool has_majority_host_ = false;  // Of two hosts. No metadata drive is a reason to make it the other one.
     FailureDomains domains_;
     Locations seats_;   // The voters, and the learners that get their vote back when they have caught up.
     Locations spares_;  // The nodes that could get a vote.
 };
 
 }  // namespace
+
+bool is_operators_learner(const pb::RaftConfiguration& members, std::string_view id) {
+    return lists(members.learners(), id) && !lists(members.recruits(), id) && !lists(members.candidates(), id) &&
+           !lists(members.rejoining(), id);
+}
 
 bool may_move_votes(const pb::RaftConfiguration& members) {
     return members.feature_level() >= feature::kVoterReplacement && members.old_voters().empty() &&

@@ -7,12 +7,13 @@
 //
 // - A voter that is down beyond the repair delay is replaced, unless that puts a majority into one more failure domain.
 // - With a promise (runtime/tolerance.h), voters are added up to metadata_replicas(), a draining voter is replaced, and
-//   votes are spread over hosts, racks and zones.
+//   votes are spread over hosts, racks and zones. Where that leaves a choice, they move to metadata drives.
 // - No step reduces the voters, takes the leader's vote, or touches a learner that an operator has added or demoted.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "actors/placement/group_plan.h"
 #include "messages/raft.pb.h"
@@ -23,6 +24,9 @@ struct VoteStep {
     pb::ChangeMembership change;
     std::string why;  // For the log.
 };
+
+// Whether an operator has added or demoted this learner. Its vote is then the operator's decision.
+bool is_operators_learner(const pb::RaftConfiguration& members, std::string_view id);
 
 // False if plan_vote_step() has no step for these members, whichever of them are up.
 bool may_move_votes(const pb::RaftConfiguration& members);

@@ -7,6 +7,7 @@
 
 #include "actors/raft/feature_check.h"
 #include "actors/raft/raft_node.h"
+#include "runtime/features/membership.h"
 #include "runtime/members.h"
 #include "runtime/message_of.h"
 #include "runtime/planted.h"
@@ -20,7 +21,8 @@ constexpr uint64_t kSilenceMaxUs = 3'000'000;  // By then there is no leader, fo
 
 // --- The leader
 
-// At once what is new, and once in a while all of it: whoever missed it hears it then.
+// At once what is new, and twice a second that it still holds. A host that lacks that member list asks for it. Earlier
+// releases cannot ask, so they get the list each time.
 void RaftNode::tell_hosts(bool is_due, Context& context) {
     if (context.self().instance != 0 || !core_->is_leader()) return;
     const bool is_new = core_->configuration_index() != facts_.index() || core_->term() != facts_.term();
@@ -32,9 +34,9 @@ void RaftNode::tell_hosts(bool is_due, Context& context) {
     *facts_.mutable_configuration() = core_->configuration().message();
     const auto& now = facts_.configuration().hosts();
     hosts.insert(now.begin(), now.end());  // Who has just left hears it, too.
-    for (const std::string& host : hosts) {
-        context.send(peer_address(host, context), message_of(pb::ClusterFacts(facts_)));
-    }
+    pb::ClusterFacts told = facts_;
+    if (!is_new && facts_.configuration().feature_level() >= feature::kBriefFacts) told.clear_configuration();
+    for (const std::string& host : hosts) context.send(peer_address(host, context), message_of(told));
     context.cancel_timer(facts_timer_);
     facts_timer_ = now.empty() ? 0 : context.arm_timer(kTellEveryUs, kFactsTimer);
 }
@@ -43,15 +45,23 @@ void RaftNode::tell_hosts(bool is_due, Context& context) {
 
 void RaftNode::on_cluster_facts(const Message& message, Context& context) {
     const pb::ClusterFacts& told = message->cluster_facts();
+    if (core_ == nullptr || message->from_node().empty()) return;
+    const Address sender = peer_address(message->from_node(), context);
+    if (told.term() == 0) {  // A host asks for the member list.
+        if (core_->is_leader() && facts_.term() == core_->term()) context.send(sender, message_of(facts_));
+        return;
+    }
     const bool is_older =
         told.term() < facts_.term() || (told.term() == facts_.term() && told.index() < facts_.index());
-    if (core_ == nullptr || core_->is_leader() || message->from_node().empty() || is_older) return;
+    if (core_->is_leader() || is_older) return;
+    const bool is_known = facts_heard_us_ != 0 && told.term() == facts_.term() && told.index() == facts_.index();
+    if (!told.has_configuration() && !is_known) return context.send(sender, message_of(pb::ClusterFacts()));
     // Its groups' own logs may be of a lower level than what is written to them.
     const std::string problem = feature_problem(told.configuration().feature_level(), core_->options().feature_level);
     if (!problem.empty()) return context.fail_stop(problem);
     // Without the timer, the previous list may have arrived while this node still followed the log.
     const bool has_new_members = told.index() != facts_.index() || facts_timer_ == 0;
-    facts_ = told;
+    if (told.has_configuration()) facts_ = told;
     facts_from_ = message->from_node();
     facts_heard_us_ = context.now_us();
     context.cancel_timer(std::exchange(facts_timer_, 0));

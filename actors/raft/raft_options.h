@@ -11,6 +11,8 @@
 namespace sandstore {
 
 inline constexpr uint32_t kElectionPriorityDefault = 50;
+// A metadata drive adds this to its priority, which puts it before every other node. A priority of 0 stays.
+inline constexpr uint32_t kMetadataDrivePriority = 100;
 inline constexpr uint32_t kElectionPriorityMax = 100;
 
 struct RaftOptions {

@@ -27,6 +27,7 @@ void ProfileRegistrar::reconcile(const pb::StartStatus& self, const std::string&
                                  (recorded != 0 || std::ranges::count(members.voters(), id) == 0);
     pb::NodeProfile profile = self.node_profile();
     if (members.feature_level() < feature::kHostLabels) profile.clear_host();
+    if (members.feature_level() < feature::kMetadataDrives) profile.clear_metadata_drive();
     if (!lacks_address && !lacks_directory && is_same_profile(profile, profile_of(members, id))) return;
     if (!members_of(members).contains(id)) return;
     pb::ChangeMembership request;

@@ -61,6 +61,13 @@ void StatusService::gather(std::optional<ReplyTo> requester, const pb::ClusterSt
     const std::string& probed = request.probe_member();
     if (!request.local()) {
         for (const auto& [member_id, member] : members_) ask_member(id, gathering, member, request, context);
+    } else if (request.own_host()) {
+        const std::set<std::string> members = members_of(configuration_.configuration());
+        for (const auto& [member_id, member] : members_) {
+            const std::string& host = profile_of(configuration_.configuration(), member_id).host();
+            if (members.contains(member_id) && host == config_.node_profile().host())
+                ask_member(id, gathering, member, request, context);
+        }
     } else if (members_.contains(probed) && members_of(configuration_.configuration()).contains(probed)) {
         gathering.probed = probed;
         ask_member(id, gathering, members_.at(probed), request, context);
@@ -77,6 +84,7 @@ pb::NodeStatus StatusService::own_line(const pb::ClusterStatusRequest& request, 
     line.set_search_url(config_.search_url());
     line.set_s3_url(config_.s3_url());
     line.set_s3_region(config_.s3_region());
+    line.set_drive(config_.drive());
     if (config_.has_node_profile()) set_profile(config_.node_profile(), &line);
     line.set_instance_id(config_.instance_id());
     line.set_version(config_.version());
@@ -162,6 +170,7 @@ void StatusService::ask_member(uint64_t id, Gathering& gathering, const pb::Memb
     }
     request.set_local(true);
     request.clear_probe_member();
+    request.clear_own_host();
     ++gathering.unanswered;
     ask(Address(member.id(), pb::ACTOR_STATUS), message_of(std::move(request)), gathering.timeouts.node_us,
         {Question::kNode, id, member.id()}, context);
@@ -361,6 +370,7 @@ void StatusService::finish(Gathering gathering, Context& context) {
             answer.set_leader_id(id);
         }
         *answer.add_nodes() = std::move(line);
+        if (gathering.local && id == self_id()) answer.mutable_nodes()->SwapElements(0, answer.nodes_size() - 1);
     }
     if (leading_term > 0) answer.set_term(leading_term);
     context.reply(*gathering.requester, message_of(std::move(answer)));

@@ -35,12 +35,17 @@ void suggest_tolerance(cluster::Router& router, const pb::NodeStatus& self) {
         {{"drives", minio_mode().drives}});
 }
 
-void report_offline_drives(Dispatcher& dispatcher, const Json::Value& reasons) {
+void report_offline_drives(Dispatcher& dispatcher, const Json::Value& message) {
+    const Json::Value& reasons = message["offline"];
+    const Json::Value& directories = message["nodes"];
     for (const std::string& directory : reasons.getMemberNames()) {
         pb::ReportedProblem problem;
         problem.set_kind(pb::ReportedProblem::DRIVE_OFFLINE);
         problem.set_subject(directory);
         problem.set_detail(reasons[directory].asString());
+        for (const std::string& node : directories.getMemberNames()) {
+            if (directories[node] == directory) problem.set_node_id(node);
+        }
         problem.set_lifetime_us(kOfflineReportUs);
         dispatcher.send(pb::ACTOR_STATUS, message_of(std::move(problem)));
     }
@@ -94,7 +99,7 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
         const uint64_t pause_us = is_eager ? kEagerHeartbeatUs : kDriveHeartbeatUs;
         co_await router.sleep(pause_us);
         while (const std::optional<Json::Value> message = receive_drive_message(link)) {
-            report_offline_drives(router.world().dispatcher, (*message)["offline"]);
+            report_offline_drives(router.world().dispatcher, *message);
             if (!(*message)["drain"].asBool() || std::exchange(is_draining, true)) continue;
             for (HttpDoor* door : http.doors()) door->stop_accepting();
         }

@@ -18,10 +18,12 @@ inline uint64_t disk_capacity(const std::filesystem::path& directory) {
     return error ? 0 : bytes;
 }
 
-// Without a limit on state memory, nothing is evicted, and only this limit guards memory.
-inline uint64_t default_inline_limit(uint64_t disk_bytes, bool limits_state_memory) {
-    constexpr uint64_t kShareOfDisk = 32, kBytesMin = uint64_t{256} << 20;
-    return limits_state_memory ? std::max(kBytesMin, disk_bytes / kShareOfDisk) : kBytesMin;
+// Without a limit on state memory, nothing is evicted, and only this limit guards memory. On a metadata drive, rows
+// do not compete with chunks.
+inline uint64_t default_inline_limit(uint64_t disk_bytes, bool limits_state_memory, bool is_metadata_drive = false) {
+    constexpr uint64_t kBytesMin = uint64_t{256} << 20;
+    const uint64_t share_of_disk = is_metadata_drive ? 4 : 32;
+    return limits_state_memory ? std::max(kBytesMin, disk_bytes / share_of_disk) : kBytesMin;
 }
 
 }  // namespace sandstore

@@ -7,11 +7,13 @@
 #include "apps/gateways/minio_identities.h"
 #include "apps/gateways/minio_mode.h"
 #include "apps/gateways/minio_webhooks.h"
+#include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/policy/request_context.h"
 #include "services/s3/protocol/words.h"
 #include "services/s3/protocol/xml.h"
 #include "services/status/health.h"
+#include "services/status/host_checks.h"
 #include "services/status/restart_check.h"
 
 namespace sandstore {
@@ -111,7 +113,7 @@ Task<> MinioRoutes::serve_after_start(HttpExchange& exchange) {
 }
 
 Task<bool> MinioRoutes::passes(Check check) {
-    if (check == Check::kMaintenance && minio_mode().drives > 1) co_return false;  // All nodes stop with the server.
+    const bool speaks_for_host = minio_mode().supervisor >= 0;
     cluster::Router& router = gateway_.store().router();
     if (check == Check::kMaintenance && before_maintenance_check_) co_await before_maintenance_check_();
     pb::ClusterStatus status;
@@ -120,8 +122,18 @@ Task<bool> MinioRoutes::passes(Check check) {
     } catch (const std::runtime_error&) {
         co_return false;
     }
-    if (check == Check::kMaintenance) co_return may_be_restarted(status, router.world().dispatcher.node_id()).yes;
-    const bool serves = node_serves(status, check == Check::kRead ? NodeUse::kReads : NodeUse::kWrites).yes;
+    const std::string& self = router.world().dispatcher.node_id();
+    if (check == Check::kMaintenance)
+        co_return (speaks_for_host ? own_host_may_be_restarted(status, self) : may_be_restarted(status, self)).yes;
+    const NodeUse use = check == Check::kRead ? NodeUse::kReads : NodeUse::kWrites;
+    bool serves = node_serves(status, use).yes;
+    if (!serves && speaks_for_host && !is_starting_) {  // New connections go to the host's nodes that are ready.
+        pb::ClusterStatusRequest request;
+        request.set_local(true);
+        request.set_own_host(true);
+        const Message reply = co_await router.ask_node("", pb::ACTOR_STATUS, 0, message_of(std::move(request)));
+        serves = node_serves(reply->cluster_status(), use).yes;
+    }
     if (!serves || check != Check::kCluster) co_return serves;
     co_return co_await has_quorum();
 }

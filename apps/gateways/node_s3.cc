@@ -25,6 +25,8 @@
 #include "runtime/event_runtime.h"
 #include "runtime/flag_environment.h"
 #include "runtime/text.h"
+#include "runtime/text/escape_utf8.h"
+#include "services/status/host_voice.h"
 #include "services/api/cluster_api.h"
 #include "services/feed/jobs/service.h"
 #include "services/objects/blob_registration.h"
@@ -53,7 +55,7 @@ DEFINE_string(s3_inline_size, "4KiB",
               "objects up to this size are stored inline: one round trip and one fsync; 0: only empty objects");
 DEFINE_string(s3_inline_memory, "auto",
               "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes; "
-              "auto: 1/32 of the disk of --data-dir, at least 256MiB; 0: never inline larger ones");
+              "auto: 1/32 of the disk of --data-dir (1/4 of a --metadata-drive), at least 256MiB; 0: never inline larger ones");
 DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");
 DEFINE_string(s3_journal_size, "16MiB",
               "how many bytes of changes a key range or directory keeps for each new webhook or replication rule");
@@ -102,7 +104,7 @@ s3::World world_of(const NodeDoors& node) {
 
 uint64_t inline_memory_bytes() {
     if (const std::optional<uint64_t> given = parse_size(FLAGS_s3_inline_memory)) return *given;
-    return default_inline_limit(disk_capacity(flag_value("data_dir")), parse_size(flag_value("state_memory")) != 0);
+    return default_inline_limit(disk_capacity(flag_value("data_dir")), parse_size(flag_value("state_memory")) != 0, flag_value("metadata_drive") == "true");
 }
 
 s3::StoreOptions store_options() {
@@ -199,12 +201,20 @@ std::shared_ptr<WebSessions> sessions_of(const NodeDoors& node, const s3::Gatewa
                                          std::move(signing));
 }
 
+// Null unless the node shares its ports with the others of its host.
+std::unique_ptr<HostVoice> voice_of_host(const NodeDoors& node) {
+    if (minio_mode().supervisor < 0) return nullptr;
+    return std::make_unique<HostVoice>(node.runtime.dispatcher(), HostVoice::Options{escape_invalid_utf8(minio_mode().directory), {}, node.http.before_maintenance_check()});
+}
+
 struct Doors {
     explicit Doors(const NodeDoors& node)
         : http(node.http),
           store(world_of(node), store_options()),
           gateway(store, with_feeds(gateway_options(node), node, store)),
-          minio_routes(node.runtime.base(), gateway, node.http.before_maintenance_check()) {
+          voice(voice_of_host(node)),
+          minio_routes(node.runtime.base(), gateway, voice ? std::bind_front(&HostVoice::check_next_starts, voice.get()) : node.http.before_maintenance_check()) {
+        http.set_voice(voice.get());
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
             s3_door.emplace(node.runtime.base(), node.runtime.dispatcher(), door_options(node),
@@ -233,7 +243,7 @@ struct Doors {
             drive_link.emplace(keep_drive_link(store.router(), http, [this] { return minio_routes.is_starting(); }));
     }
     Doors(const Doors&) = delete;
-    ~Doors() { http.close_connections(); }
+    ~Doors() { http.close_connections(); http.set_voice(nullptr); }
 
     void open_websites(const NodeDoors& node) {
         HttpDoor::Options options = door_options(node);
@@ -255,6 +265,7 @@ struct Doors {
     Task<> block_closer = s3::keep_closing_abandoned_blocks(store.router());
     s3::Gateway gateway;
     s3::BucketMetrics bucket_metrics{store, gateway.traffic()};
+    std::unique_ptr<HostVoice> voice;
     MinioRoutes minio_routes;
     std::optional<HttpDoor> s3_door;
     const s3::WebsiteOptions websites{FLAGS_website_domain, http.hosts()};

@@ -13,6 +13,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "actors/raft/raft_options.h"
 #include "actors/chunk/chunk_key.h"
 #include "actors/chunk/chunk_service.h"
 #include "actors/chunk/repair_budget.h"
@@ -180,7 +181,8 @@ pb::StartRaft raft_configuration(const NodeOptions& options) {
     start.set_election_timeout_min_ms(options.election_timeout_ms);
     start.set_election_timeout_max_ms(options.election_timeout_max_ms);
     start.set_heartbeat_interval_ms(options.heartbeat_interval_ms);
-    start.set_election_priority(options.election_priority);
+    const bool leads_first = options.profile.metadata_drive() && options.election_priority != 0;
+    start.set_election_priority(options.election_priority + (leads_first ? kMetadataDrivePriority : 0));
     start.set_lease_reads(options.lease_reads);
     start.set_ask_to_rejoin(options.ask_to_rejoin);
     start.set_append_window(options.append_window);
@@ -304,6 +306,9 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     if (!options.search_address.empty()) status.set_search_url(str_cat(scheme, options.search_address));
     if (!options.s3_address.empty()) status.set_s3_url(str_cat(scheme, options.s3_address));
     status.set_s3_region(options.s3_region);
+    constexpr std::string_view kOnDrive = "/.sandstore/node";  // As apps/minio/server_directory.h lays a drive out.
+    if (const std::string& path = options.data_directory; path.ends_with(kOnDrive))
+        status.set_drive(escape_invalid_utf8(path.substr(0, path.size() - kOnDrive.size())));
     *status.mutable_node_profile() = profile_of_node(options);
     status.set_version(version_number());
     status.set_commit(version_commit());

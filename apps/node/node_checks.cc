@@ -71,6 +71,10 @@ void check_discovery(const NodeOptions& options, Problems* problems) {
                    "--masters is for nodes without the master role: set --roles, or list the masters in --peers");
     problems->when(options.single_node && (profile.no_master() || profile.no_data()),
                    "--replicator=noop runs a single node, which needs the master and data roles");
+    problems->when(profile.metadata_drive() && profile.host().empty(),
+                   "--metadata-drive needs --host, which names the machine that the drive is in");
+    problems->when(profile.metadata_drive() && (profile.no_data() || options.single_node),
+                   "--metadata-drive needs the data role, and other nodes to hold the chunks");
 }
 
 void check_elections(const NodeOptions& options, Problems* problems) {

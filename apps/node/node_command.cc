@@ -237,7 +237,7 @@ const CommandSpec& spec() {
                    {"etcd gateway", tls_module().etcd_api_flags},
                    group("Search", {&search_module()}, {}),
                    group("Discovery", {&discovery_module()},
-                         {"peers", "advertise", "rejoin_removed", "zone", "rack", "host", "zones", "racks"}),
+                         {"peers", "advertise", "rejoin_removed", "zone", "rack", "host", "metadata_drive", "zones", "racks"}),
                    group("Replication", {&replicator_module()}, {}),
                    group("Storage", {&chunk_store_module()},
                          {"snapshot_log_size",

@@ -28,6 +28,9 @@ DEFINE_string(rack, "", "rack of this node within its zone, which overrides --ra
 DEFINE_string(host, "",
               "name of this node's machine, if that runs a node for each drive: data then survives the loss of any two "
               "drives or any one host; empty: the node has a machine to itself");
+DEFINE_bool(metadata_drive, false,
+            "reserve this node's drive, an SSD beside spinning drives, for metadata: it is preferred for votes, tables, "
+            "buckets and search shards, and holds no chunks; needs --host");
 
 namespace sandstore {
 
@@ -85,6 +88,7 @@ void read_role_flags(NodeOptions* options) {
     options->profile.set_zone(FLAGS_zone);
     options->profile.set_rack(FLAGS_rack);
     options->profile.set_host(FLAGS_host);
+    options->profile.set_metadata_drive(FLAGS_metadata_drive);
     options->address = FLAGS_advertise.empty() ? advertised_address(options->listen) : FLAGS_advertise;
     options->rejoins_after_removal = FLAGS_rejoin_removed;
     options->masters = split_servers(FLAGS_masters);

@@ -1,6 +1,7 @@
 #include "net/tls/tls.h"
 
 #include <event2/bufferevent_ssl.h>
+#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <sys/stat.h>
@@ -46,6 +47,26 @@ std::string load_certificate(SSL_CTX* context, const TlsOptions& options) {
     return str_cat("cannot use the key ", options.key, " with the certificate ", options.certificate, ": ", problem);
 }
 
+// Without a chain in the certificate's file, OpenSSL builds and verifies one in every handshake. If that can only add
+// a root CA, which the other side must have already, leaving it out saves two fifths of the handshake's CPU time.
+void omit_root_from_chain(SSL_CTX* context) {
+    const STACK_OF(X509_OBJECT)* trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    for (int i = 0; i < sk_X509_OBJECT_num(trusted); ++i) {
+        X509* authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
+        if (authority != nullptr && X509_self_signed(authority, 1) != 1) return ERR_clear_error();
+    }
+    SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+}
+
+// The caller offers a key of its first group. Before OpenSSL 3.5, P-384 takes twenty times as long as the first two
+// here, and some systems list it first. The accepting node keeps its system's list, so a group that is excluded there is
+// never used. Later versions keep their own order, which begins with a post-quantum group.
+void offer_quick_key_exchange(SSL* ssl) {
+    constexpr unsigned long kPostQuantumVersion = 0x30500000;
+    if (OpenSSL_version_num() >= kPostQuantumVersion) return;
+    if (SSL_set1_groups_list(ssl, "X25519:P-256:P-384:P-521:X448") != 1) ERR_clear_error();
+}
+
 // Null, and a sentence in *error.
 ContextPointer make_context(const TlsOptions& options, const SSL_METHOD* method, int verify, int version_min,
                             std::string* error) {
@@ -83,6 +104,8 @@ std::shared_ptr<const Contexts> load(const TlsOptions& options, std::string* err
     if (options.certificate.empty()) return contexts;  // A client: nobody calls it.
     contexts->accepted = make_context(options, TLS_server_method(), SSL_VERIFY_PEER, TLS1_3_VERSION, error);
     if (!contexts->accepted) return nullptr;
+    omit_root_from_chain(contexts->dialled.get());
+    omit_root_from_chain(contexts->accepted.get());
     contexts->accepted_http = make_https_context(options, error);
     if (!contexts->accepted_http) return nullptr;
     TlsChannel::enable_alpn(contexts->accepted_http.get());
@@ -104,6 +127,7 @@ class Tls final : public Security {
         if (!context) return std::make_unique<Channel>(socket);
         SslPointer ssl(SSL_new(context.get()));
         if (side == Side::kDialled) {
+            offer_quick_key_exchange(ssl.get());
             SSL_set_connect_state(ssl.get());
         } else {
             SSL_set_accept_state(ssl.get());

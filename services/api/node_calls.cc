@@ -250,7 +250,7 @@ Answer get_status(Call& call) {
 }
 
 Answer get_nodes(Call& call) {
-    const pb::ClusterStatus status = co_await call.router.status(false);
+    const pb::ClusterStatus status = co_await call.api.named_status();
     co_return nodes_of(status);
 }
 

@@ -128,6 +128,7 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
         add_drain_notice(status, node, &problems);
         ++nodes;
         nodes_up += node["up"].asUInt();
+        if (node["metadata_drive"].asBool()) continue;
         total += node["disk_total_bytes"].asUInt64();
         free += node["disk_free_bytes"].asUInt64();
         data += node["chunk_bytes"].asUInt64();
@@ -155,7 +156,10 @@ Json::Value overview_of(const pb::ClusterStatus& status, bool is_read_only) {
     json["backup_has_losses"] = backup_s == kNoGoodBackupS;
     json["maintenance"] = copies.maintenance();
     // The leader's report, because the log cannot be read without a majority.
-    json["jobs"] = status_json(status)["copies"].get("jobs", Json::arrayValue);
+    Json::Value whole = status_json(status);
+    json["jobs"] = whole["copies"].get("jobs", Json::arrayValue);
+    json["hosts"] = whole["hosts"];
+    json["may_fail"] = whole["may_fail"];
     return json;
 }
 

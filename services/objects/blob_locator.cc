@@ -49,7 +49,7 @@ std::string BlobLocator::choose_voter() {
     PeerTable::Rank best = PeerTable::Rank::kRelayed;
     for (auto& [node, voter] : voters_) {
         const PeerTable::Rank rank = dispatcher.peers().rank_for_replicas(node);
-        if (rank > best || router_.world().is_down(node)) continue;
+        if (rank > best || router_.world().is_down(node) || dispatcher.peers().trails_metadata_drives(node)) continue;
         if (voter.is_avoided && router_.now_us() >= voter.next_probe_us) {
             voter.next_probe_us = router_.now_us() + kVoterProbeEveryUs;
             errands_.add(probe(node));

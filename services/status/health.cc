@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "services/status/maintenance.h"
 #include "services/status/problems.h"
@@ -39,11 +40,16 @@ ClusterHealth::Color ClusterHealth::search_color() const {
 
 Verdict node_serves(const pb::ClusterStatus& local_status, NodeUse use) {
     if (local_status.nodes().empty()) return {false, "the node did not report its status"};
-    for (const ReadyCheck& check : ready_checks(local_status.nodes(0))) {
-        const bool is_needed = use == NodeUse::kWrites || (check.name != "disk" && check.name != "chunks");
-        if (is_needed && !check.passed) return {false, check.detail};
+    std::string why;
+    for (const pb::NodeStatus& node : local_status.nodes()) {
+        const std::vector<ReadyCheck> checks = ready_checks(node);
+        const auto failed = std::ranges::find_if(checks, [use](const ReadyCheck& check) {
+            return !check.passed && (use == NodeUse::kWrites || (check.name != "disk" && check.name != "chunks"));
+        });
+        if (failed == checks.end()) return {true, "the node is ready"};
+        if (why.empty()) why = failed->detail;
     }
-    return {true, "the node is ready"};
+    return {false, why};
 }
 
 ClusterHealth health_of(const pb::ClusterStatus& status) {

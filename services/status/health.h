@@ -45,6 +45,7 @@ ClusterHealth health_of(const pb::ClusterStatus& status);
 
 // The verdict's part about one node, from the node's own status, for the checks that direct clients to it. Whenever it
 // says no, health_of() lists a problem of that node or the lack of a leader. Reads need no working local disk.
+// Of a host's status (ClusterStatusRequest.own_host), it says whether any node serves.
 enum class NodeUse : uint8_t { kReads, kWrites };
 Verdict node_serves(const pb::ClusterStatus& local_status, NodeUse use);
 

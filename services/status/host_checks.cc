@@ -27,7 +27,7 @@ bool is_on_one_machine(const LedCluster& cluster) {
 // In a cluster with labels, a node without one may share its machine with any other.
 std::string missing_label(const pb::RaftConfiguration& members) {
     if (!has_host_labels(members)) return "";
-    for (const std::string& id : data_nodes_of(members)) {
+    for (const std::string& id : range_nodes_of(members)) {
         if (profile_of(members, id).host().empty())
             return str_cat(id, " has no --host, so it is not known which nodes stop with it; label every data node");
     }
@@ -38,7 +38,7 @@ size_t host_count(const LedCluster& cluster) {
     if (is_on_one_machine(cluster)) return 1;
     const pb::RaftConfiguration& members = cluster.members();
     std::set<std::string> hosts;
-    for (const std::string& node : data_nodes_of(members))
+    for (const std::string& node : range_nodes_of(members))
         hosts.emplace(host_or_node(profile_of(members, node).host(), node));
     return hosts.size();
 }
@@ -54,6 +54,17 @@ std::map<std::string, std::set<std::string>> labeled_hosts(const pb::ClusterStat
         if (!node.host().empty() && members.contains(node.id())) hosts[node.host()].insert(node.id());
     }
     return hosts;
+}
+
+std::map<std::string, std::string> offline_directories(const pb::ClusterStatus& status) {
+    std::map<std::string, std::string> directories;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        for (const pb::ReportedProblem& report : node.problems()) {
+            if (report.kind() == pb::ReportedProblem::DRIVE_OFFLINE && !report.node_id().empty())
+                directories[report.node_id()] = report.subject();
+        }
+    }
+    return directories;
 }
 
 std::string host_label_of(const pb::ClusterStatus& status, std::string_view node_id) {
@@ -87,6 +98,12 @@ Verdict host_may_be_restarted(const pb::ClusterStatus& status, const std::string
             return {false, str_cat(node.id(), " could not start again: ", node.start_problem())};
     }
     return host_may_be_stopped(status, host);
+}
+
+Verdict own_host_may_be_restarted(const pb::ClusterStatus& status, std::string_view node_id) {
+    const std::string host = host_label_of(status, node_id);
+    if (host.empty()) return {false, "all nodes of the cluster stop with this server"};
+    return host_may_be_restarted(status, host);
 }
 
 std::optional<pb::FailureMargin> failure_margin(const pb::ClusterStatus& status) {
@@ -125,7 +142,8 @@ std::string broken_promise(const pb::ClusterStatus& status) {
     if (std::string problem = missing_label(cluster->members()); !problem.empty()) return problem;
     const std::optional<pb::FailureMargin> margin = failure_margin(status);
     if (!margin || margin->drives() < 0 || !members_down(status).empty() || !awaited_repairs(status).empty()) return "";
-    // A small cluster promises only what a majority of its nodes allows.
+    // A small cluster promises only what a majority of its nodes allows. Metadata drives take no chunks, and do not
+    // count.
     const size_t nodes = std::max<size_t>(data_nodes_of(cluster->members()).size(), 1);
     const auto promised =
         static_cast<int32_t>(std::min<size_t>(promised_failures(cluster->members()), (nodes - 1) / 2));

@@ -16,12 +16,19 @@ namespace sandstore {
 // The members with a --host label, up or down, by that label.
 std::map<std::string, std::set<std::string>> labeled_hosts(const pb::ClusterStatus& status);
 
+// The directories that the supervisors report as offline, by the node that last ran on each.
+std::map<std::string, std::string> offline_directories(const pb::ClusterStatus& status);
+
 // Without all nodes of this labeled host, every Raft group must keep a majority that is in sync, and all data must
 // stay readable.
 Verdict host_may_be_stopped(const pb::ClusterStatus& status, const std::string& host);
 
 // The same, and each of its nodes could start again (restart_check.h).
 Verdict host_may_be_restarted(const pb::ClusterStatus& status, const std::string& host);
+
+// The same for the host of a node that has a supervisor, which stops all of its nodes. Without a label, they are the
+// whole cluster.
+Verdict own_host_may_be_restarted(const pb::ClusterStatus& status, std::string_view node_id);
 
 // Returns the node's --host label, or "".
 std::string host_label_of(const pb::ClusterStatus& status, std::string_view node_id);

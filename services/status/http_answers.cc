@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <set>
 
 #include "runtime/text.h"
@@ -93,6 +94,39 @@ HttpAnswerText readyz(const pb::ClusterStatus& status, const std::string& self, 
     return ready_answer(checks, query);
 }
 
+// The supervisor gives new connections to the nodes that are ready, so the host is ready while one of them is.
+HttpAnswerText host_readyz(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
+    const auto own = std::ranges::find(status.nodes(), self, &pb::NodeStatus::id);
+    if (own == status.nodes().end()) return readyz(status, self, query);
+    const pb::NodeStatus* best = nullptr;
+    size_t drives = 0;
+    size_t ready = 0;
+    std::string reasons;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (node.host() != own->host()) continue;
+        ++drives;
+        const std::vector<ReadyCheck> checks = ready_checks(node);
+        if (!node.up() || ready_answer(checks, query).code == kServiceUnavailable) {
+            str_append(&reasons, "; ", node.id(), ": ", not_ready(node));
+            continue;
+        }
+        ++ready;
+        if (best == nullptr) best = &node;
+    }
+    if (best == nullptr) best = &*own;
+    std::vector<ReadyCheck> checks = ready_checks(*best);
+    checks.push_back({"drives", true, str_cat(ready, " of ", drives, " are ready", reasons), ready < drives});
+    if (query.contains("rollout")) {
+        const std::string hold = rollout_hold(status, best->id(), true);
+        checks.push_back({"rollout", hold.empty(), hold.empty() ? "ok" : hold});
+    }
+    std::vector<Problem> problems;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        if (node.host() == own->host()) std::ranges::move(known_feed_problems(node), std::back_inserter(problems));
+    }
+    return ready_answer(checks, query, problems);
+}
+
 HttpAnswerText readyz_failure(const std::string& error, const QueryParameters& query) {
     return ready_answer(ready_checks_of(nullptr, error), query);
 }
@@ -123,6 +157,11 @@ HttpAnswerText health(const pb::ClusterStatus& status, const std::string& self, 
                 margin.empty() ? "" : margin + "\n", survives.why == verdict.summary ? "" : survives.why + "\n"));
 }
 
+HttpAnswerText host_health(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) {
+    if (!query.contains("maintenance")) return health(status, self, query);
+    return verdict_answer(own_host_may_be_restarted(status, self), status, kPreconditionFailed);
+}
+
 HttpAnswerText health_failure(const std::string& error, const QueryParameters& query) {
     return text_answer(query.contains("maintenance") ? kPreconditionFailed : kServiceUnavailable, error + "\n");
 }
@@ -144,8 +183,8 @@ HttpAnswerText overview_answer(const pb::ClusterStatus& status, const std::strin
 }
 
 constexpr StatusRoute kRoutes[] = {
-    {"/readyz", true, readyz, readyz_failure},  {"/healthz", true, readyz, readyz_failure},
-    {"/health", false, health, health_failure}, {"/status", false, status_answer},
+    {"/readyz", true, readyz, readyz_failure, host_readyz},  {"/healthz", true, readyz, readyz_failure, host_readyz},
+    {"/health", false, health, health_failure, host_health}, {"/status", false, status_answer},
     {"/history", false, history_answer},        {"/events", false, events_answer},
     {"/overview", false, overview_answer},
 };

@@ -9,6 +9,7 @@
 #include "runtime/text/percent.h"
 #include "services/http/csrf.h"
 #include "services/http/route_table.h"
+#include "services/status/host_voice.h"
 #include "services/status/page_files.h"
 
 namespace sandstore {
@@ -182,37 +183,56 @@ Task<HttpAnswerText> HttpServer::answer(HttpExchange& exchange) {
     if (!head.only_reads()) co_return wrong_method("GET", "GET, HEAD");
     if (file != nullptr) co_return file_answer(*file, head);
     if (path == "/livez") co_return HttpAnswerText{kOk, kTextType, "ok\n"};
+    if (path == "/metrics" && voice_ != nullptr) {
+        exchange.welcome();
+        std::string text = co_await voice_->metrics();
+        co_return HttpAnswerText{kOk, kPrometheus, std::move(text)};
+    }
     if (path == "/metrics") co_return HttpAnswerText{kOk, kPrometheus, host_.metrics().render()};
     co_return co_await answer_status(exchange, *route);
 }
 
 Task<HttpAnswerText> HttpServer::answer_status(HttpExchange& exchange, const StatusRoute& route) {
     QueryParameters query = query_of(exchange.head().query());
-    if (passed_rollout_) query.erase("rollout");
+    const bool asks_rollout = route.local && query.contains("rollout") && !query.contains("exclude");
+    if (passed_rollout_ || (voice_ != nullptr && voice_->has_passed_rollout())) query.erase("rollout");
     pb::ClusterStatusRequest question;
     std::string problem;
     if (!question_of(route, query, &question, &problem)) co_return error_answer(kBadRequest, problem);
     exchange.welcome();
-    if (options_.before_maintenance_check && query.contains("maintenance"))
+    if (query.contains("maintenance") && voice_ != nullptr) {
+        co_await voice_->check_next_starts();
+    } else if (query.contains("maintenance") && options_.before_maintenance_check) {
         co_await options_.before_maintenance_check();
-    const bool is_rollout = route.local && query.contains("rollout") && !query.contains("exclude");
-    const std::string s3 = api_ == nullptr ? "" : api_->s3_origin(exchange);
+    }
+    // A node that is ready need not ask the others of its host.
+    const bool may_ask_host = voice_ != nullptr && question.local();
+    question.set_own_host(may_ask_host && query.contains("verbose"));
+    HttpAnswerText text = co_await ask_and_answer(route, question, query);
+    if (text.code != kOk && may_ask_host && !question.own_host()) {
+        question.set_own_host(true);
+        text = co_await ask_and_answer(route, question, query);
+    }
+    if (const std::string s3 = api_ == nullptr ? "" : api_->s3_origin(exchange); !s3.empty())
+        str_append(&text.headers, "X-Sandstore-S3: ", s3, "\r\n");
+    if (!asks_rollout || text.code != kOk) co_return text;
+    passed_rollout_ = true;
+    if (voice_ != nullptr) co_await voice_->announce_rollout();
+    co_return text;
+}
+
+Task<HttpAnswerText> HttpServer::ask_and_answer(const StatusRoute& route, pb::ClusterStatusRequest question, QueryParameters query) {
+    const auto answer = voice_ != nullptr && route.host_answer != nullptr ? route.host_answer : route.answer;
     const Awaited<HttpAnswerText> answered;
     // The status is valid only during this callback, which may outlive the request and the server.
     ask_status_(
-        std::move(question), [&route, self = node_id_, query = std::move(query), s3, done = answered.callback()](
+        std::move(question), [&route, answer, self = node_id_, query = std::move(query), done = answered.callback()](
                                  const pb::ClusterStatus* status, const std::string& error) {
-            if (status == nullptr || status->status().code() != pb::STATUS_OK) {
-                const std::string& why = status == nullptr ? error : status->status().message();
-                return done(route.failure == nullptr ? error_answer(kUnavailable, why) : route.failure(why, query));
-            }
-            HttpAnswerText text = route.answer(*status, self, query);
-            if (!s3.empty()) str_append(&text.headers, "X-Sandstore-S3: ", s3, "\r\n");
-            done(std::move(text));
+            if (status != nullptr && status->status().code() == pb::STATUS_OK) return done(answer(*status, self, query));
+            const std::string& why = status == nullptr ? error : status->status().message();
+            done(route.failure == nullptr ? error_answer(kUnavailable, why) : route.failure(why, query));
         });
-    HttpAnswerText text = co_await answered;
-    if (is_rollout && text.code == kOk) passed_rollout_ = true;
-    co_return text;
+    co_return co_await answered;
 }
 
 Task<> HttpServer::send(HttpExchange& exchange, HttpAnswerText answer) {

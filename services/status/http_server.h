@@ -24,6 +24,8 @@
 
 namespace sandstore {
 
+class HostVoice;
+
 // Asks this node's StatusService; `done` is called once, with a status or (null) with a sentence.
 using StatusDone = std::function<void(const pb::ClusterStatus* status, std::string error)>;
 using AskStatus = std::function<void(pb::ClusterStatusRequest question, StatusDone done)>;
@@ -86,6 +88,7 @@ class HttpServer {
     using OpenRoute = std::function<Task<HttpAnswerText>(HttpExchange&, const std::string& body)>;
     void add_open_route(std::string path, OpenRoute route) { open_routes_[std::move(path)] = std::move(route); }
     void set_api(HttpApi* api) { api_ = api; }
+    void set_voice(HostVoice* voice) { voice_ = voice; }  // From then on, metrics and probes describe the host.
     void mount(Mount mount);
     AskStatus& ask_status() { return ask_status_; }  // To wrap it.
     // Call this before the API or the mounted front end is destroyed.
@@ -97,6 +100,7 @@ class HttpServer {
     std::optional<HttpAnswerText> refusal_of(HttpExchange& exchange) const;
     Task<HttpAnswerText> answer(HttpExchange& exchange);
     Task<HttpAnswerText> answer_status(HttpExchange& exchange, const StatusRoute& route);
+    Task<HttpAnswerText> ask_and_answer(const StatusRoute& route, pb::ClusterStatusRequest question, QueryParameters query);
     Task<> send(HttpExchange& exchange, HttpAnswerText answer);
 
     PortHost& host_;
@@ -104,6 +108,7 @@ class HttpServer {
     AskStatus ask_status_;
     const HttpServerOptions options_;
     HttpApi* api_ = nullptr;
+    HostVoice* voice_ = nullptr;
     std::map<std::string, HttpHandler, std::less<>> handlers_;
     std::map<std::string, OpenRoute, std::less<>> open_routes_;
     Mount mount_;

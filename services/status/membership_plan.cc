@@ -178,7 +178,7 @@ class MembershipPlanner {
         if (is_cancelled()) return cancelled();
         if (std::optional<MembershipStep> first = keep_a_voter()) return first;
         if (!goal_.force) {
-            if (ranges_on(cluster_.status, node_).shards() > 0 && data_nodes_of(members_) == std::set{node_}) {
+            if (ranges_on(cluster_.status, node_).shards() > 0 && range_nodes_of(members_) == std::set{node_}) {
                 return step(Kind::kImpossible,
                             str_cat("cannot remove ", node_, ": it is the last data node and holds search shards. ",
                                     "Add a data node, or use --force to accept the loss"));

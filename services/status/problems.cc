@@ -9,6 +9,7 @@
 #include "runtime/peer_table.h"
 #include "runtime/text.h"
 #include "services/status/feed_status.h"
+#include "services/status/host_checks.h"
 #include "services/status/maintenance.h"
 #include "services/status/procedure_problems.h"
 #include "services/status/readiness.h"
@@ -163,6 +164,17 @@ class NodeProblems {
         }
     }
 
+    // All nodes of the host report it alike, and other hosts have directories of the same name.
+    void add_offline_drive(const pb::ReportedProblem& report) {
+        const auto is_elsewhere = [this](const pb::NodeProfile& other) { return !other.host().empty() && other.host() != node_.host(); };
+        const bool has_other_hosts = std::ranges::any_of(node_.raft().configuration().profiles(), is_elsewhere);
+        Problem& problem = add("drive_offline", str_cat("the drive ", report.subject(), has_other_hosts ? str_cat(" of host ", node_.host()) : "", " is offline: ", report.detail()),
+            "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
+            "may be waiting for the others. See docs/operations/drives.md.");
+        problem.is_critical = true;
+        if (!report.node_id().empty()) problem.node = report.node_id();
+    }
+
     void add_reported(const pb::ReportedProblem& report) {
         switch (report.kind()) {
             case pb::ReportedProblem::SERVICE_ERRORS:
@@ -176,10 +188,7 @@ class NodeProblems {
                     "Check the provider; the node's log gives the cause. Existing keys and sessions still work.");
                 break;
             case pb::ReportedProblem::DRIVE_OFFLINE:
-                add("drive_offline", str_cat("the drive ", report.subject(), " is offline: ", report.detail()),
-                    "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
-                    "may be waiting for the others. See docs/operations/drives.md.")
-                    .is_critical = true;
+                add_offline_drive(report);
                 break;
             case pb::ReportedProblem::REDUNDANCY_UNMET:
                 add("redundancy_unmet", report.detail(),
@@ -224,6 +233,20 @@ const char* advice_when_unavailable(const pb::ClusterStatus& status) {
     return "Start the nodes that are down, and check the network. Ask the other nodes too: this one may be cut off. "
            "See "
            "docs/operations/troubleshooting.md.";
+}
+
+std::string advice_when_down(const pb::ClusterStatus& status, const pb::NodeStatus& node) {
+    const auto is_neighbor = [&node](const pb::NodeStatus& other) {
+        return !node.host().empty() && other.host() == node.host() && other.id() != node.id();
+    };
+    const auto is_neighbor_up = [&](const pb::NodeStatus& other) { return is_neighbor(other) && (other.up() || other.slow()); };
+    if (std::ranges::any_of(status.nodes(), is_neighbor) && std::ranges::none_of(status.nodes(), is_neighbor_up)) {
+        return str_cat("All nodes of host ", node.host(), " are down: start it, or check its network. If it is permanently lost, drain and remove its nodes.");
+    }
+    const auto directories = offline_directories(status);
+    if (const auto offline = directories.find(node.id()); offline != directories.end())
+        return str_cat("Its drive, ", offline->second, ", is offline. The node starts when that is mounted or replaced.");
+    return "Start the node. If it is permanently lost, drain it and then remove it.";
 }
 
 void add_problems_of_cluster(const pb::ClusterStatus& status, const pb::CopiesReport& copies,
@@ -288,7 +311,7 @@ std::vector<Problem> problems_of(const pb::ClusterStatus& status) {
         if (!node.up()) {
             all.push_back({"node_down", false, node.id(),
                            node.id() + (node.slow() ? " is not responding in time" : " is down"),
-                           "Start the node. If it is permanently lost, drain it and then remove it."});
+                           advice_when_down(status, node)});
             continue;
         }
         if (const std::string why = not_ready(node, "probation"); !why.empty() && !status.leader_id().empty()) {

@@ -4,6 +4,7 @@
 
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
+#include "services/status/host_checks.h"
 #include "services/status/maintenance.h"
 #include "services/status/readiness.h"
 
@@ -49,7 +50,7 @@ bool is_longest_running(const pb::ClusterStatus& status, const pb::NodeStatus& s
 
 }  // namespace
 
-std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self) {
+std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self, bool by_hosts) {
     const pb::NodeStatus* own = status_line(status, self);
     if (own == nullptr) return "the node did not report its status";
     if (own->uptime_us() >= kRolloutPatienceUs && is_longest_running(status, *own)) return "";
@@ -57,8 +58,14 @@ std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self)
     if (leader == nullptr || !leader->up()) return "the cluster has no leader";
     if (own->copies() != 0 && is_uncounted(*leader, self)) return "the leader has not counted this node's chunks yet";
     if (is_at_rest(status, *leader)) return "";
+    for (const auto& [host, nodes] : labeled_hosts(status)) {
+        if (!by_hosts || host == own->host()) continue;
+        const Verdict verdict = host_may_be_stopped(status, host);
+        if (!verdict.yes) return str_cat("host ", host, " cannot be stopped yet: ", verdict.why);
+    }
     for (const std::string& id : members_of(leader->raft().configuration())) {
-        if (id == self || status_line(status, id) == nullptr) continue;
+        const pb::NodeStatus* node = status_line(status, id);
+        if (id == self || node == nullptr || (by_hosts && node->host() == own->host())) continue;
         const Verdict verdict = may_be_stopped(status, id);
         if (!verdict.yes) return str_cat(id, " cannot be stopped yet: ", verdict.why);
     }

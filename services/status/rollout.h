@@ -20,6 +20,7 @@ inline constexpr uint64_t kRolloutPatienceUs = 30'000'000;
 //   without replicas, will do so however long the rollout waits.
 // - No ready node with the same roles has been up for longer. A rollout then has no next node, and without this
 //   exception one lost member would keep all restarted nodes unready.
-std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self);
+// With `by_hosts`, the rollout restarts whole hosts, so each of the others must be able to stop as a whole.
+std::string rollout_hold(const pb::ClusterStatus& status, std::string_view self, bool by_hosts = false);
 
 }  // namespace sandstore

@@ -20,6 +20,7 @@ std::string why_without_copies(const pb::RaftConfiguration& root) {
     if (root.feature_level() < feature::kStandbyCopies) {
         return "it stores only metadata until you run `sandstore cluster raise-features`";
     }
+    if (profile_of(root, root.standby()).metadata_drive()) return "it stores only metadata, as a --metadata-drive";
     return profile_of(root, root.standby()).no_data() ? "it stores only metadata, because it lacks the data role"
                                                       : "it stores only metadata, because it is drained";
 }

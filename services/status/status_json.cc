@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <map>
 
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
@@ -247,6 +248,8 @@ Json::Value node_json(const pb::NodeStatus& node) {
     json["zone"] = node.zone();
     json["rack"] = node.rack();
     json["host"] = node.host();
+    json["drive"] = node.drive();
+    json["metadata_drive"] = node.node_profile().metadata_drive();
     json["roles"] = roles_text(node.node_profile());
     json["storage_tier"] = node.node_profile().tier();
     json["max_shards"] = node.node_profile().max_shards();
@@ -412,6 +415,24 @@ Json::Value tolerance_json(const pb::RaftConfiguration& members) {
     return json;
 }
 
+// Every node of a host reports the same ones.
+static Json::Value offline_drives_json(const pb::ClusterStatus& status, const std::string& host) {
+    std::map<std::string, const pb::ReportedProblem*> reports;
+    for (const pb::NodeStatus& node : status.nodes()) {
+        for (const pb::ReportedProblem& report : node.problems()) {
+            if (node.host() == host && report.kind() == pb::ReportedProblem::DRIVE_OFFLINE) reports[report.subject()] = &report;
+        }
+    }
+    Json::Value json(Json::arrayValue);
+    for (const auto& [directory, report] : reports) {
+        Json::Value& drive = json.append(Json::objectValue);
+        drive["directory"] = directory;
+        drive["node"] = report->node_id();
+        drive["reason"] = report->detail();
+    }
+    return json;
+}
+
 static void add_hosts(const pb::ClusterStatus& status, Json::Value* json) {
     Json::Value& hosts = (*json)["hosts"] = Json::Value(Json::arrayValue);
     for (const auto& [name, nodes] : labeled_hosts(status)) {
@@ -419,6 +440,7 @@ static void add_hosts(const pb::ClusterStatus& status, Json::Value* json) {
         host["name"] = name;
         for (const std::string& node : nodes) host["nodes"].append(node);
         host["may_be_stopped"] = verdict_json(host_may_be_restarted(status, name));
+        host["offline_drives"] = offline_drives_json(status, name);
     }
     Json::Value& may_fail = (*json)["may_fail"];
     const std::optional<pb::FailureMargin> margin = failure_margin(status);
