@@ -121,8 +121,10 @@ void Link::on_dialed(Dialer::Result result) {
     }
     // Each refusal costs both nodes a TLS handshake, and the peer calls this node as soon as it has started.
     const bool is_peer_starting = result.reply.status().code() == pb::STATUS_UNAVAILABLE;
-    starting_backoff_us_ =
-        is_peer_starting ? std::clamp(2 * starting_backoff_us_, kStartingRetryFactor * options_.retry_min_us, kStartingRetryFactorMax * options_.retry_min_us) : 0;
+    starting_backoff_us_ = is_peer_starting
+                               ? std::clamp(2 * starting_backoff_us_, kStartingRetryFactor * options_.retry_min_us,
+                                            kStartingRetryFactorMax * options_.retry_min_us)
+                               : 0;
     if (!result.connection) return dial_failed(result.error, result.peer_absent);
     server_storage_ = result.reply.storage();
     if (names_.ousted_storages.contains(server_storage_)) {

@@ -9,7 +9,8 @@ namespace sandstore {
 
 std::string standby_with_copies(const pb::RaftConfiguration& root) {
     const std::string& standby = root.standby();
-    const bool gets_copies = root.feature_level() >= feature::kStandbyCopies && stores_chunks(profile_of(root, standby)) &&
+    const bool gets_copies = root.feature_level() >= feature::kStandbyCopies &&
+                             stores_chunks(profile_of(root, standby)) &&
                              std::ranges::count(root.leaving(), standby) == 0;
     return gets_copies ? standby : "";
 }

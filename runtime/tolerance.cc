@@ -23,7 +23,8 @@ uint32_t promised_failures(const pb::RaftConfiguration& configuration) {
 size_t metadata_replicas(const pb::RaftConfiguration& configuration) {
     const size_t promised = promised_failures(configuration);
     if (promised == 0) return kRootVotersWanted;
-    const size_t nodes = std::max<size_t>(pool_size(expected_nodes(configuration), range_pool(configuration)), kRootVotersWanted);
+    const size_t nodes =
+        std::max<size_t>(pool_size(expected_nodes(configuration), range_pool(configuration)), kRootVotersWanted);
     return 2 * std::min(promised, (nodes - 1) / 2) + 1;
 }
 

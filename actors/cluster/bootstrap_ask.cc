@@ -64,7 +64,8 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (answer.status().code() != pb::STATUS_OK) return first_member_failed(answer.status().message(), context);
     // One that has only just begun may be about to find out that it is in the wrong place itself.
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
-        if (++leaderless_answers_ >= kLeaderlessAnswersMax && asking_rounds_ % kRoundsPerFullRound != 0) to_ask_.resize(1);
+        if (++leaderless_answers_ >= kLeaderlessAnswersMax && asking_rounds_ % kRoundsPerFullRound != 0)
+            to_ask_.resize(1);
         return first_member_failed("no leader is known yet", context);
     }
     if (node_.cluster_id().empty() && !node_.new_cluster_id().empty() &&

@@ -197,7 +197,8 @@ void Balancer::on_census(const Message& message, Context& context) {
     if (inputs != judged_) {
         judged_ = std::move(inputs);
         report_ = judge_groups(groups_, nodes, message->groups_census(), policy_);
-        report_.set_voters_exposure(voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes, members_));
+        report_.set_voters_exposure(
+            voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes, members_));
     }
     pb::GroupsReport report = report_;
     if (!members_.standby().empty()) {

@@ -105,7 +105,8 @@ void GroupHost::spread_leaders(Context& context) {
     if (context.now_us() - spread_at_us_ < kSpreadEveryUs) return;
     spread_at_us_ = context.now_us();
     pass_on_witness_leads(context);
-    for (const GroupPulse::HandOver& move : pulse_.too_many(settings_->node_id(), led_, wanted_, kSpreadAtOnce, peers_)) {
+    for (const GroupPulse::HandOver& move :
+         pulse_.too_many(settings_->node_id(), led_, wanted_, kSpreadAtOnce, peers_)) {
         if (peers_.view().slow_sync_us() > 0 || peers_.rank_for_replicas(move.node) > PeerTable::Rank::kHealthy)
             continue;
         pb::TransferLeadership transfer;

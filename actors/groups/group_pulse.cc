@@ -31,8 +31,8 @@ std::vector<std::string> GroupPulse::newly_silent(uint64_t now_us, uint64_t pati
 }
 
 std::vector<GroupPulse::HandOver> GroupPulse::too_many(const std::string& self, const std::set<uint32_t>& led,
-                                                       const std::map<uint32_t, pb::Group>& groups,
-                                                       size_t at_most, const PeerTable& peers) const {
+                                                       const std::map<uint32_t, pb::Group>& groups, size_t at_most,
+                                                       const PeerTable& peers) const {
     std::map<std::string, uint32_t> counts;
     for (const auto& [node, neighbour] : neighbours_) {
         if (!neighbour.is_silent) counts[node] = neighbour.led;
@@ -45,7 +45,9 @@ std::vector<GroupPulse::HandOver> GroupPulse::too_many(const std::string& self, 
         if (is_fast == is_own_drive_fast) return count.second + 2 <= own;
         return is_fast && count.second < kWantsNoLeadership;
     };
-    const auto rank = [&](const std::string& node) { return std::pair(!peers.is_metadata_drive(node), counts.at(node)); };
+    const auto rank = [&](const std::string& node) {
+        return std::pair(!peers.is_metadata_drive(node), counts.at(node));
+    };
     if (std::ranges::none_of(counts, should_take_over)) return moves;
     for (const uint32_t id : led) {
         const auto group = groups.find(id);

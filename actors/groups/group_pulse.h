@@ -41,7 +41,8 @@ class GroupPulse {
         std::string node;
     };
     std::vector<HandOver> too_many(const std::string& self, const std::set<uint32_t>& led,
-                                   const std::map<uint32_t, pb::Group>& groups, size_t at_most, const PeerTable& peers = {}) const;
+                                   const std::map<uint32_t, pb::Group>& groups, size_t at_most,
+                                   const PeerTable& peers = {}) const;
 
  private:
     std::map<std::string, Neighbour> neighbours_;

@@ -61,7 +61,7 @@ class GroupsJudge {
           data_nodes_(nodes_for_tables(members)),
           masters_(nodes_for_catalog(members)),
           demanded_(policy.replicas),
- range_pool_(policy.pool) {
+          range_pool_(policy.pool) {
         for (const pb::GroupsCensus::Node& line : census.nodes()) {
             CensusNode& node = census_[line.node_id()];
             node.line = &line;

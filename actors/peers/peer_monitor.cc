@@ -178,7 +178,8 @@ bool PeerMonitor::Peer::is_well() const {
 
 // While this node is unwell, and when its condition changes, it needs to reach all peers at once.
 void PeerMonitor::plan_probes() {
-    const size_t period = std::clamp<size_t>((peers_.size() + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
+    const size_t period =
+        std::clamp<size_t>((peers_.size() + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
     const bool has_news =
         std::exchange(announced_condition_, condition_.SerializeAsString()) != condition_.SerializeAsString();
     uint64_t turn = rounds_;

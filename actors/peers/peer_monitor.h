@@ -44,7 +44,7 @@ class PeerMonitor final : public Actor {
         bool takes_probes = false;
         bool is_silent = false;  // Until both connections answer again, or a new one is made.
         uint32_t unanswered_rounds = 0;
-        bool rests = false;  // It is not probed in this round.
+        bool rests = false;   // It is not probed in this round.
         pb::PeerProbe reply;  // The last one over the control connection.
         pb::NodeCondition condition;
         RecentSamples round_trips;

@@ -82,8 +82,7 @@ struct Layout {
     // among the metadata drives.
     using Cost = std::tuple<Crowding, bool, bool>;
     Cost cost(const Location& location, const Locations& others) const {
-        return {rule.crowding(location, others),
-                !policy.majority_host.empty() && location.host != policy.majority_host,
+        return {rule.crowding(location, others), !policy.majority_host.empty() && location.host != policy.majority_host,
                 is_second_choice(location)};
     }
     bool is_second_choice(const Location& location) const {
@@ -93,8 +92,8 @@ struct Layout {
     const RangePolicy& policy;
     Loads loads;
     SpreadRule rule;
-    std::vector<Target> targets;  // Homes that are up, fewest replicas first; a few of each domain.
-    size_t hosts = 0;             // Of the targets.
+    std::vector<Target> targets;                      // Homes that are up, fewest replicas first; a few of each domain.
+    size_t hosts = 0;                                 // Of the targets.
     std::set<std::string_view> metadata_drives = {};  // Those that are homes.
 };
 
@@ -118,7 +117,8 @@ Layout layout_of(GroupList groups, const GroupNodes& nodes, const RangePolicy& p
     std::map<std::tuple<std::string_view, std::string_view, std::string_view, bool>, size_t> seen;
     for (const Layout::Target& home : homes) {
         const Location& at = home.location;
-        if (++seen[{at.zone, at.rack, at.host, layout.is_second_choice(at)}] <= kTargetsPerDomainMax) layout.targets.push_back(home);
+        if (++seen[{at.zone, at.rack, at.host, layout.is_second_choice(at)}] <= kTargetsPerDomainMax)
+            layout.targets.push_back(home);
     }
     Locations targets;
     for (const Layout::Target& target : layout.targets) targets.push_back(target.location);
@@ -302,7 +302,8 @@ std::optional<GroupMove> spread_out(const pb::Group& group, const GroupNodes& no
     }
     if (from == nullptr) return std::nullopt;
     if (where.empty() && layout.is_second_choice(*from) && !layout.is_second_choice(*to))
-        return move_of(group, std::string(from->node), std::string(to->node), str_cat(to->node, " is a metadata drive"));
+        return move_of(group, std::string(from->node), std::string(to->node),
+                       str_cat(to->node, " is a metadata drive"));
     return move_of(group, std::string(from->node), std::string(to->node),
                    where.empty() ? std::string("two of its replicas share a host")
                                  : str_cat(count, " of its ", replicas.size(), " replicas are ", where));

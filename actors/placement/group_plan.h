@@ -28,8 +28,8 @@ struct GroupNode {
     bool is_data = true;
     bool has_search = true;
     std::string tier = {};
-    uint32_t max_shards = 0;  // 0: no limit.
-    std::string host = {};    // Empty: the node has a host to itself.
+    uint32_t max_shards = 0;         // 0: no limit.
+    std::string host = {};           // Empty: the node has a host to itself.
     bool is_metadata_drive = false;  // Preferred among the nodes that spread a group equally well.
     void set_profile(const pb::NodeProfile& profile);
     Location location(std::string_view id) const { return {id, zone, rack, host}; }

@@ -217,7 +217,8 @@ std::string ShardPlanner::best_data_node(const Draft& draft) const {
     std::tuple<Crowding, bool, size_t, size_t> best_rank;
     for (const auto& [id, node] : nodes_) {
         if (!node.is_up || !draft.suits(node, false) || !has_room(id) || draft.has(id)) continue;
-        const std::tuple rank(draft.crowding(id, true), !node.is_metadata_drive, load_of_index(id, draft.shard()), loads_.at(id).data);
+        const std::tuple rank(draft.crowding(id, true), !node.is_metadata_drive, load_of_index(id, draft.shard()),
+                              loads_.at(id).data);
         if (!best.empty() && rank >= best_rank) continue;
         best = id;
         best_rank = rank;
@@ -230,7 +231,8 @@ std::string ShardPlanner::best_witness(const Draft& draft) const {
     std::tuple<Crowding, bool, bool, bool, size_t> best_rank;
     for (const auto& [id, node] : nodes_) {
         if (!node.is_up || node.is_full || !draft.suits(node, true) || draft.has(id)) continue;
-        const std::tuple rank(draft.crowding(id, false), !node.is_metadata_drive, !node.is_master, node.is_data, loads_.at(id).witnesses);
+        const std::tuple rank(draft.crowding(id, false), !node.is_metadata_drive, !node.is_master, node.is_data,
+                              loads_.at(id).witnesses);
         if (!best.empty() && rank >= best_rank) continue;
         best = id;
         best_rank = rank;
@@ -379,8 +381,9 @@ std::optional<GroupMove> ShardPlanner::remove_data(const pb::Group& shard) const
     const std::string& worst = *std::ranges::max_element(data, {}, [&](const std::string& id) {
         const GroupNode& node = node_in(nodes_, id);
         const bool is_known = loads_.contains(id);
-        return std::tuple(!may_keep(node, false), !draft.suits(node, false), !node.is_up, draft.crowding(id, true), !node.is_metadata_drive,
-                          is_known ? load_of_index(id, shard) : 0, is_known ? loads_.at(id).data : 0);
+        return std::tuple(!may_keep(node, false), !draft.suits(node, false), !node.is_up, draft.crowding(id, true),
+                          !node.is_metadata_drive, is_known ? load_of_index(id, shard) : 0,
+                          is_known ? loads_.at(id).data : 0);
     });
     // A node that leaves goes without a successor only if the cluster has no node left to be one.
     const bool leaves = !may_keep(node_in(nodes_, worst), false);

@@ -77,8 +77,9 @@ class VotePlanner {
         for (const Location& spare : spares_) {
             if (std::ranges::count(others, spare.node, &Location::node) > 0) continue;
             const bool is_elsewhere = host.empty() || spare.host != host || planted("vote-leaves-its-host");
-            const std::tuple rank(rule.crowding(spare, others), has_majority_host_ && is_elsewhere, !node_at(spare).is_metadata_drive, is_elsewhere, !lists(members_.recruits(), spare.node),
-                                  !lists(members_.candidates(), spare.node));
+            const std::tuple rank(rule.crowding(spare, others), has_majority_host_ && is_elsewhere,
+                                  !node_at(spare).is_metadata_drive, is_elsewhere,
+                                  !lists(members_.recruits(), spare.node), !lists(members_.candidates(), spare.node));
             if (best != nullptr && rank >= best_rank) continue;
             best = &spare;
             best_rank = rank;
@@ -124,7 +125,8 @@ class VotePlanner {
 
     // `cluster replace` adds a learner before it drains the voter, and moves the vote itself.
     std::optional<VoteGoal> replace_draining() const {
-        if (std::ranges::any_of(members_.learners(), [this](const auto& id) { return is_operators_learner(members_, id); }))
+        if (std::ranges::any_of(members_.learners(),
+                                [this](const auto& id) { return is_operators_learner(members_, id); }))
             return std::nullopt;
         for (const Location& seat : seats_) {
             if (!node_at(seat).is_leaving) continue;

@@ -26,7 +26,6 @@
 #include "runtime/flag_environment.h"
 #include "runtime/text.h"
 #include "runtime/text/escape_utf8.h"
-#include "services/status/host_voice.h"
 #include "services/api/cluster_api.h"
 #include "services/feed/jobs/service.h"
 #include "services/objects/blob_registration.h"
@@ -34,6 +33,7 @@
 #include "services/s3/bucket_usage.h"
 #include "services/s3/gateway.h"
 #include "services/s3/website.h"
+#include "services/status/host_voice.h"
 #include "services/status/http_server.h"
 
 DECLARE_string(cluster_key_file);
@@ -53,9 +53,10 @@ DEFINE_string(s3_domain, "",
               "domain for virtual-hosted-style requests (BUCKET.DOMAIN); path-style requests always work");
 DEFINE_string(s3_inline_size, "4KiB",
               "objects up to this size are stored inline: one round trip and one fsync; 0: only empty objects");
-DEFINE_string(s3_inline_memory, "auto",
-              "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes; "
-              "auto: 1/32 of the disk of --data-dir (1/4 of a --metadata-drive), at least 256MiB; 0: never inline larger ones");
+DEFINE_string(
+    s3_inline_memory, "auto",
+    "once the rows of all buckets on this node reach this size, inline only objects of up to 256 bytes; "
+    "auto: 1/32 of the disk of --data-dir (1/4 of a --metadata-drive), at least 256MiB; 0: never inline larger ones");
 DEFINE_string(s3_reclaim_delay, "10m", "how long overwritten and deleted content is kept for downloads in progress");
 DEFINE_string(s3_journal_size, "16MiB",
               "how many bytes of changes a key range or directory keeps for each new webhook or replication rule");
@@ -104,7 +105,8 @@ s3::World world_of(const NodeDoors& node) {
 
 uint64_t inline_memory_bytes() {
     if (const std::optional<uint64_t> given = parse_size(FLAGS_s3_inline_memory)) return *given;
-    return default_inline_limit(disk_capacity(flag_value("data_dir")), parse_size(flag_value("state_memory")) != 0, flag_value("metadata_drive") == "true");
+    return default_inline_limit(disk_capacity(flag_value("data_dir")), parse_size(flag_value("state_memory")) != 0,
+                                flag_value("metadata_drive") == "true");
 }
 
 s3::StoreOptions store_options() {
@@ -204,7 +206,9 @@ std::shared_ptr<WebSessions> sessions_of(const NodeDoors& node, const s3::Gatewa
 // Null unless the node shares its ports with the others of its host.
 std::unique_ptr<HostVoice> voice_of_host(const NodeDoors& node) {
     if (minio_mode().supervisor < 0) return nullptr;
-    return std::make_unique<HostVoice>(node.runtime.dispatcher(), HostVoice::Options{escape_invalid_utf8(minio_mode().directory), {}, node.http.before_maintenance_check()});
+    return std::make_unique<HostVoice>(
+        node.runtime.dispatcher(),
+        HostVoice::Options{escape_invalid_utf8(minio_mode().directory), {}, node.http.before_maintenance_check()});
 }
 
 struct Doors {
@@ -213,7 +217,9 @@ struct Doors {
           store(world_of(node), store_options()),
           gateway(store, with_feeds(gateway_options(node), node, store)),
           voice(voice_of_host(node)),
-          minio_routes(node.runtime.base(), gateway, voice ? std::bind_front(&HostVoice::check_next_starts, voice.get()) : node.http.before_maintenance_check()) {
+          minio_routes(node.runtime.base(), gateway,
+                       voice ? std::bind_front(&HostVoice::check_next_starts, voice.get())
+                             : node.http.before_maintenance_check()) {
         http.set_voice(voice.get());
         std::string address;
         if (!FLAGS_s3_listen.empty()) {
@@ -243,7 +249,10 @@ struct Doors {
             drive_link.emplace(keep_drive_link(store.router(), http, [this] { return minio_routes.is_starting(); }));
     }
     Doors(const Doors&) = delete;
-    ~Doors() { http.close_connections(); http.set_voice(nullptr); }
+    ~Doors() {
+        http.close_connections();
+        http.set_voice(nullptr);
+    }
 
     void open_websites(const NodeDoors& node) {
         HttpDoor::Options options = door_options(node);

@@ -13,7 +13,6 @@
 #include <stdexcept>
 #include <utility>
 
-#include "actors/raft/raft_options.h"
 #include "actors/chunk/chunk_key.h"
 #include "actors/chunk/chunk_service.h"
 #include "actors/chunk/repair_budget.h"
@@ -30,6 +29,7 @@
 #include "actors/peers/peer_monitor.h"
 #include "actors/placement/mover.h"
 #include "actors/raft/feature_level.h"
+#include "actors/raft/raft_options.h"
 #include "actors/root/file_state_machine.h"
 #include "actors/status/status_service.h"
 #include "actors/stripe/coder.h"

@@ -28,9 +28,10 @@ DEFINE_string(rack, "", "rack of this node within its zone, which overrides --ra
 DEFINE_string(host, "",
               "name of this node's machine, if that runs a node for each drive: data then survives the loss of any two "
               "drives or any one host; empty: the node has a machine to itself");
-DEFINE_bool(metadata_drive, false,
-            "reserve this node's drive, an SSD beside spinning drives, for metadata: it is preferred for votes, tables, "
-            "buckets and search shards, and holds no chunks; needs --host");
+DEFINE_bool(
+    metadata_drive, false,
+    "reserve this node's drive, an SSD beside spinning drives, for metadata: it is preferred for votes, tables, "
+    "buckets and search shards, and holds no chunks; needs --host");
 
 namespace sandstore {
 

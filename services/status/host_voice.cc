@@ -121,7 +121,8 @@ Task<std::string> HostVoice::metrics() {
             continue;
         }
         const auto offline = offline_.find(node);
-        export_drive(missing, {{"drive", node}, {"directory", offline == offline_.end() ? "" : offline->second}}, false);
+        export_drive(missing, {{"drive", node}, {"directory", offline == offline_.end() ? "" : offline->second}},
+                     false);
     }
     texts.push_back(missing.render());
     co_return merge_metrics({texts.begin(), texts.end()});
@@ -147,7 +148,8 @@ Task<> HostVoice::check_and_reply(ReplyTo caller) {
 void HostVoice::handle(Message message) {
     const std::string& path = message->access_call().path();
     checks_.remove_if([](const Task<>& check) { return check.is_done(); });
-    if (path == "check" && checks_.size() < kHostChecksMax) return checks_.push_back(check_and_reply(reply_to(message)));
+    if (path == "check" && checks_.size() < kHostChecksMax)
+        return checks_.push_back(check_and_reply(reply_to(message)));
     has_passed_rollout_ = has_passed_rollout_ || path == "rollout";
     Message reply = path == "metrics"   ? host_call_reply(own_metrics())
                     : path == "rollout" ? host_call_reply()

@@ -183,9 +183,12 @@ HttpAnswerText overview_answer(const pb::ClusterStatus& status, const std::strin
 }
 
 constexpr StatusRoute kRoutes[] = {
-    {"/readyz", true, readyz, readyz_failure, host_readyz},  {"/healthz", true, readyz, readyz_failure, host_readyz},
-    {"/health", false, health, health_failure, host_health}, {"/status", false, status_answer},
-    {"/history", false, history_answer},        {"/events", false, events_answer},
+    {"/readyz", true, readyz, readyz_failure, host_readyz},
+    {"/healthz", true, readyz, readyz_failure, host_readyz},
+    {"/health", false, health, health_failure, host_health},
+    {"/status", false, status_answer},
+    {"/history", false, history_answer},
+    {"/events", false, events_answer},
     {"/overview", false, overview_answer},
 };
 

@@ -35,7 +35,8 @@ struct StatusRoute {
     // What is said when there is no status; null: a JSON error, 503.
     HttpAnswerText (*failure)(const std::string& error, const QueryParameters& query) = nullptr;
     // Replaces `answer` on a port that a host's nodes share (host_voice.h). Null: there is no difference.
-    HttpAnswerText (*host_answer)(const pb::ClusterStatus& status, const std::string& self, const QueryParameters& query) = nullptr;
+    HttpAnswerText (*host_answer)(const pb::ClusterStatus& status, const std::string& self,
+                                  const QueryParameters& query) = nullptr;
 };
 
 // Null: there is no such page.

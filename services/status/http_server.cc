@@ -221,17 +221,19 @@ Task<HttpAnswerText> HttpServer::answer_status(HttpExchange& exchange, const Sta
     co_return text;
 }
 
-Task<HttpAnswerText> HttpServer::ask_and_answer(const StatusRoute& route, pb::ClusterStatusRequest question, QueryParameters query) {
+Task<HttpAnswerText> HttpServer::ask_and_answer(const StatusRoute& route, pb::ClusterStatusRequest question,
+                                                QueryParameters query) {
     const auto answer = voice_ != nullptr && route.host_answer != nullptr ? route.host_answer : route.answer;
     const Awaited<HttpAnswerText> answered;
     // The status is valid only during this callback, which may outlive the request and the server.
-    ask_status_(
-        std::move(question), [&route, answer, self = node_id_, query = std::move(query), done = answered.callback()](
-                                 const pb::ClusterStatus* status, const std::string& error) {
-            if (status != nullptr && status->status().code() == pb::STATUS_OK) return done(answer(*status, self, query));
-            const std::string& why = status == nullptr ? error : status->status().message();
-            done(route.failure == nullptr ? error_answer(kUnavailable, why) : route.failure(why, query));
-        });
+    ask_status_(std::move(question),
+                [&route, answer, self = node_id_, query = std::move(query), done = answered.callback()](
+                    const pb::ClusterStatus* status, const std::string& error) {
+                    if (status != nullptr && status->status().code() == pb::STATUS_OK)
+                        return done(answer(*status, self, query));
+                    const std::string& why = status == nullptr ? error : status->status().message();
+                    done(route.failure == nullptr ? error_answer(kUnavailable, why) : route.failure(why, query));
+                });
     co_return co_await answered;
 }
 

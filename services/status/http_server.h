@@ -100,7 +100,8 @@ class HttpServer {
     std::optional<HttpAnswerText> refusal_of(HttpExchange& exchange) const;
     Task<HttpAnswerText> answer(HttpExchange& exchange);
     Task<HttpAnswerText> answer_status(HttpExchange& exchange, const StatusRoute& route);
-    Task<HttpAnswerText> ask_and_answer(const StatusRoute& route, pb::ClusterStatusRequest question, QueryParameters query);
+    Task<HttpAnswerText> ask_and_answer(const StatusRoute& route, pb::ClusterStatusRequest question,
+                                        QueryParameters query);
     Task<> send(HttpExchange& exchange, HttpAnswerText answer);
 
     PortHost& host_;

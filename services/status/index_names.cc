@@ -58,8 +58,10 @@ std::vector<std::string*> texts_with_indices(pb::ClusterStatus* status) {
         add_index_labels(node.mutable_stuck(), &texts);
     }
     for (pb::GroupsReport::Node& host : *report.mutable_hosts()) add_index_labels(host.mutable_needed(), &texts);
-    if (mentions_index(report.margin().weakest_by_drives())) texts.push_back(report.mutable_margin()->mutable_weakest_by_drives());
-    if (mentions_index(report.margin().weakest_by_hosts())) texts.push_back(report.mutable_margin()->mutable_weakest_by_hosts());
+    if (mentions_index(report.margin().weakest_by_drives()))
+        texts.push_back(report.mutable_margin()->mutable_weakest_by_drives());
+    if (mentions_index(report.margin().weakest_by_hosts()))
+        texts.push_back(report.mutable_margin()->mutable_weakest_by_hosts());
     return texts;
 }
 

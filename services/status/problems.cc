@@ -166,11 +166,16 @@ class NodeProblems {
 
     // All nodes of the host report it alike, and other hosts have directories of the same name.
     void add_offline_drive(const pb::ReportedProblem& report) {
-        const auto is_elsewhere = [this](const pb::NodeProfile& other) { return !other.host().empty() && other.host() != node_.host(); };
+        const auto is_elsewhere = [this](const pb::NodeProfile& other) {
+            return !other.host().empty() && other.host() != node_.host();
+        };
         const bool has_other_hosts = std::ranges::any_of(node_.raft().configuration().profiles(), is_elsewhere);
-        Problem& problem = add("drive_offline", str_cat("the drive ", report.subject(), has_other_hosts ? str_cat(" of host ", node_.host()) : "", " is offline: ", report.detail()),
-            "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
-            "may be waiting for the others. See docs/operations/drives.md.");
+        Problem& problem =
+            add("drive_offline",
+                str_cat("the drive ", report.subject(), has_other_hosts ? str_cat(" of host ", node_.host()) : "",
+                        " is offline: ", report.detail()),
+                "Mount a missing drive, or replace a failed one. Do not erase a drive whose node is starting: it "
+                "may be waiting for the others. See docs/operations/drives.md.");
         problem.is_critical = true;
         if (!report.node_id().empty()) problem.node = report.node_id();
     }
@@ -239,13 +244,18 @@ std::string advice_when_down(const pb::ClusterStatus& status, const pb::NodeStat
     const auto is_neighbor = [&node](const pb::NodeStatus& other) {
         return !node.host().empty() && other.host() == node.host() && other.id() != node.id();
     };
-    const auto is_neighbor_up = [&](const pb::NodeStatus& other) { return is_neighbor(other) && (other.up() || other.slow()); };
+    const auto is_neighbor_up = [&](const pb::NodeStatus& other) {
+        return is_neighbor(other) && (other.up() || other.slow());
+    };
     if (std::ranges::any_of(status.nodes(), is_neighbor) && std::ranges::none_of(status.nodes(), is_neighbor_up)) {
-        return str_cat("All nodes of host ", node.host(), " are down: start it, or check its network. If it is permanently lost, drain and remove its nodes.");
+        return str_cat(
+            "All nodes of host ", node.host(),
+            " are down: start it, or check its network. If it is permanently lost, drain and remove its nodes.");
     }
     const auto directories = offline_directories(status);
     if (const auto offline = directories.find(node.id()); offline != directories.end())
-        return str_cat("Its drive, ", offline->second, ", is offline. The node starts when that is mounted or replaced.");
+        return str_cat("Its drive, ", offline->second,
+                       ", is offline. The node starts when that is mounted or replaced.");
     return "Start the node. If it is permanently lost, drain it and then remove it.";
 }
 

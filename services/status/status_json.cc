@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <map>
-#include <map>
 
 #include "runtime/node_pools.h"
 #include "runtime/node_profile.h"
@@ -420,7 +419,8 @@ static Json::Value offline_drives_json(const pb::ClusterStatus& status, const st
     std::map<std::string, const pb::ReportedProblem*> reports;
     for (const pb::NodeStatus& node : status.nodes()) {
         for (const pb::ReportedProblem& report : node.problems()) {
-            if (node.host() == host && report.kind() == pb::ReportedProblem::DRIVE_OFFLINE) reports[report.subject()] = &report;
+            if (node.host() == host && report.kind() == pb::ReportedProblem::DRIVE_OFFLINE)
+                reports[report.subject()] = &report;
         }
     }
     Json::Value json(Json::arrayValue);
