@@ -437,6 +437,8 @@ if("${SELECTED_DISCOVERY} ${SELECTED_REPLICATOR} ${SELECTED_CHUNK_STORE} ${SELEC
         sandstore_process_test(s3_people s3/people_test.py)
         sandstore_process_test(s3_minio s3/minio_test.py)
         sandstore_process_test(s3_drives s3/drives_test.py)
+        sandstore_process_test(s3_host_voice s3/host_voice_test.py)
+        sandstore_process_test(s3_metadata_drives s3/metadata_drives_test.py)
         sandstore_process_test(s3_auto_coding s3/auto_coding_test.py)
         sandstore_process_test(s3_lost_drives s3/lost_drives_test.py)
         sandstore_process_test(s3_restored_settings s3/restored_settings_test.py)

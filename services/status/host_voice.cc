@@ -10,6 +10,7 @@
 #include "runtime/metrics.h"
 #include "runtime/node_profile.h"
 #include "runtime/text.h"
+#include "services/http/route_table.h"
 #include "services/status/host_checks.h"
 
 namespace sandstore {
@@ -112,8 +113,8 @@ std::string HostVoice::own_metrics() const {
 }
 
 Task<std::string> HostVoice::metrics() {
+    std::vector<std::string> texts{own_metrics()};  // Before any wait, which would make its clock seem wrong.
     const Replies replies = co_await call_others("metrics", kHostCallTimeoutUs);
-    std::vector<std::string> texts{own_metrics()};
     MetricsRegistry missing;
     for (const auto& [node, reply] : replies) {
         if (reply->access_reply().code() == kHostCallOk) {

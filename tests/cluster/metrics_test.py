@@ -23,6 +23,7 @@ MAY_BE_EMPTY = {
 }
 # Not even known before that.
 MAY_BE_ABSENT = {"sandstore_messages_unexpected_total",
+                 "sandstore_drive_up",  # With a supervisor.
                  "sandstore_backup_last_success_timestamp_seconds",  # After a backup.
                  *(f"sandstore_feed_{name}"
                    for name in ("lag_seconds", "backlog", "set_aside", "gaps", "held_deletes")),

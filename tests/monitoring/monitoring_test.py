@@ -36,7 +36,7 @@ class Monitoring(unittest.TestCase):
 
     def test_dashboards_and_rules_name_known_metrics_and_labels_only(self):
         known, recorded = files.documented(), set(files.rules(files.RECORDING_RULES))
-        from_scrape = {"job", "instance", "le"}
+        from_scrape = {"job", "instance", "le", "drive"}
         for where, expression in files.dashboard_expressions() + files.rule_expressions():
             names = set(files.METRIC_NAME.findall(expression))
             self.assertTrue(names or "up{" in expression or files.RECORDED_NAME.search(expression), where)

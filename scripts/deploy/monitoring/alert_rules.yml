@@ -1,5 +1,6 @@
 # Alerts. Each leads to its symptom in docs/operations/troubleshooting.md; alert_tests.yml shows each one fire, and keep
-# quiet.
+# quiet. The nodes of a host with a supervisor share one instance, and differ in the label `drive`. Rules about one node
+# match on both. Other nodes have no such label.
 groups:
   - name: sandstore_alerts
     rules:
@@ -14,9 +15,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is down"
           description: >-
-            Prometheus has not reached this node for a minute. The cluster stays available while a majority of
-            the voters is up, but the next failure may stop it.
+            Prometheus has not reached this node or host for a minute. The cluster stays available while a majority
+            of the voters is up, but the next failure may stop it.
           runbook: docs/operations/troubleshooting.md#a-node-is-down
+      - alert: SandstoreDriveDown
+        expr: >-
+          sandstore_drive_up{job="sandstore"} == 0 or min_over_time(sandstore_drive_up{job="sandstore"}[5m]) == 0
+          and on (job, instance, drive, directory) ALERTS{alertname="SandstoreDriveDown", alertstate="firing"}
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The drive {{ $labels.drive }}{{ with $labels.directory }} ({{ . }}){{ end }} of {{ $labels.instance }} is down"
+          description: >-
+            Its host responds, but the node of this drive does not. The console and `sandstore status` give the reason.
+            Mount the drive, or replace it.
+          runbook: docs/operations/troubleshooting.md#a-drive-of-a-server-is-offline
       - alert: SandstoreMetricsAbsent
         expr: absent(up{job="sandstore"})
         for: 5m
@@ -41,18 +55,18 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has no leader"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} has no leader"
           description: "Other nodes have one: this node is partitioned from them, or is not a member."
           runbook: docs/operations/troubleshooting.md#no-leader
       - alert: SandstoreGroupWithoutLeader
         expr: >-
-          sandstore_groups_leaderless{job="sandstore"} > 0 and on (instance)
+          sandstore_groups_leaderless{job="sandstore"} > 0 and on (instance, drive)
           sandstore_raft_has_leader{job="sandstore"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} reports {{ $value }} table Raft groups without a leader"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} reports {{ $value }} table Raft groups without a leader"
           description: "Their rows cannot be read or written. Files and other tables are still available."
           runbook: docs/operations/troubleshooting.md#a-table-has-no-leader
       - alert: SandstoreRangeUnavailable
@@ -114,7 +128,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The background job {{ $labels.name }} is failing on {{ $labels.instance }}"
+          summary: "The background job {{ $labels.name }} is failing on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: "`sandstore status` shows the reason."
           runbook: docs/operations/troubleshooting.md#a-background-job-is-failing
       - alert: SandstoreMemoryFull
@@ -123,7 +137,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is at its memory limit"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is at its memory limit"
           description: "Writes that add data are refused. Reads and deletes continue."
           runbook: docs/operations/troubleshooting.md#the-memory-limit
       - alert: SandstoreTwoLeaders
@@ -151,7 +165,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} keeps losing elections"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} keeps losing elections"
           description: "The node cannot reach the current leader, or the vote is split repeatedly."
           runbook: docs/operations/troubleshooting.md#frequent-leader-changes
       - alert: SandstoreMembersMissing
@@ -162,7 +176,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is disconnected from some members"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is disconnected from some members"
           description: "The node is not connected to every other member of the cluster."
           runbook: docs/operations/troubleshooting.md#a-node-is-down
       - alert: SandstoreNoFailureTolerated
@@ -183,7 +197,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Slow log fsync on {{ $labels.instance }}"
+          summary: "Slow log fsync on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: >-
             p99 fsync latency is {{ $value | humanizeDuration }}. Writes wait for it when this node is the
             leader.
@@ -194,7 +208,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Very slow log fsync on {{ $labels.instance }}"
+          summary: "Very slow log fsync on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: "p99 fsync latency is {{ $value | humanizeDuration }}, as long as an election timeout."
           runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreDiskSlow
@@ -203,7 +217,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} is stalled"
+          summary: "The disk of {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is stalled"
           description: >-
             A log write is taking longer than an election timeout. The node cannot be the leader until it
             completes.
@@ -214,7 +228,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "High round-trip time from {{ $labels.instance }} to {{ $labels.peer }}"
+          summary: "High round-trip time from {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} to {{ $labels.peer }}"
           description: "p99 heartbeat round-trip time is {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreSlowApply
@@ -223,7 +237,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is slow to apply log entries"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is slow to apply log entries"
           description: "p99 apply latency per batch is {{ $value | humanizeDuration }}."
           runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreLoopLag
@@ -232,7 +246,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "High event loop lag on {{ $labels.instance }}"
+          summary: "High event loop lag on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: >-
             Timers fire up to {{ $value | humanizeDuration }} late: the machine is pausing, or the event loop is
             overloaded.
@@ -263,12 +277,12 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is behind in applying committed entries"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is behind in applying committed entries"
           description: "{{ $value }} entries are committed and not applied."
           runbook: docs/operations/troubleshooting.md#a-node-lags
       - alert: SandstorePeerLag
         expr: >-
-          sandstore_raft_peer_lag_entries{job="sandstore"} > 10000 and on (job, instance)
+          sandstore_raft_peer_lag_entries{job="sandstore"} > 10000 and on (job, instance, drive)
           sandstore_raft_is_leader{job="sandstore"} == 1
         for: 5m
         labels:
@@ -282,7 +296,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot save snapshots"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} cannot save snapshots"
           description: "Without snapshots the log grows until the disk is full."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreUnderReplicatedChunks
@@ -313,13 +327,13 @@ groups:
           runbook: docs/operations/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreRepairStalled
         expr: >-
-          increase(sandstore_repair_rounds_total{job="sandstore"}[1h]) == 0 and on (job, instance) (time() -
+          increase(sandstore_repair_rounds_total{job="sandstore"}[1h]) == 0 and on (job, instance, drive) (time() -
           process_start_time_seconds{job="sandstore"}) > 7200
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "Chunk repair is stalled on {{ $labels.instance }}"
+          summary: "Chunk repair is stalled on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: "No repair round has completed in the last hour."
           runbook: docs/operations/troubleshooting.md#under-replicated-chunks
       - alert: SandstoreCorruptChunks
@@ -329,7 +343,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Corrupt chunks on {{ $labels.instance }}"
+          summary: "Corrupt chunks on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: >-
             Chunks failed checksum verification during a read or a scrub. Other replicas are used instead. Check
             the disk.
@@ -338,14 +352,14 @@ groups:
       - alert: SandstoreScrubOverdue
         expr: >-
           time() - (sandstore_scrub_last_pass_time_seconds{job="sandstore"} != 0 or
-          process_start_time_seconds{job="sandstore"} and on (job, instance)
-          sandstore_scrub_last_pass_time_seconds{job="sandstore"} == 0) > 45 * 86400 and on (job, instance)
+          process_start_time_seconds{job="sandstore"} and on (job, instance, drive)
+          sandstore_scrub_last_pass_time_seconds{job="sandstore"} == 0) > 45 * 86400 and on (job, instance, drive)
           sandstore_store_objects{job="sandstore"} > 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "The scrub is overdue on {{ $labels.instance }}"
+          summary: "The scrub is overdue on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }}"
           description: >-
             No full scrub for {{ $value | humanizeDuration }}, so corruption is detected late. Raise
             --scrub-rate.
@@ -356,7 +370,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} is nearly full"
+          summary: "The disk of {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is nearly full"
           description: "{{ $value | humanizePercentage }} of the disk is free."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreDiskFillsUp
@@ -367,7 +381,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          summary: "The disk of {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} will be full within a day"
           description: "Projected from the last six hours."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       - alert: SandstoreDiskFull
@@ -375,14 +389,14 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full"
+          summary: "The disk of {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is full"
           description: "There is no free space for the log. No data is lost, but this node cannot accept writes."
           runbook: docs/operations/troubleshooting.md#a-full-disk
       # A node without a leader has an alert of its own, and may only be cut off.
       - alert: SandstoreProblem
         expr: >-
-          max by (kind, level, member) (sandstore_problems{job="sandstore"} unless on (instance) sandstore_raft_has_leader{job="sandstore"} == 0) > 0 or
-          max by (kind, level, member) (max_over_time(sandstore_problems{job="sandstore"}[4m]) unless on (instance) sandstore_raft_has_leader{job="sandstore"} == 0) > 0
+          max by (kind, level, member) (sandstore_problems{job="sandstore"} unless on (instance, drive) sandstore_raft_has_leader{job="sandstore"} == 0) > 0 or
+          max by (kind, level, member) (max_over_time(sandstore_problems{job="sandstore"}[4m]) unless on (instance, drive) sandstore_raft_has_leader{job="sandstore"} == 0) > 0
           and on () sandstore:recounting:max == 1
         for: 5m
         labels:
@@ -392,7 +406,9 @@ groups:
           description: "`sandstore status` shows this {{ $labels.level }} problem and its remedy."
           runbook: docs/operations/troubleshooting.md#a-problem-is-listed
       - alert: SandstoreClockOff
-        expr: abs(sandstore_time_seconds{job="sandstore"} - timestamp(sandstore_time_seconds{job="sandstore"})) > 1
+        expr: >-
+          min by (job, instance)
+          (abs(sandstore_time_seconds{job="sandstore"} - timestamp(sandstore_time_seconds{job="sandstore"}))) > 1
         for: 2m
         labels:
           severity: warning
@@ -406,7 +422,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has taken {{ $value }} of its disks out of service"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} has taken {{ $value }} of its disks out of service"
           description: "The affected chunks are being restored from other nodes onto the remaining disks."
           runbook: docs/operations/troubleshooting.md#a-chunk-disk-is-offline
       - alert: SandstoreRestartLoop
@@ -414,7 +430,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is restarting repeatedly"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is restarting repeatedly"
           description: "{{ $value }} starts in 15 minutes. See the node's log for the reason."
           runbook: docs/operations/troubleshooting.md#a-node-does-not-start
       - alert: SandstoreActorRestarts
@@ -422,7 +438,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "An actor on {{ $labels.instance }} is failing repeatedly"
+          summary: "An actor on {{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is failing repeatedly"
           description: "{{ $labels.actor }} was restarted {{ $value | printf \"%.0f\" }} times."
           runbook: docs/operations/troubleshooting.md#a-node-does-not-start
       - alert: SandstoreOverloaded
@@ -431,7 +447,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is overloaded"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is overloaded"
           description: "Messages are rejected because a mailbox is full."
           runbook: docs/operations/troubleshooting.md#slow-writes
       - alert: SandstoreTooManyFiles
@@ -440,7 +456,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is about to run out of file descriptors"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} is about to run out of file descriptors"
           description: "{{ $value }} file descriptors are open."
           runbook: docs/operations/troubleshooting.md#failing-requests
       - alert: SandstoreEtcdAway
@@ -449,7 +465,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot reach etcd"
+          summary: "{{ $labels.instance }}{{ with $labels.drive }} ({{ . }}){{ end }} cannot reach etcd"
           description: "The cluster stays available, but nodes cannot join or discover changed addresses."
           runbook: docs/operations/troubleshooting.md#etcd-is-unreachable
       - alert: SandstoreEtcdQuotaNearlyFull
@@ -503,7 +519,7 @@ groups:
           description: "Later backups have not run, have failed, lack data or are damaged. Read the backup log."
           runbook: docs/operations/troubleshooting.md#the-last-backup-is-old
       - alert: SandstoreCertificateEnds
-        expr: 0 < sandstore_tls_certificate_expires_seconds{job="sandstore"} < time() + 14 * 86400
+        expr: min by (job, instance) (0 < sandstore_tls_certificate_expires_seconds{job="sandstore"}) < time() + 14 * 86400
         for: 10m
         labels:
           severity: warning

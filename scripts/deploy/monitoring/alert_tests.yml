@@ -28,6 +28,75 @@ tests:
       - expr: count(ALERTS{alertname="SandstoreNodeDown", alertstate="firing"}) or vector(0)
         eval_time: 13m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: SandstoreDriveDown
+    interval: 1m
+    input_series:
+      - series: 'sandstore_drive_up{job="sandstore", instance="a", drive="a-1", directory="/data1"}'
+        values: '1x5 0 1x50'
+      - series: 'sandstore_drive_up{job="sandstore", instance="a", drive="a-2", directory="/data2"}'
+        values: '1x10 0x20 1x20'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreDriveDown", alertstate="firing"}) or vector(0)
+        eval_time: 10m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreDriveDown", alertstate="firing"}) or vector(0)
+        eval_time: 13m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreDriveDown", alertstate="firing"}) or vector(0)
+        eval_time: 35m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreDriveDown", alertstate="firing"}) or vector(0)
+        eval_time: 38m
+        exp_samples: [{labels: '{}', value: 0}]
+  - name: The drives of a host are judged one by one
+    interval: 1m
+    input_series:
+      - series: 'sandstore_raft_has_leader{job="sandstore", instance="a", drive="a-1"}'
+        values: '1x30'
+      - series: 'sandstore_raft_has_leader{job="sandstore", instance="a", drive="a-2"}'
+        values: '0x30'
+      - series: 'sandstore_raft_is_leader{job="sandstore", instance="a", drive="a-1"}'
+        values: '1x30'
+      - series: 'sandstore_raft_is_leader{job="sandstore", instance="a", drive="a-2"}'
+        values: '0x30'
+      - series: 'sandstore_groups_leaderless{job="sandstore", instance="a", drive="a-2"}'
+        values: '2x30'
+      - series: 'sandstore_raft_peer_lag_entries{job="sandstore", instance="a", drive="a-2", peer="b-1"}'
+        values: '20000x30'
+      - series: 'sandstore_problems{job="sandstore", instance="a", drive="a-1", kind="low_space", level="warning", member="b-1"}'
+        values: '1x30'
+      - series: 'sandstore_wal_fsync_duration_seconds_bucket{job="sandstore", instance="a", drive="a-1", le="0.01"}'
+        values: '0+60000x30'
+      - series: 'sandstore_wal_fsync_duration_seconds_bucket{job="sandstore", instance="a", drive="a-1", le="0.4"}'
+        values: '0+60000x30'
+      - series: 'sandstore_wal_fsync_duration_seconds_bucket{job="sandstore", instance="a", drive="a-1", le="+Inf"}'
+        values: '0+60000x30'
+      - series: 'sandstore_wal_fsync_duration_seconds_bucket{job="sandstore", instance="a", drive="a-2", le="0.01"}'
+        values: '0x30'
+      - series: 'sandstore_wal_fsync_duration_seconds_bucket{job="sandstore", instance="a", drive="a-2", le="0.4"}'
+        values: '0+60x30'
+      - series: 'sandstore_wal_fsync_duration_seconds_bucket{job="sandstore", instance="a", drive="a-2", le="+Inf"}'
+        values: '0+60x30'
+      - series: 'sandstore_time_seconds{job="sandstore", instance="a", drive="a-1"}'
+        values: '5+60x30'
+      - series: 'sandstore_time_seconds{job="sandstore", instance="a", drive="a-2"}'
+        values: '5+60x30'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SandstoreGroupWithoutLeader", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstorePeerLag", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 0}]
+      - expr: count(ALERTS{alertname="SandstoreProblem", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreFsyncSlow", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="SandstoreClockOff", alertstate="firing"}) or vector(0)
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 1}]
   - name: SandstoreMetricsAbsent
     interval: 1m
     input_series:

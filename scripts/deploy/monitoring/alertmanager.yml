@@ -10,13 +10,15 @@ route:
   group_interval: 5m
   repeat_interval: 12h
 
-# A node that is down is reported once, without the redundancy that is missing as a result. So send SandstoreNodeDown
+# A node or drive that is down is reported once, without the redundancy that is missing as a result. So send those two
 # to the receiver of critical alerts. Alerts about unavailable data are never inhibited.
 inhibit_rules:
-  - source_matchers: [alertname = SandstoreNodeDown]
+  - source_matchers: ['alertname =~ "Sandstore(Node|Drive)Down"']
     target_matchers:
       - alertname =~ "Sandstore(MembersMissing|NoFailureTolerated|PeerLag|UnderReplicatedRanges|UnderReplicatedChunks)"
-  - source_matchers: [alertname = SandstoreNodeDown]
+  - source_matchers: ['alertname =~ "Sandstore(Node|Drive)Down"']
     target_matchers: [alertname = SandstoreProblem, kind = node_down]
-  - source_matchers: [alertname = SandstoreNodeDown]
+  - source_matchers: ['alertname =~ "Sandstore(Node|Drive)Down"']
     target_matchers: [alertname = SandstoreProblem, kind = under_replicated, level = warning, member = ""]
+  - source_matchers: [alertname = SandstoreDriveDown]
+    target_matchers: [alertname = SandstoreProblem, kind = drive_offline]

@@ -1,5 +1,6 @@
 # Prometheus beside a cluster in containers: scripts/deploy/monitoring.yaml. Elsewhere, write your nodes' HTTP addresses
-# into `targets`; everything else, rules and dashboards, goes by the label job="sandstore" only.
+# into `targets`; everything else, rules and dashboards, goes by the label job="sandstore" only. A host that runs
+# `sandstore server` or `--drives` is one target.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -22,19 +22,19 @@ groups:
           (rate(sandstore_request_duration_seconds_bucket{job="sandstore", code="ok"}[5m])))
       - record: node:sandstore_wal_fsync_duration_seconds:p99_5m
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
+          histogram_quantile(0.99, sum by (job, instance, drive, le)
           (rate(sandstore_wal_fsync_duration_seconds_bucket{job="sandstore"}[5m])))
       - record: node:sandstore_fsm_apply_duration_seconds:p99_5m
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
+          histogram_quantile(0.99, sum by (job, instance, drive, le)
           (rate(sandstore_fsm_apply_duration_seconds_bucket{job="sandstore"}[5m])))
       - record: node:sandstore_loop_lag_seconds:p99_5m
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le)
+          histogram_quantile(0.99, sum by (job, instance, drive, le)
           (rate(sandstore_loop_lag_seconds_bucket{job="sandstore"}[5m])))
       - record: node:sandstore_raft_peer_rtt_seconds:p99_5m
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, peer, le)
+          histogram_quantile(0.99, sum by (job, instance, drive, peer, le)
           (rate(sandstore_raft_peer_rtt_seconds_bucket{job="sandstore"}[5m])))
       - record: node:sandstore_store_free:ratio
         expr: sandstore_store_free_bytes{job="sandstore"} / sandstore_store_total_bytes{job="sandstore"}

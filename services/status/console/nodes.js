@@ -1,18 +1,22 @@
-// Nodes: draining and removal, maintenance mode and rebalancing.
+// Nodes, by host: draining and removal, maintenance mode and rebalancing.
 import { call, get, may } from "./api.js";
 import { h } from "./dom.js";
 import { count, duration, sentence, size } from "./format.js";
 import { confirmed, dialog } from "./forms.js";
+import { hostAdvice, hostBadge, withDrives, withoutHost } from "./hosts.js";
 import { encode } from "./names.js";
 import { pageOf } from "./paging.js";
 import { refresh } from "./router.js";
 import { actions, badge, button, card, heading, named, polled, progress, table, toast } from "./widgets.js";
+/** @import { Host, HostWithDrives } from "./hosts.js" */
 
 /**
  * @typedef {object} ClusterNode
  * @property {string} id
  * @property {string} address
  * @property {string} zone
+ * @property {string} [drive]
+ * @property {boolean} metadata_drive
  * @property {string} role
  * @property {boolean} up
  * @property {boolean} ready
@@ -48,7 +52,7 @@ export function stateBadge(node) {
   );
 }
 
-/** @param {ClusterNode} node */
+/** @param {Pick<ClusterNode, "id" | "disk_total_bytes" | "disk_free_bytes">} node */
 export function diskUsage({ id, disk_total_bytes: total, disk_free_bytes: free }) {
   const tone = total - free > DISK_NEARLY_FULL * total ? "bad" : "";
   return (
@@ -196,48 +200,54 @@ function rebalanceCard(job) {
 
 /**
  * The overview learns of a started or cancelled job late. The list of jobs is current, but needs a leader.
- * @param {AbortSignal} signal @returns {Promise<{jobs: Job[], maintenance: boolean}>}
+ * @param {AbortSignal} signal @returns {Promise<{jobs: Job[], maintenance: boolean, hosts: Host[]}>}
  */
 async function loadJobs(signal) {
   const overview = await get("/cluster/overview", signal);
   if (overview.status === "unavailable") return overview;
   /** @type {Job[]} */
   const jobs = await get("/cluster/jobs", signal);
-  return { jobs, maintenance: jobs.some((job) => job.kind === "maintenance") };
+  return { jobs, maintenance: jobs.some((job) => job.kind === "maintenance"), hosts: overview.hosts };
 }
+
+/** @param {string} label @param {string} title @param {ClusterNode[]} nodes */
+const nodeTable = (label, title, nodes) =>
+  table(
+    label,
+    nodes,
+    [
+      { title, cell: nodeName, style: title === "Drive" ? "third" : undefined },
+      { title: "State", cell: (node) => [stateBadge(node), details(node)] },
+      { title: "Disk", cell: diskUsage, style: "wide-only" },
+      { title: "Memory", cell: memoryUsage, style: "wide-only" },
+      { title: "Actions", cell: nodeActions, style: "tools" },
+    ],
+    null,
+  );
+
+/** @param {ClusterNode} node */
+function nodeName({ id, drive, metadata_drive: isForMetadata, up, role, zone, address }) {
+  // The role "host" is a node without a vote, which beside real hosts would mislead.
+  const standing = up && (drive && role === "host" ? "no vote" : role);
+  const facts = [drive && id, isForMetadata && "metadata", standing, zone, address];
+  return [named("nodes", drive || id), h("small", "", facts.filter(Boolean).join(" · "))];
+}
+
+/** @param {HostWithDrives} host */
+const hostCard = (host) =>
+  card(`Host ${host.name}`, hostBadge(host), hostAdvice(host), nodeTable(`Drives of ${host.name}`, "Drive", host.drives));
 
 /** @type {import("./router.js").Page} */
 export async function nodesPage(route) {
-  /** @returns {Promise<[ClusterNode[], {jobs: Job[], maintenance: boolean}]>} */
+  /** @returns {Promise<[ClusterNode[], {jobs: Job[], maintenance: boolean, hosts: Host[]}]>} */
   const load = () => Promise.all([get("/cluster/nodes", route.signal), loadJobs(route.signal)]);
   return [
     heading("Nodes"),
-    await polled(route.signal, load, ([nodes, { jobs, maintenance }]) => {
-      const { rows, pages } = pageOf(route, nodes);
+    await polled(route.signal, load, ([nodes, { jobs, maintenance, hosts }]) => {
+      const { rows, pages } = pageOf(route, withoutHost(hosts, nodes));
       return [
-        h(
-          "div",
-          "card",
-          table(
-            "Nodes",
-            rows,
-            [
-              {
-                title: "Node",
-                cell: (node) => [
-                  named("nodes", node.id),
-                  h("small", "", [node.up && node.role, node.zone, node.address].filter(Boolean).join(" · ")),
-                ],
-              },
-              { title: "State", cell: (node) => [stateBadge(node), details(node)] },
-              { title: "Disk", cell: diskUsage, style: "wide-only" },
-              { title: "Memory", cell: memoryUsage, style: "wide-only" },
-              { title: "Actions", cell: nodeActions, style: "tools" },
-            ],
-            null,
-          ),
-          pages,
-        ),
+        withDrives(hosts, nodes).map(hostCard),
+        rows.length > 0 && h("div", "card", nodeTable("Nodes", "Node", rows), pages),
         h("div", "tiles", maintenanceCard(maintenance), rebalanceCard(jobs.find((job) => job.kind === "rebalance"))),
       ];
     }),

@@ -4,17 +4,20 @@ import { h } from "./dom.js";
 import { feedBadge } from "./feeds.js";
 import { count, duration, number, sentence, size, time } from "./format.js";
 import { confirmed } from "./forms.js";
+import { foldProblems, hostBadge, isDown, marginText, withDrives, withoutHost } from "./hosts.js";
 import { diskUsage, stateBadge } from "./nodes.js";
 import { href, refresh } from "./router.js";
 import { actions, badge, button, card, heading, link, named, polled, progress, table, toast } from "./widgets.js";
 /** @import { Child } from "./dom.js" */
 /** @import { Feed } from "./feeds.js" */
+/** @import { Host, HostWithDrives, Margin } from "./hosts.js" */
 /** @import { ClusterNode } from "./nodes.js" */
 /** @import { Tone } from "./widgets.js" */
 
 /**
  * @typedef {{label: string, method: string, path: string, permission: string, confirm: boolean}} Fix
- * @typedef {{severity: "critical" | "warning" | "info", message: string, advice: string, actions: Fix[]}} Problem
+ * @typedef {{kind: string, node?: string, severity: "critical" | "warning" | "info", message: string, advice: string,
+ *   actions: Fix[]}} Problem
  * @typedef {object} Overview
  * @property {"healthy" | "degraded" | "read-only" | "unavailable"} status
  * @property {string | null} leader
@@ -24,6 +27,8 @@ import { actions, badge, button, card, heading, link, named, polled, progress, t
  * @property {{intact: boolean, chunks: number, under_replicated_chunks: number, unreadable_chunks: number,
  *   under_replicated_ranges: number, unavailable_ranges: number}} replication
  * @property {Problem[]} problems
+ * @property {Host[]} hosts
+ * @property {Margin | null} may_fail
  * @property {Feed[]} [feeds]
  * @property {number} [last_backup_at_ms]
  * @property {boolean} backup_has_losses
@@ -128,9 +133,60 @@ const feedsCard = (feeds) =>
     ),
   );
 
+/** The space of the host's drives for data, as far as they respond. @param {HostWithDrives} host */
+function hostUsage({ name, drives }) {
+  const counted = drives.filter((drive) => !drive.metadata_drive);
+  const sum = (/** @type {"disk_total_bytes" | "disk_free_bytes"} */ field) =>
+    counted.reduce((bytes, drive) => bytes + drive[field], 0);
+  return diskUsage({ id: name, disk_total_bytes: sum("disk_total_bytes"), disk_free_bytes: sum("disk_free_bytes") });
+}
+
+/** @param {HostWithDrives[]} hosts */
+const hostsCard = (hosts) =>
+  card(
+    "Hosts",
+    link(href("nodes"), "Manage drives"),
+    table(
+      "Hosts",
+      hosts,
+      [
+        { title: "Host", cell: (host) => named("nodes", host.name) },
+        { title: "State", cell: hostBadge },
+        {
+          title: "Safe to stop",
+          cell: (host) => !isDown(host) && (host.may_be_stopped.yes ? "yes" : "no"),
+          style: "wide-only",
+        },
+        { title: "Disks", cell: hostUsage },
+      ],
+      null,
+    ),
+  );
+
+/** @param {ClusterNode[]} nodes */
+const nodesCard = (nodes) =>
+  card(
+    "Nodes",
+    link(href("nodes"), "Manage nodes"),
+    table(
+      "Nodes",
+      nodes.slice(0, NODE_ROWS_MAX),
+      [
+        { title: "Node", cell: (node) => named("nodes", node.id) },
+        { title: "State", cell: stateBadge },
+        { title: "Raft role", cell: (node) => node.up && node.role, style: "wide-only" },
+        { title: "Disk", cell: diskUsage },
+      ],
+      null,
+    ),
+  );
+
 /** @param {[Overview, ClusterNode[]]} data */
 function render([overview, nodes]) {
-  const { capacity, problems } = overview;
+  const { capacity } = overview;
+  const hosts = withDrives(overview.hosts, nodes);
+  const others = withoutHost(hosts, nodes);
+  const problems = foldProblems(overview.problems, hosts);
   const { usable_total_bytes: total, usable_free_bytes: free } = capacity;
   const rate = nodes.reduce((sum, node) => sum + (node.figures?.requests_per_second ?? 0), 0);
   return [
@@ -146,6 +202,7 @@ function render([overview, nodes]) {
           "soft",
           `${overview.nodes_up} of ${count(overview.nodes, "node")} up. `,
           overview.leader ? `${overview.leader} is the leader.` : "There is no leader.",
+          hosts.length > 0 && ` ${marginText(overview.may_fail)}`,
         ),
       ),
     ),
@@ -169,21 +226,8 @@ function render([overview, nodes]) {
       backupTile(overview),
     ),
     overview.feeds !== undefined && feedsCard(overview.feeds),
-    card(
-      "Nodes",
-      link(href("nodes"), "Manage nodes"),
-      table(
-        "Nodes",
-        nodes.slice(0, NODE_ROWS_MAX),
-        [
-          { title: "Node", cell: (node) => named("nodes", node.id) },
-          { title: "State", cell: stateBadge },
-          { title: "Raft role", cell: (node) => node.up && node.role, style: "wide-only" },
-          { title: "Disk", cell: diskUsage },
-        ],
-        null,
-      ),
-    ),
+    hosts.length > 0 && hostsCard(hosts),
+    others.length > 0 && nodesCard(others),
   ];
 }
 

@@ -2,6 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+#include <string>
+#include <string_view>
+
 #include "runtime/message_of.h"
 #include "tests/kit/step_kit.h"
 
@@ -136,6 +140,54 @@ TEST_F(PeerMonitorTest, a_relay_that_reports_no_restart_leaves_the_record) {
     relay(false);
     connect("c");
     EXPECT_NE(probation(), pb::PROBATION_NONE);
+}
+
+TEST(PeerMonitorOfLargeCluster, probes_well_peers_less_often_and_still_finds_a_silent_one) {
+    constexpr int kPeers = 63;
+    constexpr int kSilentRounds = 8;
+    StepKit kit(std::make_unique<PeerMonitor>(), {pb::ACTOR_PEERS});
+    Message start;
+    start->mutable_start_peers()->set_node_id("self");
+    start->mutable_start_peers()->set_interval_us(250'000);
+    start->mutable_start_peers()->set_silent_rounds(kSilentRounds);
+    kit.deliver(std::move(start));
+    for (int peer = 0; peer < kPeers; ++peer) {
+        pb::PeerUp up;
+        up.set_node_id(std::to_string(peer));
+        up.set_takes_probes(true);
+        kit.deliver(message_of(up));
+    }
+    std::map<std::string, int> probes;
+    const auto run_rounds = [&](int rounds, std::string_view silent) {
+        probes.clear();
+        for (int round = 0; round < rounds; ++round) {
+            kit.drop_effects();
+            kit.fire_next_timer();
+            while (kit.count(pb::Envelope::kPeerProbe) > 0) {
+                const Message probe = kit.take(pb::Envelope::kPeerProbe);
+                ++probes[probe->to_node()];
+                if (probe->to_node() == silent) continue;
+                pb::PeerProbe reply;
+                reply.set_is_reply(true);
+                reply.set_sent_us(probe->peer_probe().sent_us());
+                kit.deliver(message_of(reply), Address(probe->to_node(), pb::ACTOR_PEERS));
+            }
+        }
+    };
+    run_rounds(1, "");
+    run_rounds(8, "");
+    ASSERT_EQ(probes.size(), size_t{kPeers});
+    for (const auto& [peer, count] : probes) EXPECT_TRUE(count == 2 || count == 3) << peer << ": " << count;
+
+    run_rounds(kSilentRounds + 4, "7");
+    run_rounds(1, "7");
+    EXPECT_EQ(probes["7"], 1);
+    kit.drop_effects();
+    kit.deliver(message_of(pb::Drain()));
+    EXPECT_EQ(kit.count(pb::Envelope::kPeerProbe), size_t{kPeers}) << "all peers hear of the stop at once";
+    const pb::PeerView view = kit.take(pb::Envelope::kPeerView)->peer_view();
+    for (const pb::PeerView::Peer& peer : view.peers())
+        EXPECT_EQ(peer.route(), peer.id() == "7" ? pb::PeerView::SILENT : pb::PeerView::DIRECT) << peer.id();
 }
 
 }  // namespace

@@ -235,5 +235,17 @@ TEST_F(ShardPlanTest, no_two_voters_of_a_shard_share_one_of_three_hosts) {
     }));
 }
 
+TEST_F(ShardPlanTest, shards_prefer_metadata_drives_until_those_reach_their_limit) {
+    add_nodes({"a1", "a2", "a3"});
+    EXPECT_EQ(create("x", 1), "a1");
+    nodes_["a3"].is_metadata_drive = true;
+    EXPECT_EQ(step(), "a1- a3+");
+    for (const char* index : {"y", "z"}) EXPECT_EQ(create(index, 1), "a3");
+    EXPECT_EQ(step(), "none");
+    nodes_["a3"].max_shards = 2;
+    EXPECT_EQ(step(), "a3- a1+");
+    EXPECT_EQ(step(), "none");
+}
+
 }  // namespace
 }  // namespace sandstore

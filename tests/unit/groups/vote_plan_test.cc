@@ -19,7 +19,7 @@
 namespace sandstore {
 namespace {
 
-// A node is named by its host and a digit, such as a1.
+// A node is named by its host and a digit, such as a1. A name that ends in "s" is a metadata drive.
 class TolerantCluster : public testing::Test {
  protected:
     void begin(const std::vector<std::string>& voters, const std::vector<std::string>& spares, bool labeled = true) {
@@ -37,6 +37,7 @@ class TolerantCluster : public testing::Test {
             pb::NodeProfile& profile = *members_.add_profiles();
             profile.set_id(id);
             profile.set_host(id.substr(0, 1));
+            profile.set_metadata_drive(id.ends_with('s'));
             nodes_[id].set_profile(profile);
         }
     }
@@ -86,6 +87,23 @@ class TolerantCluster : public testing::Test {
         pb::Group group;
         place_table("t", {}, nodes_, &group, range_policy(members_), absent);
         return replicas_text(group.replicas());
+    }
+
+    std::string voters() const { return joined({members_.voters().begin(), members_.voters().end()}); }
+
+    // A range's nodes after all moves.
+    std::string settled(const std::vector<std::string>& replicas) const {
+        pb::Group group;
+        for (const std::string& id : replicas) group.add_replicas()->set_node(id);
+        const std::vector<GroupMove> moves = plan_group_moves({group}, nodes_, 20, range_policy(members_));
+        if (!moves.empty()) *group.mutable_replicas() = moves.back().change.replicas();
+        return moves.size() == 20 ? "endless moves" : joined(voters_of(group).back());
+    }
+
+    static std::string joined(const std::set<std::string>& ids) {
+        std::string text;
+        for (const std::string& id : ids) str_append(&text, text.empty() ? "" : " ", id);
+        return text;
     }
 
     pb::RaftConfiguration members_;
@@ -209,6 +227,67 @@ TEST_F(TolerantCluster, a_new_table_includes_a_host_that_is_rebooting) {
     EXPECT_EQ(new_table(), "aabbc");
     nodes_["c1"].is_up = nodes_["c2"].is_up = false;
     EXPECT_EQ(new_table({"c1", "c2"}), "aabbc");
+}
+
+TEST_F(TolerantCluster, votes_and_ranges_move_to_metadata_drives_and_other_drives_fill_up_to_five) {
+    begin({"a1", "a2", "b1", "c1", "d1"}, {"as", "b2", "bs", "c2", "cs", "d2", "ds"});
+    vote_steps();
+    EXPECT_EQ(voters(), "a1 as bs cs ds");
+    EXPECT_EQ(settled({"a1", "b1", "b2", "c1", "d1"}), "as b2 bs cs ds");
+    pb::Group table;
+    place_table("t", {}, nodes_, &table, range_policy(members_));
+    EXPECT_EQ(joined(voters_of(table).back()), "a1 as bs cs ds");
+
+    lose("bs");
+    vote_steps();
+    EXPECT_EQ(voters(), "a1 as b1 cs ds");
+}
+
+TEST_F(TolerantCluster, one_host_uses_its_metadata_drives_too) {
+    begin({"a1", "a2", "a3", "a4", "a5"}, {"a1s", "a2s", "a3s", "a6"});
+    vote_steps();
+    EXPECT_EQ(voters(), "a1 a1s a2s a3s a5");
+    EXPECT_EQ(settled({"a1", "a2", "a3", "a4", "a5"}), "a1s a2s a3s a4 a5");
+}
+
+TEST_F(TolerantCluster, metadata_drives_never_cost_the_spread_over_hosts) {
+    begin({"a1", "a2", "b1", "b2", "c1"}, {"c1s", "c2s", "c3s", "c4s"});
+    vote_steps();
+    EXPECT_EQ(voters(), "a1 b1 b2 c1s c2s");
+    EXPECT_EQ(range_moves({"a1", "a2", "b1", "b2", "c1"}).ends_with("cc;"), true);
+    EXPECT_EQ(range_moves({"a1", "a2", "b1", "c1s", "c2s"}), "");
+
+    begin({"a1", "a2", "a3", "b1", "b2"}, {"b1s", "b2s", "b3s"});
+    vote_steps();
+    EXPECT_EQ(voters(), "a1 a2 a3 b1s b2s") << "of two hosts, the same one keeps the majority";
+    EXPECT_EQ(settled({"a1", "a2", "a3", "b1", "b2"}), "a1 a2 a3 b1s b2s");
+}
+
+TEST_F(TolerantCluster, metadata_drives_count_for_ranges_but_not_for_chunks) {
+    begin({"a1", "a2", "a3"}, {"a1s", "a2s"});
+    EXPECT_EQ(metadata_replicas(members_), 5U);
+    EXPECT_EQ(joined(data_nodes_of(members_)), "a1 a2 a3");
+    pb::RaftConfiguration after = members_;
+    after.clear_hosts();
+    after.mutable_profiles()->Clear();
+    keep_expected_nodes(members_, &after);
+    EXPECT_EQ(pool_size(expected_nodes(after), kDataPool), 3U) << "no chunk is short of a node";
+    EXPECT_EQ(pool_size(expected_nodes(after), range_pool(after)), 5U);
+    EXPECT_EQ(pool_size(staying_nodes(after), range_pool(after)), 3U);
+}
+
+TEST_F(TolerantCluster, nobody_is_told_to_move_a_vote_that_the_leader_moves) {
+    const auto advice = [this] {
+        const std::string text = voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes_, members_);
+        return text.substr(text.find("; ") + 2);
+    };
+    begin({"a1", "a2", "a3", "b1", "c1"}, {"b2"});
+    EXPECT_TRUE(advice().starts_with("a vote moves automatically")) << advice();
+    members_.clear_hosts();
+    members_.add_learners("b2");
+    EXPECT_EQ(advice(), "promote b2 and demote a1") << "an operator has demoted b2";
+    begin({"a1", "a2", "a3", "b1", "c1"}, {"a4"});
+    EXPECT_EQ(advice(), "add a node elsewhere, and a vote moves there automatically");
 }
 
 }  // namespace

@@ -93,6 +93,19 @@ TEST(UsableCapacity, follows_the_scheme_and_the_smallest_hosts) {
     EXPECT_EQ(estimate({600, 600, 0}, false), Bytes({800, 400, 0})) << "replicas";
 }
 
+TEST(UsableCapacity, space_that_a_narrower_stripe_fills_is_not_stranded) {
+    UsableCapacity capacity;
+    for (const uint64_t bytes : {10, 1000, 1000, 1000, 1000, 1000}) capacity.add(bytes, bytes, 0, {"", "", "a"});
+    pb::Coding coding;
+    coding.set_data(4);
+    coding.set_parity(2);
+    coding.set_narrows(true);
+    EXPECT_EQ(capacity.estimate(coding, 3).total_bytes, 3000U);
+    EXPECT_EQ(capacity.estimate(coding, 3).stranded_bytes, 10U);
+    coding.set_narrows(false);
+    EXPECT_EQ(capacity.estimate(coding, 3).stranded_bytes, 0U) << "replicas fill all drives";
+}
+
 // The first letter of a node's name is its zone.
 std::vector<std::string> new_voters(const std::vector<std::string>& voters, const std::vector<std::string>& candidates,
                                     size_t voters_max = 5) {
