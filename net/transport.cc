@@ -15,6 +15,7 @@ namespace {
 
 constexpr uint64_t kDrainTimeoutUs = 1'000'000;  // For the Drain message.
 constexpr uint64_t kHeadStartUs = 4'000, kSecureHeadStartUs = 30'000, kNextRivalUs = 200'000;
+constexpr size_t kEagerPeersMax = 8;
 constexpr LocalAddress kSelf{pb::PORT_TRANSPORT, 0};
 
 // What has meaning on one side of the wire only is not sent.
@@ -364,6 +365,8 @@ void Transport::send_to_peer(Message message) {
     Peer& peer = found->second;
     strip_for_wire(&message.envelope());
     if (is_control_message(message.envelope())) return peer.control->send(std::move(message));
+    // Every node gets the statistics, so they alone must not open a connection.
+    if (message->has_chunk_stats() && awaits_first_use(peer)) return peer.control->send(std::move(message));
     if (!peer.requests || !peer.requests->up()) return peer.bulk->send(std::move(message));
     // This probe ends a detour. It vouches for both connections, which TCP recovers at different times.
     if (message->has_peer_probe() && peer.requests->is_retransmitting()) return;
@@ -473,13 +476,20 @@ void Transport::tell_actors_down(const std::string& node, const std::string& why
     }
 }
 
+// A large cluster would spend most of its start on TLS handshakes. There, the links other than the control link are
+// dialed when the first message needs them, and are kept up from then on.
+bool Transport::awaits_first_use(const Peer& peer) const {
+    return peers_.size() > kEagerPeersMax && peer.bulk->idle();
+}
+
 void Transport::on_link_up(Link& link) {
     if (!first_server_.empty()) end_race(link);
-    if (link.kind() != pb::Hello::PEER_CONTROL) return;
-    tell_actors_up(link.node());
+    if (link.kind() != pb::Hello::PEER_CONTROL && link.kind() != pb::Hello::PEER_BULK) return;
+    if (link.kind() == pb::Hello::PEER_CONTROL) tell_actors_up(link.node());
     Peer& peer = peers_.at(link.node());
+    if (&link == peer.requests.get() || !peer.control->up() || awaits_first_use(peer)) return;
     peer.bulk->retry_now();
-    if (!link.takes_request_link()) return peer.requests.reset();
+    if (!peer.control->takes_request_link()) return peer.requests.reset();
     if (!peer.requests) peer.requests = make_peer_link(link.node(), pb::Hello::PEER_BULK, true);
     peer.requests->set_address(peer.address);
     peer.requests->retry_now();

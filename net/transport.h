@@ -109,6 +109,7 @@ class Transport : public Port, private LinkOwner, private InboundOwner {
     void end_race(const Link& winner);
 
     // Peers.
+    bool awaits_first_use(const Peer& peer) const;
     void add_peer(const std::string& id, const std::string& address);
     std::unique_ptr<Link> make_link(LinkConfig config);
     std::unique_ptr<Link> make_peer_link(const std::string& id, pb::Hello::Kind kind, bool for_requests = false);

@@ -54,6 +54,7 @@ void ChunkService::dispatch(Message message, Context& context) {
         case Body::kDrain:
             return on_drain(message, context);
         case Body::kPeerUp:
+            audience_.forget(message->peer_up().node_id());
             peers_up_.insert(message->peer_up().node_id());
             return;
         case Body::kPeerDown:

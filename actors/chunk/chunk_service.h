@@ -38,6 +38,7 @@
 #include "actors/chunk/chunk_parts.h"
 #include "actors/chunk/disk_set.h"
 #include "actors/chunk/repair_budget.h"
+#include "actors/chunk/stats_audience.h"
 #include "actors/chunk/table_cache.h"
 #include "actors/log/scrub_rate.h"
 #include "messages/envelope.pb.h"
@@ -275,7 +276,8 @@ class ChunkService final : public Actor {
     uint64_t memory_bytes_ = kMemoryBytesDefault;
     uint64_t stats_interval_us_ = 0;
     std::vector<std::string> members_;  // Of the last view, this node left out.
-    pb::ClusterView own_view_;          // The last view that listed this node, for its zone and rack.
+    StatsAudience audience_;
+    pb::ClusterView own_view_;  // The last view that listed this node, for its zone and rack.
     std::set<std::string> peers_up_;
     enum Operation : size_t { kPutOperation, kReplicateOperation, kGetOperation };
     Metrics metrics_;

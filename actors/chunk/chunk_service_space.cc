@@ -1,4 +1,6 @@
 // ChunkService: how much room there is, whether the disks take writes, and who is told.
+#include <utility>
+
 #include "actors/chunk/chunk_service.h"
 #include "runtime/message_of.h"
 #include "runtime/metrics.h"
@@ -46,6 +48,7 @@ void ChunkService::tell_stats(Context& context) {
     if (has_disk_account_) context.send(pb::ACTOR_RESOURCES, message_of(disks_.garbage_in_data_directory()));
     std::set<std::string> listeners(members_.begin(), members_.end());
     listeners.insert(peers_up_.begin(), peers_up_.end());
+    listeners = audience_.choose(stats, std::move(listeners));
     for (const pb::ActorKind actor : {pb::ACTOR_FILES, pb::ACTOR_MOVER, pb::ACTOR_STATUS}) {
         context.send(Address(actor), message_of(stats));
         for (const std::string& member : listeners) context.send(Address(member, actor), message_of(stats));

@@ -14,10 +14,9 @@ namespace {
 
 constexpr uint64_t kClusterTimeoutUs = 1'000'000;
 constexpr uint64_t kAskAgainUs = 500'000;
-// While a large cluster starts, each node would connect to all others only to hear that they are waiting too. So most
-// rounds end after a few such responses. The others find a leader that these few members are cut off from.
+// While a large cluster starts, each node would connect to all others only to hear that they are waiting too. So after
+// this many such responses, a round asks only one more member, in turn. That finds a leader that the first are cut off from.
 constexpr uint32_t kLeaderlessAnswersMax = 3;
-constexpr uint32_t kRoundsPerFullRound = 20;
 
 }  // namespace
 
@@ -64,8 +63,10 @@ void Bootstrap::on_cluster_status(Message message, Context& context) {
     if (answer.status().code() != pb::STATUS_OK) return first_member_failed(answer.status().message(), context);
     // One that has only just begun may be about to find out that it is in the wrong place itself.
     if (!is_cluster_name(answer.cluster_id()) || answer.leader_id().empty()) {
-        if (++leaderless_answers_ >= kLeaderlessAnswersMax && asking_rounds_ % kRoundsPerFullRound != 0)
-            to_ask_.resize(1);
+        if (++leaderless_answers_ == kLeaderlessAnswersMax && to_ask_.size() > 2) {
+            std::swap(to_ask_[1], to_ask_[1 + asking_rounds_ % (to_ask_.size() - 1)]);
+            to_ask_.resize(2);
+        }
         return first_member_failed("no leader is known yet", context);
     }
     if (node_.cluster_id().empty() && !node_.new_cluster_id().empty() &&

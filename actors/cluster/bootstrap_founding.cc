@@ -35,6 +35,13 @@ bool names(const Names& list, std::string_view node) {
     return std::find(list.begin(), list.end(), node) != list.end();
 }
 
+// A round asks every member, and succeeds only if all founders respond in it. Many nodes that start together keep each
+// other busy with handshakes, so the timeout and the pause grow with their number.
+uint64_t founding_pace(const pb::ClusterView& view) {
+    constexpr int kMembersPerStep = 8;
+    return static_cast<uint64_t>(std::max(view.members_size() / kMembersPerStep, 1));
+}
+
 // 0: none of that name.
 uint64_t storage_in(const google::protobuf::RepeatedPtrField<pb::RaftStorage>& storages, std::string_view node) {
     for (const pb::RaftStorage& known : storages) {
@@ -94,7 +101,8 @@ void Bootstrap::ask_founders(Context& context) {
         pb::ClusterStatusRequest request;
         request.set_local(true);
         const Address to(str_cat("@", member.address()), pb::ACTOR_STATUS);
-        founders_asked_[context.ask(to, message_of(std::move(request)), kFounderTimeoutUs)] = member.id();
+        founders_asked_[context.ask(to, message_of(std::move(request)), kFounderTimeoutUs * founding_pace(*view_))] =
+            member.id();
     }
     end_asking(context);
 }
@@ -251,7 +259,7 @@ void Bootstrap::end_asking(Context& context) {
                      "): the data directory is empty, and a new cluster is bootstrapped only after all initial voters "
                      "confirm that theirs are empty too; start them"),
              context);
-    ask_timer_ = context.arm_timer(kAskFoundersAgainUs, kTagAskAgain);
+    ask_timer_ = context.arm_timer(kAskFoundersAgainUs * founding_pace(*view_), kTagAskAgain);
 }
 
 void Bootstrap::found(const std::map<std::string, uint64_t>& storages, const std::vector<std::string>& hosts,

@@ -16,8 +16,8 @@ namespace {
 
 constexpr uint64_t kRoundsPerReport = 4;
 constexpr size_t kRoundsPerPadding = 8;
-constexpr size_t kProbesPerRound = 16;  // Of peers that are well, unless that would exceed
-constexpr size_t kRoundsPerProbeMax = 4;
+constexpr size_t kProbesPerRound = 8;  // To peers that are well, as far as kRoundsPerProbeMax allows.
+constexpr size_t kRoundsPerProbeMax = 8;
 constexpr uint64_t kOwnStatusTimeoutUs = 5'000'000;
 
 constexpr pb::ActorKind kPeerTrackers[] = {pb::ACTOR_FILES, pb::ACTOR_CHUNKS, pb::ACTOR_REPAIRER,
@@ -28,6 +28,10 @@ constexpr pb::ActorKind kNodeChoosers[] = {pb::ACTOR_FILES, pb::ACTOR_MOVER, pb:
 Payload padding_if(bool is_padded) {
     constexpr size_t kPaddingBytes = 9'100;
     return is_padded ? Payload(std::string(kPaddingBytes, '\0')) : Payload();
+}
+
+size_t rounds_per_probe(size_t peers) {
+    return std::clamp<size_t>((peers + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
 }
 
 int64_t base_of(uint64_t wall_us, uint64_t monotonic_us) {
@@ -176,16 +180,23 @@ bool PeerMonitor::Peer::is_well() const {
            verdict_on_us == pb::PROBATION_NONE && !is_impaired(condition);
 }
 
-// While this node is unwell, and when its condition changes, it needs to reach all peers at once.
+// This node needs to reach all peers while it is unwell, when its condition changes, and while it decides on relays,
+// for which old sightings would not do.
 void PeerMonitor::plan_probes() {
-    const size_t period =
-        std::clamp<size_t>((peers_.size() + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
+    const size_t period = rounds_per_probe(peers_.size());
     const bool has_news =
         std::exchange(announced_condition_, condition_.SerializeAsString()) != condition_.SerializeAsString();
+    const bool seeks_relay = std::ranges::any_of(peers_, [this](const auto& entry) {
+        const Peer& peer = entry.second;
+        return peer.route == pb::PeerView::RELAYED ||
+               (peer.unanswered_rounds > kRecentRounds && peer.unanswered_rounds <= 2 * settings_.silent_rounds());
+    });
+    const bool needs_all = has_news || seeks_relay || is_impaired(condition_);
     uint64_t turn = rounds_;
     for (auto& [node, peer] : peers_) {
         const bool is_due = ++turn % period == 0;
-        peer.rests = !is_due && peer.is_well() && !has_news && !is_impaired(condition_);
+        const bool is_suspected = std::exchange(peer.is_suspected, false);
+        peer.rests = !is_due && !is_suspected && peer.is_well() && !needs_all;
     }
 }
 
@@ -209,11 +220,12 @@ void PeerMonitor::send_probes(const std::string& only, Context& context) {
         if (peer.is_silent || peer.unanswered_rounds > kRecentRounds || peer.has_poor_link())
             probe.add_wanted()->set_node_id(node);
     }
+    const size_t rounds_per_padding = kRoundsPerPadding * rounds_per_probe(peers_.size());
     uint64_t turn = rounds_;
     for (const auto& [node, peer] : peers_) {
-        const bool is_padded = ++turn % std::max(kRoundsPerPadding, peers_.size()) == 0 && !peer.is_silent;
+        const bool is_padded = ++turn % rounds_per_padding == 0 && !peer.is_silent;
         if (!peer.is_connected || !peer.takes_probes || (!only.empty() && node != only)) continue;
-        if (only.empty() && peer.rests && !is_padded) continue;
+        if (only.empty() && peer.rests) continue;
         const Address monitor(node, pb::ACTOR_PEERS);
         probe.set_probation(peer.verdict);
         probe.set_over_bulk(false);
@@ -241,6 +253,7 @@ void PeerMonitor::on_probe(const std::string& node, const pb::PeerProbe& probe, 
     reply.set_sent_us(probe.sent_us());
     for (const pb::PeerProbe::Sighting& wanted : probe.wanted()) {
         const auto other = peers_.find(wanted.node_id());
+        if (other != peers_.end()) other->second.is_suspected = true;
         if (other == peers_.end() || !other->second.is_probed() || !other->second.reply.is_reply()) continue;
         pb::PeerProbe::Sighting& seen = *reply.add_wanted() = wanted;
         seen.set_is_recent(other->second.unanswered_rounds <= kRecentRounds);

@@ -13,8 +13,8 @@
 //      PeerUp, PeerDown  to the actors that track peers. A silent peer is down. A relayed one is down only for Raft.
 //      PeerProbe, DiskRequest, ClusterStatusRequest
 //
-// In a large cluster, a peer that is well is probed only in every second to fourth round, so that the cost of an idle
-// node grows slowly with the cluster. One that misses a probe is probed in every round.
+// In a large cluster, a peer that is well is probed only in every second to eighth round, so that an idle node costs
+// the same with 64 members as with 9. One that misses a probe, or that another node cannot reach, is probed in every round.
 //
 // Silence is counted in rounds, not in time, so a node that was itself paused blames nobody. Apart from the time, the
 // view only steers requests: no guarantee depends on it. It persists nothing.
@@ -44,8 +44,9 @@ class PeerMonitor final : public Actor {
         bool takes_probes = false;
         bool is_silent = false;  // Until both connections answer again, or a new one is made.
         uint32_t unanswered_rounds = 0;
-        bool rests = false;   // It is not probed in this round.
-        pb::PeerProbe reply;  // The last one over the control connection.
+        bool rests = false;         // It is not probed in this round.
+        bool is_suspected = false;  // Since the last round, another node has asked for a relay to it.
+        pb::PeerProbe reply;        // The last one over the control connection.
         pb::NodeCondition condition;
         RecentSamples round_trips;
         std::optional<int64_t> clock_base_us;  // See MajorityClock.

@@ -47,8 +47,15 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
         start.set_hedges_reads(true);
         start.set_retry_min_ms(kRootRetryMinMs);
         start.set_retry_max_ms(kRootRetryMaxMs);
+        // Without a leader the client tries its servers in turn, and all nodes would connect to all others. Any node
+        // names the leader, and the leader names the voters, so this node and a few others are enough.
+        constexpr size_t kOtherServers = 5;
+        const size_t stride = std::max<size_t>(world_.nodes.size() / kOtherServers, 1);
+        const auto own = static_cast<size_t>(std::ranges::count_if(
+            world_.nodes, [this](const auto& node) { return node.first < world_.dispatcher.node_id(); }));
+        size_t place = 0;
         for (const auto& [id, at] : world_.nodes) {
-            start.add_servers(at);
+            if (place++ % stride == own % stride) start.add_servers(at);
             pb::Member* member = start.add_members();
             member->set_id(id);
             member->set_address(at);

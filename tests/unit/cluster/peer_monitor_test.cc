@@ -175,11 +175,18 @@ TEST(PeerMonitorOfLargeCluster, probes_well_peers_less_often_and_still_finds_a_s
         }
     };
     run_rounds(1, "");
-    run_rounds(8, "");
+    run_rounds(16, "");
     ASSERT_EQ(probes.size(), size_t{kPeers});
-    for (const auto& [peer, count] : probes) EXPECT_TRUE(count == 2 || count == 3) << peer << ": " << count;
+    for (const auto& [peer, count] : probes) EXPECT_EQ(count, 2) << peer;
+    for (int round = 0; round < 2; ++round) {
+        pb::PeerProbe doubt;
+        doubt.add_wanted()->set_node_id("9");
+        kit.deliver(message_of(doubt), Address("8", pb::ACTOR_PEERS));
+        run_rounds(1, "");
+        EXPECT_EQ(probes["9"], 1) << "another node does not reach it";
+    }
 
-    run_rounds(kSilentRounds + 4, "7");
+    run_rounds(kSilentRounds + 8, "7");
     run_rounds(1, "7");
     EXPECT_EQ(probes["7"], 1);
     kit.drop_effects();

@@ -278,7 +278,8 @@ TEST_F(TolerantCluster, metadata_drives_count_for_ranges_but_not_for_chunks) {
 
 TEST_F(TolerantCluster, nobody_is_told_to_move_a_vote_that_the_leader_moves) {
     const auto advice = [this] {
-        const std::string text = voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes_, members_);
+        const std::string text =
+            voters_exposure({members_.voters().begin(), members_.voters().end()}, nodes_, members_);
         return text.substr(text.find("; ") + 2);
     };
     begin({"a1", "a2", "a3", "b1", "c1"}, {"b2"});

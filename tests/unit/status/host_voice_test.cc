@@ -52,7 +52,8 @@ TEST(HostVerdict, a_host_is_ready_while_one_of_its_nodes_is) {
     status.mutable_nodes(0)->mutable_chunks()->set_problem("the disk has failed");
     const HttpAnswerText verbose = for_host("/readyz", status, {{"verbose", ""}});
     EXPECT_EQ(verbose.code, 200);
-    EXPECT_TRUE(verbose.body.ends_with("[!] drives: 1 of 2 are ready; node-1: the disk has failed\nready\n")) << verbose.body;
+    EXPECT_TRUE(verbose.body.ends_with("[!] drives: 1 of 2 are ready; node-1: the disk has failed\nready\n"))
+        << verbose.body;
     status_kit::take_down(status, 2);
     EXPECT_EQ(for_host("/healthz", status).code, 503) << "the nodes of other hosts do not count";
     EXPECT_EQ(for_host("/readyz", status, {{"exclude", "chunks"}}).code, 200);
