@@ -65,6 +65,7 @@ void Link::set_address(const std::string& address) {
 }
 
 void Link::retry_now() {
+    has_peer_started_ = state_ == State::kDialing;
     // An attempt from before the peer came back may be waiting to repeat its SYN.
     if (std::exchange(has_timed_out_, false) && state_ == State::kDialing) return dial();
     if (state_ == State::kWaiting || (state_ == State::kIdle && config_.starts_idle && !address_.empty())) dial();
@@ -120,7 +121,8 @@ void Link::on_dialed(Dialer::Result result) {
         }
     }
     // Each refusal costs both nodes a TLS handshake, and the peer calls this node as soon as it has started.
-    const bool is_peer_starting = result.reply.status().code() == pb::STATUS_UNAVAILABLE;
+    const bool is_peer_starting =
+        !std::exchange(has_peer_started_, false) && result.reply.status().code() == pb::STATUS_UNAVAILABLE;
     starting_backoff_us_ = is_peer_starting
                                ? std::clamp(2 * starting_backoff_us_, kStartingRetryFactor * options_.retry_min_us,
                                             kStartingRetryFactorMax * options_.retry_min_us)

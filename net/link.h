@@ -106,6 +106,7 @@ class Link : private ConnectionOwner {
     RandomStream jitter_;
     uint64_t backoff_us_;
     uint64_t starting_backoff_us_ = 0;  // 0: the peer did not say that it is starting.
+    bool has_peer_started_ = false;     // It has called during this attempt, so a refusal is out of date.
     std::string problem_;               // The last one, so that each is logged once.
     bool is_refused_ = false;
     bool has_failed_handshake_ = false;

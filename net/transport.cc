@@ -365,8 +365,11 @@ void Transport::send_to_peer(Message message) {
     Peer& peer = found->second;
     strip_for_wire(&message.envelope());
     if (is_control_message(message.envelope())) return peer.control->send(std::move(message));
-    // Every node gets the statistics, so they alone must not open a connection.
-    if (message->has_chunk_stats() && awaits_first_use(peer)) return peer.control->send(std::move(message));
+    // These go to every node, so they alone must not open a connection.
+    const bool is_routine =
+        message->has_chunk_stats() || message->has_cluster_status_request() || message->has_cluster_status();
+    if (is_routine && awaits_first_use(peer) && !is_bulk_message(message.envelope(), message.payload.size()))
+        return peer.control->send(std::move(message));
     if (!peer.requests || !peer.requests->up()) return peer.bulk->send(std::move(message));
     // This probe ends a detour. It vouches for both connections, which TCP recovers at different times.
     if (message->has_peer_probe() && peer.requests->is_retransmitting()) return;

@@ -174,9 +174,8 @@ void PeerMonitor::begin_round(Context& context) {
 }
 
 bool PeerMonitor::Peer::is_well() const {
-    constexpr double kCleanScore = 0.01;  // One late reply exceeds it.
     return route == pb::PeerView::DIRECT && is_probed() && reply.is_reply() && unanswered_rounds == 0 &&
-           score.value() < kCleanScore && score.probation() == pb::PROBATION_NONE && verdict == pb::PROBATION_NONE &&
+           score.probation() == pb::PROBATION_NONE && verdict == pb::PROBATION_NONE &&
            verdict_on_us == pb::PROBATION_NONE && !is_impaired(condition);
 }
 
@@ -191,10 +190,16 @@ void PeerMonitor::plan_probes() {
         return peer.route == pb::PeerView::RELAYED ||
                (peer.unanswered_rounds > kRecentRounds && peer.unanswered_rounds <= 2 * settings_.silent_rounds());
     });
+    // A late peer needs samples for its verdict. If many are late, this node or all are overloaded, and more probes
+    // would only add to that.
+    constexpr double kLateScore = 0.005;  // One late reply exceeds it.
+    const auto is_late = [](const auto& entry) { return entry.second.score.value() > kLateScore; };
+    const bool are_few_late = std::cmp_less_equal(std::ranges::count_if(peers_, is_late), kProbesPerRound / 2);
     const bool needs_all = has_news || seeks_relay || is_impaired(condition_);
     uint64_t turn = rounds_;
-    for (auto& [node, peer] : peers_) {
-        const bool is_due = ++turn % period == 0;
+    for (auto& entry : peers_) {
+        Peer& peer = entry.second;
+        const bool is_due = ++turn % period == 0 || (are_few_late && is_late(entry));
         const bool is_suspected = std::exchange(peer.is_suspected, false);
         peer.rests = !is_due && !is_suspected && peer.is_well() && !needs_all;
     }
