@@ -1,44 +1,50 @@
-// What is on one drive of `sandstore server`. A drive is known by its label (docs/reference/formats.md), never by its
-// path. The functions block for as long as the drive hangs.
+// The label of a drive (docs/reference/formats.md). A drive is known by its label, never by its path. No I/O.
 #pragma once
 
 #include <json/value.h>
 
+#include <cstdint>
+#include <optional>
+#include <set>
 #include <string>
+#include <vector>
+
+#include "apps/common/drive_defaults.h"
 
 namespace sandstore {
 
+// What all drives of a host record alike. Each may have missed changes, so the supervisor merges their copies.
+struct HostRecord {
+    std::string node_id(uint32_t number) const;
+    std::string cluster_id() const;
+    std::vector<uint32_t> active() const;  // The numbers that are not retired, in order.
+    void merge(const HostRecord& other);   // Of the same server.
+    bool operator==(const HostRecord&) const = default;
+
+    std::string server;        // A random ID of this host's set of drives. Empty: the drive has no label.
+    uint32_t highest = 0;      // The highest number that a drive has had. It never falls, so no node ID is reused.
+    std::string host = {};     // The --host of its nodes. Empty: a server of release 0.6 that has not grown.
+    std::string cluster = {};  // Empty: it follows from `server`.
+    std::string prefix = std::string(kDriveNodePrefix);  // With a drive's number, its node's ID.
+    std::string first_node = {};                         // The ID of number 1, if that has another form.
+    bool is_shared = false;                              // The cluster may have other hosts, and its nodes use TLS.
+    std::set<uint32_t> retired = {};                     // The cluster has removed their nodes.
+    uint64_t revision = 0;                               // Counts the changes of `retired`, which can also shrink.
+};
+
 struct DriveLabel {
-    std::string server;   // A random ID that all drives of one server share. Empty: the drive has no label.
-    uint32_t number = 0;  // From 1.
-    uint32_t drives = 0;
-    std::string host = {};  // The --host of its node. Empty: the server was created by a release without hosts.
+    // Returns nothing for a damaged label, or one of a later format.
+    static std::optional<DriveLabel> from_json(const Json::Value& json);
+    Json::Value to_json() const;  // In the format of release 0.6, if that can express it.
 
+    std::string node_id() const { return record.node_id(number); }
     bool operator==(const DriveLabel&) const = default;
+
+    HostRecord record;
+    uint32_t number = 0;  // From 1.
+    // The drives with the numbers up to this one create the cluster together. 0: this drive joins a running cluster.
+    uint32_t founders = 0;
+    bool is_metadata = false;  // Its node runs with --metadata-drive.
 };
-
-std::string node_of_drive(size_t number);
-
-struct DriveContents {
-    static DriveContents read(const std::string& directory);  // Changes nothing.
-    static DriveContents from_json(const Json::Value& json);
-    Json::Value to_json() const;
-
-    bool is_empty() const { return error.empty() && label.server.empty(); }
-
-    std::string error;  // Why the directory cannot be used. The other fields are then unset.
-    DriveLabel label;
-    std::string cluster_key;  // The bytes of its file.
-    bool is_marked_new = false;
-    bool has_own_credentials = false;
-    uint64_t device = 0;
-    uint64_t inode = 0;  // 0: the directory does not exist.
-};
-
-// These throw std::runtime_error.
-std::string new_drive_mark(const std::string& directory);  // Its path.
-void mark_drive_new(const std::string& directory);
-// Writes the key and label of `wanted` to a drive that is marked as new. Any other drive must have that label already.
-void claim_drive(const std::string& directory, const DriveContents& wanted);
 
 }  // namespace sandstore

@@ -48,6 +48,9 @@ ServerDirectory::ServerDirectory(const std::string& directory)
       own_path(directory + "/.sandstore"),
       node_path(own_path + "/node"),
       cluster_key_path(own_path + "/cluster.key"),
+      sealed_keys_path(own_path + "/keys.sealed"),
+      members_path(own_path + "/members"),
+      settings_path(own_path + "/sandstore.env"),
       label_path(own_path + "/drive.json"),
       credentials_mark_path(own_path + "/own-credentials"),
       adoption_mark_path(own_path + "/adopted") {
@@ -103,7 +106,7 @@ void ServerDirectory::prepare(bool has_default_credentials) const {
     int failure = ::access(own_path.c_str(), R_OK | W_OK | X_OK) == 0 ? sync_directory_of(own_path) : errno;
     if (failure == 0 && !has_default_credentials && !exists(mark)) failure = write_file_durably(mark, "");
     if (failure != 0) throw cannot_use_directory(own_path, {failure, std::generic_category()});
-    if (exists(cluster_key_path)) return;
+    if (exists(cluster_key_path) || exists(label_path)) return;
     if (const std::string problem = make_cluster_key(cluster_key_path); !problem.empty())
         throw std::runtime_error(problem);
     warn_if_volatile("the cluster key and the data", cluster_key_path);

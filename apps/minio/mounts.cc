@@ -1,0 +1,177 @@
+#include "apps/minio/mounts.h"
+
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "apps/common/files.h"
+#include "net/tls/signer.h"
+#include "runtime/flag_environment.h"
+#include "runtime/flags.h"
+#include "runtime/hex.h"
+#include "runtime/input_text.h"
+#include "runtime/private_files.h"
+#include "runtime/text.h"
+
+namespace sandstore {
+namespace {
+
+std::string text_of_system_file(const std::string& path) {
+    std::ostringstream text;
+    text << std::ifstream(path).rdbuf();
+    return text.str();
+}
+
+// Both tables write a blank as \040.
+std::string unescaped_mount_path(std::string text) {
+    for (size_t at = 0; (at = text.find('\\', at)) != std::string::npos && at + 3 < text.size(); ++at)
+        text.replace(at, 4, 1, static_cast<char>(std::strtol(text.substr(at + 1, 3).c_str(), nullptr, 8)));
+    return text;
+}
+
+// Paths in this file have no final slash, so the root is empty.
+std::string without_final_slash(std::string path) {
+    while (path.ends_with('/')) path.pop_back();
+    return path;
+}
+
+bool is_at_or_below(const std::string& path, const std::string& top) {
+    return (path + "/").starts_with(top + "/");
+}
+
+std::string resolved_directory(const std::string& directory) {
+    std::error_code error;
+    const std::filesystem::path absolute = std::filesystem::absolute(directory, error).lexically_normal();
+    const std::filesystem::path resolved = std::filesystem::weakly_canonical(absolute, error);
+    return without_final_slash(error ? absolute : resolved);
+}
+
+MountPlace present_place(const std::string& path) {
+    return place_in_mounts(path, text_of_system_file("/proc/self/mountinfo"));
+}
+
+std::vector<std::string> configured_mount_points() {
+    std::vector<std::string> points = mount_points_in_fstab(text_of_system_file("/etc/fstab"));
+    std::error_code error;
+    for (std::filesystem::directory_iterator unit("/etc/systemd/system", error); !error && unit != end(unit);
+         unit.increment(error)) {
+        if (unit->path().extension() != ".mount") continue;
+        std::istringstream lines(text_of_system_file(unit->path()));
+        for (std::string line; std::getline(lines, line);) {
+            if (line.starts_with("Where=")) points.emplace_back(trim_blanks(line.substr(line.find('=') + 1)));
+        }
+    }
+    return points;
+}
+
+// A service's user often has no home directory.
+std::vector<std::string> directories_for_notes() {
+    const Environment environment = process_environment();
+    std::vector<std::string> directories;
+    for (const auto& [variable, below] : {std::pair("XDG_STATE_HOME", ""), {"HOME", "/.local/state"}}) {
+        if (const std::string top = plain_variable(environment, variable); top.starts_with('/'))
+            directories.push_back(str_cat(top, below, "/sandstore/drives"));
+    }
+    directories.push_back(str_cat("/var/tmp/sandstore-drives-", ::geteuid()));
+    return directories;
+}
+
+bool is_own_note_directory(const std::string& directory) {
+    struct stat facts {};
+    return ::lstat(directory.c_str(), &facts) == 0 && S_ISDIR(facts.st_mode) && facts.st_uid == ::geteuid();
+}
+
+std::string note_name(const std::string& path) {
+    return "/" + to_hex(Signer("drive").sign(path).substr(0, 16));
+}
+
+std::string noted_inner_path(const std::string& path) {
+    for (const std::string& directory : directories_for_notes()) {
+        if (is_own_note_directory(directory) && exists(directory + note_name(path)))
+            return text_of_system_file(directory + note_name(path));
+    }
+    return "";
+}
+
+}  // namespace
+
+MountPlace place_in_mounts(const std::string& path, std::string_view mountinfo) {
+    MountPlace place{"", path + "/"};
+    std::istringstream lines{std::string(mountinfo)};
+    for (std::string line; std::getline(lines, line);) {
+        std::string skipped, root, point;
+        std::istringstream(line) >> skipped >> skipped >> skipped >> root >> point;
+        if (point.empty()) continue;
+        point = without_final_slash(unescaped_mount_path(point));
+        if (!is_at_or_below(path, point) || point.size() < place.mount_point.size()) continue;
+        place = {point, str_cat(without_final_slash(unescaped_mount_path(root)), path.substr(point.size()), "/")};
+    }
+    return place;
+}
+
+std::vector<std::string> mount_points_in_fstab(std::string_view text) {
+    std::vector<std::string> points;
+    std::istringstream lines{std::string(text)};
+    for (std::string line; std::getline(lines, line);) {
+        std::string source, point;
+        std::istringstream(line) >> source >> point;
+        if (!source.starts_with('#') && point.starts_with('/')) points.push_back(unescaped_mount_path(point));
+    }
+    return points;
+}
+
+std::string why_mount_is_missing(const std::string& path, const MountPlace& place,
+                                 const std::vector<std::string>& expected, const std::string& former_inner_path) {
+    for (const std::string& configured : expected) {
+        const std::string point = without_final_slash(configured);
+        if (is_at_or_below(path, point) && point.size() > place.mount_point.size())
+            return str_cat(point, " is a mount point in /etc/fstab or a systemd unit, but is not mounted");
+    }
+    // Below a missing mount, the path continues in the parent file system, and so is longer there.
+    const bool is_below = !former_inner_path.empty() && place.inner_path.size() > former_inner_path.size() &&
+                          place.inner_path.ends_with(former_inner_path);
+    return is_below ? "a file system was mounted there when it was last served" : "";
+}
+
+std::string missing_mount(const std::string& directory) {
+    const std::string path = resolved_directory(directory);
+    std::vector<std::string> expected = configured_mount_points();
+    for (std::string& point : expected) {
+        if (is_at_or_below(std::filesystem::absolute(directory), point)) point = resolved_directory(point);
+    }
+    return why_mount_is_missing(path, present_place(path), expected, noted_inner_path(path));
+}
+
+void remember_mount(const std::string& directory) {
+    const std::string path = resolved_directory(directory);
+    const MountPlace place = present_place(path);
+    const std::string noted = noted_inner_path(path);
+    if (noted == place.inner_path || (noted.empty() && place.mount_point.empty())) return;
+    for (const std::string& notes : directories_for_notes()) {
+        // A note on the drive itself would be missing exactly when it is needed.
+        if (!place.mount_point.empty() && present_place(resolved_directory(notes)).mount_point == place.mount_point)
+            continue;
+        create_private_directory(notes);
+        if (is_own_note_directory(notes) && write_file_durably(notes + note_name(path), place.inner_path) == 0) return;
+    }
+}
+
+bool is_mount_point(const std::string& directory) {
+    const std::string path = resolved_directory(directory);
+    return present_place(path).mount_point == path;
+}
+
+std::optional<bool> is_rotational_device(uint64_t device) {
+    const std::string own = str_cat("/sys/dev/block/", major(device), ":", minor(device));
+    for (const char* queue : {"/queue/rotational", "/../queue/rotational"}) {  // A partition has no queue.
+        if (const std::string text = text_of_system_file(own + queue); !text.empty()) return text.starts_with('1');
+    }
+    return std::nullopt;
+}
+
+}  // namespace sandstore

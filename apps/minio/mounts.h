@@ -1,0 +1,33 @@
+// Tells an empty directory whose file system is not mounted from a plain one (docs/operations/drives.md). The evidence
+// is /etc/fstab, systemd's mount units, and a note of where the directory was when it was last served. That note is in
+// the user's state directory, because it must not disappear with the drive.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace sandstore {
+
+// Where a path is, according to /proc/self/mountinfo.
+struct MountPlace {
+    std::string mount_point;
+    std::string inner_path;  // From the root of its file system. It also sees through a container's bind mount.
+};
+
+// These have no I/O. `path` is absolute and normal.
+MountPlace place_in_mounts(const std::string& path, std::string_view mountinfo);
+std::vector<std::string> mount_points_in_fstab(std::string_view text);
+// `expected` are configured mount points, and `former_inner_path` is empty if there is no note. Returns "" if nothing
+// suggests that a mount is missing.
+std::string why_mount_is_missing(const std::string& path, const MountPlace& place,
+                                 const std::vector<std::string>& expected, const std::string& former_inner_path);
+
+std::string missing_mount(const std::string& directory);  // The same, from this machine's files.
+void remember_mount(const std::string& directory);        // Writes the note, if there is a place for it.
+bool is_mount_point(const std::string& directory);
+std::optional<bool> is_rotational_device(uint64_t device);  // Nothing unless it is a block device.
+
+}  // namespace sandstore
