@@ -8,13 +8,14 @@ namespace sandstore {
 
 std::optional<pb::ClusterView> view_with_corrected_hints(const pb::StartNode& node,
                                                          const pb::RaftConfiguration& configuration) {
-    if (std::ranges::count(node.static_members(), kHintRole, &pb::Member::role) == 0) return std::nullopt;
+    const auto is_hint = [](const pb::Member& peer) { return peer.role() == kHintRole || peer.role() == kSiblingRole; };
+    if (std::ranges::none_of(node.static_members(), is_hint)) return std::nullopt;
     const std::set<std::string> members = members_of(configuration);
     if (!members.contains(node.node_id())) return std::nullopt;
     pb::ClusterView view;
     for (pb::Member peer : node.static_members()) {
+        if (is_hint(peer) && !members.contains(peer.id())) continue;
         if (peer.role() == kHintRole) {
-            if (!members.contains(peer.id())) continue;
             const auto recorded = std::ranges::find(configuration.addresses(), peer.id(), &pb::RaftMember::id);
             if (recorded != configuration.addresses().end()) peer.set_address(recorded->address());
         }

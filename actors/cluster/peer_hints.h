@@ -10,6 +10,8 @@
 namespace sandstore {
 
 inline constexpr std::string_view kHintRole = "hint";  // The Member.role of such a peer.
+// That of a node under the same supervisor. It is listed only while it is a member, but the log cannot move it.
+inline constexpr std::string_view kSiblingRole = "sibling";
 
 // Returns the node's static members, sorted by ID, with the hints corrected by `configuration`. Returns nothing if
 // there are no hints, or if the configuration does not include the node and may therefore be older than they are.

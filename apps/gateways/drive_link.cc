@@ -13,6 +13,7 @@
 #include "services/objects/router.h"
 #include "services/status/http_server.h"
 #include "services/status/readiness.h"
+#include "apps/gateways/drive_membership.h"
 
 namespace sandstore {
 namespace {
@@ -71,11 +72,12 @@ std::optional<Json::Value> receive_drive_message(int link) {
 
 // A number that the operator has chosen stays.
 Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
-    while (router.now_us() < until_us) {
+    co_await await_founding_drives(router);
+    while (router.now_us() < until_us || minio_mode().forming != 0) {
         const pb::NodeStatus self = co_await read_own_status(router);
         const pb::RaftConfiguration& members = self.raft().configuration();
         const bool is_labeled = !members.voters().empty() && unrecorded_roles(self, members).empty();
-        if (is_labeled && (minio_mode().tolerate == 0 || members.tolerate() != 0)) co_return;
+        if (is_labeled && (minio_mode().tolerate == 0 || members.tolerate() != 0)) break;
         if (is_labeled) {
             pb::ChangeMembership request;
             request.set_tolerate(minio_mode().tolerate);
@@ -84,11 +86,13 @@ Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
         }
         co_await router.sleep(kEagerHeartbeatUs);
     }
+    co_await await_founding_votes(router);
 }
 
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting) {
     const int link = minio_mode().supervisor;
     std::optional<Task<>> settling;  // Until it is done, the cluster may store less than the server promises.
+    std::optional<Task<>> growing;
     bool is_draining = false;
     for (bool is_eager = true;;) {
         const uint64_t pause_us = is_eager ? kEagerHeartbeatUs : kDriveHeartbeatUs;
@@ -104,13 +108,17 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
             suggest_tolerance(router, self);
             settling.emplace(settle_tolerance(router, UINT64_MAX));
         }
+        if (!growing || growing->is_done()) growing.emplace(follow_growth(router, self));
         const bool is_preparing = is_starting() || (settling && !settling->is_done());
         Json::Value heartbeat;
         heartbeat["ready"] = is_ready && !is_preparing;
         heartbeat["hung"] = has_hung_disk(self);
         heartbeat["drained"] = is_draining && std::ranges::none_of(http.doors(), &HttpDoor::is_busy);
+        heartbeat["removed"] = self.raft().removed() && !self.raft().configuration().removed().empty();
+        heartbeat["news"] = cluster_news(router, self);
+        heartbeat["news_index"] = Json::UInt64{self.raft().configuration_index()};
         // One node at a time can hold the announcement, and any may end.
-        announce_http_address("", flag_value("http_listen"));
+        if (minio_mode().is_on) announce_http_address("", flag_value("http_listen"));
         send_drive_message(link, heartbeat);
         is_eager = is_preparing || is_draining;
     }

@@ -13,6 +13,7 @@
 #include "services/s3/protocol/xml.h"
 #include "services/status/health.h"
 #include "services/status/restart_check.h"
+#include "apps/gateways/drive_membership.h"
 
 namespace sandstore {
 namespace {
@@ -66,7 +67,7 @@ Task<> MinioRoutes::start() {
         co_await router.world().sleep(kMinioStartPollUs);
         is_ready = co_await passes(Check::kWrite);
     }
-    if (minio_mode().drives > 1) co_await settle_tolerance(router, until_us);
+    if (minio_mode().supervisor >= 0) co_await settle_tolerance(router, until_us);
     co_await buckets_.start();
     if (gateway_.options().keeper) co_await store_minio_providers(*gateway_.options().keeper);
     if (gateway_.options().feed) co_await define_minio_webhooks(*gateway_.options().feed);
@@ -90,6 +91,8 @@ Task<> MinioRoutes::serve(HttpExchange& exchange) {
             return answer_check(exchange, is_maintenance ? Check::kMaintenance : Check::kCluster);
         }
     }
+    if (path == kHostGreetingPath && head.method == "POST" && query.empty() && minio_mode().answer_greeting)
+        return serve_host_greeting(gateway_.store().router(), exchange);
     if (is_minio_api(path)) return refuse_unless_object(exchange);
     // Storing the archive instead would tell the client that the objects in it exist.
     if (minio_mode().is_on && value_in(head.headers, "x-amz-meta-snowball-auto-extract") == "true") {

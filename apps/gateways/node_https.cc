@@ -30,18 +30,40 @@ std::string& https_flag_problem() {
     return problem;
 }
 
+// The hosts of `sandstore server URL...` use TLS among themselves, while their clients have MinIO's rules.
+bool has_tls_only_for_peers() {
+    return minio_mode().is_on && minio_mode().is_shared;
+}
+
+// Accepts plain HTTP, and HTTPS with the node's own certificate.
+class OptionalHttps final : public Security {
+ public:
+    explicit OptionalHttps(std::shared_ptr<Security> cluster) : cluster_(std::move(cluster)) {}
+
+    Use use() const override { return Use::kOptional; }
+    std::unique_ptr<Channel> open(int socket, Side side) override { return cluster_->open(socket, side); }
+    bufferevent* http_client(event_base* base) override { return cluster_->http_client(base); }
+    Files look_at_files() override { return cluster_->look_at_files(); }
+
+ private:
+    const std::shared_ptr<Security> cluster_;
+};
+
 }  // namespace
 
 void read_https_flags(NodeOptions* options) {
+    if (has_tls_only_for_peers() && security_from_flags(&https_flag_problem()))
+        options->https = std::make_shared<OptionalHttps>(program_security());
     if (FLAGS_certs_dir.empty()) return;
     security_from_flags(&https_flag_problem());
     if (!https_flag_problem().empty()) return;
     // MinIO serves no plain HTTP once it has a certificate.
-    const bool refuses_http = minio_mode().is_on && !program_security();
+    const std::shared_ptr<Security> cluster = has_tls_only_for_peers() ? nullptr : program_security();
+    const bool refuses_http = minio_mode().is_on && !cluster;
     // A browser's certificate must not cost the cluster a member, so only a new node refuses to start.
     const bool is_member = options->was_member || exists(str_cat(options->data_directory, "/", kIdentityFile));
     std::string problem;
-    options->https = make_public_tls({FLAGS_certs_dir, program_security(), refuses_http, is_member}, &problem);
+    options->https = make_public_tls({FLAGS_certs_dir, cluster, refuses_http, is_member}, &problem);
     if (!options->https) https_flag_problem() = problem;  // Otherwise watch_public_certificates() reports it.
     std::string ignored;
     const std::vector<CertificateFacts> chain =

@@ -158,7 +158,7 @@ pb::Bucket default_cors(const NodeDoors& node) {
 }
 
 s3::GatewayOptions gateway_options(const NodeDoors& node) {
-    const std::shared_ptr<Security> security = program_security();
+    const std::shared_ptr<Security>& security = node.options.https;
     return {.region = FLAGS_s3_region,
             .domain = FLAGS_s3_domain,
             .keeper = node.keeper,

@@ -169,7 +169,7 @@ void mark_drive_new(const std::string& directory) {
     check_drive_write(write_file_durably(new_drive_mark(directory), ""), directory);
 }
 
-void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal) {
+void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal, const std::string& members) {
     const std::lock_guard lock(drive_files_mutex);
     const ServerDirectory drive(directory);
     const DriveContents found = inspect_drive(drive, seal);
@@ -180,6 +180,7 @@ void claim_drive(const std::string& directory, const DriveLabel& label, const Ho
     // Without a label, a single directory would start alone, and create a key in place of the one that is sealed.
     if (is_adopted) write_label();
     if (!keys.is_empty() && !found.keys.is_newer_than(keys)) write_drive_keys(drive, keys, seal);
+    if (found.is_marked_new && !members.empty()) update_on_drive(drive.members_path, members + "\n");
     if (found.label != label) write_label();
     if (found.is_marked_new) check_drive_write(sync_directory_of(drive.own_path), directory);
     erase_from_drive(new_drive_mark(directory));

@@ -39,8 +39,9 @@ struct DriveContents {
 std::string new_drive_mark(const std::string& directory);  // Its path.
 void mark_drive_new(const std::string& directory);
 // Writes `keys`, unless they are empty, and `label`. The drive must be marked as new, or be a single directory that
-// becomes number 1, or have that number already.
-void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal);
+// becomes number 1, or have that number already. A new drive also gets `members` as its node's --members-file.
+void claim_drive(const std::string& directory, const DriveLabel& label, const HostKeys& keys, const RootSeal* seal,
+                 const std::string& members);
 // Updates the label of a drive that has that number already. A retired drive loses its keys.
 void relabel_drive(const std::string& directory, const DriveLabel& label);
 // Encrypts them if `seal` is not null.

@@ -178,6 +178,8 @@ MinioVariables::MinioVariables(Environment environment) {
         translate("SANDSTORE_ROOT_ACCESS_KEY", root ? root->id : kMinioDefaultCredential);
         translate("SANDSTORE_ROOT_SECRET_KEY", root ? root->secret : kMinioDefaultCredential);
     }
+    former_root_password = take_secret(&environment, "MINIO_ROOT_PASSWORD_OLD");
+    is_in_ci = !take_variable(&environment, "MINIO_CI_CD").empty() || !take_variable(&environment, "CI").empty();
     buckets = take_default_buckets(&environment);
     providers = take_openid_providers(&environment);
     translate("SANDSTORE_S3_REGION", take_region(&environment));

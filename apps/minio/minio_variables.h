@@ -24,6 +24,8 @@ struct MinioVariables {
     std::string console_address;  // Likewise.
     bool has_console = true;
     bool has_default_credentials = false;
+    std::string former_root_password;  // MINIO_ROOT_PASSWORD_OLD.
+    bool is_in_ci = false;  // MinIO then accepts drives on the system's disk.
     uint32_t parity = 0;  // Of MINIO_STORAGE_CLASS_STANDARD=EC:N. 0: not set.
     std::vector<std::string> volumes;
     std::vector<std::string> cors_origins;

@@ -1,22 +1,18 @@
 // sandstore server: a node with authentication for each drive, started by MinIO's command line and variables.
 #include <gflags/gflags.h>
-#include <netinet/in.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <span>
 #include <stdexcept>
-#include <system_error>
 #include <utility>
 
 #include "apps/common/files.h"
 #include "apps/common/modules.h"
 #include "apps/common/server_socket.h"
 #include "apps/gateways/minio_mode.h"
-#include "apps/minio/drive_label.h"
-#include "apps/minio/drive_list.h"
-#include "apps/minio/drive_settings.h"
 #include "apps/minio/drive_supervisor.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/minio/minio_variables.h"
@@ -29,7 +25,9 @@
 #include "runtime/flag_environment.h"
 #include "runtime/one_line.h"
 #include "runtime/text.h"
-#include "runtime/tolerance.h"
+#include "apps/minio/drive_contents.h"
+#include "apps/minio/mounts.h"
+#include "apps/minio/server_hosts.h"
 
 DEFINE_string(minio_address, "", "listen address for S3; empty: MINIO_ADDRESS, or :9000");
 DEFINE_string(minio_console_address, "",
@@ -52,19 +50,21 @@ const FlagRule kMinioConsoleRule("minio_console_address", kMinioAddress);
 const CommandSpec& server_spec() {
     static const CommandSpec kSpec = {
         .name = "server",
-        .summary = "Run a single server in place of `minio server`, with MinIO's flags and environment variables.",
-        .usage = "sandstore server DIRECTORY... [flags]",
+        .summary = "Run a server in place of `minio server`, with MinIO's flags and environment variables.",
+        .usage = "sandstore server DIRECTORY...|URL... [flags]",
         .groups = {{"MinIO",
                     {"address=minio_address", "console_address=minio_console_address", "certs_dir=minio_certs_dir",
                      "config_dir=minio_config_dir", "quiet=minio_quiet", "json=minio_json", "anonymous=minio_anonymous",
-                     "compat=minio_compat"}}},
+                     "compat=minio_compat"}},
+{"Drives", {"metadata_drives"}}},
         .positionals_max = SIZE_MAX,
         .positionals_name = "DIRECTORY",
         .letters = {{'S', "certs_dir"}, {'C', "config_dir"}},
         .notes =
             "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD set root's access key. Set the flags of `sandstore node` as\n"
             "SANDSTORE_ variables. One directory has no redundancy. Three or more, as in /data{1...4}, survive the\n"
-            "loss of any one drive, and five or more that of any two.",
+            "loss of any one drive, and five or more that of any two. For several hosts, give each the same URLs:\n"
+            "http://host{1...4}:9000/data{1...4}.",
         .absent = {{"ftp", "is not supported: Sandstore has no FTP server"},
                    {"sftp", "is not supported: Sandstore has no SFTP server"}},
         .command_line_only = {"address", "console_address", "certs_dir", "config_dir", "quiet", "json", "anonymous",
@@ -97,23 +97,6 @@ void find_minio_certificates(const Environment& environment, Environment* node) 
     if (std::string error; !make_public_tls({directory, nullptr}, &error)) throw std::invalid_argument(error);
 }
 
-// A fixed port could belong to another program, since MinIO's users reserve only two. The socket holds the port until
-// the node, which also sets SO_REUSEADDR, listens on it.
-std::string reserve_loopback_port(std::vector<FileDescriptor>* reservations) {
-    const int probe = reservations->emplace_back(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)).number();
-    const int on = 1;
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t length = sizeof(address);
-    auto* generic = reinterpret_cast<sockaddr*>(&address);
-    if (bind(probe, generic, length) != 0 || getsockname(probe, generic, &length) != 0 ||
-        setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0) {
-        throw std::system_error(errno, std::generic_category(), "cannot reserve a port on 127.0.0.1");
-    }
-    return str_cat("127.0.0.1:", ntohs(address.sin_port));
-}
-
 // Returns the address from the flag, or else from the variable.
 std::string chosen_address(const std::string& flag, const std::string& variable, std::string_view variable_name) {
     if (!flag.empty()) return flag;
@@ -127,32 +110,21 @@ void choose_addresses(MinioVariables* variables, std::vector<FileDescriptor>* re
     std::string console =
         chosen_address(FLAGS_minio_console_address, variables->console_address, "MINIO_CONSOLE_ADDRESS");
     if (s3.empty()) s3 = ":9000";
-    if (console.empty() || !variables->has_console) console = reserve_loopback_port(reservations);
+    if (console.empty() || !variables->has_console) console = to_string(reserve_loopback_port(reservations));
     if (s3 == console) throw std::invalid_argument("--address and --console-address need different ports");
     variables->node.emplace("SANDSTORE_S3_LISTEN", s3);
     variables->node.emplace("SANDSTORE_HTTP_LISTEN", console);
 }
 
-// The addresses for peers and native clients: consecutive ports from SANDSTORE_LISTEN, or else free ones.
-std::vector<std::string> node_addresses(const Environment& node, size_t count,
-                                        std::vector<FileDescriptor>* reservations) {
-    const std::string listen = plain_variable(node, "SANDSTORE_LISTEN");
-    if (count == 1 && !listen.empty()) return {listen};
-    std::string ignored;
-    HostPort next = parse_listen_address(listen, &ignored).value_or(HostPort());
-    if (!listen.empty() && (next.port == 0 || next.port + count - 1 > UINT16_MAX))
-        throw std::invalid_argument(str_cat("bad value \"", listen, "\" in SANDSTORE_LISTEN: expected host:port"));
-    std::vector<std::string> addresses;
-    for (; addresses.size() < count; ++next.port)
-        addresses.push_back(listen.empty() ? reserve_loopback_port(reservations) : to_string(next));
-    return addresses;
-}
-
 // What the command line and the variables ask for.
 struct ServerPlan {
+    // One directory that has never had another beside it needs no supervisor.
+    bool is_single() const {
+        return host.wishes.paths.size() == 1 && !host.seal && !exists(host.wishes.paths[0] + "/.sandstore/drive.json");
+    }
+
     MinioVariables variables;
-    std::vector<std::string> drives = {};
-    std::vector<std::string> peers = {};  // The address of each drive's node.
+    DrivesHost host = {};
     std::vector<FileDescriptor> reservations = {};
 };
 
@@ -162,10 +134,11 @@ Environment with_directory(Environment node, const ServerDirectory& directory) {
     return node;
 }
 
-Environment of_only_node(const ServerPlan& plan) {
-    const std::string& listen = plan.peers[0];
-    Environment node = plan.variables.node;
-    node["SANDSTORE_LISTEN"] = listen;
+Environment of_only_node(ServerPlan* plan) {
+    Environment node = plan->variables.node;
+    if (plain_variable(node, "SANDSTORE_LISTEN").empty())
+        node["SANDSTORE_LISTEN"] = to_string(reserve_loopback_port(&plan->reservations));
+    const std::string listen = plain_variable(node, "SANDSTORE_LISTEN");
     node.emplace("SANDSTORE_NODE_ID", "node-1");
     // A Raft group of one, because --replicator=noop has neither buckets nor snapshots.
     node.emplace("SANDSTORE_PEERS",
@@ -173,15 +146,10 @@ Environment of_only_node(const ServerPlan& plan) {
     return node;
 }
 
-int serve_directory(const ServerDirectory& directory, Environment node, const StartCommand& command) {
+void serve_subdirectories(const ServerDirectory& directory) {
+    for (const std::string& warning : directory.warnings) print_server_warning(warning);
     minio_mode().directory = directory.path;
     minio_mode().buckets.insert(minio_mode().buckets.end(), directory.buckets.begin(), directory.buckets.end());
-    return run_node(with_directory(std::move(node), directory), command);
-}
-
-void prepare_directory(const ServerDirectory& directory, const MinioVariables& variables) {
-    directory.prepare(variables.has_default_credentials);
-    for (const std::string& warning : directory.warnings) print_server_warning(warning);
 }
 
 void print_server_summary(const MinioVariables& variables) {
@@ -199,56 +167,77 @@ void print_server_summary(const MinioVariables& variables) {
     }
 }
 
-int serve_one_drive(const ServerPlan& plan, const StartCommand& command) {
-    const std::string& path = plan.drives[0];
-    const ServerDirectory directory(path);
-    if (exists(directory.label_path))
-        throw std::runtime_error(str_cat(path, " is one of several drives; name them all"));
-    prepare_directory(directory, plan.variables);
-    Environment node = of_only_node(plan);
-    print_server_summary(plan.variables);
-    // The image's health check, `sandstore health`, does not see this command line.
-    announce_http_address("", node["SANDSTORE_HTTP_LISTEN"]);
-    return serve_directory(directory, std::move(node), command);
+// Returns false if the process is told to stop first.
+bool await_mount(const std::string& path) {
+    const auto why_wait = [&path] {
+        const bool may_serve = exists(path + "/.sandstore") || exists(new_drive_mark(path));
+        return may_serve ? "" : missing_mount(path);
+    };
+    const std::string why = why_wait();
+    if (why.empty()) return true;
+    print_server_warning(str_cat("waiting for ", path, ": ", why, ". Mount it, or to create a new server there, run `touch ",
+                                 new_drive_mark(path), "`"));
+    sigset_t stops, before;
+    sigemptyset(&stops);
+    for (const int number : {SIGTERM, SIGINT}) sigaddset(&stops, number);
+    pthread_sigmask(SIG_BLOCK, &stops, &before);
+    constexpr timespec kPause{0, 250'000'000};
+    while (!why_wait().empty()) {
+        if (::sigtimedwait(&stops, nullptr, &kPause) > 0) return false;
+    }
+    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    return true;
 }
 
-int serve_drives(const ServerPlan& plan, const StartCommand& command) {
-    const MinioVariables& variables = plan.variables;
-    const DriveSettings settings(variables.node, plan.peers, minio_mode().tolerate);
-    const auto run = [&](const std::string& path, const DriveLabel& label) {
-        const ServerDirectory directory(path);
-        if (label.host.empty()) minio_mode().tolerate = 0;  // An older server keeps its settings.
-        prepare_directory(directory, variables);
-        return serve_directory(directory, settings.of_node(label), command);
+int serve_single_directory(ServerPlan* plan, const StartCommand& command) {
+    const ServerDirectory directory(plan->host.wishes.paths[0]);
+    directory.prepare(plan->variables.has_default_credentials);
+    ::unlink(new_drive_mark(directory.path).c_str());
+    remember_mount(directory.path);
+    serve_subdirectories(directory);
+    Environment node = of_only_node(plan);
+    print_server_summary(plan->variables);
+    // The image's health check, `sandstore health`, does not see this command line.
+    announce_http_address("", node["SANDSTORE_HTTP_LISTEN"]);
+    return run_node(with_directory(std::move(node), directory), command);
+}
+
+void check_drive_variables(const DrivesHost& host) {
+    for (const char* name : {"SANDSTORE_PEERS", "SANDSTORE_ADVERTISE", "SANDSTORE_MEMBERS_FILE"}) {
+        if (host.variables.contains(name)) throw std::invalid_argument(str_cat(name, " cannot be set with several drives"));
+    }
+}
+
+int serve_drives(ServerPlan* plan, StartCommand command) {
+    DrivesHost& host = plan->host;
+    check_drive_variables(host);
+    host.settings();  // It refuses settings before anything is printed.
+    host.run_node = [&](const DeriveVariables& derive) {
+        serve_subdirectories(ServerDirectory(minio_mode().drive));
+        command.environment = process_environment();
+        return run_node(derive(host.variables), command);
     };
-    LogOptions log;
-    log.node_id = "server";
-    log.json = plain_variable(variables.node, "SANDSTORE_LOG_FORMAT") == "json";
-    parse_log_level(plain_variable(variables.node, "SANDSTORE_LOG_LEVEL"), &log.level);
-    print_server_summary(variables);
-    supervise_drives({plan.drives, settings.shared_addresses(), variables.has_default_credentials, log, run});
+    print_server_summary(plan->variables);
+    supervise_drives(host);
     return 0;
 }
 
 // Also sets minio_mode().
-ServerPlan plan_server(const std::vector<std::string>& directories) {
+ServerPlan plan_server(const std::vector<std::string>& directories, bool may_wait) {
     if (replicator_module().value == "noop") throw std::invalid_argument("needs REPLICATOR=raft; this build has noop");
     const Environment environment = process_environment();
     ServerPlan plan{MinioVariables(environment)};
     MinioVariables& variables = plan.variables;
-    plan.drives = expand_drives(directories.empty() ? variables.volumes : directories);
     Environment& node = variables.node;
     find_minio_certificates(environment, &node);
     choose_addresses(&variables, &plan.reservations);
-    plan.peers = node_addresses(node, plan.drives.size(), &plan.reservations);
     if (FLAGS_minio_quiet) node.emplace("SANDSTORE_LOG_LEVEL", "warning");
     if (FLAGS_minio_json) node.emplace("SANDSTORE_LOG_FORMAT", "json");
+    if (node.contains("SANDSTORE_DRIVES")) throw std::invalid_argument("SANDSTORE_DRIVES is for `sandstore node`");
+    plan.host = describe_server_host(directories.empty() ? variables.volumes : directories, flag_value("metadata_drives"),
+                                     variables, may_wait);
     minio_mode() = {true, !node.contains("SANDSTORE_S3_REGION"), {}, variables.cors_origins};
-    minio_mode().drives = plan.drives.size();
-    if (variables.parity >= kPromisedFailuresMax && plan.drives.size() > 2 * kPromisedFailuresMax) {
-        minio_mode().tolerate = kPromisedFailuresMax;
-        std::erase(variables.unused, kMinioParityVariable);
-    }
+    if (plan.host.tolerate != 0) std::erase(variables.unused, kMinioParityVariable);
     minio_mode().providers = variables.providers;
     for (const auto& [name, policy] : variables.buckets) {
         minio_mode().buckets.push_back(name);
@@ -258,33 +247,27 @@ ServerPlan plan_server(const std::vector<std::string>& directories) {
 }
 
 int run_server(const std::vector<std::string>& arguments, const std::vector<std::string>& directories) {
-    const ServerPlan plan = plan_server(directories);
+    ServerPlan plan = plan_server(directories, true);
     const StartCommand command{"server", arguments, process_environment(), plan.variables.files};
-    return plan.drives.size() == 1 ? serve_one_drive(plan, command) : serve_drives(plan, command);
+    if (plan.is_single() && !await_mount(plan.host.wishes.paths[0])) return 0;
+    return plan.is_single() ? serve_single_directory(&plan, command) : serve_drives(&plan, command);
 }
 
-// The child process of apps/node/next_start.h. Of several drives it reads only its parent's, because another may hang.
+// The child process of apps/node/next_start.h.
 std::string problem_of_next_server(std::span<const std::string> running) {
     const ParsedCommandLine parsed = parse_flags(running.subspan(kNextStartArguments), {}, server_spec());
     if (parsed.exit_code) return parsed.error;
     try {
-        const ServerPlan plan = plan_server(parsed.positionals);
-        const auto holds_node = [&](const std::string& drive) {
-            return running[3].starts_with(drive + "/.sandstore/");
-        };
-        const auto own = std::ranges::find_if(plan.drives, holds_node);
-        if (own == plan.drives.end()) return str_cat(running[3], " is no longer on one of the server's drives");
-        const ServerDirectory directory(*own);
+        ServerPlan plan = plan_server(parsed.positionals, false);
+        if (!plan.is_single()) {
+            check_drive_variables(plan.host);
+            return plan.host.problem_of_next_start(running);
+        }
+        const ServerDirectory directory(plan.host.wishes.paths[0]);
+        if (!running[3].starts_with(directory.own_path + "/"))
+            return str_cat(running[3], " is no longer on one of the server's drives");
         directory.check(plan.variables.has_default_credentials);
-        if (plan.drives.size() == 1 && !exists(directory.label_path))
-            return problem_of_next_run(with_directory(of_only_node(plan), directory), running);
-        const DriveContents contents = DriveContents::read(*own);
-        if (!contents.error.empty()) return contents.error;
-        if (contents.label.drives != plan.drives.size())
-            return str_cat(*own, " does not belong to a server with ", plan.drives.size(), " drives");
-        const Environment node =
-            DriveSettings(plan.variables.node, plan.peers, minio_mode().tolerate).of_node(contents.label);
-        return problem_of_next_run(with_directory(node, directory), running);
+        return problem_of_next_run(with_directory(of_only_node(&plan), directory), running);
     } catch (const std::exception& why) {
         return one_line(why.what());
     }

@@ -46,7 +46,8 @@ void SupervisorCore::on_heartbeat(size_t i, const DriveHeartbeat& heartbeat) {
     drive.is_ready = heartbeat.is_ready;
     drive.has_hung_disk = heartbeat.has_hung_disk;
     drive.is_drained = heartbeat.is_drained;
-    drive.is_removed = heartbeat.is_removed;
+    if (!std::exchange(drive.is_removed, heartbeat.is_removed) && drive.is_removed)
+        actions_.push_back({.drive = i, .text = "The cluster has removed the drive's node"});
     if (heartbeat.news && heartbeat.news_index >= news_index_) {
         news_index_ = heartbeat.news_index;
         set_.note_members(*heartbeat.news);
@@ -96,6 +97,11 @@ std::vector<SupervisorAction> SupervisorCore::decide() {
             for (size_t i = 0; i < drives_.size(); ++i) {
                 if (drives_[i].step == Step::kInspecting && set_.has_label(i) == wants_label) admit(i);
             }
+        }
+        for (SupervisorAction& action : actions_) {
+            if (action.kind != ActionKind::kAdmit) continue;
+            action.label = set_.take_new_label(action.drive).value_or(action.label);
+            drives_[action.drive].label = action.label;
         }
         for (size_t i = 0; i < drives_.size(); ++i) follow_record(i);
     }
@@ -229,16 +235,11 @@ size_t SupervisorCore::drives_in_use() const {
     return std::ranges::count(drives_, false, &Drive::is_retired);
 }
 
-std::string SupervisorCore::why_unavailable() const {
+bool SupervisorCore::is_unavailable() const {
     const auto may_serve = [](const Drive& drive) {
         return !drive.is_retired && !drive.is_removed && drive.step != Step::kInspecting && drive.step != Step::kEnded;
     };
-    if (std::ranges::any_of(drives_, may_serve) || (now_us_ <= kOpenPortsUs && !set_.needs_greetings())) return "";
-    for (size_t i = 0; i < drives_.size(); ++i) {
-        if (!drives_[i].is_retired && !drives_[i].is_removed)
-            return str_cat("the drive ", paths_[i], " is offline: ", drives_[i].problem);
-    }
-    return "this host was removed from its cluster; stop it";
+    return std::ranges::none_of(drives_, may_serve) && (now_us_ > kOpenPortsUs || set_.needs_greetings());
 }
 
 std::vector<size_t> SupervisorCore::fittest(size_t first) const {

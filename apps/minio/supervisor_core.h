@@ -74,8 +74,7 @@ class SupervisorCore {
 
     // Whether clients are served. They keep their connections, so the first node to be ready must not get them all.
     bool is_open() const { return is_open_; }
-    // Why no node will serve a client for now, so that the supervisor responds itself. Empty: one may.
-    std::string why_unavailable() const;
+    bool is_unavailable() const;  // No node will serve a client for now, so the supervisor responds itself.
     // The drives whose nodes are fittest for a connection, in turn from `first`.
     std::vector<size_t> fittest(size_t first) const;
 

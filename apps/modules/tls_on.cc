@@ -24,6 +24,8 @@
 #include "runtime/text.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/cluster_certificates.h"
+#include "apps/minio/drives_host.h"
+#include "apps/gateways/minio_mode.h"
 
 namespace sandstore {
 
@@ -78,6 +80,8 @@ std::vector<std::string_view> node_flags() {
 void log_volatile_keys(const NodeDoors& node) {
     Dispatcher& dispatcher = node.runtime.dispatcher();
     for (const char* flag : kKeyFileFlags) {
+        // A server's drives have the keys that its nodes read from memory.
+        if (minio_mode().store_keys && std::string_view(flag) != "encryption_key_file") continue;
         const std::string risk = risk_of_key_file(flag_value(flag), node.options.data_directory);
         if (risk.empty()) continue;
         dispatcher.logger().write(LogLevel::kWarning, dispatcher.wall_us(), "main",
@@ -94,6 +98,7 @@ std::shared_ptr<void> open_services(const NodeDoors& node) {
 }
 
 std::vector<Command> commands() {
+    enable_node_drives();
     std::vector<Command> all = record_commands();
     all.insert(all.begin(), {{"init", init_command, "create a cluster with TLS and authentication on this machine"},
                              {"join", join_command, "add this machine to a cluster, with a token"},
@@ -106,7 +111,7 @@ std::vector<Command> commands() {
     all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
     all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
     all.push_back({"migrate", migrate_command, "copy a bucket between S3 services, or import a running etcd"});
-    all.push_back({"server", server_command, "run a single server in place of `minio server`"});
+    all.push_back({"server", server_command, "run a server in place of `minio server`"});
     return all;
 }
 

@@ -298,7 +298,7 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     pb::StartStatus status;
     status.set_node_id(options.node_id);
     status.set_http_address(options.http_listen);
-    const bool needs_tls = program_security() && program_security()->use() == Security::Use::kRequired;
+    const bool needs_tls = options.https && options.https->use() == Security::Use::kRequired;
     const char* scheme = needs_tls ? "https://" : "http://";
     if (!options.etcd_api_address.empty()) status.set_etcd_api_url(str_cat(scheme, options.etcd_api_address));
     if (!options.search_address.empty()) status.set_search_url(str_cat(scheme, options.search_address));

@@ -43,6 +43,9 @@
 #include "runtime/io_pool.h"
 #include "runtime/text.h"
 #include "runtime/version.h"
+#include "apps/common/settings_file.h"
+#include "runtime/flag_environment.h"
+#include "runtime/flag_preview.h"
 
 DEFINE_string(node_id, "", "ID of this node in the member list");
 DEFINE_string(cluster_id, "", "name of the cluster; empty: take it from discovery");
@@ -52,6 +55,12 @@ DEFINE_string(http_listen, ":9400",
 DEFINE_string(shutdown_delay, "auto",
               "time to keep serving after SIGTERM while /readyz fails; auto: three checks of a load balancer, if any");
 DEFINE_string(data_dir, "/var/lib/sandstore", "directory for this node's data; each node needs its own");
+DEFINE_string(drives, "",
+              "run a node for each of these directories, comma separated, in place of --data-dir; `sandstore init` and "
+              "`join` set it");
+DEFINE_string(metadata_drives, "",
+              "further directories, on SSDs, that hold metadata and no chunks, comma separated; empty: SSDs that are "
+              "among more spinning drives");
 DEFINE_bool(pool, false,
             "share --data-dir with identical containers: run as the first of ID-1, ID-2, ... that is not running, in a "
             "subdirectory of that name");
@@ -229,7 +238,7 @@ const CommandSpec& spec() {
         .summary = "Run one node of a cluster.",
         .usage = "sandstore node --node-id=ID [flags]",
         .groups = {{"Node",
-                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "pool", "listen", "http_listen",
+                    {"config", "settings_file", "node_id", "cluster_id", "data_dir", "drives", "metadata_drives", "pool", "listen", "http_listen",
                      "status_timeout", "shutdown_delay"}},
                    {"Roles", {"roles", "storage_tier", "max_shards", "masters"}},
                    group("Security", {&tls_module()}, {"insecure", "http_hosts"}),
@@ -360,6 +369,19 @@ std::string problem_of_parsed_flags(std::span<const std::string> running) {
     return problems.empty() ? problem_after_options(options, running) : problems.front();
 }
 
+Environment variables_of_flags() {
+    Environment variables;
+    for (const auto& [flag, value] : flag_values()) {
+        if (flag_source(flag) != "default" && !value.empty()) variables[variable_of_flag(flag)] = value;
+    }
+    return variables;
+}
+
+std::string problem_with_drives_flags() {
+    if (FLAGS_drives.empty()) return FLAGS_metadata_drives.empty() ? "" : "--metadata-drives needs --drives";
+    return node_drives_hooks().supervise == nullptr ? "--drives needs TLS=on; this build has off" : "";
+}
+
 // The child process of next_start.h. It takes the steps of a start that change nothing.
 std::string problem_of_next_start(std::span<const std::string> all_arguments) {
     const auto arguments = all_arguments.subspan(kNextStartArguments);
@@ -369,6 +391,8 @@ std::string problem_of_next_start(std::span<const std::string> all_arguments) {
         const ParsedCommandLine parsed = parse_flags(arguments, process_environment(), spec());
         if (parsed.exit_code) return parsed.error;
         apply_variable_aliases(spec());
+        if (std::string problem = problem_with_drives_flags(); !problem.empty()) return problem;
+        if (!FLAGS_drives.empty()) return node_drives_hooks().problem_of_next_start(variables_of_flags(), all_arguments);
         return problem_of_parsed_flags(all_arguments);
     } catch (const std::runtime_error& problem) {
         return problem.what();
@@ -450,7 +474,29 @@ int node_command(int argc, char** argv) {
         if (!again.exit_code) apply_variable_aliases(environment);
         return again;
     };
-    return run_with_parsed_flags({inherited, parse_again}, {"node", arguments, inherited});
+    const StartCommand command{"node", arguments, inherited};
+    if (const std::string problem = problem_with_drives_flags(); !problem.empty()) return usage_error(spec(), problem);
+    if (FLAGS_drives.empty()) return run_with_parsed_flags({inherited, parse_again}, command);
+    const Environment host = variables_of_flags();
+    return node_drives_hooks().supervise(host, [&](const DeriveVariables& derive) {
+        const ParsedCommandLine own = parse_flags(std::span<const std::string>(), derive(host), spec());
+        if (own.exit_code) return finish(own);
+        const auto parse_for_drive = [&](Environment environment) {
+            ParsedCommandLine again = parse_again(std::move(environment));
+            if (again.exit_code) return again;
+            try {
+                return parse_flags(std::span<const std::string>(), derive(variables_of_flags()), spec());
+            } catch (const std::invalid_argument& why) {
+                throw std::runtime_error(why.what());
+            }
+        };
+        return run_with_parsed_flags({inherited, parse_for_drive}, command);
+    });
+}
+
+NodeDrivesHooks& node_drives_hooks() {
+    static NodeDrivesHooks hooks;
+    return hooks;
 }
 
 std::string problem_of_next_run(const Environment& environment, std::span<const std::string> running) {

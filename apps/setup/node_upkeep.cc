@@ -24,6 +24,8 @@
 #include "runtime/message_of.h"
 #include "runtime/text.h"
 #include "services/crypto/node_certificate.h"
+#include "apps/gateways/minio_mode.h"
+#include "apps/minio/host_keys.h"
 
 DEFINE_string(tls_ca_key_file, "",
               "private key of the CA, with which this node renews its certificate and serves `sandstore join`");
@@ -36,6 +38,7 @@ namespace sandstore {
 namespace {
 
 constexpr uint64_t kUpkeepIntervalUs = 1'000'000;
+constexpr int kRenewalLockMs = 10'000;
 constexpr uint64_t kRoundsPerCertificateCheck = 5;
 
 const FlagRule kCertLifetimeRule("tls_cert_lifetime", duration_between(30'000'000, 3650 * 86'400'000'000));
@@ -76,6 +79,8 @@ class NodeUpkeep {
         const std::lock_guard lock(renewal_mutex_);
         std::string error;
         try {
+            // The nodes of a host share one certificate.
+            const FileDescriptor shared = minio_mode().supervisor < 0 ? FileDescriptor() : lock_host_file(key_path_, kRenewalLockMs);
             const Certificate current{pem_in(certificate_path_), pem_in(key_path_)};
             const auto now_s = static_cast<int64_t>(SystemClock().wall_us() / 1'000'000);
             const std::optional<Certificate> next = renewed_node_certificate(
@@ -177,9 +182,15 @@ class NodeUpkeep {
 }  // namespace
 
 void add_recorded_members(NodeOptions* options) {
-    options->may_stand_by = !FLAGS_members_file.empty();  // Only `init` and `join` set that flag.
+    options->may_stand_by = !FLAGS_members_file.empty();  // Only `init`, `join` and `server` set that flag.
     std::vector<pb::Member>& peers = options->peers;
     const auto is_self = [options](const pb::Member& member) { return member.id() == options->node_id; };
+    if (minio_mode().supervisor >= 0) {  // It has merged the file into --peers.
+        for (pb::Member& peer : peers) {
+            if (!is_self(peer)) peer.set_role(std::string(minio_mode().siblings.contains(peer.id()) ? kSiblingRole : kHintRole));
+        }
+        return;
+    }
     // One of several founders asks the others before it creates a cluster, and its list is the operator's own.
     if (FLAGS_members_file.empty() || peers.empty() || (peers.size() > 1 && std::ranges::any_of(peers, is_self)))
         return;

@@ -24,12 +24,14 @@
 #include "services/crypto/certificate_chain.h"
 #include "services/crypto/certificate_facts.h"
 #include "services/crypto/key_rotation.h"
+#include "apps/minio/host_keys.h"
 
 namespace sandstore {
 namespace {
 
 constexpr uint64_t kRotationPollUs = 5'000;
 constexpr uint64_t kReconnectUs = 200'000;  // A peer is connected again before the next one loses its connection.
+constexpr int kKeyFilesLockMs = 10'000;
 constexpr size_t kWaitingStepsMax = 8;
 
 // The node's key files. Its functions block, and throw std::runtime_error.
@@ -43,8 +45,17 @@ class KeyFiles {
 
     explicit KeyFiles(std::function<std::string()> renew) : renew_certificate_(std::move(renew)) {}
 
-    // The ring records a new CA before it is trusted, and otherwise a step only when it is complete.
     Outcome take_step(const std::string& step, const Json::Value& request, uint64_t wall_us) const {
+        Outcome outcome = change_files(step, request, wall_us);
+        if (minio_mode().store_keys && step != "check") minio_mode().store_keys();
+        return outcome;
+    }
+
+ private:
+    // The ring records a new CA before it is trusted, and otherwise a step only when it is complete.
+    Outcome change_files(const std::string& step, const Json::Value& request, uint64_t wall_us) const {
+        // The nodes of a host share these files. For all but the first, a step is a repetition.
+        const FileDescriptor lock = minio_mode().supervisor < 0 ? FileDescriptor() : lock_host_file(std::filesystem::canonical(ring_path_).parent_path(), kKeyFilesLockMs);
         const NodeKeys before{key_ring_at(ring_path_), {read(ca_path_), read(ca_key_path_)}};
         NodeKeys keys = before;
         if (step == "check") {
@@ -72,7 +83,6 @@ class KeyFiles {
                 step == "retire" ? before.ring.obsolete_cas : std::vector<std::string>()};
     }
 
- private:
     static std::string read(const std::string& path) { return path.empty() ? "" : pem_in(path); }
 
     static void store(const std::string& path, const std::string& text) {
@@ -205,9 +215,6 @@ class RotationService final : public FollowedKeys {
         const Json::Value request = parse_json(call.json(), &ignored).value_or(Json::Value());
         if (!request.isObject() || request["node"] != node_id_)
             return done(access_error(400, str_cat("the request is not for this node, ", node_id_)));
-        // The parent process would give a replaced drive the key that it has read at its start.
-        if (minio_mode().is_on && transport_.members().size() > 1)
-            return done(access_error(409, "`sandstore server` with several drives cannot rotate its key"));
         if (steps_.size() >= kWaitingStepsMax)
             return done(access_error(409, "another step of a key rotation is running"));
         add_step({call.path().substr(call.path().find('/') + 1), request, std::move(done)});
@@ -251,13 +258,14 @@ class RotationService final : public FollowedKeys {
         if (step.name == "check") return;
         if (outcome.ring.stage == KeyRing::Stage::kStable) state_.set_unconfirmed(false);
         state_.clear_problem();
+        const std::vector<std::string> known_cas = ring_.obsolete_cas;  // Another node may have changed the file first.
         use_ring(outcome.ring);
         Dispatcher& dispatcher = keeper_->dispatcher();
         dispatcher.logger().write(LogLevel::kInfo, dispatcher.wall_us(), "access", "Took a step of a key rotation",
                                   {{"step", step.name}, {"key_id", outcome.ring.newest_id()}});
         if (!step.done) audit(step.name);
         if (step.name != "retire") return;
-        for (const std::string& ca : outcome.withdrawn_cas) keeper_->withdraw_ca(ca);
+        for (const std::string& ca : outcome.withdrawn_cas.empty() ? known_cas : outcome.withdrawn_cas) keeper_->withdraw_ca(ca);
         last_to_close_ = transport_.last_inbound();
         state_.set_closing(true);
         waits_to_close_ = true;
