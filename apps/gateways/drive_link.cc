@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "apps/common/server_socket.h"
+#include "apps/gateways/drive_membership.h"
 #include "apps/gateways/minio_mode.h"
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
@@ -13,7 +14,6 @@
 #include "services/objects/router.h"
 #include "services/status/http_server.h"
 #include "services/status/readiness.h"
-#include "apps/gateways/drive_membership.h"
 
 namespace sandstore {
 namespace {
@@ -38,15 +38,12 @@ void suggest_tolerance(cluster::Router& router, const pb::NodeStatus& self) {
 
 void report_offline_drives(Dispatcher& dispatcher, const Json::Value& message) {
     const Json::Value& reasons = message["offline"];
-    const Json::Value& directories = message["nodes"];
     for (const std::string& directory : reasons.getMemberNames()) {
         pb::ReportedProblem problem;
         problem.set_kind(pb::ReportedProblem::DRIVE_OFFLINE);
         problem.set_subject(directory);
         problem.set_detail(reasons[directory].asString());
-        for (const std::string& node : directories.getMemberNames()) {
-            if (directories[node] == directory) problem.set_node_id(node);
-        }
+        problem.set_node_id(message["offline_nodes"][directory].asString());
         problem.set_lifetime_us(kOfflineReportUs);
         dispatcher.send(pb::ACTOR_STATUS, message_of(std::move(problem)));
     }

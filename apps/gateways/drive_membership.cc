@@ -62,9 +62,9 @@ Json::Value cluster_news(cluster::Router& router, const pb::NodeStatus& self) {
         const auto known = router.world().nodes.find(id);
         Json::Value& member = news["members"].append(Json::objectValue);
         member["id"] = id;
-        member["address"] = id == self.id()                        ? flag_value("advertise")
+        member["address"] = id == self.id()                       ? flag_value("advertise")
                             : known == router.world().nodes.end() ? ""
-                                                                   : known->second;
+                                                                  : known->second;
         member["host"] = profile_of(members, id).host();
     }
     for (const pb::RaftStorage& removed : members.removed()) news["removed"].append(removed.id());
@@ -78,7 +78,8 @@ Task<> serve_host_greeting(cluster::Router& router, HttpExchange& exchange) {
     const int code = answer ? 200 : kGreetingRefused;
     std::string body = std::move(answer).value_or("");
     const size_t length = body.size();
-    co_await exchange.answer(code, "Server: Sandstore\r\nCache-Control: no-store\r\n", length, Payload(std::move(body)));
+    co_await exchange.answer(code, "Server: Sandstore\r\nCache-Control: no-store\r\n", length,
+                             Payload(std::move(body)));
 }
 
 Task<> follow_growth(cluster::Router& router, pb::NodeStatus self) {

@@ -207,8 +207,8 @@ std::shared_ptr<WebSessions> sessions_of(const NodeDoors& node, const s3::Gatewa
 std::unique_ptr<HostVoice> voice_of_host(const NodeDoors& node) {
     if (minio_mode().supervisor < 0) return nullptr;
     return std::make_unique<HostVoice>(
-        node.runtime.dispatcher(),
-        HostVoice::Options{escape_invalid_utf8(minio_mode().directory), {}, node.http.before_maintenance_check()});
+        node.runtime.dispatcher(), HostVoice::Options{escape_invalid_utf8(minio_mode().drive), minio_mode().siblings,
+                                                      node.http.before_maintenance_check()});
 }
 
 struct Doors {

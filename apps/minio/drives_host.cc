@@ -61,7 +61,8 @@ Environment with_drive_paths(Environment node, const ServerDirectory& drive, con
 void write_settings_for_commands(const ServerDirectory& drive, Environment node) {
     node["SANDSTORE_MEMBERS_FILE"] = std::filesystem::absolute(node["SANDSTORE_MEMBERS_FILE"]);
     std::string text = "# For commands: sandstore status --settings-file=THIS. The server rewrites it at each start.\n";
-    for (const char* flag : {"node_id", "listen", "http_listen", "peers", "members_file", "cluster_key_file", "tls_ca"}) {
+    for (const char* flag :
+         {"node_id", "listen", "http_listen", "peers", "members_file", "cluster_key_file", "tls_ca"}) {
         if (const auto found = node.find(variable_of_flag(flag)); found != node.end())
             text += settings_line(found->first, found->second);
     }
@@ -214,7 +215,8 @@ std::string DrivesHost::problem_of_next_start(std::span<const std::string> runni
     const bool has_ports = wishes.first_address.port != 0;
     Admission admission{found.label};
     for (uint32_t number = 1; number <= record.highest; ++number)
-        admission.addresses[number] = address_of_drive(has_ports ? wishes.first_address : HostPort{"127.0.0.1", kAnyPort}, number);
+        admission.addresses[number] =
+            address_of_drive(has_ports ? wishes.first_address : HostPort{"127.0.0.1", kAnyPort}, number);
     Environment node = settings().of_node(admission, history_of_node(variables, drive));
     if (!has_ports) node["SANDSTORE_LISTEN"] = "127.0.0.1:0";
     const std::string key_directory = plain_variable(process_environment(), kKeyDirectoryVariable);
