@@ -8,6 +8,7 @@ from cluster_cases import Nodes
 from content_cases import Content
 from data_cases import Search, Tables
 from harness import main
+from host_cases import Hosts
 from layout_cases import Layout
 from operator_cases import Operations
 from proxy_cases import Proxy
@@ -15,7 +16,7 @@ from proxy_cases import Proxy
 
 def load_tests(loader, _tests, _pattern):
     """Layout follows the tests that fill the pages. Nodes is last because it stops a node."""
-    cases = Access, Operations, Content, Buckets, Tables, Search, Proxy, Layout, Nodes
+    cases = Access, Operations, Content, Buckets, Tables, Search, Proxy, Layout, Hosts, Nodes
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
 
 

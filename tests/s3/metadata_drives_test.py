@@ -36,8 +36,7 @@ class MetadataDrives(S3Test):
         ssds = {node.node_id for node in self.ssds if node.running()}
         running = {node.node_id for node in self.nodes.running()}
         groups = [(group["leader"], {replica["node"] for replica in group["replicas"]})
-                  for group in json.loads(done.stdout)["groups"] if group["id"] != 0]
-        groups.append((status["leader"], set(status["configuration"]["voters"])))
+                  for group in json.loads(done.stdout)]
         return all(leader in ssds and len(nodes) == 5 and ssds <= nodes <= running for leader, nodes in groups)
 
     def chunks(self) -> dict[str, int]:
