@@ -26,7 +26,8 @@ export const withDrives = (hosts, nodes) =>
   }));
 
 /** @param {Host[]} hosts @param {ClusterNode[]} nodes */
-export const withoutHost = (hosts, nodes) => nodes.filter((node) => !hosts.some((host) => host.nodes.includes(node.id)));
+export const withoutHost = (hosts, nodes) =>
+  nodes.filter((node) => !hosts.some((host) => host.nodes.includes(node.id)));
 
 /** @param {Host} host @param {ClusterNode} node */
 const offlineDrive = (host, node) => host.offline_drives.find((drive) => drive.node === node.id);
@@ -71,7 +72,7 @@ function offlineNotice(/** @type {HostWithDrives} */ host, /** @type {OfflineDri
   return h(
     "div",
     "notice remedy",
-    h("p", "name", h("strong", "", `${directory} is offline. `), sentence(reason.replaceAll("`", ""))),
+    h("p", "name", h("strong", "", `${directory} is offline: `), sentence(reason.split(". Mount it")[0])),
     isStarting
       ? h("p", "", "Wait, and do not erase it. If other drives or hosts are down, start them.")
       : h("ul", "", steps.map((step) => step && h("li", "", step))),
@@ -90,7 +91,7 @@ export function hostAdvice(host) {
   }
   const { yes, why } = host.may_be_stopped;
   return [
-    h("p", "soft name", yes ? "The whole host is safe to stop." : `The whole host is not safe to stop: ${why}.`),
+    h("p", "soft name remedy", yes ? "The whole host is safe to stop." : `The whole host is not safe to stop: ${why}.`),
     host.offline_drives.map((drive) => offlineNotice(host, drive)),
   ];
 }
@@ -106,8 +107,8 @@ export function foldProblems(problems, hosts) {
     if (!host) return [problem];
     if (host.offline_drives.some((drive) => drive.node === problem.node)) return [];
     if (!isDown(host) || host.nodes.length === 1) return [problem];
-    const message = `host ${host.name} is down, with ${count(host.nodes.length, "drive")}`;
-    const advice = "Start it, or check its network. The page Nodes says what to do if it is permanently lost.";
+    const message = `Host ${host.name} is down, with ${count(host.nodes.length, "drive")}`;
+    const advice = "Start it, or check its network. The Nodes page says what to do if it is permanently lost.";
     return problem.node === host.nodes[0] ? [{ ...problem, message, advice, actions: [] }] : [];
   });
 }

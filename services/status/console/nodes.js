@@ -67,14 +67,14 @@ export function diskUsage({ id, disk_total_bytes: total, disk_free_bytes: free }
 }
 
 /** The node's memory, and the three shares of it that hold the most. @param {ClusterNode} node */
-function memoryUsage({ id, memory }) {
+function memoryUsage({ id, memory, drive }) {
   if (!memory) return false;
   const { used_bytes: used, limit_bytes: limit } = memory;
   const largest = memory.shares.filter((share) => share.used_bytes > 0).sort((a, b) => b.used_bytes - a.used_bytes);
   const amount = (/** @type {MemoryUsage} */ usage) => `${size(usage.used_bytes)} of ${size(usage.limit_bytes)}`;
   const bar = progress(`Memory in use on ${id}`, used, limit, used > MEMORY_SHORT * limit ? "bad" : "");
   const shares = largest.slice(0, 3).map((share) => `${share.use.replace("_", " ")} ${amount(share)}`);
-  return [h("div", "usage", bar, h("small", "", amount(memory))), h("small", "", shares.join(" · "))];
+  return [h("div", "usage", bar, h("small", "", amount(memory))), !drive && h("small", "", shares.join(" · "))];
 }
 
 /** @param {ClusterNode} node */
@@ -82,6 +82,8 @@ function details(node) {
   if (node.state !== "draining") {
     drainTotals.delete(node.id);
     if (node.state === "drained") return h("small", "", "Holds no data that is needed. It can be removed.");
+    // People stop hosts, so the verdict of the drive's host is the one to show.
+    if (node.drive) return node.up && node.not_ready && h("small", "", node.not_ready);
     return (
       node.up &&
       h(
@@ -216,7 +218,7 @@ const nodeTable = (label, title, nodes) =>
     label,
     nodes,
     [
-      { title, cell: nodeName, style: title === "Drive" ? "third" : undefined },
+      { title, cell: nodeName },
       { title: "State", cell: (node) => [stateBadge(node), details(node)] },
       { title: "Disk", cell: diskUsage, style: "wide-only" },
       { title: "Memory", cell: memoryUsage, style: "wide-only" },
@@ -235,7 +237,12 @@ function nodeName({ id, drive, metadata_drive: isForMetadata, up, role, zone, ad
 
 /** @param {HostWithDrives} host */
 const hostCard = (host) =>
-  card(`Host ${host.name}`, hostBadge(host), hostAdvice(host), nodeTable(`Drives of ${host.name}`, "Drive", host.drives));
+  card(
+    `Host ${host.name}`,
+    hostBadge(host),
+    hostAdvice(host),
+    h("div", "drives", nodeTable(`Drives of ${host.name}`, "Drive", host.drives)),
+  );
 
 /** @type {import("./router.js").Page} */
 export async function nodesPage(route) {

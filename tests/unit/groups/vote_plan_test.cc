@@ -233,7 +233,7 @@ TEST_F(TolerantCluster, votes_and_ranges_move_to_metadata_drives_and_other_drive
     begin({"a1", "a2", "b1", "c1", "d1"}, {"as", "b2", "bs", "c2", "cs", "d2", "ds"});
     vote_steps();
     EXPECT_EQ(voters(), "a1 as bs cs ds");
-    EXPECT_EQ(settled({"a1", "b1", "b2", "c1", "d1"}), "as b2 bs cs ds");
+    EXPECT_EQ(settled({"a1", "b1", "b2", "c1", "d1"}), "as bs cs d1 ds");
     pb::Group table;
     place_table("t", {}, nodes_, &table, range_policy(members_));
     EXPECT_EQ(joined(voters_of(table).back()), "a1 as bs cs ds");

@@ -21,6 +21,7 @@ pb::ClusterStatus two_hosts() {
     for (int i = 0; i < 4; ++i) {
         pb::NodeStatus& node = *status.mutable_nodes(i);
         node.set_host(i < 2 ? "a" : "b");
+        *node.mutable_raft()->mutable_voters() = node.raft().configuration().voters();
         node.mutable_node_profile()->set_id(node.id());
         node.mutable_node_profile()->set_host(node.host());
         for (pb::NodeStatus& each : *status.mutable_nodes())

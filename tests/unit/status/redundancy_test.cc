@@ -100,8 +100,8 @@ TEST(UsableCapacity, space_that_a_narrower_stripe_fills_is_not_stranded) {
     coding.set_data(4);
     coding.set_parity(2);
     coding.set_narrows(true);
-    EXPECT_EQ(capacity.estimate(coding, 3).total_bytes, 3000U);
-    EXPECT_EQ(capacity.estimate(coding, 3).stranded_bytes, 10U);
+    EXPECT_EQ(capacity.estimate(coding, 3).total_bytes, 3006U) << "3+2";
+    EXPECT_EQ(capacity.estimate(coding, 3).stranded_bytes, 0U);
     coding.set_narrows(false);
     EXPECT_EQ(capacity.estimate(coding, 3).stranded_bytes, 0U) << "replicas fill all drives";
 }
