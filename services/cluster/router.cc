@@ -7,6 +7,8 @@ namespace sandstore::cluster {
 namespace {
 
 constexpr uint64_t kRootRetryMinMs = 2, kRootRetryMaxMs = 50;
+constexpr size_t kSmallClusterNodes = 9;
+constexpr uint64_t kAwaitPeersUs = 200'000;
 
 }  // namespace
 
@@ -39,6 +41,12 @@ Task<Message> Router::ask_client(Message request, uint64_t timeout_us) {
         }
         timeout_us = backoff.deadline.left_us() + 1;
     }
+    // A node that has not joined yet knows no peer. In a large cluster, its retries would only hold up the founders.
+    const auto awaits_peers = [this] {
+        return !world_.is_outside && world_.nodes.size() > kSmallClusterNodes &&
+               world_.dispatcher.peers().view().peers().empty();
+    };
+    for (; timeout_us > 2 * kAwaitPeersUs && awaits_peers(); timeout_us -= kAwaitPeersUs) co_await sleep(kAwaitPeersUs);
     const LocalAddress address{pb::ACTOR_CLIENT};
     if (!world_.is_outside && client_nodes_ != world_.nodes) {
         if (!client_nodes_) world_.dispatcher.add_actor({address, world_.make_client});

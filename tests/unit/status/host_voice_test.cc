@@ -18,6 +18,7 @@ namespace {
 // Nodes 1 and 2 are on host a, and 3 and 4 on host b.
 pb::ClusterStatus two_hosts() {
     pb::ClusterStatus status = status_kit::cluster_of(4);
+    status.mutable_groups()->mutable_margin();
     for (int i = 0; i < 4; ++i) {
         pb::NodeStatus& node = *status.mutable_nodes(i);
         node.set_host(i < 2 ? "a" : "b");
