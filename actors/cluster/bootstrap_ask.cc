@@ -15,7 +15,8 @@ namespace {
 constexpr uint64_t kClusterTimeoutUs = 1'000'000;
 constexpr uint64_t kAskAgainUs = 500'000;
 // While a large cluster starts, each node would connect to all others only to hear that they are waiting too. So after
-// this many such responses, a round asks only one more member, in turn. That finds a leader that the first are cut off from.
+// this many such responses, a round asks only one more member, in turn. That finds a leader that the first are cut off
+// from.
 constexpr uint32_t kLeaderlessAnswersMax = 3;
 
 }  // namespace

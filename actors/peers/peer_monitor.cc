@@ -93,7 +93,7 @@ void PeerMonitor::Peer::set_condition(const pb::NodeCondition& next) {
 void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
     Peer& peer = peers_[up.node_id()];
     if (peer.route == pb::PeerView::DIRECT) peer.route = pb::PeerView::DOWN;  // A new process is always announced.
-    peer.is_connected = true;
+    peer.is_connected = peer.was_connected = true;
     peer.takes_probes = up.takes_probes();
     // A connection proves only one direction, so a working relay stays until probes are answered.
     peer.is_silent = peer.route == pb::PeerView::RELAYED && peer.takes_probes;
@@ -173,6 +173,14 @@ void PeerMonitor::begin_round(Context& context) {
     publish(is_report_due, context);
 }
 
+// While a large cluster starts, most links are not up yet. Asking all peers for relays to all others would cost the
+// cube of their number, and keep the nodes from making those links.
+bool PeerMonitor::is_awaited(const Peer& peer) const {
+    constexpr uint32_t kStartRoundsPerPeer = 2;
+    return peers_.size() > kProbesPerRound && !peer.was_connected &&
+           peer.unanswered_rounds <= kStartRoundsPerPeer * peers_.size();
+}
+
 bool PeerMonitor::Peer::is_well() const {
     return route == pb::PeerView::DIRECT && is_probed() && reply.is_reply() && unanswered_rounds == 0 &&
            score.probation() == pb::PROBATION_NONE && verdict == pb::PROBATION_NONE &&
@@ -187,6 +195,7 @@ void PeerMonitor::plan_probes() {
         std::exchange(announced_condition_, condition_.SerializeAsString()) != condition_.SerializeAsString();
     const bool seeks_relay = std::ranges::any_of(peers_, [this](const auto& entry) {
         const Peer& peer = entry.second;
+        if (is_awaited(peer)) return false;
         return peer.route == pb::PeerView::RELAYED ||
                (peer.unanswered_rounds > kRecentRounds && peer.unanswered_rounds <= 2 * settings_.silent_rounds());
     });
@@ -222,6 +231,7 @@ void PeerMonitor::send_probes(const std::string& only, Context& context) {
     pb::PeerProbe probe = describe_self(context);
     probe.set_sent_us(context.now_us());
     for (const auto& [node, peer] : peers_) {
+        if (is_awaited(peer)) continue;
         if (peer.is_silent || peer.unanswered_rounds > kRecentRounds || peer.has_poor_link())
             probe.add_wanted()->set_node_id(node);
     }
@@ -320,8 +330,9 @@ const pb::PeerProbe::Sighting* PeerMonitor::sighting(const std::string& via, con
     const auto relay = peers_.find(via);
     if (relay == peers_.end() || !relay->second.is_probed() || planted("broken-link-not-relayed")) return nullptr;
     const auto& seen = relay->second.reply.wanted();
-    const auto found = std::ranges::find(seen, node, &pb::PeerProbe::Sighting::node_id);
-    return found == seen.end() ? nullptr : &*found;
+    // They are in the order of this node's request, which is by id.
+    const auto found = std::ranges::lower_bound(seen, node, {}, &pb::PeerProbe::Sighting::node_id);
+    return found == seen.end() || found->node_id() != node ? nullptr : &*found;
 }
 
 // The node's own condition may be many seconds old, because it travels over the links in question.
@@ -338,8 +349,10 @@ void PeerMonitor::choose_route(const std::string& node, Peer& peer, Context& con
     const bool is_direct = peer.is_connected && !peer.is_silent;
     if (is_direct || !members_.contains(node) || sighting(peer.via, node) == nullptr) peer.via.clear();
     // A node that has failed altogether is silent for the others too, though they may not have decided that yet.
-    if (!is_direct && peer.unanswered_rounds > settings_.silent_rounds() && members_.contains(node)) {
+    if (!is_direct && peer.unanswered_rounds > settings_.silent_rounds() && members_.contains(node) &&
+        !is_awaited(peer)) {
         for (const auto& [via, relay] : peers_) {
+            if (relay.reply.wanted().empty()) continue;
             const pb::PeerProbe::Sighting* seen = peer.via.empty() ? sighting(via, node) : nullptr;
             if (seen != nullptr && seen->is_recent() && relay.unanswered_rounds <= kRecentRounds) peer.via = via;
         }

@@ -14,7 +14,8 @@
 //      PeerProbe, DiskRequest, ClusterStatusRequest
 //
 // In a large cluster, a peer that is well is probed only in every second to eighth round, so that an idle node costs
-// the same with 64 members as with 9. One that misses a probe, or that another node cannot reach, is probed in every round.
+// the same with 64 members as with 9. One that misses a probe, or that another node cannot reach, is probed in every
+// round.
 //
 // Silence is counted in rounds, not in time, so a node that was itself paused blames nobody. Apart from the time, the
 // view only steers requests: no guarantee depends on it. It persists nothing.
@@ -41,6 +42,7 @@ class PeerMonitor final : public Actor {
         pb::PeerView::Route route = pb::PeerView::DOWN;
         std::string via;
         bool is_connected = false;
+        bool was_connected = false;  // At any time since this node started.
         bool takes_probes = false;
         bool is_silent = false;  // Until both connections answer again, or a new one is made.
         uint32_t unanswered_rounds = 0;
@@ -74,6 +76,7 @@ class PeerMonitor final : public Actor {
     void on_probe_reply(Peer& peer, const pb::PeerProbe& reply, Context& context);
     void on_own_status(const pb::NodeStatus& own);
     void begin_round(Context& context);
+    bool is_awaited(const Peer& peer) const;
     void plan_probes();
     void send_probes(const std::string& only, Context& context);
     pb::PeerProbe describe_self(const Context& context) const;

@@ -101,7 +101,8 @@ std::string voters_exposure(const std::vector<std::string>& voters, const GroupN
 
 // The next change: a successor for a replica whose node is no home any more, another one where there are too few, a
 // move out of a zone or rack that holds a group's majority (failure_domains.h), a move onto a metadata drive, or,
-// when all is well, a step towards even shares. `why` is a sentence for the log. Nothing: all is as it should be, or there is no node to do better with.
+// when all is well, a step towards even shares. `why` is a sentence for the log. Nothing: all is as it should be, or
+// there is no node to do better with.
 struct GroupMove {
     pb::ChangeGroup change;
     std::string why;

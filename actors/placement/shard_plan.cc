@@ -412,7 +412,8 @@ std::optional<GroupMove> ShardPlanner::improve(const pb::Group& shard) const {
 }
 
 // Each move lowers the first of these measures that it changes, so moves come to an end: the crowding of data replicas,
-// that of all voters, the excess over --max-shards, the replicas outside metadata drives, the imbalance of the index, that of all shards.
+// that of all voters, the excess over --max-shards, the replicas outside metadata drives, the imbalance of the index,
+// that of all shards.
 std::optional<GroupMove> ShardPlanner::relocate(const pb::Group& shard, const pb::GroupReplica& replica) const {
     const std::string& from = replica.node();
     const bool witness = replica.witness();

@@ -59,8 +59,8 @@ void omit_root_from_chain(SSL_CTX* context) {
 }
 
 // The caller offers a key of its first group. Before OpenSSL 3.5, P-384 takes twenty times as long as the first two
-// here, and some systems list it first. The accepting node keeps its system's list, so a group that is excluded there is
-// never used. Later versions keep their own order, which begins with a post-quantum group.
+// here, and some systems list it first. The accepting node keeps its system's list, so a group that is excluded there
+// is never used. Later versions keep their own order, which begins with a post-quantum group.
 void offer_quick_key_exchange(SSL* ssl) {
     constexpr unsigned long kPostQuantumVersion = 0x30500000;
     if (OpenSSL_version_num() >= kPostQuantumVersion) return;
