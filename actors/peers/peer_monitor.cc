@@ -160,7 +160,7 @@ void PeerMonitor::begin_round(Context& context) {
     plan_probes();
     for (auto& [node, peer] : peers_) {
         if (peer.is_connected && (!peer.takes_probes || planted("silent-peer-not-noticed"))) continue;
-        if (peer.rests) continue;
+        if (peer.rests && peer.unanswered_rounds == 0) continue;
         if (++peer.unanswered_rounds <= settings_.silent_rounds() || !peer.is_connected) continue;
         if (!std::exchange(peer.is_silent, true) && peer.reply.is_reply())
             score_outage(peer, HealthScore::Outage::kSilence);
@@ -199,18 +199,22 @@ void PeerMonitor::plan_probes() {
         return peer.route == pb::PeerView::RELAYED ||
                (peer.unanswered_rounds > kRecentRounds && peer.unanswered_rounds <= 2 * settings_.silent_rounds());
     });
-    // A late peer needs samples for its verdict. If many are late, this node or all are overloaded, and more probes
-    // would only add to that.
+    // A late peer needs samples for its verdict. If many are late or owe a reply, this node or all are overloaded, and
+    // more probes would only add to that.
     constexpr double kLateScore = 0.005;  // One late reply exceeds it.
     const auto is_late = [](const auto& entry) { return entry.second.score.value() > kLateScore; };
     const bool are_few_late = std::cmp_less_equal(std::ranges::count_if(peers_, is_late), kProbesPerRound / 2);
+    const auto owes_reply = [](const auto& entry) {
+        return entry.second.is_connected && entry.second.unanswered_rounds > 0;
+    };
+    const bool is_overloaded = is_majority(std::ranges::count_if(peers_, owes_reply)) && !has_news;
     const bool needs_all = has_news || seeks_relay || is_impaired(condition_);
     uint64_t turn = rounds_;
     for (auto& entry : peers_) {
         Peer& peer = entry.second;
         const bool is_due = ++turn % period == 0 || (are_few_late && is_late(entry));
         const bool is_suspected = std::exchange(peer.is_suspected, false);
-        peer.rests = !is_due && !is_suspected && peer.is_well() && !needs_all;
+        peer.rests = !is_due && (is_overloaded || (!is_suspected && peer.is_well() && !needs_all));
     }
 }
 
