@@ -16,6 +16,8 @@ namespace {
 
 constexpr uint64_t kRoundsPerReport = 4;
 constexpr size_t kRoundsPerPadding = 8;
+constexpr size_t kProbesPerRound = 8;  // To peers that are well, as far as kRoundsPerProbeMax allows.
+constexpr size_t kRoundsPerProbeMax = 8;
 constexpr uint64_t kOwnStatusTimeoutUs = 5'000'000;
 
 constexpr pb::ActorKind kPeerTrackers[] = {pb::ACTOR_FILES, pb::ACTOR_CHUNKS, pb::ACTOR_REPAIRER,
@@ -26,6 +28,10 @@ constexpr pb::ActorKind kNodeChoosers[] = {pb::ACTOR_FILES, pb::ACTOR_MOVER, pb:
 Payload padding_if(bool is_padded) {
     constexpr size_t kPaddingBytes = 9'100;
     return is_padded ? Payload(std::string(kPaddingBytes, '\0')) : Payload();
+}
+
+size_t rounds_per_probe(size_t peers) {
+    return std::clamp<size_t>((peers + kProbesPerRound - 1) / kProbesPerRound, 1, kRoundsPerProbeMax);
 }
 
 int64_t base_of(uint64_t wall_us, uint64_t monotonic_us) {
@@ -65,6 +71,7 @@ void PeerMonitor::receive(Message message, Context& context) {
             return on_probe(message->from_node(), message->peer_probe(), context);
         case pb::Envelope::kDrain:
             condition_.set_stopping(true);
+            plan_probes();
             send_probes("", context);
             return publish(true, context);
         default:
@@ -86,7 +93,7 @@ void PeerMonitor::Peer::set_condition(const pb::NodeCondition& next) {
 void PeerMonitor::on_peer_up(const pb::PeerUp& up, Context& context) {
     Peer& peer = peers_[up.node_id()];
     if (peer.route == pb::PeerView::DIRECT) peer.route = pb::PeerView::DOWN;  // A new process is always announced.
-    peer.is_connected = true;
+    peer.is_connected = peer.was_connected = true;
     peer.takes_probes = up.takes_probes();
     // A connection proves only one direction, so a working relay stays until probes are answered.
     peer.is_silent = peer.route == pb::PeerView::RELAYED && peer.takes_probes;
@@ -120,6 +127,10 @@ void PeerMonitor::on_own_status(const pb::NodeStatus& own) {
     const pb::RaftConfiguration& configuration = own.raft().configuration();
     members_ = members_of(configuration);
     voters_ = {configuration.voters().begin(), configuration.voters().end()};
+    metadata_drives_.clear();
+    for (const pb::NodeProfile& profile : configuration.profiles()) {
+        if (profile.metadata_drive()) metadata_drives_.insert(profile.id());
+    }
     for (const std::string& member : members_) {
         if (member != settings_.node_id()) peers_.try_emplace(member);
     }
@@ -146,8 +157,10 @@ void PeerMonitor::begin_round(Context& context) {
         query.set_clock_only(true);
         context.ask(pb::ACTOR_STATE_MACHINE, message_of(std::move(query)), kOwnStatusTimeoutUs);
     }
+    plan_probes();
     for (auto& [node, peer] : peers_) {
         if (peer.is_connected && (!peer.takes_probes || planted("silent-peer-not-noticed"))) continue;
+        if (peer.rests && peer.unanswered_rounds == 0) continue;
         if (++peer.unanswered_rounds <= settings_.silent_rounds() || !peer.is_connected) continue;
         if (!std::exchange(peer.is_silent, true) && peer.reply.is_reply())
             score_outage(peer, HealthScore::Outage::kSilence);
@@ -158,6 +171,51 @@ void PeerMonitor::begin_round(Context& context) {
     judge_disks(context);
     send_probes("", context);
     publish(is_report_due, context);
+}
+
+// While a large cluster starts, most links are not up yet. Asking all peers for relays to all others would cost the
+// cube of their number, and keep the nodes from making those links.
+bool PeerMonitor::is_awaited(const Peer& peer) const {
+    constexpr uint32_t kStartRoundsPerPeer = 2;
+    return peers_.size() > kProbesPerRound && !peer.was_connected &&
+           peer.unanswered_rounds <= kStartRoundsPerPeer * peers_.size();
+}
+
+bool PeerMonitor::Peer::is_well() const {
+    return route == pb::PeerView::DIRECT && is_probed() && reply.is_reply() && unanswered_rounds == 0 &&
+           score.probation() == pb::PROBATION_NONE && verdict == pb::PROBATION_NONE &&
+           verdict_on_us == pb::PROBATION_NONE && !is_impaired(condition);
+}
+
+// This node needs to reach all peers while it is unwell, when its condition changes, and while it decides on relays,
+// for which old sightings would not do.
+void PeerMonitor::plan_probes() {
+    const size_t period = rounds_per_probe(peers_.size());
+    const bool has_news =
+        std::exchange(announced_condition_, condition_.SerializeAsString()) != condition_.SerializeAsString();
+    const bool seeks_relay = std::ranges::any_of(peers_, [this](const auto& entry) {
+        const Peer& peer = entry.second;
+        if (is_awaited(peer)) return false;
+        return peer.route == pb::PeerView::RELAYED ||
+               (peer.unanswered_rounds > kRecentRounds && peer.unanswered_rounds <= 2 * settings_.silent_rounds());
+    });
+    // A late peer needs samples for its verdict. If many are late or owe a reply, this node or all are overloaded, and
+    // more probes would only add to that.
+    constexpr double kLateScore = 0.005;  // One late reply exceeds it.
+    const auto is_late = [](const auto& entry) { return entry.second.score.value() > kLateScore; };
+    const bool are_few_late = std::cmp_less_equal(std::ranges::count_if(peers_, is_late), kProbesPerRound / 2);
+    const auto owes_reply = [](const auto& entry) {
+        return entry.second.is_connected && entry.second.unanswered_rounds > 0;
+    };
+    const bool is_overloaded = is_majority(std::ranges::count_if(peers_, owes_reply)) && !has_news;
+    const bool needs_all = has_news || seeks_relay || is_impaired(condition_);
+    uint64_t turn = rounds_;
+    for (auto& entry : peers_) {
+        Peer& peer = entry.second;
+        const bool is_due = ++turn % period == 0 || (are_few_late && is_late(entry));
+        const bool is_suspected = std::exchange(peer.is_suspected, false);
+        peer.rests = !is_due && (is_overloaded || (!is_suspected && peer.is_well() && !needs_all));
+    }
 }
 
 pb::PeerProbe PeerMonitor::describe_self(const Context& context) const {
@@ -177,13 +235,16 @@ void PeerMonitor::send_probes(const std::string& only, Context& context) {
     pb::PeerProbe probe = describe_self(context);
     probe.set_sent_us(context.now_us());
     for (const auto& [node, peer] : peers_) {
+        if (is_awaited(peer)) continue;
         if (peer.is_silent || peer.unanswered_rounds > kRecentRounds || peer.has_poor_link())
             probe.add_wanted()->set_node_id(node);
     }
+    const size_t rounds_per_padding = kRoundsPerPadding * rounds_per_probe(peers_.size());
     uint64_t turn = rounds_;
     for (const auto& [node, peer] : peers_) {
-        const bool is_padded = ++turn % std::max(kRoundsPerPadding, peers_.size()) == 0 && !peer.is_silent;
+        const bool is_padded = ++turn % rounds_per_padding == 0 && !peer.is_silent;
         if (!peer.is_connected || !peer.takes_probes || (!only.empty() && node != only)) continue;
+        if (only.empty() && peer.rests) continue;
         const Address monitor(node, pb::ACTOR_PEERS);
         probe.set_probation(peer.verdict);
         probe.set_over_bulk(false);
@@ -211,6 +272,7 @@ void PeerMonitor::on_probe(const std::string& node, const pb::PeerProbe& probe, 
     reply.set_sent_us(probe.sent_us());
     for (const pb::PeerProbe::Sighting& wanted : probe.wanted()) {
         const auto other = peers_.find(wanted.node_id());
+        if (other != peers_.end()) other->second.is_suspected = true;
         if (other == peers_.end() || !other->second.is_probed() || !other->second.reply.is_reply()) continue;
         pb::PeerProbe::Sighting& seen = *reply.add_wanted() = wanted;
         seen.set_is_recent(other->second.unanswered_rounds <= kRecentRounds);
@@ -272,8 +334,9 @@ const pb::PeerProbe::Sighting* PeerMonitor::sighting(const std::string& via, con
     const auto relay = peers_.find(via);
     if (relay == peers_.end() || !relay->second.is_probed() || planted("broken-link-not-relayed")) return nullptr;
     const auto& seen = relay->second.reply.wanted();
-    const auto found = std::ranges::find(seen, node, &pb::PeerProbe::Sighting::node_id);
-    return found == seen.end() ? nullptr : &*found;
+    // They are in the order of this node's request, which is by id.
+    const auto found = std::ranges::lower_bound(seen, node, {}, &pb::PeerProbe::Sighting::node_id);
+    return found == seen.end() || found->node_id() != node ? nullptr : &*found;
 }
 
 // The node's own condition may be many seconds old, because it travels over the links in question.
@@ -290,8 +353,10 @@ void PeerMonitor::choose_route(const std::string& node, Peer& peer, Context& con
     const bool is_direct = peer.is_connected && !peer.is_silent;
     if (is_direct || !members_.contains(node) || sighting(peer.via, node) == nullptr) peer.via.clear();
     // A node that has failed altogether is silent for the others too, though they may not have decided that yet.
-    if (!is_direct && peer.unanswered_rounds > settings_.silent_rounds() && members_.contains(node)) {
+    if (!is_direct && peer.unanswered_rounds > settings_.silent_rounds() && members_.contains(node) &&
+        !is_awaited(peer)) {
         for (const auto& [via, relay] : peers_) {
+            if (relay.reply.wanted().empty()) continue;
             const pb::PeerProbe::Sighting* seen = peer.via.empty() ? sighting(via, node) : nullptr;
             if (seen != nullptr && seen->is_recent() && relay.unanswered_rounds <= kRecentRounds) peer.via = via;
         }
@@ -324,6 +389,7 @@ pb::PeerView PeerMonitor::make_view() const {
     view.set_node_id(settings_.node_id());
     *view.mutable_condition() = condition_;
     view.set_slow_sync_us(slow_sync_us());
+    view.set_metadata_drive(metadata_drives_.contains(settings_.node_id()));
     size_t lost_voters = 0;
     size_t relayed_voters = 0;
     for (const auto& [node, peer] : peers_) {
@@ -331,6 +397,7 @@ pb::PeerView PeerMonitor::make_view() const {
         line.set_id(node);
         line.set_route(peer.route);
         line.set_via(peer.via);
+        line.set_metadata_drive(metadata_drives_.contains(node));
         line.set_lost(!peer.is_reachable() && peer.unanswered_rounds > settings_.silent_rounds() + kRecentRounds);
         if (peer.is_reachable()) *line.mutable_condition() = peer.condition;
         line.set_probation(peer.verdict);

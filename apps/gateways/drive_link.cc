@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "apps/common/server_socket.h"
+#include "apps/gateways/drive_membership.h"
 #include "apps/gateways/minio_mode.h"
 #include "runtime/flag_environment.h"
 #include "runtime/json/strict_json.h"
@@ -35,12 +36,14 @@ void suggest_tolerance(cluster::Router& router, const pb::NodeStatus& self) {
         {{"drives", minio_mode().drives}});
 }
 
-void report_offline_drives(Dispatcher& dispatcher, const Json::Value& reasons) {
+void report_offline_drives(Dispatcher& dispatcher, const Json::Value& message) {
+    const Json::Value& reasons = message["offline"];
     for (const std::string& directory : reasons.getMemberNames()) {
         pb::ReportedProblem problem;
         problem.set_kind(pb::ReportedProblem::DRIVE_OFFLINE);
         problem.set_subject(directory);
         problem.set_detail(reasons[directory].asString());
+        problem.set_node_id(message["offline_nodes"][directory].asString());
         problem.set_lifetime_us(kOfflineReportUs);
         dispatcher.send(pb::ACTOR_STATUS, message_of(std::move(problem)));
     }
@@ -71,11 +74,12 @@ std::optional<Json::Value> receive_drive_message(int link) {
 
 // A number that the operator has chosen stays.
 Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
-    while (router.now_us() < until_us) {
+    co_await await_founding_drives(router);
+    while (router.now_us() < until_us || minio_mode().forming != 0) {
         const pb::NodeStatus self = co_await read_own_status(router);
         const pb::RaftConfiguration& members = self.raft().configuration();
         const bool is_labeled = !members.voters().empty() && unrecorded_roles(self, members).empty();
-        if (is_labeled && (minio_mode().tolerate == 0 || members.tolerate() != 0)) co_return;
+        if (is_labeled && (minio_mode().tolerate == 0 || members.tolerate() != 0)) break;
         if (is_labeled) {
             pb::ChangeMembership request;
             request.set_tolerate(minio_mode().tolerate);
@@ -84,17 +88,19 @@ Task<> settle_tolerance(cluster::Router& router, uint64_t until_us) {
         }
         co_await router.sleep(kEagerHeartbeatUs);
     }
+    co_await await_founding_votes(router);
 }
 
 Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<bool()> is_starting) {
     const int link = minio_mode().supervisor;
     std::optional<Task<>> settling;  // Until it is done, the cluster may store less than the server promises.
+    std::optional<Task<>> growing;
     bool is_draining = false;
     for (bool is_eager = true;;) {
         const uint64_t pause_us = is_eager ? kEagerHeartbeatUs : kDriveHeartbeatUs;
         co_await router.sleep(pause_us);
         while (const std::optional<Json::Value> message = receive_drive_message(link)) {
-            report_offline_drives(router.world().dispatcher, (*message)["offline"]);
+            report_offline_drives(router.world().dispatcher, *message);
             if (!(*message)["drain"].asBool() || std::exchange(is_draining, true)) continue;
             for (HttpDoor* door : http.doors()) door->stop_accepting();
         }
@@ -104,13 +110,17 @@ Task<> keep_drive_link(cluster::Router& router, HttpServer& http, std::function<
             suggest_tolerance(router, self);
             settling.emplace(settle_tolerance(router, UINT64_MAX));
         }
+        if (!growing || growing->is_done()) growing.emplace(follow_growth(router, self));
         const bool is_preparing = is_starting() || (settling && !settling->is_done());
         Json::Value heartbeat;
         heartbeat["ready"] = is_ready && !is_preparing;
         heartbeat["hung"] = has_hung_disk(self);
         heartbeat["drained"] = is_draining && std::ranges::none_of(http.doors(), &HttpDoor::is_busy);
+        heartbeat["removed"] = self.raft().removed() && !self.raft().configuration().removed().empty();
+        heartbeat["news"] = cluster_news(router, self);
+        heartbeat["news_index"] = Json::UInt64{self.raft().configuration_index()};
         // One node at a time can hold the announcement, and any may end.
-        announce_http_address("", flag_value("http_listen"));
+        if (minio_mode().is_on) announce_http_address("", flag_value("http_listen"));
         send_drive_message(link, heartbeat);
         is_eager = is_preparing || is_draining;
     }

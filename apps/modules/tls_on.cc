@@ -9,10 +9,12 @@
 #include "apps/common/modules.h"
 #include "apps/common/security_flags.h"
 #include "apps/common/volatile_storage.h"
+#include "apps/gateways/minio_mode.h"
 #include "apps/gateways/node_etcd_api.h"
 #include "apps/gateways/node_gates.h"
 #include "apps/gateways/node_https.h"
 #include "apps/gateways/node_s3.h"
+#include "apps/minio/drives_host.h"
 #include "apps/minio/minio_commands.h"
 #include "apps/s3/s3_commands.h"
 #include "apps/s3_import/command.h"
@@ -79,6 +81,8 @@ std::vector<std::string_view> node_flags() {
 void log_volatile_keys(const NodeDoors& node) {
     Dispatcher& dispatcher = node.runtime.dispatcher();
     for (const char* flag : kKeyFileFlags) {
+        // A server's drives have the keys that its nodes read from memory.
+        if (minio_mode().store_keys && std::string_view(flag) != "encryption_key_file") continue;
         const std::string risk = risk_of_key_file(flag_value(flag), node.options.data_directory);
         if (risk.empty()) continue;
         dispatcher.logger().write(LogLevel::kWarning, dispatcher.wall_us(), "main",
@@ -95,6 +99,7 @@ std::shared_ptr<void> open_services(const NodeDoors& node) {
 }
 
 std::vector<Command> commands() {
+    enable_node_drives();
     std::vector<Command> all = record_commands();
     all.insert(all.begin(), {{"init", init_command, "create a cluster with TLS and authentication on this machine"},
                              {"join", join_command, "add this machine to a cluster, with a token"},
@@ -107,7 +112,7 @@ std::vector<Command> commands() {
     all.push_back({"cert", cert_command, "create, inspect and revoke TLS certificates"});
     all.push_back({"s3", s3_command, "manage S3 buckets and objects, like `aws s3`"});
     all.push_back({"migrate", migrate_command, "copy a bucket, move a whole S3 server, or import a running etcd"});
-    all.push_back({"server", server_command, "run a single server in place of `minio server`"});
+    all.push_back({"server", server_command, "run a server in place of `minio server`"});
     return all;
 }
 

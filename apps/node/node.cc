@@ -29,6 +29,7 @@
 #include "actors/peers/peer_monitor.h"
 #include "actors/placement/mover.h"
 #include "actors/raft/feature_level.h"
+#include "actors/raft/raft_options.h"
 #include "actors/root/file_state_machine.h"
 #include "actors/status/status_service.h"
 #include "actors/stripe/coder.h"
@@ -180,7 +181,8 @@ pb::StartRaft raft_configuration(const NodeOptions& options) {
     start.set_election_timeout_min_ms(options.election_timeout_ms);
     start.set_election_timeout_max_ms(options.election_timeout_max_ms);
     start.set_heartbeat_interval_ms(options.heartbeat_interval_ms);
-    start.set_election_priority(options.election_priority);
+    const bool leads_first = options.profile.metadata_drive() && options.election_priority != 0;
+    start.set_election_priority(options.election_priority + (leads_first ? kMetadataDrivePriority : 0));
     start.set_lease_reads(options.lease_reads);
     start.set_ask_to_rejoin(options.ask_to_rejoin);
     start.set_append_window(options.append_window);
@@ -298,12 +300,15 @@ void send_configuration(Dispatcher& dispatcher, const NodeOptions& options, cons
     pb::StartStatus status;
     status.set_node_id(options.node_id);
     status.set_http_address(options.http_listen);
-    const bool needs_tls = program_security() && program_security()->use() == Security::Use::kRequired;
+    const bool needs_tls = options.https && options.https->use() == Security::Use::kRequired;
     const char* scheme = needs_tls ? "https://" : "http://";
     if (!options.etcd_api_address.empty()) status.set_etcd_api_url(str_cat(scheme, options.etcd_api_address));
     if (!options.search_address.empty()) status.set_search_url(str_cat(scheme, options.search_address));
     if (!options.s3_address.empty()) status.set_s3_url(str_cat(scheme, options.s3_address));
     status.set_s3_region(options.s3_region);
+    constexpr std::string_view kOnDrive = "/.sandstore/node";  // As apps/minio/server_directory.h lays a drive out.
+    if (const std::string& path = options.data_directory; path.ends_with(kOnDrive))
+        status.set_drive(escape_invalid_utf8(path.substr(0, path.size() - kOnDrive.size())));
     *status.mutable_node_profile() = profile_of_node(options);
     status.set_version(version_number());
     status.set_commit(version_commit());
